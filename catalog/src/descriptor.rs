@@ -13,8 +13,8 @@ use datum::{EnumType, SqlType, TypeId};
 use kv::{DomicileId, SurvivalGoal, Timestamp};
 use prost::Message;
 
-/// Format of descriptors that this build writes.
-pub const DESCRIPTOR_FORMAT: u32 = 1;
+/// The newest format of descriptors. The cluster's version decides which one is written (`ClusterVersion::admit`).
+pub const DESCRIPTOR_FORMAT: u32 = 2;
 
 /// Any descriptor as it is stored.
 #[derive(Clone, PartialEq, Message)]
@@ -26,7 +26,7 @@ pub struct Descriptor {
     /// Grows by one with each committed change.
     #[prost(uint64, tag = "3")]
     pub version: u64,
-    #[prost(oneof = "DescriptorKind", tags = "4,5,6,7,8,9,10")]
+    #[prost(oneof = "DescriptorKind", tags = "4,5,6,7,8,9,10,30")]
     pub kind: Option<DescriptorKind>,
 }
 
@@ -46,6 +46,17 @@ pub enum DescriptorKind {
     Enum(EnumDescriptor),
     #[prost(message, tag = "10")]
     PolicyModule(PolicyModuleDescriptor),
+    #[prost(message, tag = "30")]
+    Cluster(ClusterDescriptor),
+}
+
+/// The cluster's version, stored under `reserved::CLUSTER_ID`.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct ClusterDescriptor {
+    #[prost(uint32, tag = "1")]
+    pub major: u32,
+    #[prost(uint32, tag = "2")]
+    pub minor: u32,
 }
 
 /// One grant: what `grantee` may do with the object. Bits as in PostgreSQL's `acl.h`.

@@ -18,6 +18,9 @@ pub enum CatalogError {
     /// The client's to mend, later.
     #[error("region \"{region}\" is being added or dropped and takes no rows")]
     ClosedRegion { region: String },
+    /// An administrator's to mend.
+    #[error("cannot use {feature} until the upgrade to version {needed} is finished")]
+    UpgradeNotFinished { feature: &'static str, needed: String, cluster: String },
     #[error(transparent)]
     Decode(#[from] kv::DecodeError),
     #[error(transparent)]

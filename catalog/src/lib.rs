@@ -6,6 +6,7 @@ pub mod error;
 pub mod policy;
 pub mod descriptor;
 pub mod job;
+pub mod version;
 pub mod region;
 pub mod row;
 
@@ -19,3 +20,4 @@ pub use policy::{
     PolicyKind, PolicyModuleDescriptor, PolicySetting, PolicyVersion, ResidencyChange, ResidencyStage,
     WatchedWrites,
 };
+pub use version::{ClusterVersion, Feature};

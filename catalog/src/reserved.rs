@@ -30,6 +30,8 @@ pub const FIRST_USER_ID: u32 = datum::types::FIRST_CATALOG_TYPE;
 pub const PG_CATALOG_OID: u32 = 11;
 pub const INFORMATION_SCHEMA_OID: u32 = 13_000;
 pub const MERIDIAN_CATALOG_OID: u32 = 13_001;
+/// The descriptor that records the cluster's version.
+pub const CLUSTER_ID: u32 = 1;
 /// The bootstrap role: owns what the system made, may do everything.
 pub const ROOT_ROLE_ID: u32 = 10;
 

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
 ---
 # Source: meridian/templates/crds.yaml
 apiVersion: apiextensions.k8s.io/v1
@@ -909,9 +909,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
 rules:
   - apiGroups: [meridiandb.dev]
     resources: [databases]
@@ -971,9 +971,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -989,9 +989,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [meridiandb.dev]
@@ -1006,9 +1006,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -1023,9 +1023,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -1040,9 +1040,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: meridian-operator }
 subjects:
   - { kind: ServiceAccount, name: meridian-operator, namespace: meridian-system }
@@ -1056,9 +1056,9 @@ metadata:
   labels:
     app.kubernetes.io/name: meridian-operator
     app.kubernetes.io/instance: meridian
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: meridian-0.1.0
+    helm.sh/chart: meridian-0.2.0
 spec:
   replicas: 1
   selector:
@@ -1079,11 +1079,11 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: operator
-          image: meridiandb/meridian:0.1.0
+          image: meridiandb/meridian:0.2.0
           imagePullPolicy: IfNotPresent
           args: [operator]
           env:
-            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.1.0" }
+            - { name: MERIDIAN_IMAGE, value: "meridiandb/meridian:0.2.0" }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
           ports: [{ name: http, containerPort: 8080 }]

@@ -405,6 +405,18 @@ impl From<catalog::CatalogError> for SqlError {
                 SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, e.to_string())
                     .with_hint("SHOW JOBS shows how far that is.")
             }
+            catalog::CatalogError::UpgradeNotFinished { ref needed, ref cluster, .. } => {
+                let detail = format!(
+                    "The cluster is at version {cluster}, whose cells and routers would misread this."
+                );
+                let hint = format!(
+                    "When all cells and routers run {needed}, run \"meridian upgrade finish\". \
+                     On Kubernetes the operator does so unless spec.holdUpgrade is set."
+                );
+                SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, e.to_string())
+                    .with_detail(detail)
+                    .with_hint(hint)
+            }
             _ => SqlError::new(SqlState::DATA_CORRUPTED, e.to_string()),
         }
     }

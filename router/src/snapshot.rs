@@ -2,8 +2,8 @@
 
 use crate::policy::PolicyModule;
 use catalog::{
-    DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, IndexDescriptor, RoleDescriptor,
-    SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved,
+    ClusterVersion, DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, IndexDescriptor,
+    RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved,
 };
 use datum::{EnumTypes, TypeId};
 use kv::Timestamp;
@@ -42,6 +42,8 @@ pub struct CatalogSnapshot {
     pub loaded_at: Timestamp,
     /// It holds changes of a transaction that has not committed: plans made over it are not for other sessions.
     pub uncommitted: bool,
+    /// Says which features may be used: see `catalog::version`.
+    pub cluster_version: ClusterVersion,
     by_id: BTreeMap<u32, Entry>,
     /// (database, schema, name) -> id; schemas under schema 0, databases under (0, 0), roles under (0, 1),
     /// types under (schema, 2), policy modules under (database, 3).
@@ -81,6 +83,10 @@ impl CatalogSnapshot {
                 Object::Enum(Arc::new(d))
             }
             Some(DescriptorKind::PolicyModule(d)) => Object::PolicyModule(Arc::new(PolicyModule::new(d))),
+            Some(DescriptorKind::Cluster(d)) => {
+                self.cluster_version = d.into();
+                return;
+            }
             _ => return,
         };
         let entry = Entry { id, version, object };

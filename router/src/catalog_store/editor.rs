@@ -225,9 +225,9 @@ impl<'a> Editor<'a> {
     /// Writes a new or changed descriptor; a changed one gets the next version.
     ///
     /// # Errors
-    /// As writes of the transaction.
+    /// 55000: it uses a feature that waits for an upgrade to be finished. Otherwise as writes of the transaction.
     pub async fn put(&mut self, id: u32, kind: DescriptorKind) -> SqlResult<()> {
-        let mut descriptor = Descriptor::new(id, kind);
+        let mut descriptor = self.snapshot().cluster_version.admit(id, kind)?;
         if let Some(old) = self.snapshot().entry(id) {
             descriptor.version = old.version + 1;
         }
@@ -287,8 +287,12 @@ impl<'a> Editor<'a> {
     /// Files a job that begins when this transaction commits.
     ///
     /// # Errors
-    /// As writes of the transaction.
+    /// As `put`.
     pub async fn add_job(&mut self, details: JobDetails) -> SqlResult<u64> {
+        if let Some(feature) = catalog::version::job_feature(&details) {
+            self.snapshot().cluster_version.require(feature)?;
+        }
+
         let id = u64::from(self.new_id().await?);
         let now = self.db.clock().now().to_timestamp();
         let job = Job {

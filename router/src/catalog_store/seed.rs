@@ -51,6 +51,7 @@ pub async fn seed(db: &Db, options: &SeedOptions) -> SqlResult<bool> {
     // Tools connect to this one when they are told no other, as to list databases or to make one.
     let maintenance = DatabaseDescriptor { name: MAINTENANCE_DATABASE.to_owned(), ..database.clone() };
     let mut descriptors = vec![
+        catalog::ClusterVersion::CURRENT.descriptor(),
         Descriptor::new(owner, DescriptorKind::Role(role)),
         Descriptor::new(database_id, DescriptorKind::Database(database)),
         Descriptor::new(schema_id, DescriptorKind::Schema(public_schema(database_id, owner))),

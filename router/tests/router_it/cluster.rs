@@ -161,6 +161,7 @@ fn snapshot() -> CatalogSnapshot {
         1,
         Timestamp::ZERO,
         [
+            catalog::ClusterVersion::CURRENT.descriptor(),
             Descriptor::new(10, role("root", true)),
             Descriptor::new(11, role("pat", false)),
             Descriptor::new(

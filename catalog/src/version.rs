@@ -1,0 +1,150 @@
+//! The cluster's version, and the gate that holds new features back until an upgrade is finished.
+//!
+//! During a rolling upgrade, binaries of the previous release run beside this one. They skip the fields of a descriptor that they do
+//! not know, and lose them when they rewrite it. So a [`Feature`] is refused until the cluster's version has been raised, which
+//! happens only when no such binary runs any more.
+//!
+//! The catalog holds the version in a descriptor of its own, in a format that the previous release refuses to load.
+
+use crate::descriptor::{ClusterDescriptor, Descriptor, DescriptorKind, TableDescriptor};
+use crate::job::JobDetails;
+use crate::{CatalogError, reserved};
+use std::fmt;
+
+/// `major.minor` of the oldest release whose binaries may run in a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClusterVersion {
+    pub major: u32,
+    pub minor: u32,
+}
+
+/// Something that binaries of an earlier release would misread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Feature {
+    ForeignKeys,
+    /// Locks that are weaker than FOR UPDATE, and reads that only ask whether a row exists.
+    LockStrengths,
+    /// Parts of a transaction that run in another region.
+    RemoteWork,
+    AlterColumnType,
+    NetworkTypes,
+    OperatorClasses,
+}
+
+impl Feature {
+    /// The version that introduced the feature, and its name in "cannot use ...".
+    fn definition(self) -> (ClusterVersion, &'static str) {
+        match self {
+            Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
+            Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
+            Feature::RemoteWork => (ClusterVersion::V0_2, "checks in another region"),
+            Feature::AlterColumnType => (ClusterVersion::V0_2, "ALTER COLUMN TYPE"),
+            Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
+            Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
+        }
+    }
+}
+
+/// The gated features that a descriptor uses.
+pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
+    match kind {
+        DescriptorKind::Table(table) => table_features(table),
+        _ => Vec::new(),
+    }
+}
+
+fn table_features(table: &TableDescriptor) -> Vec<Feature> {
+    /// cidr, macaddr8, macaddr and inet, each with its array type.
+    const NETWORK_TYPES: [u32; 8] = [650, 651, 774, 775, 829, 1040, 869, 1041];
+
+    let mut used = Vec::new();
+    if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
+        used.push(Feature::NetworkTypes);
+    }
+    used
+}
+
+/// The gated feature that a job belongs to. Any router may adopt a job, so all of them must know its kind.
+pub fn job_feature(details: &JobDetails) -> Option<Feature> {
+    match details {
+        JobDetails::BuildIndex(_)
+        | JobDetails::AdvanceColumn(_)
+        | JobDetails::Validate(_)
+        | JobDetails::DropIndex(_)
+        | JobDetails::ChangeRegion(_)
+        | JobDetails::PlaceRows(_)
+        | JobDetails::ReplaceModule(_) => None,
+    }
+}
+
+impl ClusterVersion {
+    pub const V0_1: ClusterVersion = ClusterVersion { major: 0, minor: 1 };
+    pub const V0_2: ClusterVersion = ClusterVersion { major: 0, minor: 2 };
+    /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_2;
+
+    /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
+    pub fn parse(text: &str) -> Option<ClusterVersion> {
+        let mut parts = text.split('.');
+        Some(ClusterVersion { major: parts.next()?.parse().ok()?, minor: parts.next()?.parse().ok()? })
+    }
+
+    /// Whether every binary in a cluster of this version understands the feature.
+    pub fn allows(self, feature: Feature) -> bool {
+        self >= feature.definition().0
+    }
+
+    /// Refuses a feature that this version does not allow.
+    ///
+    /// # Errors
+    /// `UpgradeNotFinished`: an administrator has to finish the upgrade first.
+    pub fn require(self, feature: Feature) -> Result<(), CatalogError> {
+        if self.allows(feature) {
+            return Ok(());
+        }
+        let (needed, feature) = feature.definition();
+        Err(CatalogError::UpgradeNotFinished {
+            feature,
+            needed: needed.to_string(),
+            cluster: self.to_string(),
+        })
+    }
+
+    /// Passes a descriptor through the gate, and gives it the format that a cluster of this version stores.
+    ///
+    /// # Errors
+    /// As `require`.
+    pub fn admit(self, id: u32, kind: DescriptorKind) -> Result<Descriptor, CatalogError> {
+        descriptor_features(&kind).into_iter().try_for_each(|feature| self.require(feature))?;
+        Ok(Descriptor { format: self.descriptor_format(), ..Descriptor::new(id, kind) })
+    }
+
+    /// The descriptor that records this version in the catalog.
+    pub fn descriptor(self) -> Descriptor {
+        let kind = DescriptorKind::Cluster(ClusterDescriptor { major: self.major, minor: self.minor });
+        Descriptor { format: self.descriptor_format(), ..Descriptor::new(reserved::CLUSTER_ID, kind) }
+    }
+
+    fn descriptor_format(self) -> u32 {
+        if self >= ClusterVersion::V0_2 { 2 } else { 1 }
+    }
+}
+
+/// A catalog that records no version was written by 0.1.
+impl Default for ClusterVersion {
+    fn default() -> ClusterVersion {
+        ClusterVersion::V0_1
+    }
+}
+
+impl From<ClusterDescriptor> for ClusterVersion {
+    fn from(stored: ClusterDescriptor) -> ClusterVersion {
+        ClusterVersion { major: stored.major, minor: stored.minor }
+    }
+}
+
+impl fmt::Display for ClusterVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.major, self.minor)
+    }
+}
