@@ -12,6 +12,7 @@ use crate::policy::{PolicyModuleDescriptor, ResidencyChange};
 use datum::{EnumType, SqlType, TypeId};
 use kv::{DomicileId, SurvivalGoal, Timestamp};
 use prost::Message;
+use std::collections::BTreeMap;
 
 /// The newest format of descriptors. The cluster's version decides which one is written (`ClusterVersion::admit`).
 pub const DESCRIPTOR_FORMAT: u32 = 2;
@@ -422,6 +423,9 @@ pub struct TableDescriptor {
     /// Jobs that change this table.
     #[prost(uint64, repeated, tag = "14")]
     pub job_ids: Vec<u64>,
+    /// Set while its rows are converted into another shape.
+    #[prost(message, optional, boxed, tag = "50")]
+    pub rewrite: Option<Box<crate::rewrite::Rewrite>>,
     /// The other primary index while ADD PRIMARY KEY runs: the one that is built to replace `primary`, or then the one that
     /// was replaced, which writers keep right for readers at the version before.
     #[prost(message, optional, tag = "15")]
@@ -429,6 +433,11 @@ pub struct TableDescriptor {
     /// Comment on it and its columns ((column id, text); column 0: the table).
     #[prost(message, repeated, tag = "16")]
     pub comments: Vec<Comment>,
+    /// Comments on its indexes and on its constraints, by OID.
+    #[prost(btree_map = "uint32, string", tag = "51")]
+    pub index_comments: BTreeMap<u32, String>,
+    #[prost(btree_map = "uint32, string", tag = "52")]
+    pub constraint_comments: BTreeMap<u32, String>,
     #[prost(message, required, tag = "17")]
     pub locality: Locality,
     /// Those of its columns, and those that defaults and checks name. Whoever writes the descriptor or changes a type sees to it.
@@ -566,6 +575,10 @@ impl IndexDescriptor {
         let shard = IndexColumn { column_id: self.shard_column_id, ..Default::default() };
         (self.shard_column_id != 0).then_some(shard).into_iter().chain(self.columns.iter().cloned())
     }
+    /// Whether it names a column, in its key or by INCLUDE.
+    pub fn holds_column(&self, id: u32) -> bool {
+        self.columns.iter().any(|key| key.column_id == id) || self.stored_column_ids.contains(&id)
+    }
     /// All shard keys, if there are few.
     pub fn shard_keys(&self) -> impl Iterator<Item = Vec<u8>> {
         let key = |bucket: u32| {
@@ -637,6 +650,10 @@ impl TableDescriptor {
     pub fn column_by_name(&self, name: &str) -> Option<&ColumnDescriptor> {
         self.columns.iter().find(|c| c.is_public() && c.name == name)
     }
+    /// A new generated column whose job has not computed it for all rows yet.
+    pub fn filling_column(&self) -> Option<&ColumnDescriptor> {
+        self.columns.iter().find(|c| c.generated_sql.is_some() && !c.is_public())
+    }
     /// Columns that `*` shows, in order.
     pub fn visible_columns(&self) -> impl Iterator<Item = &ColumnDescriptor> {
         self.columns.iter().filter(|c| c.is_public() && !c.hidden)
@@ -645,6 +662,12 @@ impl TableDescriptor {
     pub fn all_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
         std::iter::once(&self.primary).chain(self.new_primary.iter()).chain(self.indexes.iter())
     }
+    /// The names and OIDs of its constraints.
+    pub fn constraints(&self) -> impl Iterator<Item = (&String, u32)> {
+        let keys = self.all_indexes().filter(|index| index.constraint).map(|index| (&index.name, index.oid));
+        keys.chain(self.checks.iter().map(|check| (&check.name, check.oid)))
+    }
+
     /// The primary index to whose key the entries of `index` refer.
     pub fn primary_of(&self, index: &IndexDescriptor) -> &IndexDescriptor {
         self.new_primary.as_ref().filter(|p| p.id == index.primary_id).unwrap_or(&self.primary)

@@ -63,7 +63,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,50")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -117,6 +117,9 @@ pub enum JobDetails {
     /// Takes an index out: first no reader uses it, then no writer fills it.
     #[prost(message, tag = "16")]
     DropIndex(DropIndex),
+    /// Converts the rows of all tables whose `Rewrite` names the job, and switches them to their new shapes.
+    #[prost(message, tag = "50")]
+    RewriteTables(RewriteTables),
     /// Opens a region of a database for rows, or takes it out once it has none.
     #[prost(message, tag = "17")]
     ChangeRegion(ChangeRegion),
@@ -168,6 +171,17 @@ pub struct Validate {
     /// The column that must hold no NULL; 0: a constraint instead.
     #[prost(uint32, tag = "3")]
     pub column_id: u32,
+    /// VALIDATE CONSTRAINT: the constraint was there before the job, and stays if the job fails.
+    #[prost(bool, tag = "50")]
+    pub keeps_constraint: bool,
+}
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct RewriteTables {
+    #[prost(uint32, tag = "1")]
+    pub first_table_id: u32,
+    /// The tables have switched if the primary index of the first one has this id or a later one.
+    #[prost(uint32, tag = "2")]
+    pub first_index_id: u32,
 }
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct DropIndex {

@@ -5,6 +5,7 @@ pub mod reserved;
 pub mod error;
 pub mod policy;
 pub mod descriptor;
+pub mod rewrite;
 pub mod job;
 pub mod version;
 pub mod region;

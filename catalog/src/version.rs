@@ -27,6 +27,7 @@ pub enum Feature {
     /// Parts of a transaction that run in another region.
     RemoteWork,
     AlterColumnType,
+    IndexComments,
     NetworkTypes,
     OperatorClasses,
 }
@@ -38,7 +39,10 @@ impl Feature {
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
             Feature::RemoteWork => (ClusterVersion::V0_2, "checks in another region"),
-            Feature::AlterColumnType => (ClusterVersion::V0_2, "ALTER COLUMN TYPE"),
+            Feature::AlterColumnType => {
+                (ClusterVersion::V0_2, "ALTER COLUMN TYPE and other rewrites of a table")
+            }
+            Feature::IndexComments => (ClusterVersion::V0_2, "comments on indexes and constraints"),
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
         }
@@ -58,6 +62,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     const NETWORK_TYPES: [u32; 8] = [650, 651, 774, 775, 829, 1040, 869, 1041];
 
     let mut used = Vec::new();
+    if !table.index_comments.is_empty() || !table.constraint_comments.is_empty() {
+        used.push(Feature::IndexComments);
+    }
     if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
         used.push(Feature::NetworkTypes);
     }
@@ -74,6 +81,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         | JobDetails::ChangeRegion(_)
         | JobDetails::PlaceRows(_)
         | JobDetails::ReplaceModule(_) => None,
+        JobDetails::RewriteTables(_) => Some(Feature::AlterColumnType),
     }
 }
 

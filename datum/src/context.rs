@@ -110,6 +110,8 @@ pub struct EvalContext {
     pub enums: EnumTypes,
     /// Absent where nothing may depend on the session (folding of immutable expressions).
     pub session: Option<Arc<dyn SessionInfo>>,
+    /// Gives 64 random bits where there is no session: a job may evaluate `random()`.
+    pub entropy: Option<fn() -> u64>,
 }
 
 impl Default for EvalContext {
@@ -125,6 +127,7 @@ impl Default for EvalContext {
             statement_micros: 0,
             enums: EnumTypes::default(),
             session: None,
+            entropy: None,
         }
     }
 }

@@ -112,6 +112,8 @@ pub struct DdlSession {
     pub search_path: Vec<String>,
     /// The statement's text: for the job's description.
     pub statement: Arc<str>,
+    /// Other statements may commit together with this one.
+    pub in_block: bool,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
 }

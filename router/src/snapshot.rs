@@ -52,6 +52,8 @@ pub struct CatalogSnapshot {
     indexes: HashMap<(u32, u32), HashMap<String, u32>>,
     /// OID of an index -> its table.
     index_oids: HashMap<u32, u32>,
+    /// Tables that are being rewritten: every statement asks for them.
+    rewritten: Vec<u32>,
     /// Members of enum types, as values are read by them.
     enums: EnumTypes,
 }
@@ -99,6 +101,7 @@ impl CatalogSnapshot {
                 }
                 self.index_oids.insert(index.oid, id);
             }
+            self.rewritten.extend(t.rewrite.as_ref().map(|_| id));
         }
         self.by_id.insert(id, entry);
     }
@@ -106,6 +109,7 @@ impl CatalogSnapshot {
     pub fn remove(&mut self, id: u32) {
         let Some(entry) = self.by_id.remove(&id) else { return };
         self.enums.remove(TypeId(id));
+        self.rewritten.retain(|table| *table != id);
         let (place, name) = entry.place();
         if let Some(names) = self.by_name.get_mut(&place) {
             names.remove(&name);
@@ -197,6 +201,9 @@ impl CatalogSnapshot {
             Object::Table(d) if d.database_id == database => Some((e.id, d)),
             _ => None,
         })
+    }
+    pub fn rewritten_tables(&self) -> Vec<TableRef> {
+        self.rewritten.iter().filter_map(|id| self.table(*id)).collect()
     }
     pub fn sequence(&self, id: u32) -> Option<(u64, &Arc<SequenceDescriptor>)> {
         let e = self.by_id.get(&id)?;

@@ -43,6 +43,12 @@ impl Transaction {
         let state = self.inner.state.lock();
         !state.buffer.is_empty() || state.footprint.has_intents()
     }
+    /// Whether it may have written or locked something in a span.
+    pub fn may_have_written(&self, span: &Span) -> bool {
+        let state = self.inner.state.lock();
+        let mut locks = state.footprint.domiciles.values().flat_map(|domicile| domicile.locks.iter());
+        state.buffer.touches(span, u32::MAX) || locks.any(|locked| locked.overlaps(span))
+    }
     /// Why the transaction can only be rolled back, if so: aborted by others, or ended.
     ///
     /// # Errors

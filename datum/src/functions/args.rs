@@ -157,6 +157,11 @@ pub(crate) fn session(ctx: &EvalContext) -> Result<&dyn crate::context::SessionI
         .ok_or_else(|| DatumError::FeatureNotSupported("this function needs a session".into()))
 }
 
+/// 64 random bits.
+pub(crate) fn random_bits(ctx: &EvalContext) -> Result<u64, DatumError> {
+    ctx.entropy.map_or_else(|| session(ctx).map(|s| s.random()), |entropy| Ok(entropy()))
+}
+
 /// An evaluation function from a typed closure body that gives a `Result`.
 macro_rules! eval {
     ($ctx:ident, || $body:expr) => { $crate::functions::args::eval!($ctx, | | $body) };

@@ -1,6 +1,6 @@
 //! Mathematical functions (manual 9.3) on integers and floats; those on numeric are in `math_numeric`.
 
-use super::args::{eval, pure, session};
+use super::args::{eval, pure, random_bits, session};
 use super::{f, float, fv};
 use crate::function::Function;
 use crate::{DatumError, TypeId as T};
@@ -96,7 +96,7 @@ pub static FUNCTIONS: &[Function] = &[
         T::INT4,
         eval!(|a: f64, low: f64, high: f64, count: i32| float::width_bucket(a, low, high, count)),
     ),
-    fv(1598, "random", &[], T::FLOAT8, eval!(ctx, || session(ctx).map(|s| unit(s.random())))),
+    fv(1598, "random", &[], T::FLOAT8, eval!(ctx, || random_bits(ctx).map(unit))),
     fv(
         1599,
         "setseed",

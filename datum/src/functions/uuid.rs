@@ -1,6 +1,6 @@
 //! UUID functions (manual 9.14).
 
-use super::args::{eval, session};
+use super::args::{eval, random_bits};
 use super::fv;
 use crate::function::Function;
 use crate::{Datum, TypeId as T};
@@ -20,5 +20,5 @@ pub static FUNCTIONS: &[Function] = &[fv(
     "gen_random_uuid",
     &[],
     T::UUID,
-    eval!(ctx, || session(ctx).map(|s| version_4(s.random(), s.random()))),
+    eval!(ctx, || random_bits(ctx).and_then(|high| Ok(version_4(high, random_bits(ctx)?)))),
 )];

@@ -5,6 +5,7 @@
 //! hand. There `connection shop@us-east` speaks with the database shop by the router in us-east, until another one is named.
 
 mod cluster;
+mod column_types;
 mod cost;
 mod definitions;
 mod demo;

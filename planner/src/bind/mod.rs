@@ -3,6 +3,7 @@
 
 mod aggregate;
 mod call;
+pub mod conversion;
 mod dml;
 mod expr;
 mod from;

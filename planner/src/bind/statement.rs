@@ -150,15 +150,20 @@ impl Binder<'_> {
                     .view
                     .relation(name.schema.as_deref(), &name.name)
                 {
-                    Some(Relation::Table(t)) => {
-                        t.descriptor.columns.iter().filter(|c| c.is_public()).map(NamedColumn::from).collect()
-                    }
+                    Some(Relation::Table(t)) => t.descriptor.columns.iter().map(NamedColumn::from).collect(),
                     // The router says what is wrong with the name.
                     _ => return Ok(()),
                 };
+                // New types hold for the whole statement.
+                for action in actions {
+                    if let AlterTable::AlterColumnType { name, ty, .. } = action {
+                        columns.iter_mut().filter(|c| c.name == *name).for_each(|c| c.ty = *ty);
+                    }
+                }
                 for action in actions {
                     match action {
                         AlterTable::AddColumn { column, constraints, .. } => {
+                            columns.retain(|c| c.name != column.name);
                             columns.push(column.into());
                             self.check_column(&name.name, &columns, column)?;
                             self.check_constraints(&name.name, &columns, constraints)?;
@@ -167,7 +172,7 @@ impl Binder<'_> {
                             self.check_constraints(&name.name, &columns, std::slice::from_ref(constraint))?;
                         }
                         AlterTable::SetDefault { column, sql } => {
-                            self.check_new_default(name, column, sql)?;
+                            self.check_new_default(&columns, column, sql)?;
                         }
                         _ => {}
                     }

@@ -1,13 +1,13 @@
 //! Types of the catalog: their names in expressions and schema statements, and the functions over them.
 
+use super::generated::NamedColumn;
 use super::scope::REGION_TYPE;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, TypeName};
-use crate::parse::ddl::{AlterTable, ColumnDef, Ddl, ObjectName, TableConstraint};
+use crate::parse::ddl::{AlterTable, ColumnDef, Ddl, TableConstraint};
 use crate::parse::types;
 use crate::scalar::Scalar;
-use crate::view::Relation;
 use catalog::ColumnDescriptor;
 use datum::{Datum, DatumError, Function, SqlType, TypeId};
 
@@ -49,9 +49,11 @@ impl Binder<'_> {
                     self.resolve_column(column)?;
                     constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
                 }
-                AlterTable::AlterColumnType { ty, type_name: Some(name), .. } => {
-                    *ty = self.resolve_type(name)?;
-                    Ok(())
+                AlterTable::AlterColumnType { ty, type_name, using_sql, .. } => {
+                    if let Some(name) = type_name {
+                        *ty = self.resolve_type(name)?;
+                    }
+                    using_sql.iter_mut().try_for_each(|sql| self.mark_types(sql))
                 }
                 AlterTable::SetDefault { sql, .. } => self.mark_types(sql),
                 AlterTable::AddConstraint(c) => self.mark_constraint(c),
@@ -98,12 +100,17 @@ impl Binder<'_> {
     }
 
     /// SET DEFAULT: the expression must give a value for the column.
-    pub(super) fn check_new_default(&mut self, table: &ObjectName, column: &str, sql: &str) -> Result<()> {
-        // The router says what is wrong with the names.
-        let found = self.view.relation(table.schema.as_deref(), &table.name);
-        let Some(Relation::Table(t)) = found else { return Ok(()) };
-        let Some(old) = t.descriptor.column_by_name(column) else { return Ok(()) };
-        let new = ColumnDescriptor { default_sql: Some(sql.to_owned()), ..old.clone() };
+    pub(super) fn check_new_default(
+        &mut self,
+        columns: &[NamedColumn],
+        column: &str,
+        sql: &str,
+    ) -> Result<()> {
+        // The router says what is wrong with the name.
+        let Some(NamedColumn { ty, .. }) = columns.iter().rfind(|c| c.name == column) else { return Ok(()) };
+        let default_sql = Some(sql.to_owned());
+        let new =
+            ColumnDescriptor { type_oid: ty.id.0, typmod: ty.typmod, default_sql, ..Default::default() };
         match self.default_value(&new) {
             Ok(_) => Ok(()),
             Err(mut e) => {

@@ -275,10 +275,11 @@ pub enum Ddl {
     /// VACUUM and ANALYZE: nothing to do, but the tables must exist.
     Vacuum {
         analyze: bool,
-        tables: Vec<ObjectName>,
+        /// Each with the columns that the statement names.
+        tables: Vec<(ObjectName, Vec<String>)>,
     },
     Analyze {
-        tables: Vec<ObjectName>,
+        tables: Vec<(ObjectName, Vec<String>)>,
     },
     /// CREATE EXTENSION and its kin, which the router may know by name.
     CreateExtension {
@@ -428,6 +429,12 @@ pub enum AlterTable {
         column: String,
         identity: Identity,
     },
+    /// SET GENERATED, RESTART, and SET with an option of the identity's sequence.
+    AlterIdentity {
+        column: String,
+        always: Option<bool>,
+        options: SequenceOptions,
+    },
     DropIdentity {
         column: String,
         if_exists: bool,
@@ -473,7 +480,9 @@ pub enum AlterTable {
     },
     /// Storage parameters and the like, accepted without effect.
     NoEffect {
-        what: String,
+        /// The column or the index that it is about, which must exist.
+        column: Option<String>,
+        index: Option<String>,
     },
 }
 
@@ -577,6 +586,8 @@ pub enum OwnedObject {
 pub enum CommentObject {
     Table(ObjectName),
     Column(ObjectName, String),
+    /// The table, and the name of its constraint.
+    Constraint(ObjectName, String),
     Database(String),
     Schema(String),
     Index(ObjectName),

@@ -1,6 +1,7 @@
 //! SQL text to statements, by PostgreSQL's grammar. Hand-written: PostgreSQL's precedence, its error positions and the SQL
 //! that psql and pg_dump send (`OPERATOR(pg_catalog.~)`, COPY options) decide what is accepted.
 
+mod alter_options;
 mod as_of;
 pub mod ast;
 pub mod ddl;

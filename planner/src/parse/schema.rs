@@ -72,16 +72,13 @@ impl Parser<'_> {
             self.pos += 1;
         }
     }
-    fn vacuum_tables(&mut self) -> Result<Vec<ObjectName>> {
+    fn vacuum_tables(&mut self) -> Result<Vec<(ObjectName, Vec<String>)>> {
         if matches!(self.peek(), Tok::End | Tok::Punct(';')) {
             return Ok(vec![]);
         }
         self.comma_list(|p| {
             let name = p.object_name()?;
-            if p.is_punct('(') {
-                p.paren_names()?;
-            }
-            Ok(name)
+            Ok((name, if p.is_punct('(') { p.paren_names()? } else { vec![] }))
         })
     }
     pub(super) fn cascade(&mut self) -> bool {
@@ -375,7 +372,9 @@ impl Parser<'_> {
     }
 
     pub fn sequence_options(&mut self) -> Result<SequenceOptions> {
-        let mut o = SequenceOptions::default();
+        self.more_sequence_options(SequenceOptions::default())
+    }
+    pub(super) fn more_sequence_options(&mut self, mut o: SequenceOptions) -> Result<SequenceOptions> {
         loop {
             if self.eat("as") {
                 let ty = self.type_name()?;
@@ -672,7 +671,7 @@ impl Parser<'_> {
         if self.eat("alter") {
             self.eat("column");
             let column = self.name()?;
-            return self.alter_column(column, at);
+            return self.alter_column(column);
         }
         if self.eat_all(&["owner", "to"]) {
             return Ok(AlterTable::Owner { to: self.role()? });
@@ -680,36 +679,11 @@ impl Parser<'_> {
         if self.eat_all(&["validate", "constraint"]) {
             return Ok(AlterTable::ValidateConstraint { name: self.name()? });
         }
-        if self.eat("set") {
-            if self.eat("locality") {
-                return Ok(AlterTable::SetLocality(self.locality()?));
-            }
-            if self.is_punct('(') {
-                self.paren_list(|p| {
-                    p.label()?;
-                    if p.eat_op("=") {
-                        p.next();
-                    }
-                    Ok(())
-                })?;
-                return Ok(AlterTable::NoEffect { what: "SET (storage parameters)".into() });
-            }
-            if self.eat("logged")
-                || self.eat_all(&["without", "oids"])
-                || self.eat_all(&["without", "cluster"])
-            {
-                return Ok(AlterTable::NoEffect { what: "SET LOGGED".into() });
-            }
+        if self.eat_all(&["set", "locality"]) {
+            return Ok(AlterTable::SetLocality(self.locality()?));
         }
-        if self.eat("replica") {
-            self.expect("identity")?;
-            self.label()?;
-            return Ok(AlterTable::NoEffect { what: "REPLICA IDENTITY".into() });
-        }
-        if self.eat("cluster") {
-            self.expect("on")?;
-            self.name()?;
-            return Ok(AlterTable::NoEffect { what: "CLUSTER ON".into() });
+        if let Some(action) = self.table_storage_action()? {
+            return Ok(action);
         }
         if self.is_any(&[
             "enable", "disable", "force", "inherit", "attach", "detach", "set", "reset", "no", "of", "split",
@@ -722,7 +696,7 @@ impl Parser<'_> {
         }
         self.unexpected()
     }
-    fn alter_column(&mut self, column: String, at: usize) -> Result<AlterTable> {
+    fn alter_column(&mut self, column: String) -> Result<AlterTable> {
         if self.eat_all(&["set", "default"]) {
             let start = self.start();
             self.expr()?;
@@ -766,24 +740,16 @@ impl Parser<'_> {
             let using_sql = if self.eat("using") {
                 let start = self.start();
                 self.expr()?;
-                Some(self.text_since(start))
+                Some(super::stored::rename_columns(&self.text_since(start), |_| None)?)
             } else {
                 None
             };
             return Ok(AlterTable::AlterColumnType { name: column, ty, type_name, using_sql });
         }
-        if self.eat_all(&["set", "statistics"]) {
-            self.integer()?;
-            return Ok(AlterTable::NoEffect { what: "SET STATISTICS".into() });
+        if self.column_storage_action()? {
+            return Ok(AlterTable::NoEffect { column: Some(column), index: None });
         }
-        if self.eat_all(&["set", "storage"]) || self.eat_all(&["set", "compression"]) {
-            self.label()?;
-            return Ok(AlterTable::NoEffect { what: "SET STORAGE".into() });
-        }
-        if self.is_any(&["set", "reset", "restart"]) {
-            return Err(PlanError::not_supported("this ALTER COLUMN").at(at));
-        }
-        self.unexpected()
+        self.alter_identity(column)
     }
 
     fn comment(&mut self) -> Result<Ddl> {
@@ -804,6 +770,11 @@ impl Parser<'_> {
                     ObjectName { database: None, schema: name.database.take(), name: table, at: name.at },
                     column,
                 )
+            }
+            "constraint" => {
+                let name = self.name()?;
+                self.expect("on")?;
+                CommentObject::Constraint(self.object_name()?, name)
             }
             "database" => CommentObject::Database(self.name()?),
             "schema" => CommentObject::Schema(self.name()?),

@@ -137,6 +137,9 @@ impl Parser<'_> {
             return Ok(vec![]);
         }
         self.pos += 1;
+        self.parameter_list()
+    }
+    pub(super) fn parameter_list(&mut self) -> Result<Vec<(String, String)>> {
         self.paren_list(|p| {
             let mut name = p.label()?;
             while p.eat_punct('.') {

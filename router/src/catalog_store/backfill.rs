@@ -14,14 +14,15 @@ use super::steps;
 use super::store::KvCatalogStore;
 use crate::compiled::entries::{Entries, PageOptions};
 use crate::compiled::span::Target as Wanted;
+use crate::compiled::stored::{bound_insert, contains_nulls, enums, violated_by_some_row};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::CatalogStore;
 use catalog::job::{BuildIndex, Job, Validate};
 use catalog::{IndexDescriptor, TableDescriptor, row::IndexCodec};
-use datum::{Datum, EnumTypes, EvalContext};
+use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::{Bytes, Key, Timestamp, reply::Row, request::Ingest};
-use planner::{CatalogView, PlanKind, Relation, TableRef, plan::Insert};
+use planner::TableRef;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::{Db, Transaction, TxnError, TxnOptions};
@@ -136,12 +137,6 @@ struct Entry {
 
 /// A key of a unique index, and the rows that may have a right to it.
 type Claims = BTreeMap<Key, Vec<Key>>;
-
-pub(super) fn contains_nulls(table: &TableDescriptor, position: usize) -> SqlError {
-    let column = &table.columns[position].name;
-    let text = format!("column \"{column}\" of relation \"{}\" contains null values", table.name);
-    SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(column.clone())
-}
 
 impl PageWork for Fill {
     fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
@@ -367,56 +362,6 @@ enum Rule {
     },
 }
 
-/// A catalog of one table, enough to bind its constraints.
-struct OneTable<'a>(&'a TableRef);
-
-impl CatalogView for OneTable<'_> {
-    fn current_database(&self) -> &str {
-        ""
-    }
-    fn current_user(&self) -> &str {
-        ""
-    }
-    fn search_path(&self) -> Vec<String> {
-        vec!["public".to_owned()]
-    }
-    fn schema_exists(&self, _: &str) -> bool {
-        true
-    }
-    fn relation(&self, _: Option<&str>, _: &str) -> Option<Relation> {
-        Some(Relation::Table(self.0.clone()))
-    }
-    fn table_by_id(&self, id: u32) -> Option<TableRef> {
-        (id == self.0.id).then(|| self.0.clone())
-    }
-    fn schema_name(&self, _: u32) -> Option<String> {
-        Some("public".to_owned())
-    }
-    fn role(&self, _: &str) -> Option<Arc<catalog::RoleDescriptor>> {
-        None
-    }
-    fn enums(&self) -> EnumTypes {
-        enums(&self.0.descriptor)
-    }
-}
-
-pub(super) fn enums(table: &TableDescriptor) -> EnumTypes {
-    let mut out = EnumTypes::default();
-    table.enums.iter().for_each(|used| out.insert(used.enum_type()));
-    out
-}
-
-/// How writers compute and check a row, and where in the descriptor the columns of that row are.
-pub(super) fn bound_insert(table: &TableRef) -> SqlResult<(Insert, Vec<usize>)> {
-    let unbound = || SqlError::internal(format!("an insertion into table {} was not bound", table.id));
-    let statements = planner::parse("INSERT INTO t DEFAULT VALUES")?;
-    let plan = planner::bind(statements.first().ok_or_else(unbound)?, &OneTable(table), &[])?;
-    let PlanKind::Insert(insert) = plan.kind else { return Err(unbound()) };
-    let position = |id: &u32| table.descriptor.columns.iter().position(|c| c.id == *id);
-    let positions = insert.columns.iter().map(position).collect::<Option<Vec<_>>>().ok_or_else(unbound)?;
-    Ok((*insert, positions))
-}
-
 fn bound_check(table: &TableRef, name: &str) -> SqlResult<Rule> {
     let (insert, positions) = bound_insert(table)?;
     let check = insert.checks.iter().find(|c| c.name == name);
@@ -451,13 +396,7 @@ impl Validation {
                     let seen: Vec<Datum> = positions.iter().map(|p| row[*p].clone()).collect();
                     let holds = planner::eval(condition, &seen, &[], &[], &ctx)?;
                     if holds.as_bool() == Some(false) {
-                        let text = format!(
-                            "check constraint \"{name}\" of relation \"{}\" is violated by some row",
-                            self.table.name
-                        );
-                        return Err(
-                            SqlError::new(SqlState::CHECK_VIOLATION, text).with_constraint(name.clone())
-                        );
+                        return Err(violated_by_some_row(&self.table, name));
                     }
                 }
             }

@@ -47,7 +47,7 @@ async fn descriptors(txn: &Transaction) -> SqlResult<Vec<Descriptor>> {
         let page = txn.scan(next, ScanOptions { keys_max: LOAD_PAGE_ROWS, ..Default::default() }).await?;
         for row in &page.rows {
             let id = row.key.last_chunk::<4>().map_or(0, |b| u32::from_be_bytes(*b));
-            out.push(Descriptor::decode_checked(id, &row.value)?);
+            out.push(Descriptor::decode_checked(id, &row.value)?.seen_by(txn.id()));
         }
         span = page.resume;
     }
@@ -68,7 +68,7 @@ pub async fn overlay(
     let keys: Vec<Key> = changed.iter().map(|id| reserved::descriptor_key(*id)).collect();
     for (id, found) in changed.into_iter().zip(txn.get_many(&keys).await?) {
         match found {
-            Some(bytes) => snapshot.put(Descriptor::decode_checked(id, &bytes)?),
+            Some(bytes) => snapshot.put(Descriptor::decode_checked(id, &bytes)?.seen_by(txn.id())),
             None => snapshot.remove(id),
         }
     }
@@ -231,7 +231,7 @@ impl<'a> Editor<'a> {
         if let Some(old) = self.snapshot().entry(id) {
             descriptor.version = old.version + 1;
         }
-        self.txn.put(reserved::descriptor_key(id), descriptor.encode_to_vec()).await?;
+        self.txn.put(reserved::descriptor_key(id), descriptor.clone().into_stored().encode_to_vec()).await?;
         self.bump().await?;
         self.touched.insert(id);
         Arc::make_mut(&mut self.catalog.snapshot).put(descriptor);
@@ -243,9 +243,28 @@ impl<'a> Editor<'a> {
     /// 42704: such a type is gone.
     pub async fn put_table(&mut self, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
         if !table.dropped {
+            super::ddl::draft::reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
         }
         self.put(id, DescriptorKind::Table(table)).await
+    }
+
+    /// A copy of a table's descriptor with the edits so far.
+    pub fn table_to_edit(&self, id: u32) -> SqlResult<TableDescriptor> {
+        let table =
+            self.snapshot().table(id).ok_or_else(|| SqlError::internal(format!("table {id} is gone")))?;
+        Ok((*table.descriptor).clone())
+    }
+
+    /// Reads the present beside the transaction, which then need not prove at its commit that the rows are unchanged.
+    pub fn outside_reader(&self) -> Transaction {
+        self.db.begin(txn::TxnOptions {
+            name: "stored rows".to_owned(),
+            start: Some(self.db.clock().now().to_timestamp()),
+            principal: self.session.catalog.user.to_string(),
+            catalog_version: self.session.catalog.snapshot.version,
+            ..Default::default()
+        })
     }
 
     fn used_enums(&self, table: &TableDescriptor) -> SqlResult<Vec<UsedEnum>> {
@@ -254,6 +273,10 @@ impl<'a> Editor<'a> {
         let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
         let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
         ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
+        if let Some(rewrite) = &table.rewrite {
+            ids.extend(table.enums.iter().map(|used| used.type_id));
+            ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
+        }
         let used = |id: u32| match self.snapshot().enum_by_id(id) {
             Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
             // A column that is on its way out outlives its type.
@@ -450,7 +473,11 @@ impl<'a> Editor<'a> {
     /// Whether a relation or index of that name is in the schema.
     pub fn name_taken(&self, schema_id: u32, name: &str) -> bool {
         let database = self.session.database_id;
+        let will_have = |table: &TableDescriptor| {
+            table.schema_id == schema_id && !table.is_draft() && table.other_indexes().any(|i| i.name == name)
+        };
         self.snapshot().relation(database, schema_id, name).is_some()
+            || self.snapshot().rewritten_tables().iter().any(|table| will_have(&table.descriptor))
             || self.snapshot().index(database, schema_id, name).is_some()
     }
     /// `{table}_{columns}_{suffix}`, shortened to 63 bytes and numbered as PostgreSQL does, free in the schema and in `also`.

@@ -105,7 +105,7 @@ fn later(done: SqlResult<()>) -> bool {
 
 /// Ids of indexes that a table had once.
 fn missing(table: &TableDescriptor) -> impl Iterator<Item = u32> + use<> {
-    let there: BTreeSet<u32> = table.all_indexes().map(|i| i.id).collect();
+    let there: BTreeSet<u32> = table.all_indexes().chain(table.other_indexes()).map(|i| i.id).collect();
     (1..table.next_index_id).filter(move |id| !there.contains(id))
 }
 

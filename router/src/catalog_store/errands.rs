@@ -11,7 +11,7 @@
 
 use super::pass::Part;
 use super::store::KvCatalogStore;
-use super::{backfill, fill_column, jobs, place_rows, regions, replace_module, steps};
+use super::{backfill, fill_column, jobs, place_rows, regions, replace_module, rewrite_tables, steps};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::job::{Errand, Job, JobDetails};
 use catalog::reserved;
@@ -353,6 +353,7 @@ async fn work_in(store: &KvCatalogStore, job: &Job, part: Part) -> SqlResult<()>
         Some(JobDetails::PlaceRows(place)) => place_rows::place_in(store, part, place).await,
         Some(JobDetails::ChangeRegion(change)) => regions::look_in(store, part, change).await,
         Some(JobDetails::ReplaceModule(replace)) => replace_module::look_in(store, part, replace).await,
+        Some(JobDetails::RewriteTables(_)) => rewrite_tables::work_in(store, part).await,
         Some(JobDetails::DropIndex(_)) => Ok(()),
         None => Err(steps::unknown_kind(job)),
     }

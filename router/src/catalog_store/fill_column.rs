@@ -5,11 +5,12 @@
 //!
 //! Of a column that must not be NULL and has no value for such rows it sees that there are none.
 
-use super::backfill::{bound_insert, contains_nulls, enums, validate_in};
+use super::backfill::validate_in;
 use super::errands;
 use super::pass::{self, PageWork, Part};
 use super::steps;
 use super::store::KvCatalogStore;
+use crate::compiled::stored::{bound_insert, contains_nulls, enums};
 use crate::error::SqlResult;
 use catalog::job::{AdvanceColumn, Job, Validate};
 use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved, row::IndexCodec};
@@ -37,7 +38,7 @@ pub async fn fill_in(store: &KvCatalogStore, part: Part, advance: &AdvanceColumn
     let (table_id, column_id) = (advance.table_id, advance.column_id);
     let Some(table) = unfilled(store, advance).await? else { return Ok(()) };
     if table.column(column_id).is_some_and(|c| c.generated_sql.is_none()) {
-        let no_null = Validate { table_id, constraint_oid: 0, column_id };
+        let no_null = Validate { table_id, column_id, ..Default::default() };
         return validate_in(store, part, &no_null).await;
     }
     let source = IndexCodec::new(table_id, &table, &table.primary)?;

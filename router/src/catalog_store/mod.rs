@@ -22,6 +22,8 @@ mod backfill;
 mod fill_column;
 mod place_rows;
 mod replace_module;
+mod rewrite_rows;
+mod rewrite_tables;
 mod regions;
 mod errands;
 mod erase;

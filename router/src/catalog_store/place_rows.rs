@@ -9,7 +9,6 @@
 //! As long as a job may go either way, a new row must do for both policies (`TableDescriptor::residency_change`). So whichever is in force
 //! at the end takes all rows that there are.
 
-use super::backfill::{bound_insert, enums};
 use super::errands;
 use super::jobs;
 use super::pass::{self, PageWork, Part};
@@ -17,6 +16,7 @@ use super::steps;
 use super::store::KvCatalogStore;
 use crate::compiled::eval::Env;
 use crate::compiled::generate::compute_by;
+use crate::compiled::stored::{bound_insert, enums};
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult, SqlState, came_of};
 use crate::policy::{self, PolicyModule, Purpose};

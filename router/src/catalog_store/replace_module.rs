@@ -11,7 +11,6 @@
 //! new version refuses, after the first one has passed; without `agree` after the switch, a new row could lie where a router before it does
 //! not look, and a job that is taken back while rows move could leave some that the old version refuses.
 
-use super::backfill::{bound_insert, enums};
 use super::jobs::{self, locked};
 use super::pass::{self, PageWork, Part};
 use super::place_rows::{self, Candidate};
@@ -19,6 +18,7 @@ use super::steps;
 use super::store::KvCatalogStore;
 use crate::compiled::eval::Env;
 use crate::compiled::generate::compute_by;
+use crate::compiled::stored::{bound_insert, enums};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{self, PolicyModule};
 use crate::seam::CatalogStore;

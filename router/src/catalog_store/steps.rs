@@ -18,6 +18,7 @@ use super::jobs;
 use super::place_rows;
 use super::regions;
 use super::replace_module;
+use super::rewrite_tables;
 use super::store::KvCatalogStore;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::CatalogStore;
@@ -59,7 +60,16 @@ async fn last_step(
     job: u64,
     change: impl Fn(&mut TableDescriptor) -> bool + Send + Sync + Clone + 'static,
 ) -> SqlResult<()> {
-    while !edit(store, &[table_id], Some(job), of_table(change.clone())).await? {
+    last_step_on(store, &[table_id], job, of_table(change)).await
+}
+/// A last step for whatever has these ids.
+pub async fn last_step_on(
+    store: &Arc<KvCatalogStore>,
+    ids: &[u32],
+    job: u64,
+    change: impl Fn(&mut DescriptorKind) -> bool + Send + Sync + Clone + 'static,
+) -> SqlResult<()> {
+    while !edit(store, ids, Some(job), change.clone()).await? {
         store.wishes.notify_waiters();
         tokio::time::sleep(jobs::WATCH).await;
     }
@@ -211,7 +221,10 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<()> {
             }
             fill_column::fill(store, job, advance).await?;
             last_step(store, advance.table_id, job.id, move |t| {
-                t.columns.iter_mut().filter(|c| c.id == column_id).for_each(|c| c.state = Public as i32);
+                t.columns
+                    .iter_mut()
+                    .filter(|c| c.id == column_id && !super::ddl::is_dropping(c))
+                    .for_each(|c| c.state = Public as i32);
                 forget(t)
             })
             .await
@@ -232,6 +245,7 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<()> {
             last_step(store, place.table_id, job.id, settle).await
         }
         Some(JobDetails::ReplaceModule(replace)) => replace_module::replace(store, job, replace).await,
+        Some(JobDetails::RewriteTables(_)) => rewrite_tables::run(store, job).await,
         None => Err(unknown_kind(job)),
     }
 }
@@ -242,7 +256,7 @@ pub fn unknown_kind(job: &Job) -> SqlError {
 
 /// The new primary index takes the place of the old one, and the indexes that refer to it those of their predecessors.
 /// What was replaced is kept right for readers at the version before.
-fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
+pub fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
     let Some(new) = table.new_primary.take_if(|p| p.id == index_id) else { return false };
     let mut old = std::mem::replace(&mut table.primary, new);
     let old_id = old.id;
@@ -273,7 +287,7 @@ fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
 }
 
 /// What the swap has replaced goes, with the hidden row id.
-fn forget_old_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
+pub fn forget_old_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
     if table.primary.id != index_id {
         return false;
     }
@@ -349,13 +363,19 @@ pub async fn revert(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<bool> {
             step(store, advance.table_id, move |t| {
                 let before = t.columns.len();
                 t.columns.retain(|c| c.id != column_id || c.is_public());
-                t.columns.len() != before
+                let is_gone = t.columns.len() != before;
+                // The same transaction may have indexed it.
+                t.indexes.retain(|index| !is_gone || !index.holds_column(column_id));
+                is_gone
             })
             .await?;
             if end_public(store, job).await? {
                 return Ok(false);
             }
             step(store, advance.table_id, forget_job(job.id)).await
+        }
+        Some(JobDetails::Validate(validate)) if validate.keeps_constraint => {
+            step(store, validate.table_id, forget_job(job.id)).await
         }
         Some(JobDetails::Validate(validate)) => {
             let (oid, column_id) = (validate.constraint_oid, validate.column_id);
@@ -376,6 +396,7 @@ pub async fn revert(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<bool> {
             return Ok(is_back);
         }
         Some(JobDetails::ReplaceModule(replace)) => return replace_module::revert(store, job, replace).await,
+        Some(JobDetails::RewriteTables(tables)) => return rewrite_tables::revert(store, job, tables).await,
         // What is half gone goes on going.
         Some(JobDetails::DropIndex(_) | JobDetails::AdvanceColumn(_)) => {
             return run(store, job).await.map(|()| false);

@@ -1,5 +1,6 @@
 //! A table at one version, ready to read and write: the codecs of its indexes, and its constraints' errors.
 
+use super::rewrite::mirror::Mirror;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{WRITTEN, Watch};
 use catalog::descriptor::ElementState;
@@ -38,12 +39,14 @@ pub struct TableCodec {
     /// Position of the hidden row id, if that is the key of a primary index.
     pub row_id: Option<usize>,
     watch: Option<Watch>,
+    /// Set while writes must go to a second shape of the table, too.
+    pub(super) mirror: Option<Box<Mirror>>,
 }
 
 impl TableCodec {
     /// # Errors
     /// The descriptor is malformed.
-    pub fn new(table: &TableRef) -> Result<TableCodec, CatalogError> {
+    pub fn new(table: &TableRef) -> SqlResult<TableCodec> {
         let d = &table.descriptor;
         let entry = |index: &IndexDescriptor| {
             let holds_rows =
@@ -86,7 +89,7 @@ impl TableCodec {
             .collect();
         let row_id = d.columns.iter().position(|c| Some(c.id) == row_id);
         let watch = Watch::of(table.id, d);
-        Ok(TableCodec { table: table.clone(), indexes, not_null, row_id, watch })
+        Ok(TableCodec { table: table.clone(), indexes, not_null, row_id, watch, mirror: Mirror::of(table)? })
     }
     /// Lets a policy that is only watched be asked about a row that a statement has written. Returns at once.
     pub fn show_written(&self, row: &[Datum], ctx: &EvalContext) {
@@ -141,6 +144,9 @@ impl TableCodec {
 
     /// 23505 for the entry at `key` of the index numbered `tag`.
     pub fn unique_violation(&self, tag: u64, key: &Key, ctx: &EvalContext) -> SqlError {
+        if let Some((mirror, tag)) = self.mirror.as_ref().zip(tag.checked_sub(self.indexes.len() as u64)) {
+            return mirror.codec().unique_violation(tag, key, ctx);
+        }
         let Some(index) = usize::try_from(tag).ok().and_then(|t| self.indexes.get(t)) else {
             return SqlError::internal(format!("a conditional write with unknown tag {tag} failed"));
         };
@@ -159,7 +165,12 @@ impl TableCodec {
         }
     }
     /// Names and values of an index key, as messages print them.
-    fn describe_key(&self, index: &IndexEntry, key: &Key, ctx: &EvalContext) -> Option<(String, String)> {
+    pub(super) fn describe_key(
+        &self,
+        index: &IndexEntry,
+        key: &Key,
+        ctx: &EvalContext,
+    ) -> Option<(String, String)> {
         let columns = &self.descriptor().columns;
         let mut values = vec![Datum::Null; columns.len()];
         // Only key columns are wanted, and an empty row is a valid value.

@@ -55,7 +55,7 @@ impl TableCodec {
                 txn.put(key, value).await?;
             }
         }
-        Ok(())
+        self.write_mirror(txn, None, Some(row)).await
     }
     /// Demands that no other region has a new key of an index.
     async fn require_unique(&self, txn: &Transaction, tag: usize, key: &Key, row: &[Datum]) -> SqlResult<()> {
@@ -77,7 +77,7 @@ impl TableCodec {
         for index in &self.indexes {
             self.take_out(txn, index, row).await?;
         }
-        Ok(())
+        self.write_mirror(txn, Some(row), None).await
     }
     async fn take_out(&self, txn: &Transaction, index: &IndexEntry, row: &[Datum]) -> SqlResult<()> {
         let key = index.codec.encode_key(row)?;
@@ -155,6 +155,18 @@ impl TableCodec {
                 txn.put(new_key, new_value).await?;
             }
         }
-        Ok(())
+        self.write_mirror(txn, Some(old), Some(new)).await
+    }
+
+    async fn write_mirror(
+        &self,
+        txn: &Transaction,
+        old: Option<&[Datum]>,
+        new: Option<&[Datum]>,
+    ) -> SqlResult<()> {
+        match &self.mirror {
+            Some(mirror) => Box::pin(mirror.write(txn, old, new)).await,
+            None => Ok(()),
+        }
     }
 }

@@ -55,13 +55,15 @@ impl Session {
             })
             .collect();
         let binary = plan.options.format == CopyFormat::Binary;
+        // Once the client sends rows, the statement cannot be planned again.
+        self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         backend::copy_response(&mut wire.out, true, binary, columns.len());
         wire.flush().await?;
         let mut input = Input::default();
         let mut attempt = 0;
         let rows = loop {
             attempt += 1;
-            self.use_catalog(&catalog.snapshot).await?;
+            self.use_tables(&compiled.plan, &catalog.snapshot).await?;
             let txn = self.transaction();
             txn.begin_statement();
             let job = CopyJob {

@@ -24,6 +24,7 @@ mod cursor;
 pub mod parameter;
 mod planning;
 mod prepared;
+mod rewrite;
 mod run;
 pub mod settings;
 pub mod shared;
@@ -161,6 +162,7 @@ impl Session {
             interval_style: d.interval_style,
             bytea_escape: d.bytea_escape,
             extra_float_digits: d.extra_float_digits,
+            entropy: None,
             transaction_micros: if self.txn.block == transaction::Block::None {
                 now
             } else {
@@ -281,6 +283,7 @@ impl Session {
             role_id: self.user_id,
             search_path: catalog.search_path.to_vec(),
             statement: text.clone(),
+            in_block: self.in_block(),
             catalog: catalog.clone(),
             eval: self.eval_context(),
         }

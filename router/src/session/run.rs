@@ -397,7 +397,7 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> SqlResult<Source> {
-        self.use_catalog(&catalog.snapshot).await?;
+        self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.transaction();
         self.txn.statement_start = Some(txn.savepoint());
         txn.begin_statement();

@@ -36,6 +36,8 @@ pub struct TxnContext {
     /// The catalog with this transaction's own changes.
     pub overlay: Option<Arc<CatalogSnapshot>>,
     pub jobs: Vec<u64>,
+    /// Ids and versions of the drafts whose rows it has copied.
+    pub copied_drafts: Vec<(u32, u64)>,
     pub catalog_changed: bool,
     /// Temporary tables that go when it commits.
     pub drop_at_commit: Vec<ObjectName>,
@@ -251,6 +253,7 @@ impl Session {
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         if self.txn.catalog_changed {
+            self.txn.copied_drafts.clear();
             // Which of the changes remain is in the transaction: read it again.
             self.txn.overlay = None;
             self.catalog = None;

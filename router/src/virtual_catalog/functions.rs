@@ -50,7 +50,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         // Collations, classes and families are in pg_catalog only, which every search path has.
         "pg_collation_is_visible" | "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {
-            None | Some("pg_class") => comment(catalog, first, 0),
+            None | Some("pg_class") if catalog.snapshot.table(first).is_some() => comment(catalog, first, 0),
+            None | Some("pg_class") => text(relations::element_comment(catalog, relations::PG_CLASS, first)),
+            Some("pg_constraint") => {
+                text(relations::element_comment(catalog, relations::PG_CONSTRAINT, first))
+            }
             Some(_) => Datum::Null,
         },
         "col_description" => comment(catalog, first, arg_oid(args, 1)),

@@ -9,8 +9,8 @@ use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescri
 use datum::{Datum, SqlType, TypeId as T};
 use std::sync::Arc;
 
-const PG_CLASS: u32 = 1259;
-const PG_CONSTRAINT: u32 = 2606;
+pub const PG_CLASS: u32 = 1259;
+pub const PG_CONSTRAINT: u32 = 2606;
 const PG_ATTRDEF: u32 = 2604;
 const AM_HEAP: u32 = 2;
 const AM_BTREE: u32 = 403;
@@ -291,8 +291,25 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
+/// The comments on a table's indexes and constraints, each with the OIDs of its catalog and of its object.
+fn element_comments(table: &TableDescriptor) -> impl Iterator<Item = (u32, u32, &String)> {
+    let indexes =
+        shown_indexes(table).filter_map(|i| Some((PG_CLASS, i.oid, table.index_comments.get(&i.oid)?)));
+    let on_constraint = |(_, oid)| Some((PG_CONSTRAINT, oid, table.constraint_comments.get(&oid)?));
+    indexes.chain(table.constraints().filter_map(on_constraint))
+}
+
+/// The comment on an index or a constraint.
+pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option<String> {
+    let mut all = tables(catalog).flat_map(|(_, table)| element_comments(table));
+    all.find(|comment| (comment.0, comment.1) == (class, oid)).map(|(_, _, text)| text.clone())
+}
+
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
+        for (class, oid, text) in element_comments(t) {
+            row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });
+        }
         for c in &t.comments {
             row!(rows, {
                 objoid: id, classoid: PG_CLASS, objsubid: i32::from(attnum(c.column_id)), description: &c.text,

@@ -1,39 +1,18 @@
-//! ALTER TABLE. What an older version of the table would misread goes through states by a job; the rest is one edit.
+//! The actions of ALTER TABLE. What an older version of the table would misread goes through states by a job; the rest is one edit.
 
 use super::index::{self, Rows};
-use super::{locality, policy_column, sequence, table as create_table};
-use crate::catalog_store::editor::{Editor, undefined_table};
+use super::{draft, keys, locality, policy_column, sequence, table as create_table};
+use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{self, Purpose};
 use catalog::{
     ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor,
     descriptor::ElementState,
-    job::{AdvanceColumn, BuildIndex, JobDetails, Validate},
+    job::{AdvanceColumn, JobDetails, Validate},
 };
 use datum::{Datum, SqlType, TypeId};
-use planner::parse::ddl::{AlterTable, ColumnDef, ObjectName, TableConstraint};
+use planner::parse::ddl::{AlterTable, ColumnDef, TableConstraint};
 use planner::parse::stored::{names_column, rename_columns};
-
-pub async fn alter(
-    edit: &mut Editor<'_>,
-    name: &ObjectName,
-    if_exists: bool,
-    actions: &[AlterTable],
-) -> SqlResult<()> {
-    let Some((id, found)) = edit.find_table(name)? else {
-        if if_exists {
-            edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
-            return Ok(());
-        }
-        return Err(undefined_table(name));
-    };
-    edit.must_own(found.owner, "table", &found.name)?;
-    for action in actions {
-        let table = edit.snapshot().table(id).ok_or_else(|| undefined_table(name))?;
-        one(edit, id, (*table.descriptor).clone(), action).await?;
-    }
-    Ok(())
-}
 
 fn no_column(table: &TableDescriptor, column: &str) -> SqlError {
     SqlError::new(
@@ -42,14 +21,16 @@ fn no_column(table: &TableDescriptor, column: &str) -> SqlError {
     )
 }
 
-fn position(table: &TableDescriptor, column: &str) -> SqlResult<usize> {
+/// Finds a column that a schema change may name. One that is being added counts, unless a job has yet to compute it.
+pub fn position(table: &TableDescriptor, column: &str) -> SqlResult<usize> {
     let own = |id: u32| Some(id) == table.row_id() || id == table.primary.shard_column_id;
-    let shown = |c: &ColumnDescriptor| c.is_public() && !own(c.id);
+    let shown =
+        |c: &ColumnDescriptor| (c.is_public() || !is_dropping(c) && c.generated_sql.is_none()) && !own(c.id);
     let found = table.columns.iter().position(|c| shown(c) && c.name == column);
     found.ok_or_else(|| no_column(table, column))
 }
 
-async fn one(
+pub async fn one(
     edit: &mut Editor<'_>,
     id: u32,
     mut table: TableDescriptor,
@@ -67,6 +48,12 @@ async fn one(
     if concerns_policy {
         index::policy_must_rest(&table)?;
     }
+    if matches!(
+        action,
+        AlterTable::SetLocality(_) | AlterTable::SetResidency { .. } | AlterTable::DropResidency(_)
+    ) {
+        index::rewrite_must_rest(&table)?;
+    }
     match action {
         AlterTable::AddColumn { column, if_not_exists, constraints } => {
             return add_column(edit, id, table, column, *if_not_exists, constraints).await;
@@ -74,25 +61,8 @@ async fn one(
         AlterTable::DropColumn { name, if_exists, cascade } => {
             return drop_column(edit, id, table, name, *if_exists, *cascade).await;
         }
-        AlterTable::AlterColumnType { name, ty, using_sql, .. } => {
-            let at = position(&table, name)?;
-            let old = table.columns[at].sql_type();
-            if old != *ty
-                && let Some(reader) = generated_from(&table, name)?.first()
-            {
-                let what = "cannot alter type of a column used by a generated column";
-                return Err(SqlError::unsupported(what)
-                    .with_detail(format!("Column \"{name}\" is used by generated column \"{reader}\".")));
-            }
-            if using_sql.is_some() || !keeps_rows(old, *ty) {
-                return Err(SqlError::unsupported(format!(
-                    "ALTER COLUMN TYPE from {old} to {ty} rewrites rows and is not supported"
-                ))
-                .with_hint("Add a new column, fill it by UPDATE, and drop the old one."));
-            }
-            table.columns[at].type_oid = ty.id.0;
-            table.columns[at].typmod = ty.typmod;
-        }
+        // `column_type` changes all types of a statement together.
+        AlterTable::AlterColumnType { .. } => return Ok(()),
         AlterTable::SetDefault { column, sql } => {
             let at = position(&table, column)?;
             not_generated(&table, at)?;
@@ -143,7 +113,8 @@ async fn one(
             if !table.columns[at].not_null {
                 table.columns[at].not_null = true;
                 let column_id = table.columns[at].id;
-                validate(edit, id, &mut table, 0, column_id).await?;
+                validate(edit, &mut table, Validate { table_id: id, column_id, ..Default::default() })
+                    .await?;
             }
         }
         AlterTable::DropNotNull { column } => {
@@ -219,6 +190,18 @@ async fn one(
             edit.put_table(id, table).await?;
             return create_table::forget(edit, sequence).await;
         }
+        AlterTable::AlterIdentity { column, always, options } => {
+            let at = position(&table, column)?;
+            let ColumnDescriptor { identity, owned_sequence, .. } = table.columns[at];
+            let Some((_, owned)) = edit.snapshot().sequence(owned_sequence).filter(|_| identity != 0) else {
+                let text =
+                    format!("column \"{column}\" of relation \"{}\" is not an identity column", table.name);
+                return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+            };
+            let owned = (**owned).clone();
+            sequence::set_options(edit, owned_sequence, owned, options).await?;
+            table.columns[at].identity = always.map_or(identity, |always| if always { 1 } else { 2 });
+        }
         AlterTable::AddConstraint(constraint) => return add_constraint(edit, id, table, constraint).await,
         AlterTable::DropConstraint { name, if_exists, .. } => {
             return drop_constraint(edit, id, table, name, *if_exists).await;
@@ -231,11 +214,18 @@ async fn one(
                 .cloned()
                 .ok_or_else(|| no_constraint(&table, name))?;
             if check.not_valid {
-                validate(edit, id, &mut table, check.oid, 0).await?;
+                let rule = Validate {
+                    table_id: id,
+                    constraint_oid: check.oid,
+                    column_id: 0,
+                    keeps_constraint: true,
+                };
+                validate(edit, &mut table, rule).await?;
             }
         }
         AlterTable::RenameColumn { from, to } => {
-            let at = position(&table, from)?;
+            let at = position(&table, from)
+                .map_err(|e| SqlError::new(e.code(), format!("column \"{from}\" does not exist")))?;
             if table.columns.iter().any(|c| c.name == *to) {
                 return Err(SqlError::new(
                     SqlState::DUPLICATE_COLUMN,
@@ -255,6 +245,7 @@ async fn one(
             table.columns[at].name.clone_from(to);
         }
         AlterTable::RenameConstraint { from, to } => {
+            keys::check_rename(edit, &table, from, to)?;
             let names = table.checks.iter_mut().map(|c| &mut c.name);
             let indexes =
                 std::iter::once(&mut table.primary).chain(&mut table.indexes).filter(|i| i.constraint);
@@ -291,32 +282,21 @@ async fn one(
             return policy_column::drop_residency(edit, id, table, call.as_ref()).await;
         }
         AlterTable::Owner { to } => table.owner = edit.role(to)?.0,
-        AlterTable::NoEffect { .. } => return Ok(()),
+        AlterTable::NoEffect { column, index } => {
+            column.iter().try_for_each(|column| position(&table, column).map(drop))?;
+            return index.iter().try_for_each(|index| keys::index_named(&table, index).map(drop));
+        }
     }
     edit.put_table(id, table).await
 }
 
 /// Whether a column says where a row lives, or will when a new primary index is there.
-fn says_region(table: &TableDescriptor, column_id: u32) -> bool {
+pub fn says_region(table: &TableDescriptor, column_id: u32) -> bool {
     table.all_indexes().any(|i| !i.partitions.is_empty() && i.region_column_id == column_id)
 }
 
-/// Whether stored rows of the old type are rows of the new one.
-fn keeps_rows(old: SqlType, new: SqlType) -> bool {
-    if old == new {
-        return true;
-    }
-    match (old.id, new.id) {
-        (TypeId::VARCHAR, TypeId::TEXT) => true,
-        (TypeId::VARCHAR, TypeId::VARCHAR) => new.typmod < 0 || (old.typmod >= 0 && new.typmod >= old.typmod),
-        (TypeId::TEXT, TypeId::VARCHAR) => new.typmod < 0,
-        (TypeId::NUMERIC, TypeId::NUMERIC) => new.typmod < 0,
-        _ => false,
-    }
-}
-
 /// Names of the generated columns that are computed from `column`.
-fn generated_from(table: &TableDescriptor, column: &str) -> SqlResult<Vec<String>> {
+pub fn generated_from(table: &TableDescriptor, column: &str) -> SqlResult<Vec<String>> {
     let mut out = Vec::new();
     for c in &table.columns {
         if let Some(sql) = &c.generated_sql
@@ -371,7 +351,7 @@ async fn add_column(
         ));
     }
     let rows = index::stored_rows(edit, &table, id).await?;
-    let fresh = edit.created.contains(&id);
+    let fresh = edit.created.contains(&id) || table.is_draft();
     if rows == Rows::Some && (def.serial || def.identity.is_some()) {
         return Err(SqlError::unsupported(
             "adding a serial or identity column to a table with rows is not supported",
@@ -380,19 +360,14 @@ async fn add_column(
             "Add the column without it, fill it by UPDATE, then ALTER COLUMN ... SET DEFAULT nextval(...).",
         ));
     }
-    if def.generated.is_some() && fresh && rows == Rows::Some {
-        return Err(SqlError::unsupported(
-            "adding a generated column to a table with rows in the transaction that made it is not supported",
-        )
-        .with_hint("Commit the transaction first."));
-    }
     if table.new_primary.is_some() {
         return Err(being_built(&table, "primary key"));
     }
     let state = if fresh { ElementState::Public } else { ElementState::WriteOnly };
     let column_id = create_table::add_column(edit, id, &mut table, def, state).await?;
-    // The job computes the values of a generated column.
-    if (rows != Rows::None || !fresh) && def.generated.is_none() {
+    if table.is_draft() {
+        draft::fill_column(edit, &mut table, column_id)?;
+    } else if (rows != Rows::None || !fresh) && def.generated.is_none() {
         let value = match &def.default_sql {
             Some(sql) => match default_value(edit, sql, def.ty) {
                 // Of rows that come meanwhile the job says it.
@@ -424,12 +399,6 @@ async fn add_column(
     }
     edit.put_table(id, table).await?;
     for constraint in constraints {
-        if !fresh {
-            return Err(SqlError::unsupported(
-                "a constraint within ADD COLUMN is not supported on a table that exists",
-            )
-            .with_hint("Add the column first, then the constraint."));
-        }
         let table = edit.snapshot().table(id).expect("it was just written");
         Box::pin(add_constraint(edit, id, (*table.descriptor).clone(), constraint)).await?;
     }
@@ -437,7 +406,7 @@ async fn add_column(
 }
 
 /// What rows from before the column hold: the default, evaluated once. A volatile default would have to differ by row.
-fn default_value(edit: &Editor<'_>, sql: &str, ty: SqlType) -> SqlResult<Datum> {
+pub fn default_value(edit: &Editor<'_>, sql: &str, ty: SqlType) -> SqlResult<Datum> {
     let unbound = || SqlError::internal(format!("the default {sql} was not bound"));
     let statements = planner::parse(&format!("SELECT CAST(({sql}) AS {ty})"))?;
     let plan = planner::bind(statements.first().ok_or_else(unbound)?, &edit.catalog, &[])?;
@@ -520,11 +489,6 @@ fn droppable(table: &TableDescriptor, name: &str) -> SqlResult<ColumnDescriptor>
     if policy::all_uses(table).any(|used| says_where(&used)) {
         return refuse("a policy is asked about it for rows", "ALTER TABLE ... DROP RESIDENCY first.");
     }
-    if table.primary.columns.iter().any(|c| c.column_id == column.id) {
-        return Err(SqlError::unsupported(format!(
-            "dropping column \"{name}\" of the primary key is not supported"
-        )));
-    }
     Ok(column)
 }
 
@@ -533,6 +497,9 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
     let mut table = (*edit.snapshot().table(id).expect("its column is being dropped").descriptor).clone();
     let column = droppable(&table, name)?;
     // Constraints over the column go with it, as in PostgreSQL.
+    if table.primary.holds_column(column.id) {
+        keys::drop_primary_key(edit, &mut table)?;
+    }
     let mut kept = Vec::new();
     for check in std::mem::take(&mut table.checks) {
         if !names_column(&check.check_sql, name)? {
@@ -540,14 +507,8 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
         }
     }
     table.checks = kept;
-    let with_it: Vec<u32> = table
-        .indexes
-        .iter()
-        .filter(|i| {
-            i.columns.iter().any(|c| c.column_id == column.id) || i.stored_column_ids.contains(&column.id)
-        })
-        .map(|i| i.id)
-        .collect();
+    let with_it: Vec<u32> =
+        table.indexes.iter().filter(|i| i.holds_column(column.id)).map(|i| i.id).collect();
     edit.put_table(id, table).await?;
     for index_id in with_it {
         let table = edit.snapshot().table(id).expect("it was just written");
@@ -557,7 +518,7 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
         create_table::forget(edit, column.owned_sequence).await?;
     }
     let mut table = (*edit.snapshot().table(id).expect("it was just written").descriptor).clone();
-    if edit.created.contains(&id) && index::is_empty(edit, &table, id).await? {
+    if index::is_unfilled(edit, &table, id).await? {
         table.columns.retain(|c| c.id != column.id);
     } else {
         let taken = format!("{DROPPING}{}........", column.id);
@@ -575,19 +536,12 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
     edit.put_table(id, table).await
 }
 
-async fn validate(
-    edit: &mut Editor<'_>,
-    id: u32,
-    table: &mut TableDescriptor,
-    constraint_oid: u32,
-    column_id: u32,
-) -> SqlResult<()> {
-    if edit.created.contains(&id) && index::is_empty(edit, table, id).await? {
-        table.checks.iter_mut().filter(|c| c.oid == constraint_oid).for_each(|c| c.not_valid = false);
+async fn validate(edit: &mut Editor<'_>, table: &mut TableDescriptor, rule: Validate) -> SqlResult<()> {
+    if index::is_unfilled(edit, table, rule.table_id).await? {
+        table.checks.iter_mut().filter(|c| c.oid == rule.constraint_oid).for_each(|c| c.not_valid = false);
         return Ok(());
     }
-    let job =
-        edit.add_job(JobDetails::Validate(Validate { table_id: id, constraint_oid, column_id })).await?;
+    let job = edit.add_job(JobDetails::Validate(rule)).await?;
     table.job_ids.push(job);
     Ok(())
 }
@@ -600,7 +554,13 @@ async fn add_constraint(
 ) -> SqlResult<()> {
     match constraint {
         TableConstraint::PrimaryKey { name, columns, .. } => {
-            add_primary_key(edit, id, table, name.as_deref(), columns).await
+            keys::add_primary_key(edit, id, table, name.as_deref(), columns).await
+        }
+        TableConstraint::UsingIndex { name, primary: true, index } => {
+            keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
+        }
+        TableConstraint::UsingIndex { name, primary: false, index } => {
+            keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
         }
         TableConstraint::Unique { name, columns, include } => {
             let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
@@ -613,49 +573,12 @@ async fn add_constraint(
             check.not_valid = true;
             table.checks.push(check);
             if wanted_valid {
-                validate(edit, id, &mut table, oid, 0).await?;
+                let rule = Validate { table_id: id, constraint_oid: oid, ..Default::default() };
+                validate(edit, &mut table, rule).await?;
             }
             edit.put_table(id, table).await
         }
     }
-}
-
-/// A new primary index is built and swapped in; the hidden row id goes with the old one.
-async fn add_primary_key(
-    edit: &mut Editor<'_>,
-    id: u32,
-    mut table: TableDescriptor,
-    name: Option<&str>,
-    columns: &[String],
-) -> SqlResult<()> {
-    if !table.has_hidden_primary() {
-        return Err(SqlError::new(
-            SqlState::INVALID_TABLE_DEFINITION,
-            format!("multiple primary keys for table \"{}\" are not allowed", table.name),
-        ));
-    }
-    index::must_rest(&table)?;
-    locality::regions_must_rest(&*edit.database()?)?;
-    if edit.created.contains(&id) && index::is_empty(edit, &table, id).await? {
-        let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
-        let primary = index::primary_key(edit, &mut table, name, columns).await?;
-        table.columns.retain(|c| !hidden.contains(&c.id));
-        table.primary = primary;
-        return edit.put_table(id, table).await;
-    }
-    let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
-    let mut primary = index::primary_key(edit, &mut table, name, columns).await?;
-    let made_not_null =
-        nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
-    primary.state = ElementState::DeleteOnly as i32;
-    let index_id = primary.id;
-    table.new_primary = Some(primary);
-    index::refer_to_new_primary(edit, &mut table, index_id).await?;
-    let details =
-        BuildIndex { table_id: id, index_id, new_primary: true, made_not_null, ..Default::default() };
-    let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
-    table.job_ids.push(job);
-    edit.put_table(id, table).await
 }
 
 /// 55000: a change that goes through all rows would miss what the job at work writes.
@@ -688,8 +611,8 @@ async fn drop_constraint(
         return index::remove(edit, id, table, index_id).await;
     }
     if table.primary.name == name && !name.is_empty() {
-        return Err(SqlError::unsupported("dropping a primary key is not supported")
-            .with_hint("Create a new table with the wanted key and copy the rows."));
+        keys::drop_primary_key(edit, &mut table)?;
+        return edit.put_table(id, table).await;
     }
     if if_exists {
         edit.notice(format!("constraint \"{name}\" of relation \"{}\" does not exist, skipping", table.name));

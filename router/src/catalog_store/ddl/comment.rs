@@ -1,20 +1,24 @@
-//! COMMENT ON tables and columns; other objects take none yet.
+//! COMMENT ON tables, columns, indexes and constraints; other objects take none yet.
 
 use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::{TableDescriptor, descriptor::Comment};
-use planner::parse::ddl::CommentObject;
+use planner::parse::ddl::{CommentObject, ObjectName};
+use std::collections::BTreeMap;
 
 pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&str>) -> SqlResult<()> {
     let (name, column) = match on {
         CommentObject::Table(name) => (name, None),
         CommentObject::Column(name, column) => (name, Some(column)),
+        CommentObject::Index(name) => return on_index(edit, name, text).await,
+        CommentObject::Constraint(table, name) => return on_constraint(edit, table, name, text).await,
         CommentObject::Database(_)
         | CommentObject::Schema(_)
-        | CommentObject::Index(_)
         | CommentObject::Sequence(_)
         | CommentObject::Other(_) => {
-            return Err(SqlError::unsupported("COMMENT is supported on tables and columns only"));
+            return Err(SqlError::unsupported(
+                "COMMENT is supported on tables, columns, indexes and constraints only",
+            ));
         }
     };
     let (id, table) = edit
@@ -23,16 +27,42 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
     let mut table: TableDescriptor = (*table).clone();
     let column_id = match column {
         None => 0,
-        Some(column) => table.column_by_name(column).map(|c| c.id).ok_or_else(|| {
-            SqlError::new(
-                SqlState::UNDEFINED_COLUMN,
-                format!("column \"{column}\" of relation \"{}\" does not exist", table.name),
-            )
-        })?,
+        Some(column) => table.columns[super::alter::position(&table, column)?].id,
     };
     table.comments.retain(|c| c.column_id != column_id);
     if let Some(text) = text.filter(|t| !t.is_empty()) {
         table.comments.push(Comment { column_id, text: text.to_owned() });
     }
     edit.put_table(id, table).await
+}
+
+async fn on_index(edit: &mut Editor<'_>, name: &ObjectName, text: Option<&str>) -> SqlResult<()> {
+    let (id, table, _) = edit.find_index(name)?.ok_or_else(|| undefined_table(name))?;
+    edit.must_own(table.owner, "index", &name.name)?;
+
+    let mut edited = (*table).clone();
+    edited.index_comments.retain(|oid, _| table.all_indexes().any(|index| index.oid == *oid));
+    set(&mut edited.index_comments, super::keys::index_named(&table, &name.name)?.oid, text);
+    edit.put_table(id, edited).await
+}
+
+async fn on_constraint(
+    edit: &mut Editor<'_>,
+    table: &ObjectName,
+    name: &str,
+    text: Option<&str>,
+) -> SqlResult<()> {
+    let (id, table) = edit.owned_table(table)?;
+
+    let mut edited = (*table).clone();
+    edited.constraint_comments.retain(|oid, _| table.constraints().any(|(_, own)| own == *oid));
+    set(&mut edited.constraint_comments, super::keys::constraint_oid(&table, name)?, text);
+    edit.put_table(id, edited).await
+}
+
+fn set(comments: &mut BTreeMap<u32, String>, oid: u32, text: Option<&str>) {
+    match text.filter(|text| !text.is_empty()) {
+        Some(text) => comments.insert(oid, text.to_owned()),
+        None => comments.remove(&oid),
+    };
 }

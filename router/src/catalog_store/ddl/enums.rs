@@ -256,8 +256,14 @@ impl Renamed<'_> {
 
 /// Writes a type, and anew the tables that hold its members.
 async fn put(edit: &mut Editor<'_>, id: u32, ty: EnumDescriptor) -> SqlResult<()> {
+    let old = edit.snapshot().enum_by_id(id);
+    let renames_label =
+        old.is_some_and(|old| old.members.len() == ty.members.len() && old.members != ty.members);
     edit.put(id, DescriptorKind::Enum(ty)).await?;
     for (table_id, table) in users(edit, id) {
+        if renames_label {
+            super::index::rewrite_must_rest(&table)?; // its conversion may read or write the label
+        }
         edit.put_table(table_id, table).await?;
     }
     Ok(())
@@ -277,6 +283,12 @@ pub fn dependents(edit: &Editor<'_>, id: u32, except: Option<u32>) -> Vec<String
     let mut out = Vec::new();
     for (_, table) in users(edit, id).into_iter().filter(|(_, t)| Some(t.schema_id) != except) {
         let table_name = &table.name;
+        if table.rewrite.is_some() && !table.is_draft() {
+            out.push(format!(
+                "the running rewrite of table {table_name} depends on type {}",
+                name(TypeId(id))
+            ));
+        }
         for c in table.columns.iter().filter(|c| !is_dropping(c)) {
             if c.enum_id() == Some(id) {
                 let ty = name(TypeId(c.type_oid));

@@ -11,16 +11,34 @@ use catalog::{
 use datum::TypeId;
 use futures::future::try_join_all;
 use planner::parse::ddl::{CreateIndex, ObjectName};
-use txn::{ScanOptions, TxnError, TxnOptions, Values};
+use txn::{ScanOptions, TxnError, Values};
 
 /// Columns of an index key at most, as in PostgreSQL.
 const KEY_COLUMNS_MAX: usize = 32;
 
 fn column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
+    let declared = || super::alter::position(table, name).ok().map(|at| &table.columns[at]);
     let column =
-        planner::column_named(table, name).filter(|c| Some(c.id) != table.row_id()).ok_or_else(|| {
-            SqlError::new(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
-        })?;
+        planner::column_named(table, name).filter(|c| Some(c.id) != table.row_id()).or_else(declared);
+    let column = column.ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
+    })?;
+    must_have_order(column).map(|()| column.id)
+}
+
+/// As `column_id`, for a column of a primary key or unique constraint.
+fn key_column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
+    column_id(table, name).map_err(|mut error| {
+        if error.code() == SqlState::UNDEFINED_COLUMN {
+            error.0.message = format!("column \"{name}\" named in key does not exist");
+        }
+        error
+    })
+}
+
+/// # Errors
+/// 42704: values of the column's type cannot be keys.
+pub fn must_have_order(column: &catalog::ColumnDescriptor) -> SqlResult<()> {
     let no_order = matches!(TypeId(column.type_oid), TypeId::JSON | TypeId::JSON_ARRAY);
     if no_order || TypeId(column.type_oid).category() == 'X' {
         return Err(SqlError::new(
@@ -31,7 +49,7 @@ fn column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
             ),
         ));
     }
-    Ok(column.id)
+    Ok(())
 }
 
 async fn new_index(
@@ -72,8 +90,9 @@ async fn new_index(
 /// 55000: an index or generated column of the table is being built, or its primary index replaced.
 pub fn must_rest(table: &TableDescriptor) -> SqlResult<()> {
     policy_must_rest(table)?;
+    rewrite_must_rest(table)?;
     let building = table.indexes.iter().find(|i| !i.name.is_empty() && !i.is_public());
-    let filling = table.columns.iter().find(|c| c.generated_sql.is_some() && !c.is_public());
+    let filling = table.filling_column();
     let text = match (building, filling, &table.new_primary) {
         (Some(index), ..) => format!("index \"{}\" of table \"{}\" is being built", index.name, table.name),
         (_, Some(c), _) => {
@@ -84,6 +103,17 @@ pub fn must_rest(table: &TableDescriptor) -> SqlResult<()> {
     };
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
         .with_hint("Wait for its job (SHOW JOBS), then try again."))
+}
+/// # Errors
+/// 55000: the table is being rewritten, or will be when this transaction commits.
+pub fn rewrite_must_rest(table: &TableDescriptor) -> SqlResult<()> {
+    let Some(rewrite) = &table.rewrite else { return Ok(()) };
+    let hint = match table.is_draft() {
+        true => "Commit the change that rewrites it first.".to_owned(),
+        false => format!("Wait for job {} (SHOW JOBS), or cancel it, then try again.", rewrite.job_id),
+    };
+    let text = format!("table \"{}\" is being rewritten", table.name);
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
 }
 /// # Errors
 /// 55006: a job changes the table's residency policy.
@@ -117,7 +147,7 @@ pub async fn refer_to_new_primary(
     Ok(())
 }
 
-fn taken(name: &str) -> SqlError {
+pub fn taken(name: &str) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists"))
 }
 
@@ -135,7 +165,7 @@ pub async fn primary_key(
     let name = constraint_name(edit, table, name, "", "pkey")?;
     let mut key = Vec::new();
     for column in columns {
-        let id = column_id(table, column)?;
+        let id = key_column_id(table, column)?;
         if key.iter().any(|c: &IndexColumn| c.column_id == id) {
             return Err(twice(column, "primary key"));
         }
@@ -165,8 +195,11 @@ fn constraint_name(
     let also = names_of(table);
     match name {
         Some(n) if edit.name_taken(table.schema_id, n) || also.iter().any(|a| a == n) => Err(taken(n)),
-        Some(n) => Ok(n.to_owned()),
-        None => Ok(edit.choose_name(table.schema_id, &table.name, columns, suffix, &also)),
+        Some(n) => super::keys::must_be_free(table, n).map(|()| n.to_owned()),
+        None => {
+            let also = [also, table.constraints().map(|(name, _)| name.clone()).collect()].concat();
+            Ok(edit.choose_name(table.schema_id, &table.name, columns, suffix, &also))
+        }
     }
 }
 
@@ -181,7 +214,7 @@ pub async fn unique(
     let name = constraint_name(edit, table, name, &columns.join("_"), "key")?;
     let mut key = Vec::new();
     for column in columns {
-        let id = column_id(table, column)?;
+        let id = key_column_id(table, column)?;
         if key.iter().any(|c: &IndexColumn| c.column_id == id) {
             return Err(twice(column, "unique"));
         }
@@ -218,7 +251,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     }
     let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
     let index = new_index(edit, &mut table, name, create.unique, key, stored).await?;
-    add(edit, table_id, table, index).await
+    add(edit, table_id, table, index).await?;
+    super::draft::end_statement(edit, table_id).await
 }
 
 /// Adds an index: at once to a table that this transaction made, else by a job.
@@ -228,7 +262,7 @@ pub async fn add(
     mut table: TableDescriptor,
     mut index: IndexDescriptor,
 ) -> SqlResult<()> {
-    if edit.created.contains(&table_id) && is_empty(edit, &table, table_id).await? {
+    if is_unfilled(edit, &table, table_id).await? {
         table.indexes.push(index);
         return edit.put_table(table_id, table).await;
     }
@@ -256,6 +290,10 @@ pub enum Rows {
     Some,
 }
 
+/// Whether a change of the table needs no job of its own: it is a draft, or this transaction made it and left it empty.
+pub async fn is_unfilled(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
+    Ok(table.is_draft() || edit.created.contains(&table_id) && is_empty(edit, table, table_id).await?)
+}
 /// Whether the transaction sees no row in the table. Where others have put rows that may not be read here, there are some.
 pub async fn is_empty(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
     Ok(stored_rows(edit, table, table_id).await? == Rows::None)
@@ -263,18 +301,11 @@ pub async fn is_empty(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32)
 pub async fn stored_rows(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<Rows> {
     let (database, region) = (edit.database()?, edit.txn.gateway_region());
     let is_new = edit.created.contains(&table_id);
+    let table = table.rewrite.as_ref().filter(|_| table.is_draft()).map_or(table, |rewrite| &rewrite.other);
     // It must see what it has written itself.
-    let reader = match is_new || edit.txn.has_writes() {
-        true => edit.txn.clone(),
-        // Others write there meanwhile, whatever is seen: this transaction need not prove it when it commits.
-        false => edit.db.begin(TxnOptions {
-            name: "stored rows".to_owned(),
-            start: Some(edit.db.clock().now().to_timestamp()),
-            principal: edit.session.catalog.user.to_string(),
-            catalog_version: edit.session.catalog.snapshot.version,
-            ..Default::default()
-        }),
-    };
+    let has_written =
+        table.domiciles().into_iter().any(|d| edit.txn.may_have_written(&kv::key::table_span(d, table_id)));
+    let reader = if is_new || has_written { edit.txn.clone() } else { edit.outside_reader() };
     let looks = table.primary.domiciles().into_iter().map(|domicile| {
         let (reader, is_hidden) = (&reader, !is_new && database.hides(domicile, region));
         let span = kv::key::index_span(domicile, table_id, table.primary.id);
@@ -331,7 +362,7 @@ pub async fn remove(
     mut table: TableDescriptor,
     index_id: u32,
 ) -> SqlResult<()> {
-    if edit.created.contains(&table_id) {
+    if edit.created.contains(&table_id) || table.is_draft() {
         table.indexes.retain(|i| i.id != index_id);
         return edit.put_table(table_id, table).await;
     }

@@ -6,6 +6,11 @@ pub use database::{public_database, public_schema};
 mod schema;
 mod table;
 mod alter;
+pub use alter::is_dropping;
+mod alter_statement;
+mod column_type;
+pub mod draft;
+mod keys;
 mod index;
 mod locality;
 pub use locality::check_by_row;
@@ -101,7 +106,7 @@ pub async fn execute(
             if actions.iter().any(asks) {
                 modules.provide(edit.snapshot(), Reader::Transaction(edit.txn)).await?;
             }
-            alter::alter(edit, name, *if_exists, actions).await?;
+            alter_statement::alter(edit, name, *if_exists, actions).await?;
             "ALTER TABLE"
         }
         Ddl::CreateIndex(create) => {

@@ -164,7 +164,7 @@ pub async fn alter(
     let mut by_row = false;
     for (_, table) in tables(edit, id) {
         let has_parts = table.all_indexes().any(|i| !i.partitions.is_empty());
-        if has_parts || table.new_primary.is_some() {
+        if has_parts || table.new_primary.is_some() || table.rewrite.is_some() {
             index::must_rest(&table)?; // its job knows only the regions of before
             crate::policy::uses(&table).try_for_each(|(_, used)| version_must_rest(edit, used.module))?;
         }

@@ -186,14 +186,23 @@ pub async fn alter(
         return Err(crate::catalog_store::editor::undefined_table(name));
     };
     edit.must_own(old.owner, "sequence", &old.name)?;
+    set_options(edit, id, (*old).clone(), options).await
+}
+
+pub async fn set_options(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut old: SequenceDescriptor,
+    options: &SequenceOptions,
+) -> SqlResult<()> {
     let ty = options.ty.unwrap_or(TypeId(old.type_oid));
     let bounds = match ty {
         TypeId::INT2 => (i64::from(i16::MIN), i64::from(i16::MAX)),
         TypeId::INT4 => (i64::from(i32::MIN), i64::from(i32::MAX)),
         _ => (i64::MIN, i64::MAX),
     };
-    let mut s =
-        with_options(SequenceDescriptor { type_oid: ty.0, ..(*old).clone() }, bounds, options, false)?;
+    old.set_type(ty);
+    let mut s = with_options(old, bounds, options, false)?;
     set_owned_by(edit, id, &mut s, options).await?;
     if let Some(restart) = options.restart {
         let value = restart.unwrap_or(s.start);

@@ -102,7 +102,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             }
             other => {
                 let check = check_constraint(edit, &table, other).await?;
-                table.checks.push(check);
+                // A new table has no row that could violate it.
+                table.checks.push(ConstraintDescriptor { not_valid: false, ..check });
             }
         }
     }
@@ -189,15 +190,8 @@ pub async fn check_constraint(
 ) -> SqlResult<ConstraintDescriptor> {
     match constraint {
         TableConstraint::Check { name, sql, not_valid, columns, .. } => {
-            let taken = |n: &str| table.checks.iter().any(|c| c.name == n);
             let name = match name {
-                Some(n) if taken(n) => {
-                    return Err(SqlError::new(
-                        SqlState::DUPLICATE_OBJECT,
-                        format!("constraint \"{n}\" for relation \"{}\" already exists", table.name),
-                    ));
-                }
-                Some(n) => n.clone(),
+                Some(n) => super::keys::must_be_free(table, n).map(|()| n.clone())?,
                 None => {
                     let also: Vec<String> = table.checks.iter().map(|c| c.name.clone()).collect();
                     let column = if columns.len() == 1 { columns[0].as_str() } else { "" };
@@ -246,11 +240,13 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     let Some(entry) = edit.snapshot().entry(id).cloned() else { return Ok(()) };
     match entry.object {
         Object::Table(t) => {
-            for column in t.columns.iter().filter(|c| c.owned_sequence != 0) {
+            let others = t.rewrite.iter().flat_map(|rewrite| &rewrite.other.columns);
+            for column in t.columns.iter().chain(others).filter(|c| c.owned_sequence != 0) {
                 forget_sequence(edit, column.owned_sequence).await?;
             }
             edit.put_table(id, TableDescriptor { dropped: true, ..(*t).clone() }).await
         }
+        Object::Sequence(_) if super::draft::keeps_sequence(edit, id) => Ok(()),
         Object::Sequence(_) => forget_sequence(edit, id).await,
         Object::Schema(_) | Object::Enum(_) => edit.remove(id).await,
         Object::PolicyModule(_) => super::policy::forget(edit, id).await,

@@ -6,7 +6,7 @@
 use crate::catalog_store::editor::{denied, has_privileges, undefined_table};
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
-use catalog::{descriptor::privilege, reserved, row::IndexCodec};
+use catalog::{descriptor::privilege, reserved};
 use kv::DomicileId;
 use planner::parse::ddl::{Ddl, ObjectName};
 use planner::{CatalogView, Relation, TableRef};
@@ -20,6 +20,11 @@ fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
         Some(Relation::Table(table)) => Ok(table),
         _ => Err(undefined_table(name)),
     }
+}
+
+fn must_exist(session: &DdlSession, name: &ObjectName, columns: &[String]) -> SqlResult<()> {
+    let table = table(session, name)?;
+    columns.iter().try_for_each(|column| super::alter::position(&table.descriptor, column).map(drop))
 }
 
 /// Runs the statement if it is of this kind; the command's tag.
@@ -48,11 +53,11 @@ pub async fn run(
             Ok(Some("TRUNCATE TABLE"))
         }
         Ddl::Vacuum { tables, .. } => {
-            tables.iter().try_for_each(|name| table(session, name).map(drop))?;
+            tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
             Ok(Some("VACUUM"))
         }
         Ddl::Analyze { tables } => {
-            tables.iter().try_for_each(|name| table(session, name).map(drop))?;
+            tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
             Ok(Some("ANALYZE"))
         }
         Ddl::Reindex => Err(SqlError::unsupported("REINDEX is not supported: indexes do not bloat")),
@@ -64,9 +69,9 @@ pub async fn run(
 }
 
 async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
-    for index in table.descriptor.all_indexes() {
-        for span in IndexCodec::new(table.id, &table.descriptor, index)?.spans() {
-            let mut span = Some(span);
+    for index in table.descriptor.all_indexes().chain(table.descriptor.other_indexes()) {
+        for domicile in index.domiciles() {
+            let mut span = Some(kv::key::index_span(domicile, table.id, index.id));
             while let Some(next) = span {
                 let options =
                     ScanOptions { keys_max: PAGE_ENTRIES, values: Values::None, ..Default::default() };

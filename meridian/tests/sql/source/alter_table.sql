@@ -1,0 +1,37 @@
+CREATE TABLE al (id text PRIMARY KEY, years int)
+INSERT INTO al VALUES ('a', 30), ('b', -4)
+ALTER TABLE al ADD CONSTRAINT born CHECK (years >= 0) NOT VALID
+ALTER TABLE al VALIDATE CONSTRAINT born
+INSERT INTO al VALUES ('c', -7)
+SELECT convalidated FROM pg_constraint WHERE conname = 'born'
+ALTER TABLE al ADD CONSTRAINT born UNIQUE (years)
+ALTER TABLE al RENAME CONSTRAINT born TO al_pkey
+
+BEGIN; ALTER TABLE al ADD rank int DEFAULT 3 NOT NULL; ALTER TABLE al ALTER rank DROP DEFAULT; CREATE INDEX al_rank ON al (rank); COMMIT
+SELECT id FROM al WHERE rank = 3
+ALTER TABLE al ADD tag int DEFAULT 1 UNIQUE
+ALTER TABLE al ADD tag int DEFAULT -1 CHECK (tag >= 0)
+ALTER TABLE al ADD tag int UNIQUE
+ALTER TABLE al ADD token uuid NOT NULL DEFAULT gen_random_uuid()
+SELECT count(DISTINCT token), count(tag) FROM al
+
+ALTER TABLE ONLY al DROP CONSTRAINT al_pkey
+INSERT INTO al VALUES ('a', 31, 4)
+INSERT INTO al VALUES (NULL, 32, 4)
+SELECT id, years FROM al WHERE rank >= 3
+ALTER TABLE al ADD UNIQUE USING INDEX al_rank
+CREATE UNIQUE INDEX al_years ON al (years)
+ALTER TABLE al ADD CONSTRAINT al_key PRIMARY KEY USING INDEX al_years
+ALTER TABLE al DROP CONSTRAINT al_key, ADD PRIMARY KEY (id)
+ALTER TABLE al DROP years
+ALTER TABLE al_rank RENAME TO al_by_rank
+SELECT indexname FROM pg_indexes WHERE tablename = 'al'
+SELECT id, rank FROM al
+
+ALTER TABLE al SET (toast.autovacuum_enabled = off), RESET (fillfactor), ALTER id SET (n_distinct = -1), CLUSTER ON al_by_rank
+ALTER TABLE al ALTER years SET STATISTICS 0
+ALTER TABLE al CLUSTER ON nope
+ALTER TABLE al ALTER rank SET GENERATED ALWAYS
+ANALYZE al (years)
+ALTER TABLE pg_class DROP relname
+DROP TABLE al

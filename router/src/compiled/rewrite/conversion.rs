@@ -1,0 +1,189 @@
+//! Turns a row of a table's old shape into a row of its new shape.
+
+use super::settings;
+use crate::compiled::stored::{OneTable, bound_insert, contains_nulls, enums, violated_by_some_row};
+use crate::compiled::table::{IndexEntry, TableCodec};
+use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::TableDescriptor;
+use catalog::rewrite::ConversionStep;
+use datum::{Datum, EvalContext};
+use kv::Key;
+use planner::bind::conversion::assigned_value;
+use planner::plan::Check;
+use planner::{Scalar, TableRef};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// `RowIds` makes no id below this.
+const MADE_ROW_ID_MIN: i64 = 1 << 62;
+
+/// One of the two shapes.
+pub struct Shape {
+    pub codec: TableCodec,
+    /// The validated checks: stored rows may violate the others.
+    checks: Vec<Check>,
+    /// The positions of the columns that the checks read.
+    positions: Vec<usize>,
+    ctx: EvalContext,
+}
+
+impl Shape {
+    fn new(table: &TableRef, descriptor: TableDescriptor, ctx: EvalContext) -> SqlResult<Shape> {
+        let table = TableRef { descriptor: Arc::new(descriptor), ..*table };
+        let (insert, positions) = bound_insert(&table)?;
+        let is_valid =
+            |check: &Check| table.descriptor.checks.iter().any(|c| c.name == check.name && !c.not_valid);
+        let checks = insert.checks.into_iter().filter(is_valid).collect();
+        Ok(Shape { codec: TableCodec::new(&table)?, checks, positions, ctx })
+    }
+
+    /// Reads a whole row from its entry in the primary index.
+    pub fn decode(&self, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
+        let mut row = vec![Datum::Null; self.codec.columns_len()];
+        self.codec.primary().decode(key, value, &vec![true; row.len()], &mut row)?;
+        Ok(row)
+    }
+
+    /// # Errors
+    /// 23502, 23514: the row does not fit the shape.
+    pub fn check(&self, row: &[Datum]) -> SqlResult<()> {
+        let table = self.codec.descriptor();
+        if let Some(at) = self.codec.not_null.iter().find(|at| row[**at].is_null()) {
+            return Err(contains_nulls(table, *at));
+        }
+        if self.checks.is_empty() {
+            return Ok(());
+        }
+
+        let seen: Vec<Datum> = self.positions.iter().map(|at| row[*at].clone()).collect();
+        for check in &self.checks {
+            if planner::eval(&check.condition, &seen, &[], &[], &self.ctx)?.as_bool() == Some(false) {
+                return Err(violated_by_some_row(table, &check.name));
+            }
+        }
+        Ok(())
+    }
+
+    /// 23505: two stored rows have got the same key in a unique index.
+    pub fn duplicate(&self, index: &IndexEntry, key: Option<&Key>) -> SqlError {
+        let text = format!("could not create unique index \"{}\"", index.name);
+        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(index.name.clone());
+        match key.and_then(|key| self.codec.describe_key(index, key, &self.ctx)) {
+            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
+            None => error,
+        }
+    }
+}
+
+/// A bound `ConversionStep`. Columns are given by their ids.
+struct Step {
+    inputs: Vec<usize>,
+    assignments: Vec<(usize, Scalar)>,
+    ctx: EvalContext,
+}
+
+impl Step {
+    fn new(table: &TableRef, step: &ConversionStep) -> SqlResult<Step> {
+        let mut assignments = Vec::new();
+        for assignment in &step.assignments {
+            let value = assigned_value(&OneTable(table), &table.descriptor.name, &step.inputs, assignment)?;
+            assignments.push((assignment.column.id as usize, value));
+        }
+        let inputs = step.inputs.iter().map(|column| column.id as usize).collect();
+        Ok(Step { inputs, assignments, ctx: settings::restore(&step.settings, enums(&table.descriptor)) })
+    }
+}
+
+/// Both shapes of a table, and the steps from the old one to the new one.
+pub struct Conversion {
+    pub old: Shape,
+    pub new: Shape,
+    steps: Vec<Step>,
+    job_id: u64,
+}
+
+impl Conversion {
+    /// # Errors
+    /// The table is not being rewritten, or an expression of its new shape does not fit the new types.
+    pub fn new(table: &TableRef) -> SqlResult<Conversion> {
+        let descriptor = &*table.descriptor;
+        let Some((rewrite, other)) = descriptor.rewrite.as_ref().zip(descriptor.in_other_shape()) else {
+            return Err(SqlError::internal(format!("table {} is not being rewritten", table.id)));
+        };
+        let own = TableDescriptor { rewrite: None, ..descriptor.clone() };
+        let (old, new) = if descriptor.is_draft() { (other, own) } else { (own, other) };
+
+        let steps = rewrite.steps.iter().map(|step| Step::new(table, step)).collect::<SqlResult<_>>()?;
+        let ctx = settings::restore(&rewrite.settings, enums(descriptor));
+        let (old, new) = (Shape::new(table, old, ctx.clone())?, Shape::new(table, new, ctx)?);
+        Ok(Conversion { old, new, steps, job_id: rewrite.job_id })
+    }
+
+    /// The context of the statement that began the rewrite.
+    pub fn ctx(&self) -> &EvalContext {
+        &self.new.ctx
+    }
+
+    /// Converts a row. Both rows are laid out as their descriptors' columns.
+    ///
+    /// # Errors
+    /// What an expression or a cast says of the row.
+    pub fn convert(&self, old: &[Datum]) -> SqlResult<Vec<Datum>> {
+        let new_table = self.new.codec.descriptor();
+        let mut by_id = vec![Datum::Null; new_table.next_column_id as usize];
+        for (column, value) in self.old.codec.descriptor().columns.iter().zip(old) {
+            by_id[column.id as usize] = value.clone();
+        }
+
+        for step in &self.steps {
+            let inputs: Vec<Datum> = step.inputs.iter().map(|id| by_id[*id].clone()).collect();
+            for (id, value) in &step.assignments {
+                by_id[*id] = planner::eval(value, &inputs, &[], &[], &step.ctx)?;
+            }
+        }
+
+        let mut new: Vec<Datum> = new_table.columns.iter().map(|c| by_id[c.id as usize].clone()).collect();
+        if let Some(at) = self.new.codec.row_id.filter(|at| new[*at].is_null()) {
+            new[at] = Datum::Int8(self.row_id(old)?);
+        }
+        Ok(new)
+    }
+
+    /// Converts a row and checks the constraints of the new shape.
+    pub fn convert_checked(&self, old: &[Datum]) -> SqlResult<Vec<Datum>> {
+        let new = self.convert(old)?;
+        self.new.check(&new)?;
+        Ok(new)
+    }
+
+    /// The id of a row whose table loses its primary key. It follows from that key, so that writers and the job agree on it.
+    /// If two hashes collide, the job fails as for any duplicate, and the next job hashes differently.
+    fn row_id(&self, old: &[Datum]) -> SqlResult<i64> {
+        let primary = self.old.codec.primary();
+        if let [only] = &primary.key_columns[..]
+            && let value @ (Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_)) = &old[only.position]
+            && let Some(id) = value.as_i64().filter(|id| *id < MADE_ROW_ID_MIN)
+        {
+            return Ok(id);
+        }
+        let hash =
+            Sha256::new().chain_update(self.job_id.to_be_bytes()).chain_update(primary.encode_key(old)?);
+        Ok(hash.finalize().iter().take(8).fold(0, |id, byte| id << 8 | i64::from(*byte)) | i64::MIN)
+    }
+
+    /// The ids of the columns that get another value each time a row is converted.
+    pub fn volatile_columns(&self) -> BTreeSet<u32> {
+        let mut volatile = BTreeSet::new();
+        for step in &self.steps {
+            let before = volatile.clone();
+            let mut reads_volatile = |s: &Scalar| matches!(s, Scalar::Column { index, .. } if before.contains(&(step.inputs[*index] as u32)));
+            for (id, value) in &step.assignments {
+                if planner::rules::is_volatile(value) || value.any(&mut reads_volatile) {
+                    volatile.insert(*id as u32);
+                }
+            }
+        }
+        volatile
+    }
+}

@@ -1,0 +1,54 @@
+//! The context in which a conversion is evaluated: it outlives the session that declared it, and is the same on every router.
+
+use catalog::rewrite::StepSettings;
+use datum::context::{DateOrder, DateStyle, IntervalStyle};
+use datum::{EnumTypes, EvalContext};
+
+// Descriptors store positions in these lists, so new values go to their ends.
+const DATE_STYLES: [DateStyle; 4] = [DateStyle::Iso, DateStyle::Sql, DateStyle::Postgres, DateStyle::German];
+const DATE_ORDERS: [DateOrder; 3] = [DateOrder::Mdy, DateOrder::Dmy, DateOrder::Ymd];
+const INTERVAL_STYLES: [IntervalStyle; 4] = [
+    IntervalStyle::Postgres,
+    IntervalStyle::PostgresVerbose,
+    IntervalStyle::SqlStandard,
+    IntervalStyle::Iso8601,
+];
+
+/// The settings of a session, to be stored.
+pub fn capture(ctx: &EvalContext) -> StepSettings {
+    StepSettings {
+        time_zone: ctx.time_zone.to_string(),
+        date_style: number(&DATE_STYLES, ctx.date_style),
+        date_order: number(&DATE_ORDERS, ctx.date_order),
+        interval_style: number(&INTERVAL_STYLES, ctx.interval_style),
+        bytea_escape: ctx.bytea_escape,
+        extra_float_digits: ctx.extra_float_digits,
+        transaction_micros: ctx.transaction_micros,
+        statement_micros: ctx.statement_micros,
+    }
+}
+
+/// A context with stored settings and without a session.
+pub fn restore(settings: &StepSettings, enums: EnumTypes) -> EvalContext {
+    EvalContext {
+        time_zone: settings.time_zone.as_str().into(),
+        date_style: numbered(&DATE_STYLES, settings.date_style),
+        date_order: numbered(&DATE_ORDERS, settings.date_order),
+        interval_style: numbered(&INTERVAL_STYLES, settings.interval_style),
+        bytea_escape: settings.bytea_escape,
+        extra_float_digits: settings.extra_float_digits,
+        transaction_micros: settings.transaction_micros,
+        statement_micros: settings.statement_micros,
+        enums,
+        session: None,
+        entropy: Some(rand::random::<u64>),
+    }
+}
+
+fn number<T: Copy + PartialEq>(all: &[T], value: T) -> u32 {
+    all.iter().position(|known| *known == value).unwrap_or(0) as u32
+}
+
+fn numbered<T: Copy + Default>(all: &[T], number: u32) -> T {
+    all.get(number as usize).copied().unwrap_or_default()
+}

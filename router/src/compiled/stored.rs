@@ -1,0 +1,70 @@
+//! Binds a table's definition by its descriptor alone, and words the errors of stored rows that do not fit it.
+
+use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::TableDescriptor;
+use datum::EnumTypes;
+use planner::{CatalogView, PlanKind, Relation, TableRef, plan::Insert};
+use std::sync::Arc;
+
+/// A catalog of one table, enough to bind its constraints.
+pub struct OneTable<'a>(pub &'a TableRef);
+
+impl CatalogView for OneTable<'_> {
+    fn current_database(&self) -> &str {
+        ""
+    }
+    fn current_user(&self) -> &str {
+        ""
+    }
+    fn search_path(&self) -> Vec<String> {
+        vec!["public".to_owned()]
+    }
+    fn schema_exists(&self, _: &str) -> bool {
+        true
+    }
+    fn relation(&self, _: Option<&str>, _: &str) -> Option<Relation> {
+        Some(Relation::Table(self.0.clone()))
+    }
+    fn table_by_id(&self, id: u32) -> Option<TableRef> {
+        (id == self.0.id).then(|| self.0.clone())
+    }
+    fn schema_name(&self, _: u32) -> Option<String> {
+        Some("public".to_owned())
+    }
+    fn role(&self, _: &str) -> Option<Arc<catalog::RoleDescriptor>> {
+        None
+    }
+    fn enums(&self) -> EnumTypes {
+        enums(&self.0.descriptor)
+    }
+}
+
+pub fn enums(table: &TableDescriptor) -> EnumTypes {
+    let mut out = EnumTypes::default();
+    table.enums.iter().for_each(|used| out.insert(used.enum_type()));
+    out
+}
+
+/// How writers compute and check a row, and where in the descriptor the columns of that row are.
+pub fn bound_insert(table: &TableRef) -> SqlResult<(Insert, Vec<usize>)> {
+    let unbound = || SqlError::internal(format!("an insertion into table {} was not bound", table.id));
+    let statements = planner::parse("INSERT INTO t DEFAULT VALUES")?;
+    let plan = planner::bind(statements.first().ok_or_else(unbound)?, &OneTable(table), &[])?;
+    let PlanKind::Insert(insert) = plan.kind else { return Err(unbound()) };
+    let position = |id: &u32| table.descriptor.columns.iter().position(|c| c.id == *id);
+    let positions = insert.columns.iter().map(position).collect::<Option<Vec<_>>>().ok_or_else(unbound)?;
+    Ok((*insert, positions))
+}
+
+/// 23502.
+pub fn contains_nulls(table: &TableDescriptor, position: usize) -> SqlError {
+    let column = &table.columns[position].name;
+    let text = format!("column \"{column}\" of relation \"{}\" contains null values", table.name);
+    SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(column.clone())
+}
+
+/// 23514.
+pub fn violated_by_some_row(table: &TableDescriptor, check: &str) -> SqlError {
+    let text = format!("check constraint \"{check}\" of relation \"{}\" is violated by some row", table.name);
+    SqlError::new(SqlState::CHECK_VIOLATION, text).with_constraint(check)
+}
