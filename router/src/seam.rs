@@ -224,6 +224,7 @@ pub trait VirtualCatalog: Send + Sync {
 }
 
 /// The catalog as one session sees it: a snapshot, and whose eyes.
+#[derive(Clone)]
 pub struct SessionCatalog {
     pub snapshot: Arc<CatalogSnapshot>,
     pub database_id: u32,

@@ -327,6 +327,12 @@ impl Session {
                 return Err(e);
             }
         };
+        let catalog = self.shared.catalog();
+        // FETCH can read the portal of a query, so Bind asks as DECLARE does.
+        if matches!(compiled.plan.kind, PlanKind::Query(_)) {
+            self.check_access(&compiled.plan, &catalog)?;
+        }
+
         let types = &compiled.plan.parameters;
         if bind.params_len() != types.len() {
             return Err(SqlError::protocol(format!(
@@ -362,8 +368,15 @@ impl Session {
                 return Err(e);
             }
         };
-        let portal =
-            Portal { prepared, params, formats: bind.result_formats, state: PortalState::Ready, hold: false };
+        let portal = Portal {
+            prepared,
+            catalog,
+            compiled,
+            params,
+            formats: bind.result_formats,
+            state: PortalState::Ready,
+            hold: false,
+        };
         self.portals.insert(bind.portal, portal);
         backend::bind_complete(&mut wire.out);
         Ok(())
@@ -433,7 +446,7 @@ impl Session {
         let inner = match command.as_ref() {
             Command::Execute { name, .. } => self.find_prepared(name)?,
             Command::Fetch { name, is_move: false, .. } => match self.portals.get(name) {
-                Some(cursor) => cursor.prepared.clone(),
+                Some(cursor) => return Ok(cursor.compiled.clone()),
                 None => return Ok(compiled.clone()),
             },
             _ => return Ok(compiled.clone()),
@@ -477,6 +490,7 @@ impl Session {
         let suspended =
             self.run(wire, &bound, Mode { describe: false, rows_max, autocommit, discard: false }).await?;
         if let Some(s) = suspended {
+            portal.compiled = s.compiled.clone();
             portal.state = PortalState::Suspended(s);
             backend::portal_suspended(&mut wire.out);
         } else {

@@ -1,11 +1,11 @@
 //! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use; it goes forward only.
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
+use super::Session;
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
-use super::{Session, planning};
-use crate::compiled::{Compiled, CompiledKind};
+use crate::compiled::CompiledKind;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::seam::{RowBatch, SessionCatalog};
 use crate::wire::row::RowWriter;
@@ -74,13 +74,16 @@ impl Session {
         }
         let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
         // What is wrong with the query is said now.
-        self.check_access(&planning::plan(query, &declared, catalog)?, catalog)?;
+        let prepared = Prepared::new(Arc::new(query.clone()), declared);
+        let (compiled, _) = prepared.plan(self.plan_key(catalog), catalog)?;
+        self.check_access(&compiled.plan, catalog)?;
         self.use_catalog(&catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
         self.transaction();
-        let prepared = Prepared::new(Arc::new(query.clone()), declared);
         let portal = Portal {
             prepared,
+            catalog: catalog.clone(),
+            compiled,
             params: bound.params.clone(),
             formats: Vec::new(),
             state: PortalState::Ready,
@@ -127,13 +130,13 @@ impl Session {
         formats: &[i16],
         mode: Mode,
     ) -> SqlResult<u64> {
-        let (compiled, _) = portal.prepared.plan(self.plan_key(catalog), catalog)?;
+        let compiled = portal.compiled.clone();
         let writer = RowWriter::new(&compiled.fields, formats);
         if mode.describe && !is_move {
             backend::row_description(&mut wire.out, &compiled.fields, |at| writer.format(at));
         }
         if matches!(portal.state, PortalState::Ready) {
-            portal.state = PortalState::Suspended(self.open_cursor(catalog, portal, &compiled).await?);
+            portal.state = PortalState::Suspended(self.open_cursor(catalog, portal).await?);
         }
         let PortalState::Suspended(rest) = &mut portal.state else { return Ok(0) };
         // A portal of the protocol keeps the formats that its Bind asked for.
@@ -152,13 +155,14 @@ impl Session {
 
     async fn open_cursor(
         &mut self,
-        catalog: &Arc<SessionCatalog>,
-        portal: &Portal,
-        compiled: &Arc<Compiled>,
+        present: &SessionCatalog,
+        portal: &mut Portal,
     ) -> SqlResult<Box<Suspended>> {
+        portal.catch_up(present)?;
+        let (catalog, compiled) = (&portal.catalog, &portal.compiled);
         let (PlanKind::Query(rel), CompiledKind::Query(reader)) = (&compiled.plan.kind, &compiled.kind)
         else {
-            return Err(SqlError::internal("a cursor over something else than a query"));
+            return Err(SqlError::unsupported("FETCH from a portal that is not a query is not supported"));
         };
         let token = CancellationToken::new();
         let guard = token.clone().drop_guard();
@@ -168,6 +172,7 @@ impl Session {
         let source = self.open(compiled, rel, reader, &bound, catalog, &ctx, &token).await?;
         let writer = RowWriter::new(&compiled.fields, &portal.formats);
         Ok(Box::new(Suspended {
+            compiled: compiled.clone(),
             source,
             writer,
             left: Vec::new(),
@@ -204,8 +209,7 @@ impl Session {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
             if matches!(portal.state, PortalState::Ready) {
                 let catalog = self.load_catalog(None).await?;
-                let (compiled, _) = portal.prepared.plan(self.plan_key(&catalog), &catalog)?;
-                portal.state = PortalState::Suspended(self.open_cursor(&catalog, &portal, &compiled).await?);
+                portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
             }
             if let PortalState::Suspended(rest) = &mut portal.state {
                 let mut rows: RowBatch = std::mem::take(&mut rest.left).into_iter().rev().collect();

@@ -118,6 +118,9 @@ impl PlanCache {
 /// A bound statement.
 pub struct Portal {
     pub prepared: Arc<Prepared>,
+    /// The role and search path of DECLARE or Bind, and the plan that was made with them.
+    pub catalog: Arc<SessionCatalog>,
+    pub compiled: Arc<Compiled>,
     pub params: Arc<[Datum]>,
     pub formats: Vec<i16>,
     pub state: PortalState,
@@ -126,6 +129,28 @@ pub struct Portal {
 }
 
 impl Portal {
+    /// Moves a portal that has not started yet to the catalog of `present`. It keeps its role and search path, and also its plan
+    /// unless one of the plan's tables has changed.
+    ///
+    /// # Errors
+    /// For the client: the query no longer binds, or it has other columns now.
+    pub fn catch_up(&mut self, present: &SessionCatalog) -> SqlResult<()> {
+        let snapshot = &present.snapshot;
+        Arc::make_mut(&mut self.catalog).snapshot = snapshot.clone();
+        let is_current =
+            |&(id, version): &(u32, u64)| snapshot.entry(id).is_some_and(|e| e.version == version);
+        if self.compiled.plan.versions.iter().all(is_current) {
+            return Ok(());
+        }
+
+        let (compiled, _) = self.prepared.plan(None, &self.catalog)?;
+        if compiled.fields != self.compiled.fields {
+            return Err(SqlError::unsupported("cached plan must not change result type"));
+        }
+        self.compiled = compiled;
+        Ok(())
+    }
+
     /// Whether it needs no transaction any more.
     pub fn is_held(&self) -> bool {
         self.hold
@@ -146,6 +171,8 @@ pub enum PortalState {
 
 /// The rest of a portal's rows.
 pub struct Suspended {
+    /// The plan that produces the rows.
+    pub compiled: Arc<Compiled>,
     pub source: Source,
     pub writer: RowWriter,
     /// Rows of the last batch that were not wanted yet, in reverse.

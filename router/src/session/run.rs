@@ -397,6 +397,7 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> SqlResult<Source> {
+        self.check_access(&compiled.plan, catalog)?;
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.transaction();
         self.txn.statement_start = Some(txn.savepoint());
@@ -429,7 +430,7 @@ impl Session {
     async fn give_rows(
         &mut self,
         wire: &mut Wire,
-        compiled: &Compiled,
+        compiled: &Arc<Compiled>,
         bound: &Bound,
         mode: Mode,
         ctx: &EvalContext,
@@ -441,7 +442,15 @@ impl Session {
         if mode.describe {
             backend::row_description(&mut wire.out, fields, |at| writer.format(at));
         }
-        let mut rest = Box::new(Suspended { source, writer, left: Vec::new(), count: 0, verb, guard: None });
+        let mut rest = Box::new(Suspended {
+            compiled: compiled.clone(),
+            source,
+            writer,
+            left: Vec::new(),
+            count: 0,
+            verb,
+            guard: None,
+        });
         let wire = (!mode.discard).then_some(wire);
         if !rest.give(wire, ctx, mode.rows_max).await? {
             return Ok(Finished::Suspended(rest));
@@ -541,7 +550,7 @@ impl Session {
         if plan.access.is_empty() {
             return Ok(());
         }
-        let roles = catalog.snapshot.role_closure(self.user_id);
+        let roles = catalog.snapshot.role_closure(catalog.user_id);
         if roles.iter().any(|r| catalog.snapshot.role_by_id(*r).is_some_and(|d| d.superuser)) {
             return Ok(());
         }

@@ -106,3 +106,16 @@ async fn stopping_ends_idle_sessions_and_waits_for_transactions() {
     busy.batch_execute("commit").await.unwrap();
     tokio::time::timeout(Duration::from_secs(5), cluster.serving).await.unwrap().unwrap().unwrap();
 }
+
+#[tokio::test]
+async fn bind_refuses_a_query_that_the_role_may_not_run() {
+    let cluster = Cluster::start().await;
+    let mut client = cluster.client_as("pat", "secret").await.unwrap();
+    let txn = client.transaction().await.unwrap();
+    let statement = txn.prepare("select * from account where id = 1").await.unwrap();
+
+    let error = txn.bind(&statement, &[]).await.err().expect("no portal for FETCH to read");
+
+    assert_eq!(error.code(), Some(&SqlState::INSUFFICIENT_PRIVILEGE));
+    assert_eq!(error.as_db_error().unwrap().message(), "permission denied for table account");
+}
