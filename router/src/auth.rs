@@ -100,7 +100,6 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
     let roles = snapshot.role_closure(user_id);
     let may_connect = role.superuser
         || roles.contains(&descriptor.owner)
-        || descriptor.grants.is_empty()
         || descriptor.grants.iter().any(|g| {
             (g.grantee == 0 || roles.contains(&g.grantee)) && g.privileges & privilege::CONNECT != 0
         });

@@ -2,7 +2,7 @@
 
 use crate::server::Server;
 use async_trait::async_trait;
-use catalog::descriptor::{Descriptor, DescriptorKind, EnumMember, UsedEnum};
+use catalog::descriptor::{Descriptor, DescriptorKind, EnumMember, Grant, UsedEnum, privilege};
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DatabaseDescriptor, EnumDescriptor, IndexColumn, IndexDescriptor,
     RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
@@ -107,6 +107,10 @@ fn table(name: &str, columns: Vec<ColumnDescriptor>, primary: IndexDescriptor) -
     }
 }
 
+fn to_public(privileges: u32) -> Vec<Grant> {
+    vec![Grant { grantee: 0, grantor: 10, privileges, grant_options: 0 }]
+}
+
 fn snapshot() -> CatalogSnapshot {
     let role = |name: &str, superuser| {
         DescriptorKind::Role(RoleDescriptor {
@@ -168,6 +172,7 @@ fn snapshot() -> CatalogSnapshot {
                 100,
                 DescriptorKind::Database(DatabaseDescriptor {
                     name: "app".into(),
+                    grants: to_public(privilege::CONNECT),
                     owner: 10,
                     domicile_id: DOMICILE,
                     ..Default::default()
@@ -177,6 +182,7 @@ fn snapshot() -> CatalogSnapshot {
                 101,
                 DescriptorKind::Schema(SchemaDescriptor {
                     name: "public".into(),
+                    grants: to_public(privilege::USAGE),
                     database_id: 100,
                     owner: 10,
                     ..Default::default()
