@@ -232,6 +232,9 @@ pub struct RoleDescriptor {
     /// -1: no limit.
     #[prost(sint32, tag = "9")]
     pub connection_limit: i32,
+    /// The roles in `member_of` that it holds WITH ADMIN OPTION.
+    #[prost(uint32, repeated, tag = "35")]
+    pub admin_of: Vec<u32>,
 }
 
 /// An enum type. Its id is even, and the next one is that of the type of its arrays (`datum::types`).

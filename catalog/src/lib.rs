@@ -6,6 +6,7 @@ pub mod error;
 pub mod policy;
 pub mod descriptor;
 pub mod rewrite;
+pub mod rights;
 pub mod job;
 pub mod version;
 pub mod region;

@@ -21,6 +21,7 @@ pub struct ClusterVersion {
 /// Something that binaries of an earlier release would misread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
+    AdminOption,
     ForeignKeys,
     /// Locks that are weaker than FOR UPDATE, and reads that only ask whether a row exists.
     LockStrengths,
@@ -36,6 +37,7 @@ impl Feature {
     /// The version that introduced the feature, and its name in "cannot use ...".
     fn definition(self) -> (ClusterVersion, &'static str) {
         match self {
+            Feature::AdminOption => (ClusterVersion::V0_2, "WITH ADMIN OPTION"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
             Feature::RemoteWork => (ClusterVersion::V0_2, "checks in another region"),
@@ -53,6 +55,7 @@ impl Feature {
 pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     match kind {
         DescriptorKind::Table(table) => table_features(table),
+        DescriptorKind::Role(role) if !role.admin_of.is_empty() => vec![Feature::AdminOption],
         _ => Vec::new(),
     }
 }

@@ -7,6 +7,7 @@ use crate::session::settings::Settings;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
+use catalog::rights::{Need, Object};
 use std::sync::Arc;
 use tokio::net::TcpStream;
 
@@ -97,13 +98,7 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
     let (database_id, descriptor) = snapshot.database(database).ok_or_else(|| {
         SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{database}\" does not exist"))
     })?;
-    let roles = snapshot.role_closure(user_id);
-    let may_connect = role.superuser
-        || roles.contains(&descriptor.owner)
-        || descriptor.grants.iter().any(|g| {
-            (g.grantee == 0 || roles.contains(&g.grantee)) && g.privileges & privilege::CONNECT != 0
-        });
-    if !may_connect {
+    if snapshot.may(user_id, Need::All(Object::database(descriptor), privilege::CONNECT)).is_err() {
         return Err(SqlError::new(
             SqlState::INSUFFICIENT_PRIVILEGE,
             format!("permission denied for database \"{database}\""),

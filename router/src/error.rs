@@ -390,6 +390,12 @@ impl From<DatumError> for SqlError {
     }
 }
 
+impl From<catalog::rights::Denied> for SqlError {
+    fn from(denied: catalog::rights::Denied) -> SqlError {
+        SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, denied.to_string())
+    }
+}
+
 impl From<catalog::CatalogError> for SqlError {
     fn from(e: catalog::CatalogError) -> SqlError {
         match e {

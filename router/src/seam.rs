@@ -6,6 +6,7 @@ use crate::session::activity::ActivityRow;
 use crate::snapshot::CatalogSnapshot;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
+use catalog::rights::{Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, EvalContext, TypeId, types};
 use futures::stream::BoxStream;
 use kv::{DomicileId, TxnId};
@@ -258,6 +259,23 @@ pub struct SettingRow {
 const VIRTUAL_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", "meridian_catalog"];
 
 impl SessionCatalog {
+    /// Whether the current role meets a need.
+    ///
+    /// # Errors
+    /// It does not.
+    pub fn may(&self, need: Need<'_>) -> Result<(), Denied> {
+        self.snapshot.may(self.user_id, need)
+    }
+
+    /// Requires all of `privileges` on the object with this id.
+    ///
+    /// # Errors
+    /// 42501; 42704 if the object is gone.
+    pub fn need(&self, id: u32, privileges: u32) -> SqlResult<()> {
+        let gone = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("object {id} does not exist"));
+        Ok(self.may(Need::All(self.snapshot.guarded(id).ok_or_else(gone)?, privileges))?)
+    }
+
     /// Existing schemas of the search path; with pg_catalog in front unless the path names it.
     pub fn schemas(&self, implicit: bool) -> Vec<String> {
         let mut out: Vec<String> = Vec::with_capacity(self.search_path.len() + 2);

@@ -1,6 +1,7 @@
 //! The catalog at one version, in memory: immutable, shared by all sessions of a router.
 
 use crate::policy::PolicyModule;
+use catalog::rights::{self, Denied, Need};
 use catalog::{
     ClusterVersion, DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, IndexDescriptor,
     RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved,
@@ -260,21 +261,34 @@ impl CatalogSnapshot {
             _ => None,
         })
     }
-    /// The role and all roles that it is a member of, by way of others too.
-    pub fn role_closure(&self, role: u32) -> Vec<u32> {
-        let mut out = vec![role];
-        let mut at = 0;
-        while at < out.len() {
-            if let Some(d) = self.role_by_id(out[at]).filter(|d| at == 0 || !d.no_inherit) {
-                for id in &d.member_of {
-                    if !out.contains(id) {
-                        out.push(*id);
-                    }
-                }
+
+    /// Asks [`rights::may`] by the roles of this catalog.
+    ///
+    /// # Errors
+    /// The role does not meet the need.
+    pub fn may(&self, who: u32, need: Need<'_>) -> Result<(), Denied> {
+        rights::may(self, who, need)
+    }
+
+    /// The owner and grants of the object with this id.
+    pub fn guarded(&self, id: u32) -> Option<rights::Object<'_>> {
+        Some(match &self.entry(id)?.object {
+            Object::Database(d) => rights::Object::database(d),
+            Object::Schema(d) => rights::Object::schema(d),
+            Object::Table(d) => rights::Object::table(d),
+            Object::Sequence(d) => rights::Object::sequence(d),
+            Object::Enum(d) => rights::Object::owned("type", &d.name, d.owner),
+            Object::PolicyModule(m) => {
+                rights::Object::owned("policy module", &m.descriptor.name, m.descriptor.owner)
             }
-            at += 1;
-        }
-        out
+            Object::Role(_) => return None,
+        })
+    }
+}
+
+impl rights::Roles for CatalogSnapshot {
+    fn find_role(&self, id: u32) -> Option<&RoleDescriptor> {
+        self.role_by_id(id).map(Arc::as_ref)
     }
 }
 
@@ -324,6 +338,6 @@ mod tests {
             Timestamp::ZERO,
             [role(1, "a", vec![2]), role(2, "b", vec![3]), role(3, "c", vec![1])],
         );
-        assert_eq!(s.role_closure(1), [1, 2, 3]);
+        assert_eq!(rights::memberships(&s, 1), [1, 2, 3]);
     }
 }

@@ -4,10 +4,11 @@ use super::jobs::CLAIM_NS;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::{DdlOutcome, DdlSession, SessionCatalog};
 use crate::snapshot::{CatalogSnapshot, Object};
+use catalog::rights::{self, Need};
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, Descriptor, DescriptorKind, SchemaDescriptor, SequenceDescriptor,
     TableDescriptor,
-    descriptor::{Grant, UsedEnum, privilege},
+    descriptor::{UsedEnum, privilege},
     job::{Job, JobDetails, JobState},
     reserved,
 };
@@ -393,9 +394,7 @@ impl<'a> Editor<'a> {
                 })?
             }
         };
-        if !self.has(schema.owner, &schema.grants, privilege::CREATE) {
-            return Err(denied("schema", &schema.name));
-        }
+        self.need(id, privilege::CREATE)?;
         Ok((id, schema))
     }
 
@@ -514,23 +513,20 @@ impl<'a> Editor<'a> {
 
     // ---- rights ----
 
-    /// Whether the session's role has all of `privileges` on an object.
-    pub fn has(&self, owner: u32, grants: &[Grant], privileges: u32) -> bool {
-        has_privileges(self.snapshot(), self.session.role_id, owner, grants, privileges)
+    /// Requires all of `privileges` on the table, sequence, schema or database with this id.
+    pub fn need(&self, id: u32, privileges: u32) -> SqlResult<()> {
+        self.catalog.need(id, privileges)
     }
+
     pub fn must_own(&self, owner: u32, kind: &str, name: &str) -> SqlResult<()> {
-        if self.has(owner, &[], u32::MAX) {
-            return Ok(());
-        }
-        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of {kind} {name}")))
+        Ok(self.catalog.may(Need::Own(rights::Object::owned(kind, name, owner)))?)
     }
-    pub fn is_superuser(&self) -> bool {
-        is_superuser(self.snapshot(), self.session.role_id)
-    }
+
     /// A role by name.
     pub fn role(&self, name: &str) -> SqlResult<(u32, Arc<catalog::RoleDescriptor>)> {
         let name = match name {
-            "current_user" | "current_role" | "session_user" => &*self.catalog.user,
+            "current_user" | "current_role" => &*self.catalog.user,
+            "session_user" => &*self.catalog.session_user,
             other => other,
         };
         self.snapshot().role(name).map(|(id, r)| (id, r.clone())).ok_or_else(|| {
@@ -539,37 +535,6 @@ impl<'a> Editor<'a> {
     }
 }
 
-/// Whether a role may do everything.
-pub fn is_superuser(snapshot: &CatalogSnapshot, role: u32) -> bool {
-    role == reserved::ROOT_ROLE_ID || snapshot.role_by_id(role).is_some_and(|r| r.superuser)
-}
-
-/// Whether `role` has all of `privileges`: as superuser, as (a member of) the owner, or by grants to it, to roles that it
-/// is a member of, and to PUBLIC.
-pub fn has_privileges(
-    snapshot: &CatalogSnapshot,
-    role: u32,
-    owner: u32,
-    grants: &[Grant],
-    privileges: u32,
-) -> bool {
-    if is_superuser(snapshot, role) {
-        return true;
-    }
-    let roles = snapshot.role_closure(role);
-    if roles.contains(&owner) {
-        return true;
-    }
-    let granted = grants
-        .iter()
-        .filter(|g| g.grantee == 0 || roles.contains(&g.grantee))
-        .fold(0, |bits, g| bits | g.privileges);
-    privileges != u32::MAX && granted & privileges == privileges
-}
-
-pub fn denied(kind: &str, name: &str) -> SqlError {
-    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {kind} {name}"))
-}
 pub fn undefined_table(name: &ObjectName) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
         .with_position(name.at)

@@ -3,7 +3,6 @@
 //!
 //! Rows that may not leave their region are read by a router there, while the job's own worker waits (`errands`).
 
-use super::editor;
 use super::errands;
 use super::steps;
 use super::store::KvCatalogStore;
@@ -11,6 +10,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::{DdlOutcome, DdlSession};
 use catalog::job::{Job, JobDetails, JobState};
 use catalog::reserved;
+use catalog::rights::Need;
 use datum::{Datum, DatumError};
 use kv::{Bytes, DomicileId, Key, Timestamp, request::WaitPolicy};
 use prost::Message;
@@ -504,7 +504,7 @@ fn time(at: Timestamp) -> Datum {
 /// The system domicile cannot be read.
 pub async fn show(db: &Db, session: &DdlSession) -> SqlResult<DdlOutcome> {
     let page = db.scan(reserved::jobs_span(), ScanOptions::default()).await?;
-    let everything = editor::is_superuser(&session.catalog.snapshot, session.role_id);
+    let everything = session.catalog.may(Need::Superuser).is_ok();
     let mut rows = Vec::new();
     let mut jobs = page.rows.iter().map(|row| decode(&row.value)).collect::<SqlResult<Vec<_>>>()?;
     jobs.sort_by_key(|job| Reverse((job.created, job.id)));
@@ -547,8 +547,7 @@ pub async fn request(
     let missing = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("job {id} does not exist"));
     let key = u64::try_from(id).map_err(|_| missing())?;
     let job = read(db, key).await?.ok_or_else(missing)?;
-    let mine =
-        editor::is_superuser(&session.catalog.snapshot, session.role_id) || job.owner_role == session.role_id;
+    let mine = session.catalog.may(Need::Superuser).is_ok() || job.owner_role == session.role_id;
     if !mine {
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of job {id}")));
     }

@@ -12,6 +12,7 @@ use crate::virtual_catalog::create_statements;
 use crate::wire::Wire;
 use crate::wire::backend::{self, Field};
 use crate::wire::row::RowWriter;
+use catalog::rights::Need;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::Session as Command;
 use planner::parse::ddl::{Discard, ObjectName, SetValue, TransactionModes};
@@ -448,10 +449,7 @@ impl Session {
                         format!("role \"{name}\" does not exist"),
                     )
                 })?;
-                let own = catalog.snapshot.role_closure(self.session_user_id);
-                let superuser =
-                    catalog.snapshot.role_by_id(self.session_user_id).is_some_and(|r| r.superuser);
-                if !superuser && !own.contains(&id) {
+                if catalog.snapshot.may(self.session_user_id, Need::Become(id)).is_err() {
                     return Err(SqlError::new(
                         SqlState::INSUFFICIENT_PRIVILEGE,
                         format!("permission denied to set role \"{name}\""),

@@ -547,46 +547,10 @@ impl Session {
     /// 42501.
     pub(super) fn check_access(&self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
         use planner::plan::AccessObject;
-        if plan.access.is_empty() {
-            return Ok(());
-        }
-        let roles = catalog.snapshot.role_closure(catalog.user_id);
-        if roles.iter().any(|r| catalog.snapshot.role_by_id(*r).is_some_and(|d| d.superuser)) {
-            return Ok(());
-        }
-        for access in &plan.access {
-            let (owner, grants, what, name) = match &access.object {
-                AccessObject::Table(id) => match catalog.snapshot.table(*id) {
-                    Some(t) => {
-                        (t.descriptor.owner, t.descriptor.grants.clone(), "table", t.descriptor.name.clone())
-                    }
-                    None => continue,
-                },
-                AccessObject::Sequence(id) => match catalog.snapshot.sequence(*id) {
-                    Some((_, s)) => (s.owner, s.grants.clone(), "sequence", s.name.clone()),
-                    None => continue,
-                },
-            };
-            if roles.contains(&owner) {
-                continue;
-            }
-            let held = grants
-                .iter()
-                .filter(|g| g.grantee == 0 || roles.contains(&g.grantee))
-                .fold(0, |bits, g| bits | g.privileges);
-            // A sequence may be used by USAGE or UPDATE.
-            let enough = match access.object {
-                AccessObject::Sequence(_) => held & access.privileges != 0,
-                AccessObject::Table(_) => held & access.privileges == access.privileges,
-            };
-            if !enough {
-                return Err(SqlError::new(
-                    SqlState::INSUFFICIENT_PRIVILEGE,
-                    format!("permission denied for {what} {name}"),
-                ));
-            }
-        }
-        Ok(())
+        plan.access.iter().try_for_each(|access| {
+            let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
+            catalog.need(id, access.privileges)
+        })
     }
 
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {

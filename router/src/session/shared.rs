@@ -8,6 +8,7 @@ use crate::error::SqlState;
 use crate::seam::SessionCatalog;
 use crate::sequence::Sequences;
 use crate::server::Services;
+use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use parking_lot::Mutex;
@@ -63,12 +64,7 @@ impl SessionShared {
         let pid = args.first().and_then(Datum::as_i64).and_then(|v| i32::try_from(v).ok()).unwrap_or(0);
         let Some(services) = self.services.upgrade() else { return Ok(Datum::Bool(false)) };
         let catalog = self.catalog();
-        let snapshot = &catalog.snapshot;
-        let allowed = |user: u32| {
-            let roles = snapshot.role_closure(catalog.user_id);
-            let is_superuser = |r: u32| snapshot.role_by_id(r).is_some_and(|r| r.superuser);
-            roles.iter().any(|r| is_superuser(*r)) || (roles.contains(&user) && !is_superuser(user))
-        };
+        let allowed = |user: u32| catalog.may(Need::Signal(user)).is_ok();
         match services.user_of(pid) {
             Some(user) if !allowed(user) => Err(DatumError::InsufficientPrivilege(format!(
                 "must be a member of the role whose {} or member of pg_signal_backend",

@@ -4,7 +4,8 @@ use super::definition::{self, Definition, Rows, count, row};
 use super::{names, print, privileges, relations, roles};
 use crate::seam::SessionCatalog;
 use catalog::descriptor::{Grant, privilege};
-use catalog::{ColumnDescriptor, TableDescriptor, reserved};
+use catalog::rights::{self, Need};
+use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{SqlType, TypeId as T};
 
 const YES: &str = "YES";
@@ -304,18 +305,17 @@ pub fn catalog_name(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     row!(rows, { catalog_name: &catalog.database });
 }
 pub fn enabled_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let superuser = catalog.user_id == reserved::ROOT_ROLE_ID;
-    let own = catalog.snapshot.role_closure(catalog.user_id);
-    for (_, r) in catalog.snapshot.roles().filter(|(id, _)| superuser || own.contains(id)) {
+    for (_, r) in catalog.snapshot.roles().filter(|(id, _)| catalog.may(Need::Inherit(*id)).is_ok()) {
         row!(rows, { role_name: &r.name });
     }
 }
 pub fn applicable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for id in catalog.snapshot.role_closure(catalog.user_id) {
+    for id in rights::inherited(&*catalog.snapshot, catalog.user_id) {
         let Some(r) = catalog.snapshot.role_by_id(id) else { continue };
         for parent in &r.member_of {
             row!(rows, {
-                grantee: &r.name, role_name: names::role_name(&catalog.snapshot, *parent), is_grantable: NO,
+                grantee: &r.name, role_name: names::role_name(&catalog.snapshot, *parent),
+                is_grantable: yes(r.admin_of.contains(parent)),
             });
         }
     }

@@ -3,28 +3,25 @@
 use super::names;
 use crate::seam::SessionCatalog;
 use crate::snapshot::Object;
-use catalog::descriptor::{Grant, privilege};
-use catalog::reserved;
+use catalog::descriptor::privilege;
+use catalog::rights::{self, Need};
 use datum::{Datum, DatumError};
 
-/// Whether `role` has any of `wanted` on an object with that owner and those grants; `grant_option`: may pass it on.
-pub fn has_any(
+/// Whether `role` has any of `wanted` on the object; `grant_option`: may pass it on.
+fn has_any(
     catalog: &SessionCatalog,
     role: u32,
-    owner: u32,
-    grants: &[Grant],
+    object: rights::Object<'_>,
     (wanted, grant_option): (u32, bool),
 ) -> bool {
-    let roles = catalog.snapshot.role_closure(role);
-    if is_superuser(catalog, role) || roles.contains(&owner) {
-        return true;
-    }
-    let mut held = grants.iter().filter(|g| g.grantee == 0 || roles.contains(&g.grantee));
-    held.any(|g| if grant_option { g.grant_options & wanted != 0 } else { g.privileges & wanted != 0 })
+    let need = if grant_option { Need::GrantOption(object, wanted) } else { Need::Any(object, wanted) };
+    catalog.snapshot.may(role, need).is_ok()
 }
+
 pub fn is_superuser(catalog: &SessionCatalog, role: u32) -> bool {
-    role == reserved::ROOT_ROLE_ID || catalog.snapshot.role_by_id(role).is_some_and(|r| r.superuser)
+    catalog.snapshot.may(role, Need::Superuser).is_ok()
 }
+
 /// Whether `role` may do any of `wanted` to the relation; `None`: there is no such relation.
 pub fn on_relation(catalog: &SessionCatalog, role: u32, oid: u32, wanted: (u32, bool)) -> Option<bool> {
     if super::definition::by_oid(oid).is_some() {
@@ -32,11 +29,16 @@ pub fn on_relation(catalog: &SessionCatalog, role: u32, oid: u32, wanted: (u32, 
         return Some(is_superuser(catalog, role) || readable);
     }
     match catalog.snapshot.entry(oid).map(|e| &e.object) {
-        Some(Object::Table(t)) => Some(has_any(catalog, role, t.owner, &t.grants, wanted)),
-        Some(Object::Sequence(s)) => Some(has_any(catalog, role, s.owner, &s.grants, wanted)),
+        Some(Object::Table(t)) => Some(has_any(catalog, role, rights::Object::table(t), wanted)),
+        Some(Object::Sequence(s)) => Some(has_any(catalog, role, rights::Object::sequence(s), wanted)),
         _ => {
-            let (t, _) = catalog.snapshot.index_by_oid(oid)?;
-            Some(has_any(catalog, role, t.descriptor.owner, &[], wanted))
+            let (t, index) = catalog.snapshot.index_by_oid(oid)?;
+            Some(has_any(
+                catalog,
+                role,
+                rights::Object::owned("index", &index.name, t.descriptor.owner),
+                wanted,
+            ))
         }
     }
 }
@@ -54,9 +56,7 @@ fn parse(text: &str) -> Result<Vec<(u32, bool)>, DatumError> {
             "RULE" => Some(0),
             _ => super::print::PRIVILEGES.iter().find(|p| p.2 == name).map(|p| p.0),
         };
-        let bit = bit.ok_or_else(|| {
-            DatumError::InvalidParameterValue(format!("unrecognized privilege type: \"{}\"", word.trim()))
-        })?;
+        let bit = bit.ok_or_else(|| unrecognized(word.trim()))?;
         Ok((bit, option))
     };
     text.split(',').map(parse_one).collect()
@@ -169,7 +169,7 @@ fn schema(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
         if names::VIRTUAL_SCHEMAS.iter().any(|s| s.0 == oid) {
             return Some(is_superuser(catalog, role) || one == (privilege::USAGE, false));
         }
-        catalog.snapshot.schema_by_id(oid).map(|s| has_any(catalog, role, s.owner, &s.grants, one))
+        catalog.snapshot.schema_by_id(oid).map(|s| has_any(catalog, role, rights::Object::schema(s), one))
     })
 }
 fn database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -182,12 +182,27 @@ fn database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumErro
         other => super::functions::oid(other),
     };
     any(text(&args[1]), |one| {
-        catalog.snapshot.database_by_id(oid).map(|d| has_any(catalog, role, d.owner, &d.grants, one))
+        catalog.snapshot.database_by_id(oid).map(|d| has_any(catalog, role, rights::Object::database(d), one))
     })
 }
 fn role(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 2)?;
     let of = find_role(catalog, &args[0])?;
-    let member = is_superuser(catalog, role) || catalog.snapshot.role_closure(role).contains(&of);
-    Ok(Datum::Bool(member))
+
+    let mut holds = false;
+    for word in text(&args[1]).split(',').map(str::trim) {
+        let upper = word.to_ascii_uppercase();
+        let need = match upper.split_once(" WITH ").unwrap_or((&upper, "")) {
+            ("MEMBER", "") => Need::Become(of),
+            ("USAGE", "") => Need::Inherit(of),
+            ("MEMBER" | "USAGE", "ADMIN OPTION" | "GRANT OPTION") => Need::AdminOption(of),
+            _ => return Err(unrecognized(word)),
+        };
+        holds |= catalog.snapshot.may(role, need).is_ok();
+    }
+    Ok(Datum::Bool(holds))
+}
+
+fn unrecognized(privilege: &str) -> DatumError {
+    DatumError::InvalidParameterValue(format!("unrecognized privilege type: \"{privilege}\""))
 }

@@ -4,6 +4,7 @@ use super::definition::{Rows, oids, row};
 use super::{cluster, names, print};
 use crate::seam::SessionCatalog;
 use catalog::descriptor::privilege;
+use catalog::rights::Need;
 use catalog::{RoleDescriptor, reserved};
 use datum::Datum;
 use std::sync::Arc;
@@ -52,7 +53,8 @@ pub fn pg_group(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_auth_members(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (member, r) in catalog.snapshot.roles() {
         for role in &r.member_of {
-            row!(rows, { roleid: *role, member: member, grantor: reserved::ROOT_ROLE_ID });
+            let admin = r.admin_of.contains(role);
+            row!(rows, { roleid: *role, member: member, grantor: reserved::ROOT_ROLE_ID, admin_option: admin });
         }
     }
 }
@@ -116,12 +118,10 @@ pub fn pg_settings(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 /// Sessions of this router.
 pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let roles = catalog.snapshot.role_closure(catalog.user_id);
-    let superuser = super::privileges::is_superuser(catalog, catalog.user_id);
     for s in (catalog.activity)() {
         let a = &s.activity;
         // What others do is their business.
-        let seen = superuser || roles.contains(&s.user_id);
+        let seen = catalog.may(Need::Inherit(s.user_id)).is_ok();
         let time = |at: Option<i64>| at.filter(|_| seen).map(Datum::Timestamptz);
         row!(rows, {
             datid: s.database_id, datname: &s.database, pid: s.pid, usesysid: s.user_id, usename: &s.user,

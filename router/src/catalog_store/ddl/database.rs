@@ -1,8 +1,9 @@
 //! Databases. A database has a domicile of its own, where its tables live; its first range is made with it.
 
-use crate::catalog_store::editor::{Editor, denied};
+use crate::catalog_store::editor::Editor;
 use crate::catalog_store::store::DomicileMaker;
 use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::rights::Need;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
     descriptor::{AppliedScript, Grant, privilege},
@@ -29,11 +30,7 @@ pub async fn create(
             format!("database \"{name}\" already exists"),
         ));
     }
-    let may = edit.is_superuser()
-        || edit.snapshot().role_by_id(edit.session.role_id).is_some_and(|r| r.create_database);
-    if !may {
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to create database"));
-    }
+    edit.catalog.may(Need::CreateDatabase)?;
     if let Some(e) = encoding
         .filter(|e| !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "default"))
     {
@@ -108,9 +105,7 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
     let (id, database) =
         edit.snapshot().database(name).map(|(id, d)| (id, d.clone())).ok_or_else(|| undefined(name))?;
-    if !edit.has(database.owner, &[], u32::MAX) {
-        return Err(denied("database", name));
-    }
+    edit.must_own(database.owner, "database", name)?;
     if edit.snapshot().database(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{to}\" already exists")));
     }

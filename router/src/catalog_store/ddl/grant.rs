@@ -1,8 +1,9 @@
 //! GRANT, REVOKE and OWNER TO, over all kinds of objects.
 
-use crate::catalog_store::editor::{Editor, denied, undefined_table};
+use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
+use catalog::rights::Need;
 use catalog::{
     DescriptorKind,
     descriptor::{Grant, privilege},
@@ -81,19 +82,8 @@ fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
 /// Owner, grants and how to write them back.
 async fn edit_grants(edit: &mut Editor<'_>, id: u32, change: impl Fn(&mut Vec<Grant>, u32)) -> SqlResult<()> {
     let Some(entry) = edit.snapshot().entry(id).cloned() else { return Ok(()) };
-    let (owner, name, kind, held) = match &entry.object {
-        Object::Table(t) => (t.owner, &t.name, "table", &t.grants),
-        Object::Sequence(s) => (s.owner, &s.name, "sequence", &s.grants),
-        Object::Schema(s) => (s.owner, &s.name, "schema", &s.grants),
-        Object::Database(d) => (d.owner, &d.name, "database", &d.grants),
-        Object::Role(_) | Object::Enum(_) | Object::PolicyModule(_) => return Ok(()),
-    };
-    let options = held.iter().any(|g| {
-        g.grant_options != 0 && edit.snapshot().role_closure(edit.session.role_id).contains(&g.grantee)
-    });
-    if !edit.has(owner, &[], u32::MAX) && !options {
-        return Err(denied(kind, name));
-    }
+    let Some(object) = edit.snapshot().guarded(id) else { return Ok(()) };
+    edit.catalog.may(Need::GrantOption(object, object.privileges))?;
     let kind = match entry.object {
         Object::Table(t) => {
             let mut t = (*t).clone();
@@ -176,12 +166,7 @@ pub async fn revoke(
 /// The command's tag comes back.
 pub async fn set_owner(edit: &mut Editor<'_>, object: &OwnedObject, owner: &str) -> SqlResult<&'static str> {
     let (role, _) = edit.role(owner)?;
-    if !edit.is_superuser() && !edit.snapshot().role_closure(edit.session.role_id).contains(&role) {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("must be member of role \"{owner}\""),
-        ));
-    }
+    edit.catalog.may(Need::Become(role))?;
     let missing = |name: &ObjectName| undefined_table(name);
     match object {
         OwnedObject::Table(name) => {

@@ -21,6 +21,7 @@ pub use region::{come_home, repartition, write_domiciles};
 mod sequence;
 pub use sequence::CACHE_DEFAULT;
 pub mod enums;
+mod membership;
 mod role;
 mod grant;
 mod comment;
@@ -188,12 +189,16 @@ pub async fn execute(
             grant::revoke(edit, privileges, on, grantees, *grant_option_for).await?;
             "REVOKE"
         }
-        Ddl::GrantRole { roles, members, .. } => {
-            role::set_membership(edit, roles, members, true).await?;
+        Ddl::GrantRole { roles, members, admin_option } => {
+            use membership::Change::{Grant, GrantWithAdminOption};
+            let change = if *admin_option { GrantWithAdminOption } else { Grant };
+            membership::change(edit, roles, members, change).await?;
             "GRANT ROLE"
         }
-        Ddl::RevokeRole { roles, members, .. } => {
-            role::set_membership(edit, roles, members, false).await?;
+        Ddl::RevokeRole { roles, members, admin_option_for } => {
+            use membership::Change::{Revoke, RevokeAdminOption};
+            let change = if *admin_option_for { RevokeAdminOption } else { Revoke };
+            membership::change(edit, roles, members, change).await?;
             "REVOKE ROLE"
         }
         Ddl::Owner { object, owner } => grant::set_owner(edit, object, owner).await?,

@@ -2,7 +2,7 @@
 
 use super::index::policy_must_rest;
 use super::locality::regions_must_rest;
-use crate::catalog_store::editor::{Editor, denied};
+use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{self, PolicyModules, Purpose, Use};
 use catalog::job::{JobDetails, ReplaceModule};
@@ -29,10 +29,7 @@ pub async fn create(
     if_not_exists: bool,
     source: &PolicySource,
 ) -> SqlResult<()> {
-    let database = edit.database()?;
-    if !edit.has(database.owner, &database.grants, privilege::CREATE) {
-        return Err(denied("database", &database.name));
-    }
+    edit.need(edit.session.database_id, privilege::CREATE)?;
     let database_id = edit.session.database_id;
     if edit.snapshot().policy_module_named(database_id, name).is_some() {
         if if_not_exists {

@@ -1,21 +1,12 @@
 //! Roles, their passwords (kept as SCRAM verifiers only) and their memberships.
 
+use super::membership::{self, Change};
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
+use catalog::rights::Need;
 use catalog::{DescriptorKind, RoleDescriptor, reserved};
 use planner::parse::ddl::RoleOptions;
-
-fn may_manage(edit: &Editor<'_>, target: Option<&RoleDescriptor>) -> SqlResult<()> {
-    if edit.is_superuser() {
-        return Ok(());
-    }
-    let creator = edit.snapshot().role_by_id(edit.session.role_id).is_some_and(|r| r.create_role);
-    if creator && !target.is_some_and(|t| t.superuser) {
-        return Ok(());
-    }
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied"))
-}
 
 fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
     if options.replication == Some(true) || options.bypass_rls == Some(true) {
@@ -25,7 +16,7 @@ fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) ->
         return Err(SqlError::unsupported("VALID UNTIL is not supported"));
     }
     if let Some(v) = options.superuser {
-        if !edit.is_superuser() {
+        if edit.catalog.may(Need::Superuser).is_err() {
             return Err(SqlError::new(
                 SqlState::INSUFFICIENT_PRIVILEGE,
                 "must be superuser to change superuser attribute",
@@ -66,7 +57,7 @@ pub async fn create(
     if_not_exists: bool,
     options: &RoleOptions,
 ) -> SqlResult<()> {
-    may_manage(edit, None)?;
+    edit.catalog.may(Need::CreateRole)?;
     if name.starts_with("pg_") || matches!(name, "public" | "none") {
         return Err(SqlError::new(SqlState::RESERVED_NAME, format!("role name \"{name}\" is reserved")));
     }
@@ -79,20 +70,20 @@ pub async fn create(
     }
     let mut role = RoleDescriptor { name: name.to_owned(), connection_limit: -1, ..Default::default() };
     apply(edit, &mut role, options)?;
-    for parent in &options.in_roles {
-        role.member_of.push(edit.role(parent)?.0);
-    }
     let id = edit.new_id().await?;
     edit.put(id, DescriptorKind::Role(role)).await?;
-    let members: Vec<String> = options.members.iter().chain(&options.admins).cloned().collect();
-    if members.is_empty() { Ok(()) } else { set_membership(edit, &[name.to_owned()], &members, true).await }
+
+    let new = [name.to_owned()];
+    membership::change(edit, &options.in_roles, &new, Change::Grant).await?;
+    membership::change(edit, &new, &options.admins, Change::GrantWithAdminOption).await?;
+    membership::change(edit, &new, &options.members, Change::Grant).await
 }
 
 pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> SqlResult<()> {
     let (id, old) = edit.role(name)?;
     let only_password = RoleOptions { password: options.password.clone(), ..Default::default() } == *options;
     if !(only_password && id == edit.session.role_id) {
-        may_manage(edit, Some(&old))?;
+        edit.catalog.may(Need::Manage(id))?;
     }
     let mut role = (*old).clone();
     apply(edit, &mut role, options)?;
@@ -101,7 +92,7 @@ pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> 
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
     let (id, old) = edit.role(name)?;
-    may_manage(edit, Some(&old))?;
+    edit.catalog.may(Need::Manage(id))?;
     if edit.snapshot().role(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{to}\" already exists")));
     }
@@ -113,7 +104,7 @@ pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()
 
 pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) -> SqlResult<()> {
     for name in names {
-        let (id, old) = match edit.role(name) {
+        let (id, _) = match edit.role(name) {
             Ok(found) => found,
             Err(_) if if_exists => {
                 edit.notice(format!("role \"{name}\" does not exist, skipping"));
@@ -121,7 +112,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) 
             }
             Err(e) => return Err(e),
         };
-        may_manage(edit, Some(&old))?;
+        edit.catalog.may(Need::Manage(id))?;
         if id == edit.session.role_id {
             return Err(SqlError::new(SqlState::OBJECT_IN_USE, "current user cannot be dropped"));
         }
@@ -171,38 +162,10 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) 
             .collect();
         for (member, mut role) in members {
             role.member_of.retain(|m| *m != id);
+            role.admin_of.retain(|m| *m != id);
             edit.put(member, DescriptorKind::Role(role)).await?;
         }
         edit.remove(id).await?;
-    }
-    Ok(())
-}
-
-/// GRANT role TO member, REVOKE role FROM member.
-pub async fn set_membership(
-    edit: &mut Editor<'_>,
-    roles: &[String],
-    members: &[String],
-    member: bool,
-) -> SqlResult<()> {
-    may_manage(edit, None)?;
-    for parent in roles {
-        let (parent_id, _) = edit.role(parent)?;
-        for name in members {
-            let (id, old) = edit.role(name)?;
-            if member && edit.snapshot().role_closure(parent_id).contains(&id) {
-                return Err(SqlError::new(
-                    SqlState::INVALID_GRANT_OPERATION,
-                    format!("role \"{parent}\" is a member of role \"{name}\""),
-                ));
-            }
-            let mut role = (*old).clone();
-            role.member_of.retain(|m| *m != parent_id);
-            if member {
-                role.member_of.push(parent_id);
-            }
-            edit.put(id, DescriptorKind::Role(role)).await?;
-        }
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Schemas.
 
 use super::{enums, table};
-use crate::catalog_store::editor::{Editor, denied};
+use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
 use catalog::{DescriptorKind, SchemaDescriptor, descriptor::privilege};
@@ -12,10 +12,7 @@ pub async fn create(
     if_not_exists: bool,
     owner: Option<&str>,
 ) -> SqlResult<()> {
-    let database = edit.database()?;
-    if !edit.has(database.owner, &database.grants, privilege::CREATE) {
-        return Err(denied("database", &database.name));
-    }
+    edit.need(edit.session.database_id, privilege::CREATE)?;
     if name.starts_with("pg_") {
         return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
             .with_detail("The prefix \"pg_\" is reserved for system schemas."));
@@ -114,7 +111,7 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
         return Ok(());
     }
     let database = edit.database()?;
-    if !edit.has(database.owner, &database.grants, privilege::TEMPORARY) {
+    if edit.need(database_id, privilege::TEMPORARY).is_err() {
         return Err(SqlError::new(
             SqlState::INSUFFICIENT_PRIVILEGE,
             format!("permission denied to create temporary tables in database \"{}\"", database.name),

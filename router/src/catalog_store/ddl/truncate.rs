@@ -3,7 +3,7 @@
 //! TRUNCATE deletes every entry of every index inside the transaction: it is serializable with all other statements and can
 //! be rolled back, as in PostgreSQL, at the price of one tombstone for each row.
 
-use crate::catalog_store::editor::{denied, has_privileges, undefined_table};
+use crate::catalog_store::editor::undefined_table;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
 use catalog::{descriptor::privilege, reserved};
@@ -40,11 +40,7 @@ pub async fn run(
         Ddl::Truncate { names, restart_identity, .. } => {
             for name in names {
                 let table = table(session, name)?;
-                let d = &table.descriptor;
-                let snapshot = &session.catalog.snapshot;
-                if !has_privileges(snapshot, session.role_id, d.owner, &d.grants, privilege::TRUNCATE) {
-                    return Err(denied("table", &d.name));
-                }
+                session.catalog.need(table.id, privilege::TRUNCATE)?;
                 truncate(txn, &table).await?;
                 if *restart_identity {
                     restart(txn, session, &table).await?;

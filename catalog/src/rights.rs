@@ -1,0 +1,229 @@
+//! Who may do what: [`may`] is the one rule, and everything that needs a right asks it.
+//!
+//! A role reaches other roles in two ways. It can SET ROLE to all of its [`memberships`]. It has the privileges only of the
+//! [`inherited`] ones, a walk that stops at every NOINHERIT role. SUPERUSER, CREATEROLE and CREATEDB are never inherited.
+//!
+//! An owner always has all privileges on the object. Unlike in PostgreSQL, it cannot revoke them from itself.
+
+use crate::descriptor::{
+    DatabaseDescriptor, Grant, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
+    privilege,
+};
+use crate::reserved::ROOT_ROLE_ID;
+use std::collections::BTreeSet;
+
+/// The grantee that stands for every role.
+pub const PUBLIC: u32 = 0;
+
+/// The roles of a catalog.
+pub trait Roles {
+    fn find_role(&self, id: u32) -> Option<&RoleDescriptor>;
+}
+
+/// Something that has an owner, and perhaps grants.
+#[derive(Clone, Copy, Debug)]
+pub struct Object<'a> {
+    /// What messages call it: `table`, `schema`, ...
+    pub kind: &'a str,
+    pub name: &'a str,
+    pub owner: u32,
+    /// All privileges that exist for its kind.
+    pub privileges: u32,
+    grants: &'a [Grant],
+}
+
+impl<'a> Object<'a> {
+    /// An object of which only the owner matters.
+    pub fn owned(kind: &'a str, name: &'a str, owner: u32) -> Self {
+        Object { kind, name, owner, privileges: 0, grants: &[] }
+    }
+
+    pub fn database(d: &'a DatabaseDescriptor) -> Self {
+        Object {
+            privileges: privilege::DATABASE_ALL,
+            grants: &d.grants,
+            ..Self::owned("database", &d.name, d.owner)
+        }
+    }
+
+    pub fn schema(d: &'a SchemaDescriptor) -> Self {
+        Object {
+            privileges: privilege::SCHEMA_ALL,
+            grants: &d.grants,
+            ..Self::owned("schema", &d.name, d.owner)
+        }
+    }
+
+    pub fn table(d: &'a TableDescriptor) -> Self {
+        Object {
+            privileges: privilege::TABLE_ALL,
+            grants: &d.grants,
+            ..Self::owned("table", &d.name, d.owner)
+        }
+    }
+
+    pub fn sequence(d: &'a SequenceDescriptor) -> Self {
+        Object {
+            privileges: privilege::SEQUENCE_ALL,
+            grants: &d.grants,
+            ..Self::owned("sequence", &d.name, d.owner)
+        }
+    }
+}
+
+/// What an action requires of a role. Numbers are [`privilege`] bits behind an object, and otherwise role ids.
+#[derive(Clone, Copy, Debug)]
+pub enum Need<'a> {
+    Own(Object<'a>),
+    /// Each of these privileges.
+    All(Object<'a>, u32),
+    /// At least one of these privileges.
+    Any(Object<'a>, u32),
+    /// The grant option for at least one of these privileges.
+    GrantOption(Object<'a>, u32),
+    /// To SET ROLE to that role, or to make it the owner of something.
+    Become(u32),
+    /// To have that role's privileges without SET ROLE.
+    Inherit(u32),
+    /// To alter, rename or drop that role.
+    Manage(u32),
+    /// To hold that role WITH ADMIN OPTION.
+    AdminOption(u32),
+    /// To grant and revoke membership in that role.
+    GrantRole(u32),
+    /// To cancel or end that role's sessions.
+    Signal(u32),
+    CreateRole,
+    CreateDatabase,
+    Superuser,
+}
+
+/// Why a role may not, in PostgreSQL's words.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Denied {
+    #[error("must be owner of {kind} {name}")]
+    NotOwner { kind: String, name: String },
+    #[error("permission denied for {kind} {name}")]
+    NoPrivilege { kind: String, name: String },
+    #[error("must be member of role \"{0}\"")]
+    NotMember(String),
+    #[error("must have admin option on role \"{0}\"")]
+    NoAdminOption(String),
+    #[error("must be superuser to alter superusers")]
+    TargetIsSuperuser,
+    #[error("permission denied to create {0}")]
+    CannotCreate(&'static str),
+    #[error("permission denied")]
+    NoAttribute,
+}
+
+impl From<Denied> for datum::DatumError {
+    fn from(denied: Denied) -> Self {
+        datum::DatumError::InsufficientPrivilege(denied.to_string())
+    }
+}
+
+/// Decides whether the role `who` meets a need. A role that has been dropped has the privileges of PUBLIC.
+///
+/// # Errors
+/// It does not; the text is for the client.
+pub fn may(roles: &impl Roles, who: u32, need: Need<'_>) -> Result<(), Denied> {
+    if is_superuser(roles, who) || meets(roles, who, need) {
+        return Ok(());
+    }
+
+    let name = |id: u32| roles.find_role(id).map_or_else(|| id.to_string(), |role| role.name.clone());
+    Err(match need {
+        Need::Own(o) => Denied::NotOwner { kind: o.kind.to_owned(), name: o.name.to_owned() },
+        Need::All(o, _) | Need::Any(o, _) | Need::GrantOption(o, _) => {
+            Denied::NoPrivilege { kind: o.kind.to_owned(), name: o.name.to_owned() }
+        }
+        Need::Become(role) | Need::Inherit(role) | Need::Signal(role) => Denied::NotMember(name(role)),
+        Need::Manage(role) | Need::GrantRole(role) if is_superuser(roles, role) => Denied::TargetIsSuperuser,
+        Need::AdminOption(role) | Need::GrantRole(role) => Denied::NoAdminOption(name(role)),
+        Need::CreateRole => Denied::CannotCreate("role"),
+        Need::CreateDatabase => Denied::CannotCreate("database"),
+        Need::Manage(_) | Need::Superuser => Denied::NoAttribute,
+    })
+}
+
+/// The rule for a role that is not a superuser.
+fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
+    let has = |other| meets(roles, who, other);
+    match need {
+        Need::Own(object) => has(Need::Inherit(object.owner)),
+        Need::All(object, wanted) => held(roles, who, object).privileges & wanted == wanted,
+        Need::Any(object, wanted) => held(roles, who, object).privileges & wanted != 0,
+        Need::GrantOption(object, wanted) => held(roles, who, object).grant_options & wanted != 0,
+        Need::Become(role) => memberships(roles, who).contains(&role),
+        Need::Inherit(role) => inherited(roles, who).contains(&role),
+        Need::Manage(role) => !is_superuser(roles, role) && has(Need::CreateRole),
+        Need::AdminOption(role) => {
+            let mut reached = memberships(roles, who).into_iter().filter_map(|id| roles.find_role(id));
+            reached.any(|member| member.admin_of.contains(&role))
+        }
+        Need::GrantRole(role) => {
+            !is_superuser(roles, role) && (has(Need::CreateRole) || has(Need::AdminOption(role)))
+        }
+        Need::Signal(role) => !is_superuser(roles, role) && has(Need::Inherit(role)),
+        Need::CreateRole => roles.find_role(who).is_some_and(|role| role.create_role),
+        Need::CreateDatabase => roles.find_role(who).is_some_and(|role| role.create_database),
+        Need::Superuser => false,
+    }
+}
+
+fn is_superuser(roles: &impl Roles, id: u32) -> bool {
+    id == ROOT_ROLE_ID || roles.find_role(id).is_some_and(|role| role.superuser)
+}
+
+/// Privileges, and the grant options for them.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Held {
+    pub privileges: u32,
+    pub grant_options: u32,
+}
+
+fn held(roles: &impl Roles, who: u32, object: Object<'_>) -> Held {
+    const OF_OWNER: Held = Held { privileges: u32::MAX, grant_options: u32::MAX };
+    if who == object.owner {
+        return OF_OWNER;
+    }
+    let inherited = inherited(roles, who);
+    if inherited.contains(&object.owner) {
+        return OF_OWNER;
+    }
+
+    let mut held = Held::default();
+    for grant in object.grants {
+        if grant.grantee == PUBLIC {
+            held.privileges |= grant.privileges;
+        } else if inherited.contains(&grant.grantee) {
+            held.privileges |= grant.privileges;
+            held.grant_options |= grant.grant_options;
+        }
+    }
+    held
+}
+
+/// The role itself and all roles that it is a member of, directly or not; the nearest first.
+pub fn memberships(roles: &impl Roles, who: u32) -> Vec<u32> {
+    closure(roles, who, |_| true)
+}
+
+/// The role itself and all roles whose privileges it has; the nearest first.
+pub fn inherited(roles: &impl Roles, who: u32) -> Vec<u32> {
+    closure(roles, who, |role| !role.no_inherit)
+}
+
+fn closure(roles: &impl Roles, who: u32, follows: impl Fn(&RoleDescriptor) -> bool) -> Vec<u32> {
+    let mut reached = vec![who];
+    let mut seen = BTreeSet::new();
+    let mut next = 0;
+    while let Some(&id) = reached.get(next) {
+        if let Some(role) = roles.find_role(id).filter(|role| follows(role)) {
+            reached.extend(role.member_of.iter().filter(|&&parent| parent != who && seen.insert(parent)));
+        }
+        next += 1;
+    }
+    reached
+}
