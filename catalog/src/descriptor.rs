@@ -94,6 +94,8 @@ pub mod privilege {
     pub const SEQUENCE_ALL: u32 = SELECT | UPDATE | USAGE;
     pub const SCHEMA_ALL: u32 = USAGE | CREATE;
     pub const DATABASE_ALL: u32 = CREATE | TEMPORARY | CONNECT;
+    /// What PUBLIC may do with a new database.
+    pub const DATABASE_PUBLIC: u32 = TEMPORARY | CONNECT;
 }
 
 #[derive(Clone, PartialEq, Message)]

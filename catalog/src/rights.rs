@@ -5,6 +5,10 @@
 //!
 //! An owner always has all privileges on the object. Unlike in PostgreSQL, it cannot revoke them from itself.
 
+mod acl;
+
+pub use acl::{Acl, AclError, Dependents};
+
 use crate::descriptor::{
     DatabaseDescriptor, Grant, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
     privilege,

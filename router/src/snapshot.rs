@@ -213,6 +213,13 @@ impl CatalogSnapshot {
             _ => None,
         }
     }
+
+    /// The sequences that columns of a table own.
+    pub fn sequences_of(&self, table: u32) -> Vec<u32> {
+        let is_owned = |e: &&Entry| matches!(&e.object, Object::Sequence(s) if s.owned_by_table == table);
+        self.entries().filter(is_owned).map(|e| e.id).collect()
+    }
+
     /// The enum type of that name in a schema.
     pub fn enum_named(&self, schema: u32, name: &str) -> Option<u32> {
         self.named((schema, reserved::NAMESPACE_TYPES), name).map(|e| e.id)

@@ -3,7 +3,7 @@
 use super::definition::{self, Definition, Rows, count, row};
 use super::{names, print, privileges, relations, roles};
 use crate::seam::SessionCatalog;
-use catalog::descriptor::{Grant, privilege};
+use catalog::descriptor::privilege;
 use catalog::rights::{self, Need};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{SqlType, TypeId as T};
@@ -283,9 +283,7 @@ pub fn constraint_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 /// table_privileges and role_table_grants: one row for each privilege that somebody was granted.
 pub fn table_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        let all = privilege::TABLE_ALL;
-        let own = Grant { grantee: t.owner, grantor: t.owner, privileges: all, grant_options: all };
-        for g in print::grants(t.owner, all, &t.grants).unwrap_or_else(|| vec![own]) {
+        for g in print::grants(rights::Acl::of(rights::Object::table(t)), privilege::TABLE_ALL) {
             let grantee = match g.grantee {
                 0 => "PUBLIC".to_owned(),
                 id => names::role_name(&catalog.snapshot, id),

@@ -2,6 +2,7 @@
 
 use crate::snapshot::CatalogSnapshot;
 use catalog::descriptor::{Grant, privilege};
+use catalog::rights::{self, Acl};
 use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexDescriptor, TableDescriptor};
 use datum::Datum;
 use datum::functions::string_any::quote_ident;
@@ -137,18 +138,25 @@ fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {
         None => id.to_string(),
     }
 }
-/// Grants of an object with the owner's own in front, as its access list holds them; `None`: nothing but the owner's.
-pub fn grants(owner: u32, all: u32, grants: &[Grant]) -> Option<Vec<Grant>> {
-    if grants.is_empty() {
-        return None;
-    }
-    let own = Grant { grantee: owner, grantor: owner, privileges: all, grant_options: 0 };
-    let own = (!grants.iter().any(|g| g.grantee == owner)).then_some(own);
-    Some(own.into_iter().chain(grants.iter().cloned()).collect())
+
+/// The entries of an access list, with the owner's own in front: `all` privileges of the object's kind.
+pub fn grants(acl: Acl, all: u32) -> Vec<Grant> {
+    let (owner, mut grants) = acl.into_parts();
+    grants.insert(0, Grant { grantee: owner, grantor: owner, privileges: all, grant_options: 0 });
+    grants
 }
-/// An access list, as `aclitem[]` prints it; NULL: only the owner.
-pub fn access_list(snapshot: &CatalogSnapshot, owner: u32, all: u32, of: &[Grant]) -> Datum {
-    let Some(list) = grants(owner, all, of) else { return Datum::Null };
+
+/// An object's access list; NULL if it is that of a new object.
+pub fn access_list(snapshot: &CatalogSnapshot, object: rights::Object<'_>) -> Datum {
+    let acl = Acl::of(object);
+    if acl == Acl::initial(object.owner, object.privileges & privilege::DATABASE_PUBLIC) {
+        return Datum::Null;
+    }
+    access_items(snapshot, &grants(acl, object.privileges))
+}
+
+/// Entries as `aclitem[]` prints them.
+pub fn access_items(snapshot: &CatalogSnapshot, list: &[Grant]) -> Datum {
     texts(list.iter().map(|g| {
         let grantee = if g.grantee == 0 { String::new() } else { role_name(snapshot, g.grantee) };
         let mut out = format!("{grantee}=");

@@ -4,7 +4,8 @@ use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vecto
 use super::{names, print, types};
 use crate::seam::SessionCatalog;
 use crate::snapshot::Object;
-use catalog::descriptor::{ElementState, privilege};
+use catalog::descriptor::ElementState;
+use catalog::rights;
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
 use datum::{Datum, SqlType, TypeId as T};
 use std::sync::Arc;
@@ -58,7 +59,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relpersistence: if temporary { b't' } else { b'p' },
             relkind: b'r', relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
             relispopulated: true, relreplident: b'd',
-            relacl: print::access_list(snapshot, t.owner, privilege::TABLE_ALL, &t.grants),
+            relacl: print::access_list(snapshot, rights::Object::table(t)),
         });
         for index in shown_indexes(t) {
             row!(rows, {
@@ -73,7 +74,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             oid: id, relname: &s.name, relnamespace: s.schema_id, relowner: s.owner, relfilenode: id,
             reltuples: Datum::Float4(1.0), relpersistence: b'p', relkind: b'S', relnatts: 3i16, relispopulated: true,
-            relreplident: b'n', relacl: print::access_list(snapshot, s.owner, privilege::SEQUENCE_ALL, &s.grants),
+            relreplident: b'n', relacl: print::access_list(snapshot, rights::Object::sequence(s)),
         });
     }
 }

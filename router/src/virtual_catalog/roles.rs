@@ -3,8 +3,7 @@
 use super::definition::{Rows, oids, row};
 use super::{cluster, names, print};
 use crate::seam::SessionCatalog;
-use catalog::descriptor::privilege;
-use catalog::rights::Need;
+use catalog::rights::{self, Need};
 use catalog::{RoleDescriptor, reserved};
 use datum::Datum;
 use std::sync::Arc;
@@ -63,7 +62,7 @@ pub fn pg_database(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             oid: id, datname: &d.name, datdba: d.owner, encoding: ENCODING_UTF8, datlocprovider: b'c',
             datallowconn: true, datconnlimit: -1, dattablespace: TABLESPACE_DEFAULT, datcollate: "C", datctype: "C",
-            datacl: print::access_list(&catalog.snapshot, d.owner, privilege::DATABASE_ALL, &d.grants),
+            datacl: print::access_list(&catalog.snapshot, rights::Object::database(d)),
         });
     }
 }
@@ -86,7 +85,7 @@ pub fn schemas(catalog: &SessionCatalog) -> Vec<(u32, String, u32, Datum)> {
         if let crate::snapshot::Object::Schema(s) = &e.object
             && s.database_id == catalog.database_id
         {
-            let list = print::access_list(&catalog.snapshot, s.owner, privilege::SCHEMA_ALL, &s.grants);
+            let list = print::access_list(&catalog.snapshot, rights::Object::schema(s));
             out.push((e.id, s.name.clone(), s.owner, list));
         }
     }

@@ -281,7 +281,7 @@ pub async fn one(
         AlterTable::DropResidency(call) => {
             return policy_column::drop_residency(edit, id, table, call.as_ref()).await;
         }
-        AlterTable::Owner { to } => table.owner = edit.role(to)?.0,
+        AlterTable::Owner { to } => return super::owner::set_by_id(edit, id, to).await,
         AlterTable::NoEffect { column, index } => {
             column.iter().try_for_each(|column| position(&table, column).map(drop))?;
             return index.iter().try_for_each(|index| keys::index_named(&table, index).map(drop));

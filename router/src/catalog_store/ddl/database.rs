@@ -59,7 +59,7 @@ pub async fn create(
 
 /// What PUBLIC may do with a new database.
 pub fn public_database(owner: u32) -> Vec<Grant> {
-    let privileges = privilege::CONNECT | privilege::TEMPORARY;
+    let privileges = privilege::DATABASE_PUBLIC;
     vec![Grant { grantee: 0, grantor: owner, privileges, grant_options: 0 }]
 }
 /// The schema `public`: everybody may use it, the database's owner may create in it (as in PostgreSQL 15).

@@ -1,14 +1,14 @@
-//! GRANT, REVOKE and OWNER TO, over all kinds of objects.
+//! GRANT and REVOKE of privileges, over all kinds of objects.
 
 use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
-use catalog::rights::Need;
+use catalog::rights::{Acl, AclError, Dependents, Held, PUBLIC};
 use catalog::{
-    DescriptorKind,
-    descriptor::{Grant, privilege},
+    DatabaseDescriptor, DescriptorKind, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
+    descriptor::privilege,
 };
-use planner::parse::ddl::{GrantObject, ObjectName, OwnedObject, Privilege};
+use planner::parse::ddl::{GrantObject, Privilege};
 
 /// The objects meant, with all privileges of their kind.
 fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
@@ -62,7 +62,7 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
 }
 
 fn grantees(edit: &Editor<'_>, names: &[String]) -> SqlResult<Vec<u32>> {
-    names.iter().map(|n| if n.eq_ignore_ascii_case("public") { Ok(0) } else { Ok(edit.role(n)?.0) }).collect()
+    names.iter().map(|n| if n == "public" { Ok(PUBLIC) } else { Ok(edit.role(n)?.0) }).collect()
 }
 
 fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
@@ -79,142 +79,93 @@ fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
     Ok(bits)
 }
 
-/// Owner, grants and how to write them back.
-async fn edit_grants(edit: &mut Editor<'_>, id: u32, change: impl Fn(&mut Vec<Grant>, u32)) -> SqlResult<()> {
-    let Some(entry) = edit.snapshot().entry(id).cloned() else { return Ok(()) };
-    let Some(object) = edit.snapshot().guarded(id) else { return Ok(()) };
-    edit.catalog.may(Need::GrantOption(object, object.privileges))?;
-    let kind = match entry.object {
-        Object::Table(t) => {
-            let mut t = (*t).clone();
-            change(&mut t.grants, t.owner);
-            DescriptorKind::Table(t)
+#[derive(Clone, Copy)]
+pub enum Change {
+    Grant,
+    GrantWithOption,
+    Revoke(Dependents),
+    RevokeOption(Dependents),
+}
+
+/// Grants or revokes as many of `privileges` as the current role has grant options for.
+pub async fn change(
+    edit: &mut Editor<'_>,
+    privileges: &[Privilege],
+    on: &GrantObject,
+    roles: &[String],
+    change: Change,
+) -> SqlResult<()> {
+    let targets = targets(edit, on)?;
+    let grantees = grantees(edit, roles)?;
+    let says_all = privileges.iter().any(|p| p.bits == u32::MAX);
+
+    for (id, all) in targets {
+        let Some(object) = edit.catalog.snapshot.guarded(id) else { continue };
+        let wanted = bits(privileges, all)?;
+        let (grantor, allowed) = Acl::grantor(edit.snapshot(), edit.session.role_id, object, wanted)?;
+        if allowed == 0 || (allowed != wanted && !says_all) {
+            edit.outcome.notices.push(shortfall(change, allowed, object.name));
         }
-        Object::Sequence(s) => {
-            let mut s = (*s).clone();
-            change(&mut s.grants, s.owner);
-            DescriptorKind::Sequence(s)
+
+        let old = Acl::of(object);
+        let apply = |acl, grantee: &u32| apply(acl, change, *grantee, grantor, allowed);
+        let new = grantees.iter().try_fold(old.clone(), apply).map_err(refusal)?;
+        if new != old {
+            put_acl(edit, id, new).await?;
         }
-        Object::Schema(s) => {
-            let mut s = (*s).clone();
-            change(&mut s.grants, s.owner);
-            DescriptorKind::Schema(s)
+    }
+    Ok(())
+}
+
+fn apply(acl: Acl, change: Change, grantee: u32, grantor: u32, bits: u32) -> Result<Acl, AclError> {
+    let both = Held { privileges: bits, grant_options: bits };
+    match change {
+        Change::Grant => acl.grant(grantee, grantor, Held { grant_options: 0, ..both }),
+        Change::GrantWithOption => acl.grant(grantee, grantor, both),
+        Change::Revoke(dependents) => acl.revoke(grantee, grantor, both, dependents),
+        Change::RevokeOption(dependents) => {
+            acl.revoke(grantee, grantor, Held { privileges: 0, ..both }, dependents)
         }
-        Object::Database(d) => {
-            let mut d = (*d).clone();
-            change(&mut d.grants, d.owner);
-            DescriptorKind::Database(d)
+    }
+}
+
+/// The warning that the statement did less than it named.
+fn shortfall(change: Change, allowed: u32, name: &str) -> SqlError {
+    let amount = if allowed == 0 { "no" } else { "not all" };
+    let (code, verb) = match change {
+        Change::Grant | Change::GrantWithOption => (SqlState::PRIVILEGE_NOT_GRANTED, "were granted"),
+        Change::Revoke(_) | Change::RevokeOption(_) => (SqlState::PRIVILEGE_NOT_REVOKED, "could be revoked"),
+    };
+    SqlError::warning(code, format!("{amount} privileges {verb} for \"{name}\""))
+}
+
+fn refusal(error: AclError) -> SqlError {
+    match error {
+        AclError::OptionToPublic | AclError::CircularOption => {
+            SqlError::new(SqlState::INVALID_GRANT_OPERATION, error.to_string())
         }
-        Object::Role(_) | Object::Enum(_) | Object::PolicyModule(_) => return Ok(()),
+        AclError::DependentPrivileges => {
+            SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, error.to_string())
+                .with_hint("Use CASCADE to revoke them too.")
+        }
+    }
+}
+
+/// Writes an object's owner and grants.
+pub async fn put_acl(edit: &mut Editor<'_>, id: u32, acl: Acl) -> SqlResult<()> {
+    let (owner, grants) = acl.into_parts();
+    let kind = match edit.snapshot().entry(id).map(|entry| &entry.object) {
+        Some(Object::Table(d)) => DescriptorKind::Table(TableDescriptor { owner, grants, ..(**d).clone() }),
+        Some(Object::Sequence(d)) => {
+            DescriptorKind::Sequence(SequenceDescriptor { owner, grants, ..(**d).clone() })
+        }
+        Some(Object::Schema(d)) => {
+            DescriptorKind::Schema(SchemaDescriptor { owner, grants, ..(**d).clone() })
+        }
+        Some(Object::Database(d)) => {
+            DescriptorKind::Database(DatabaseDescriptor { owner, grants, ..(**d).clone() })
+        }
+        _ => return Err(SqlError::internal(format!("object {id} has no access list"))),
     };
     edit.put(id, kind).await
-}
-
-pub async fn grant(
-    edit: &mut Editor<'_>,
-    privileges: &[Privilege],
-    on: &GrantObject,
-    to: &[String],
-    grant_option: bool,
-) -> SqlResult<()> {
-    let to = grantees(edit, to)?;
-    let grantor = edit.session.role_id;
-    for (id, all) in targets(edit, on)? {
-        let bits = bits(privileges, all)?;
-        edit_grants(edit, id, |grants, _| {
-            for &grantee in &to {
-                if !grants.iter().any(|g| g.grantee == grantee) {
-                    grants.push(Grant { grantee, grantor, ..Default::default() });
-                }
-                for g in grants.iter_mut().filter(|g| g.grantee == grantee) {
-                    g.privileges |= bits;
-                    if grant_option {
-                        g.grant_options |= bits;
-                    }
-                }
-            }
-        })
-        .await?;
-    }
-    Ok(())
-}
-
-pub async fn revoke(
-    edit: &mut Editor<'_>,
-    privileges: &[Privilege],
-    on: &GrantObject,
-    from: &[String],
-    grant_option_for: bool,
-) -> SqlResult<()> {
-    let from = grantees(edit, from)?;
-    for (id, all) in targets(edit, on)? {
-        let bits = bits(privileges, all)?;
-        edit_grants(edit, id, |grants, _| {
-            for g in grants.iter_mut().filter(|g| from.contains(&g.grantee)) {
-                g.grant_options &= !bits;
-                if !grant_option_for {
-                    g.privileges &= !bits;
-                }
-            }
-            grants.retain(|g| g.privileges != 0);
-        })
-        .await?;
-    }
-    Ok(())
-}
-
-/// The command's tag comes back.
-pub async fn set_owner(edit: &mut Editor<'_>, object: &OwnedObject, owner: &str) -> SqlResult<&'static str> {
-    let (role, _) = edit.role(owner)?;
-    edit.catalog.may(Need::Become(role))?;
-    let missing = |name: &ObjectName| undefined_table(name);
-    match object {
-        OwnedObject::Table(name) => {
-            let (id, table) = edit.owned_table(name)?;
-            let mut table = (*table).clone();
-            table.owner = role;
-            for sequence in
-                table.columns.iter().map(|c| c.owned_sequence).filter(|s| *s != 0).collect::<Vec<_>>()
-            {
-                if let Some((_, s)) = edit.snapshot().sequence(sequence).map(|(v, s)| (v, s.clone())) {
-                    let s = catalog::SequenceDescriptor { owner: role, ..(*s).clone() };
-                    edit.put(sequence, DescriptorKind::Sequence(s)).await?;
-                }
-            }
-            edit.put_table(id, table).await?;
-            Ok("ALTER TABLE")
-        }
-        OwnedObject::Sequence(name) => {
-            let (id, s) = edit.find_sequence(name)?.ok_or_else(|| missing(name))?;
-            edit.must_own(s.owner, "sequence", &s.name)?;
-            edit.put(
-                id,
-                DescriptorKind::Sequence(catalog::SequenceDescriptor { owner: role, ..(*s).clone() }),
-            )
-            .await?;
-            Ok("ALTER SEQUENCE")
-        }
-        OwnedObject::Type(name) => {
-            super::enums::set_owner(edit, name, role).await?;
-            Ok("ALTER TYPE")
-        }
-        OwnedObject::Schema(name) => {
-            let (id, s) = edit.schema(name)?;
-            edit.must_own(s.owner, "schema", &s.name)?;
-            edit.put(id, DescriptorKind::Schema(catalog::SchemaDescriptor { owner: role, ..(*s).clone() }))
-                .await?;
-            Ok("ALTER SCHEMA")
-        }
-        OwnedObject::Database(name) => {
-            let found = edit.snapshot().database(name).map(|(id, d)| (id, d.clone()));
-            let (id, d) = found.ok_or_else(|| super::database::undefined(name))?;
-            edit.must_own(d.owner, "database", &d.name)?;
-            edit.put(
-                id,
-                DescriptorKind::Database(catalog::DatabaseDescriptor { owner: role, ..(*d).clone() }),
-            )
-            .await?;
-            Ok("ALTER DATABASE")
-        }
-    }
 }

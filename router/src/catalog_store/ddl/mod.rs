@@ -24,6 +24,7 @@ pub mod enums;
 mod membership;
 mod role;
 mod grant;
+mod owner;
 mod comment;
 pub mod truncate;
 
@@ -31,6 +32,7 @@ use super::editor::Editor;
 use super::store::DomicileMaker;
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{PolicyModules, Reader};
+use catalog::rights::Dependents;
 use planner::parse::ddl::{AlterTable, Ddl, TEMPORARY_SCHEMA};
 
 /// Runs one statement; the tag and what else came of it are in `edit.outcome`.
@@ -182,11 +184,14 @@ pub async fn execute(
             "DROP ROLE"
         }
         Ddl::Grant { privileges, on, grantees, grant_option } => {
-            grant::grant(edit, privileges, on, grantees, *grant_option).await?;
+            let change = if *grant_option { grant::Change::GrantWithOption } else { grant::Change::Grant };
+            grant::change(edit, privileges, on, grantees, change).await?;
             "GRANT"
         }
-        Ddl::Revoke { privileges, on, grantees, grant_option_for, .. } => {
-            grant::revoke(edit, privileges, on, grantees, *grant_option_for).await?;
+        Ddl::Revoke { privileges, on, grantees, grant_option_for, cascade } => {
+            let dependents = if *cascade { Dependents::Cascade } else { Dependents::Restrict };
+            let change = if *grant_option_for { grant::Change::RevokeOption } else { grant::Change::Revoke };
+            grant::change(edit, privileges, on, grantees, change(dependents)).await?;
             "REVOKE"
         }
         Ddl::GrantRole { roles, members, admin_option } => {
@@ -201,7 +206,7 @@ pub async fn execute(
             membership::change(edit, roles, members, change).await?;
             "REVOKE ROLE"
         }
-        Ddl::Owner { object, owner } => grant::set_owner(edit, object, owner).await?,
+        Ddl::Owner { object, owner } => owner::set(edit, object, owner).await?,
         Ddl::Comment { on, text } => {
             comment::comment(edit, on, text.as_deref()).await?;
             "COMMENT"

@@ -1,0 +1,223 @@
+//! Access lists: one entry for each pair of grantee and grantor.
+//!
+//! Every privilege in a list goes back to the owner along a chain of grant options. What a superuser or a member of the owner
+//! grants counts as granted by the owner. The owner's own privileges are implied and not stored.
+
+use super::{Denied, Held, Need, Object, PUBLIC, Roles, inherited, may};
+use crate::descriptor::Grant;
+use std::cmp::Reverse;
+use std::collections::HashMap;
+
+/// The grants on one object, in the order in which they were made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Acl {
+    owner: u32,
+    grants: Vec<Grant>,
+}
+
+/// What REVOKE does about privileges that were passed on with a grant option that it takes away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dependents {
+    Restrict,
+    Cascade,
+}
+
+/// Why a list cannot be changed as asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AclError {
+    #[error("grant options can only be granted to roles")]
+    OptionToPublic,
+    #[error("grant options cannot be granted back to your own grantor")]
+    CircularOption,
+    #[error("dependent privileges exist")]
+    DependentPrivileges,
+}
+
+impl Acl {
+    /// Reads an object's list. Release 0.1 recorded whoever ran GRANT as the grantor: what has no chain of grant options behind
+    /// it counts as granted by the owner, so that it stays in force and the owner can revoke it.
+    pub fn of(object: Object<'_>) -> Acl {
+        let owner = object.owner;
+        let options = options_by_role(owner, object.grants.iter());
+        let by_true_grantor = object.grants.iter().flat_map(|grant| {
+            let backed = options.get(&grant.grantor).copied().unwrap_or(0);
+            [only(grant, backed), Grant { grantor: owner, ..only(grant, !backed) }]
+        });
+        Acl::merged(owner, by_true_grantor)
+    }
+
+    /// The list of a new object; for a database it includes what PUBLIC may do.
+    pub fn initial(owner: u32, for_public: u32) -> Acl {
+        Acl::merged(
+            owner,
+            [Grant { grantee: PUBLIC, grantor: owner, privileges: for_public, grant_options: 0 }],
+        )
+    }
+
+    fn merged(owner: u32, entries: impl IntoIterator<Item = Grant>) -> Acl {
+        let mut grants: Vec<Grant> = Vec::new();
+        let mut places = HashMap::new();
+        for entry in entries {
+            let key = (entry.grantee, entry.grantor);
+            if entry.privileges == 0 || key == (owner, owner) {
+                continue;
+            }
+
+            let at = *places.entry(key).or_insert_with(|| {
+                grants.push(only(&entry, 0));
+                grants.len() - 1
+            });
+            grants[at].privileges |= entry.privileges;
+            if entry.grantee != PUBLIC {
+                grants[at].grant_options |= entry.grant_options;
+            }
+        }
+        Acl { owner, grants }
+    }
+
+    /// The owner and the entries, as a descriptor stores them.
+    pub fn into_parts(self) -> (u32, Vec<Grant>) {
+        (self.owner, self.grants)
+    }
+
+    /// The role in whose name `who` grants or revokes `wanted`, and the part of `wanted` for which that role has grant options.
+    ///
+    /// # Errors
+    /// `who` has no privilege at all on the object.
+    pub fn grantor(
+        roles: &impl Roles,
+        who: u32,
+        object: Object<'_>,
+        wanted: u32,
+    ) -> Result<(u32, u32), Denied> {
+        if may(roles, who, Need::Own(object)).is_ok() {
+            return Ok((object.owner, wanted));
+        }
+        may(roles, who, Need::Any(object, object.privileges))?;
+
+        let options = options_by_role(object.owner, Acl::of(object).grants.iter());
+        let grantable = |role: u32| (role, options.get(&role).map_or(0, |held| held & wanted));
+        let candidates = inherited(roles, who).into_iter().map(grantable);
+        Ok(candidates.min_by_key(|(_, bits)| Reverse(bits.count_ones())).unwrap_or((who, 0)))
+    }
+
+    /// Adds to what `grantee` holds from `grantor`, a role that [`Acl::grantor`] chose.
+    ///
+    /// # Errors
+    /// `OptionToPublic`, `CircularOption`.
+    pub fn grant(mut self, grantee: u32, grantor: u32, given: Held) -> Result<Acl, AclError> {
+        let Held { privileges, grant_options } = given;
+        if grant_options != 0 {
+            if grantee == PUBLIC {
+                return Err(AclError::OptionToPublic);
+            }
+            let without_grantee =
+                options_by_role(self.owner, self.grants.iter().filter(|g| g.grantee != grantee));
+            if without_grantee.get(&grantor).is_none_or(|held| grant_options & !held != 0) {
+                return Err(AclError::CircularOption);
+            }
+        }
+
+        self.grants.push(Grant { grantee, grantor, privileges, grant_options });
+        Ok(Acl::merged(self.owner, self.grants))
+    }
+
+    /// Takes from what `grantee` holds from `grantor`. What others have granted to it stays.
+    ///
+    /// # Errors
+    /// `DependentPrivileges`.
+    pub fn revoke(
+        mut self,
+        grantee: u32,
+        grantor: u32,
+        taken: Held,
+        dependents: Dependents,
+    ) -> Result<Acl, AclError> {
+        if let Some(grant) = self.grants.iter_mut().find(|g| (g.grantee, g.grantor) == (grantee, grantor)) {
+            *grant = only(grant, !taken.privileges);
+            grant.grant_options &= !taken.grant_options;
+        }
+
+        let options = options_by_role(self.owner, self.grants.iter());
+        let backed = |grant: &Grant| only(grant, options.get(&grant.grantor).copied().unwrap_or(0));
+        if dependents == Dependents::Restrict && self.grants.iter().any(|grant| backed(grant) != *grant) {
+            return Err(AclError::DependentPrivileges);
+        }
+        Ok(Acl::merged(self.owner, self.grants.iter().map(backed)))
+    }
+
+    /// The list after OWNER TO: the new owner takes the old one's place in every entry.
+    pub fn with_owner(self, owner: u32) -> Acl {
+        let replace = |role: u32| if role == self.owner { owner } else { role };
+        let entries = self.grants.iter().map(|g| Grant {
+            grantee: replace(g.grantee),
+            grantor: replace(g.grantor),
+            ..*g
+        });
+        Acl::merged(owner, entries)
+    }
+}
+
+/// The part of an entry that concerns `privileges`.
+fn only(grant: &Grant, privileges: u32) -> Grant {
+    Grant {
+        privileges: grant.privileges & privileges,
+        grant_options: grant.grant_options & privileges,
+        ..*grant
+    }
+}
+
+/// The grant options that reach each role from the owner.
+fn options_by_role<'a>(owner: u32, grants: impl Iterator<Item = &'a Grant>) -> HashMap<u32, u32> {
+    let mut given_by: HashMap<u32, Vec<&Grant>> = HashMap::new();
+    for grant in grants.filter(|grant| grant.grant_options != 0) {
+        given_by.entry(grant.grantor).or_default().push(grant);
+    }
+
+    // A role is visited again only when it has gained an option, so at most once for each privilege.
+    let mut options = HashMap::from([(owner, u32::MAX)]);
+    let mut pending = vec![(owner, u32::MAX)];
+    while let Some((grantor, available)) = pending.pop() {
+        for grant in given_by.get(&grantor).into_iter().flatten() {
+            let held = options.entry(grant.grantee).or_default();
+            let gained = grant.grant_options & available & !*held;
+            if gained != 0 {
+                *held |= gained;
+                pending.push((grant.grantee, gained));
+            }
+        }
+    }
+    options
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::descriptor::privilege::{DELETE, SELECT};
+
+    #[test]
+    fn a_stored_grant_without_a_chain_of_options_is_the_owners() {
+        let (owner, superuser, ann, bob) = (1, 2, 3, 4);
+        let grant = |grantee, grantor, privileges, grant_options| Grant {
+            grantee,
+            grantor,
+            privileges,
+            grant_options,
+        };
+        let stored = [
+            grant(ann, owner, SELECT, SELECT),
+            grant(bob, ann, SELECT | DELETE, 0),
+            grant(PUBLIC, superuser, SELECT, SELECT),
+        ];
+
+        let acl = Acl::of(Object { grants: &stored, ..Object::owned("table", "t", owner) });
+
+        let expected = [
+            grant(ann, owner, SELECT, SELECT),
+            grant(bob, ann, SELECT, 0),
+            grant(bob, owner, DELETE, 0),
+            grant(PUBLIC, owner, SELECT, 0),
+        ];
+        assert_eq!(acl.grants, expected);
+    }
+}
