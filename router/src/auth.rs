@@ -2,8 +2,8 @@
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::server::{Registration, Services};
-use crate::session::LogIn;
 use crate::session::settings::Settings;
+use crate::session::{LogIn, identity};
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
@@ -106,7 +106,9 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
         .with_detail("User does not have CONNECT privilege.")
         .into());
     }
-    let settings = settings(startup, user, role.superuser)?;
+    let mut settings = settings(startup, user)?;
+    identity::log_in(&mut settings, &snapshot, user_id)?;
+    settings.take_changed();
     Ok(LogIn {
         user_id,
         user: Arc::from(user.as_str()),
@@ -142,10 +144,9 @@ fn wrong_password(user: &str) -> SqlError {
 }
 
 /// The session's settings from the start-up packet: parameters by name, and `options` as psql's PGOPTIONS.
-fn settings(startup: &Startup, user: &str, superuser: bool) -> SqlResult<Settings> {
+fn settings(startup: &Startup, user: &str) -> SqlResult<Settings> {
     let mut settings = Settings::new();
     settings.set_initial("session_authorization", user.to_owned());
-    settings.set_initial("is_superuser", if superuser { "on" } else { "off" }.to_owned());
     for (name, value) in &startup.parameters {
         match name.as_str() {
             "user" | "database" => {}
@@ -162,7 +163,6 @@ fn settings(startup: &Startup, user: &str, superuser: bool) -> SqlResult<Setting
             _ => settings.set_startup(name, value)?,
         }
     }
-    settings.take_changed();
     Ok(settings)
 }
 

@@ -663,14 +663,6 @@ pub enum Session {
     ShowCreateTable {
         table: ObjectName,
     },
-    /// SET [SESSION] AUTHORIZATION; `None`: DEFAULT.
-    SetSessionAuthorization {
-        user: Option<String>,
-    },
-    /// SET ROLE; `None`: NONE.
-    SetRole {
-        role: Option<String>,
-    },
     /// PREPARE name (types) AS statement. Types absent or unknown are inferred when the statement is planned.
     Prepare {
         name: String,

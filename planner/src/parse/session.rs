@@ -53,10 +53,8 @@ impl Parser<'_> {
             "reset" => {
                 if self.eat("all") {
                     Session::Reset { name: None }
-                } else if self.eat("role") {
-                    Session::SetRole { role: None }
                 } else if self.eat_all(&["session", "authorization"]) {
-                    Session::SetSessionAuthorization { user: None }
+                    Session::Reset { name: Some("session_authorization".into()) }
                 } else {
                     Session::Reset { name: Some(self.setting_name()?) }
                 }
@@ -224,22 +222,21 @@ impl Parser<'_> {
         if !local && self.is("session") && !matches!(self.peek_at(1), Tok::Op(_)) && !self.is_at(1, "to") {
             self.pos += 1;
         }
-        if self.eat("authorization") {
-            let user = match self.peek().clone() {
-                Tok::String(_) => Some(self.string()?),
-                _ if self.eat("default") => None,
-                _ => Some(self.role()?),
+        if self.eat("authorization") || self.eat_all(&["session", "authorization"]) {
+            let value = if self.eat("default") {
+                SetValue::Default
+            } else {
+                SetValue::Values(vec![self.set_item()?])
             };
-            return Ok(Session::SetSessionAuthorization { user });
+            return Ok(Session::Set { name: "session_authorization".into(), value, local });
         }
         if self.is("role") && !matches!(self.peek_at(1), Tok::Op(_)) && !self.is_at(1, "to") {
             self.pos += 1;
-            let role = match self.peek().clone() {
-                Tok::String(_) => Some(self.string()?),
-                _ if self.eat("none") => None,
-                _ => Some(self.role()?),
-            };
-            return Ok(Session::SetRole { role });
+            return Ok(Session::Set {
+                name: "role".into(),
+                value: SetValue::Values(vec![self.set_item()?]),
+                local,
+            });
         }
         if self.eat_all(&["time", "zone"]) {
             let value = match self.peek().clone() {

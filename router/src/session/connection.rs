@@ -10,10 +10,10 @@
 //! statement, which may need one phase only and may be tried again.
 
 use super::Session;
-use super::planning;
 use super::prepared::{Portal, PortalState, Prepared};
 use super::run::{Bound, Mode, ends_block, failed_block, pause_before, until};
 use super::transaction::Block;
+use super::{identity, planning};
 use crate::compiled::Compiled;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::wire::backend::{self, TxnState};
@@ -532,6 +532,10 @@ fn has_no_parameters(statement: &planner::parse::Statement) -> SqlResult<()> {
 fn is_control(prepared: &Prepared) -> bool {
     use planner::parse::ddl::Session as Command;
     match &prepared.statement.kind {
+        // A role that is set for the implicit transaction must hold for the statements that follow in it.
+        StatementKind::Session(s) if matches!(s.as_ref(), Command::Set { name, .. } if identity::is_parameter(name)) => {
+            false
+        }
         StatementKind::Session(s) => matches!(
             s.as_ref(),
             Command::Begin(_)

@@ -4,7 +4,7 @@ use super::parameter;
 use super::prepared::{Named, Prepared, Verb};
 use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
-use super::{Session, planning};
+use super::{Session, identity, planning};
 use crate::compiled::Compiled;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::SessionCatalog;
@@ -12,7 +12,6 @@ use crate::virtual_catalog::create_statements;
 use crate::wire::Wire;
 use crate::wire::backend::{self, Field};
 use crate::wire::row::RowWriter;
-use catalog::rights::Need;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::Session as Command;
 use planner::parse::ddl::{Discard, ObjectName, SetValue, TransactionModes};
@@ -174,7 +173,7 @@ impl Session {
                 tag("RESET")
             }
             Command::Reset { name: None } => {
-                self.shared.settings.lock().reset_all();
+                self.shared.settings.lock().reset_all(&identity::KEYS);
                 self.settled();
                 tag("RESET")
             }
@@ -182,14 +181,6 @@ impl Session {
             Command::ShowCreateTable { table } => {
                 let row = create_table_row(catalog, table)?;
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[row], "SHOW")))
-            }
-            Command::SetRole { role } => {
-                self.set_role(catalog, role.as_deref())?;
-                tag("SET")
-            }
-            Command::SetSessionAuthorization { user } => {
-                self.set_session_authorization(catalog, user.as_deref())?;
-                tag("SET")
             }
             Command::Prepare { name, types, statement, .. } => {
                 if self.prepared.contains_key(name) {
@@ -376,7 +367,7 @@ impl Session {
                 self.txn.read_only = on;
             }
         }
-        self.shared.settings.lock().set(name, values.as_deref(), local)?;
+        self.shared.set(name, values.as_deref(), local)?;
         if let Some(txn) = &self.txn.txn {
             let derived = self.shared.settings.lock().derived().clone();
             txn.set_lock_timeout_ms(derived.lock_timeout.map_or(0, |d| d.as_millis() as u64));
@@ -439,69 +430,6 @@ impl Session {
         Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[vec![Datum::text(value)]], "SHOW")))
     }
 
-    fn set_role(&mut self, catalog: &SessionCatalog, role: Option<&str>) -> SqlResult<()> {
-        let (id, name) = match role {
-            None => (self.session_user_id, self.session_user.clone()),
-            Some(name) => {
-                let (id, d) = catalog.snapshot.role(name).ok_or_else(|| {
-                    SqlError::new(
-                        SqlState::INVALID_PARAMETER_VALUE,
-                        format!("role \"{name}\" does not exist"),
-                    )
-                })?;
-                if catalog.snapshot.may(self.session_user_id, Need::Become(id)).is_err() {
-                    return Err(SqlError::new(
-                        SqlState::INSUFFICIENT_PRIVILEGE,
-                        format!("permission denied to set role \"{name}\""),
-                    ));
-                }
-                (id, Arc::from(d.name.as_str()))
-            }
-        };
-        self.become_role(catalog, id, name);
-        let shown = role.unwrap_or("none").to_owned();
-        self.shared.settings.lock().set_checked("role", Some(shown), false);
-        self.settled();
-        Ok(())
-    }
-    fn become_role(&mut self, catalog: &SessionCatalog, id: u32, name: Arc<str>) {
-        (self.user_id, self.user) = (id, name);
-        self.role_version += 1;
-        self.catalog = None;
-        let superuser = catalog.snapshot.role_by_id(id).is_some_and(|r| r.superuser);
-        let value = if superuser { "on" } else { "off" }.to_owned();
-        self.shared.settings.lock().set_initial("is_superuser", value);
-    }
-    fn set_session_authorization(&mut self, catalog: &SessionCatalog, user: Option<&str>) -> SqlResult<()> {
-        let log_in = self.handle.user_id;
-        let (id, name) = match user {
-            None => {
-                let name = catalog.snapshot.role_by_id(log_in).map(|r| Arc::from(r.name.as_str()));
-                (log_in, name.unwrap_or_else(|| self.session_user.clone()))
-            }
-            Some(name) => {
-                let (id, d) = catalog.snapshot.role(name).ok_or_else(|| {
-                    SqlError::new(
-                        SqlState::INVALID_PARAMETER_VALUE,
-                        format!("role \"{name}\" does not exist"),
-                    )
-                })?;
-                let superuser = catalog.snapshot.role_by_id(log_in).is_some_and(|r| r.superuser);
-                if id != log_in && !superuser {
-                    return Err(SqlError::new(
-                        SqlState::INSUFFICIENT_PRIVILEGE,
-                        "permission denied to set session authorization",
-                    ));
-                }
-                (id, Arc::from(d.name.as_str()))
-            }
-        };
-        (self.session_user_id, self.session_user) = (id, name.clone());
-        self.become_role(catalog, id, name.clone());
-        self.shared.settings.lock().set_initial("session_authorization", name.to_string());
-        Ok(())
-    }
-
     pub(super) fn keep_prepared(&mut self, name: String, prepared: Arc<Prepared>) -> SqlResult<()> {
         if self.prepared.len() >= PREPARED_MAX && !self.prepared.contains_key(&name) {
             return Err(SqlError::new(
@@ -547,7 +475,7 @@ impl Session {
                 self.portals.clear();
                 self.plans.clear();
                 self.shared.sequences.lock().clear();
-                self.shared.settings.lock().reset_all();
+                self.shared.settings.lock().reset_all(&[]);
                 self.settled();
                 tag("DISCARD ALL")
             }

@@ -9,6 +9,7 @@
 //! control      what the session does itself: BEGIN, SET, SHOW, PREPARE, ...
 //! create_as    CREATE TABLE AS
 //! cursor       DECLARE, FETCH, CLOSE
+//! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! ```
@@ -21,6 +22,7 @@ mod control;
 mod copy;
 mod create_as;
 mod cursor;
+pub mod identity;
 pub mod parameter;
 mod planning;
 mod prepared;
@@ -57,9 +59,7 @@ pub struct Session {
     services: Arc<Services>,
     handle: Arc<SessionHandle>,
     shared: Arc<SessionShared>,
-    /// Who logged in, and as whom statements run (SET ROLE).
-    session_user_id: u32,
-    session_user: Arc<str>,
+    /// As whom statements run. `load_catalog` takes it from the settings.
     user_id: u32,
     user: Arc<str>,
     database_id: u32,
@@ -70,8 +70,8 @@ pub struct Session {
     plans: PlanCache,
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
-    /// Grows with SET ROLE; part of what plans depend on.
-    role_version: u64,
+    /// Grows when the temporary schema comes or goes; part of what plans depend on.
+    names_version: u64,
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,
@@ -82,7 +82,6 @@ struct CatalogKey {
     /// The snapshot's address, only to compare: it is kept alive beside the key.
     snapshot: usize,
     settings_version: u64,
-    user_id: u32,
 }
 
 /// Who logged in to which database, as authentication found it.
@@ -131,8 +130,7 @@ impl Session {
             services,
             handle,
             shared,
-            session_user_id: user_id,
-            session_user: user.clone(),
+
             user_id,
             user,
             database_id,
@@ -142,7 +140,7 @@ impl Session {
             portals: HashMap::new(),
             plans: PlanCache::default(),
             catalog: None,
-            role_version: 0,
+            names_version: 0,
             notices: Vec::new(),
             temporary_schema: None,
         }
@@ -198,8 +196,7 @@ impl Session {
             self.newest_snapshot().await?
         };
         let settings_version = self.shared.settings.lock().version();
-        let key =
-            CatalogKey { snapshot: Arc::as_ptr(&snapshot).addr(), settings_version, user_id: self.user_id };
+        let key = CatalogKey { snapshot: Arc::as_ptr(&snapshot).addr(), settings_version };
         if let Some((have, catalog)) = &self.catalog
             && *have == key
         {
@@ -215,6 +212,8 @@ impl Session {
                 format!("database \"{}\" does not exist any more", self.database),
             ));
         }
+        let (_, session_user) = identity::session_user(&self.shared.settings.lock(), &snapshot);
+        (self.user_id, self.user) = identity::current_user(&self.shared.settings.lock(), &snapshot);
         let path = self.shared.settings.lock().search_path();
         let path: Vec<String> =
             path.into_iter().map(|s| if s == "$user" { self.user.to_string() } else { s }).collect();
@@ -226,7 +225,7 @@ impl Session {
             database: self.database.clone(),
             user_id: self.user_id,
             user: self.user.clone(),
-            session_user: self.session_user.clone(),
+            session_user,
             search_path: path.into(),
             temporary_schema: self.temporary_schema.clone(),
             virtuals: self.services.virtuals.clone(),
@@ -273,7 +272,7 @@ impl Session {
     fn plan_key(&self, catalog: &SessionCatalog) -> Option<PlanKey> {
         (!catalog.snapshot.uncommitted).then(|| PlanKey {
             catalog_version: catalog.snapshot.version,
-            settings_version: self.shared.settings.lock().version() + self.role_version,
+            settings_version: self.shared.settings.lock().version() + self.names_version,
             user_id: self.user_id,
         })
     }

@@ -90,6 +90,12 @@ impl Settings {
         self.set_initial(name, value);
         Ok(())
     }
+
+    /// The value that the session began with, unless that is the default.
+    pub fn initial(&self, key: &str) -> Option<&str> {
+        self.reset.get(key).map(String::as_str)
+    }
+
     fn lookup(&self, key: &str) -> Option<&String> {
         self.local.get(key).or_else(|| self.session.get(key)).or_else(|| self.reset.get(key))
     }
@@ -153,8 +159,8 @@ impl Settings {
         }
         self.refresh(key);
     }
-    /// RESET ALL.
-    pub fn reset_all(&mut self) {
+    /// RESET ALL, except for the keys in `kept`.
+    pub fn reset_all(&mut self, kept: &[&str]) {
         if self.at_begin.is_none() {
             self.at_begin = Some(self.session.clone());
         }
@@ -162,7 +168,7 @@ impl Settings {
         let keep = |l: &Layer| -> Layer {
             Arc::new(
                 l.iter()
-                    .filter(|(k, _)| k.starts_with("transaction_"))
+                    .filter(|(k, _)| k.starts_with("transaction_") || kept.contains(&k.as_str()))
                     .map(|(k, v)| (k.clone(), v.clone()))
                     .collect(),
             )
@@ -242,6 +248,8 @@ impl Settings {
             .iter()
             .filter(|p| p.reported && !matches!(p.kind, Kind::Fixed | Kind::Only))
             .map(|p| p.name)
+            // Clients cannot set these two as other parameters, but they follow the role.
+            .chain(["is_superuser", "session_authorization"])
             .collect();
         self.derive();
     }

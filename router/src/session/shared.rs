@@ -2,9 +2,10 @@
 //! never held while something is awaited.
 
 use super::activity::{Activity, ActivityRow, Sleeps};
+use super::identity;
 use super::settings::Settings;
 use crate::compiled::modify::RowIds;
-use crate::error::SqlState;
+use crate::error::{SqlResult, SqlState};
 use crate::seam::SessionCatalog;
 use crate::sequence::Sequences;
 use crate::server::Services;
@@ -44,6 +45,24 @@ impl SessionShared {
     pub fn micros(wall_ns: u64) -> i64 {
         (wall_ns / 1000) as i64 - POSTGRES_EPOCH_MICROS
     }
+
+    /// SET, RESET and `set_config`; arguments as of [`Settings::set`].
+    ///
+    /// # Errors
+    /// For the client: the name, the value, or a role that the session may not take on.
+    pub fn set(&self, name: &str, values: Option<&[String]>, local: bool) -> SqlResult<()> {
+        let catalog = self.catalog();
+        let mut settings = self.settings.lock();
+        if !identity::is_parameter(name) {
+            return settings.set(name, values, local);
+        }
+
+        for (key, value) in identity::resolve(&settings, &catalog.snapshot, name, values)? {
+            settings.set_checked(key, Some(value), local);
+        }
+        Ok(())
+    }
+
     /// What other sessions see of this one.
     pub fn activity_row(&self) -> ActivityRow {
         let catalog = self.catalog();
@@ -176,13 +195,13 @@ impl SessionInfo for SessionShared {
                 vec![value.to_owned()]
             }
         });
-        let mut settings = self.settings.lock();
-        settings.set(name, values.as_deref(), local).map_err(|e| match e.code() {
+        self.set(name, values.as_deref(), local).map_err(|e| match e.code() {
+            SqlState::INSUFFICIENT_PRIVILEGE => DatumError::InsufficientPrivilege(e.0.message),
             SqlState::UNDEFINED_OBJECT => DatumError::UndefinedObject(e.0.message),
             SqlState::FEATURE_NOT_SUPPORTED => DatumError::FeatureNotSupported(e.0.message),
             _ => DatumError::InvalidParameterValue(e.0.message),
         })?;
-        Ok(settings.get(name).unwrap_or_default())
+        Ok(self.setting(name).unwrap_or_default())
     }
     fn gateway_region(&self) -> String {
         self.services.upgrade().map_or_else(String::new, |s| s.options.region.clone())

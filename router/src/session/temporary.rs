@@ -34,7 +34,7 @@ impl Session {
         }
         self.temporary_schema = Some(self.services.temporary_schema(self.handle.pid).into());
         // Names mean something else now.
-        self.role_version += 1;
+        self.names_version += 1;
         self.catalog = None;
         self.load_catalog(None).await
     }
@@ -63,7 +63,7 @@ impl Session {
             self.commit().await?;
             // Pools discard after each transaction: the next time there is nothing to look for.
             self.temporary_schema = None;
-            self.role_version += 1;
+            self.names_version += 1;
             self.catalog = None;
         }
         Ok(())

@@ -1,0 +1,122 @@
+//! As whom a session acts: SET ROLE and SET SESSION AUTHORIZATION, however they are spelled.
+//!
+//! The identity is part of the settings, so SET LOCAL, savepoints and rollback treat it like any other value. Beside the names that
+//! SHOW prints, the settings hold the roles' ids: a role may be renamed, and another one may take its name.
+
+use super::settings::Settings;
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::snapshot::CatalogSnapshot;
+use catalog::rights::Need;
+use std::sync::Arc;
+
+const SESSION_AUTHORIZATION: &str = "session_authorization";
+const IS_SUPERUSER: &str = "is_superuser";
+const ROLE: &str = "role";
+const NO_ROLE: &str = "none";
+// These are no parameters and have no dot, so no client can set them.
+const LOG_IN_ID: &str = "id of the log-in role";
+const SESSION_USER_ID: &str = "id of the session user";
+const CURRENT_USER_ID: &str = "id of the current user";
+
+/// The settings that make up the identity. RESET ALL leaves them alone.
+pub const KEYS: [&str; 5] = [SESSION_AUTHORIZATION, ROLE, IS_SUPERUSER, SESSION_USER_ID, CURRENT_USER_ID];
+
+/// New values of settings, by their keys.
+type Values = Vec<(&'static str, String)>;
+
+/// Whether setting this parameter changes the identity.
+pub fn is_parameter(name: &str) -> bool {
+    name.eq_ignore_ascii_case(ROLE) || name.eq_ignore_ascii_case(SESSION_AUTHORIZATION)
+}
+
+/// Records who has logged in, and takes on the role that the start-up options name.
+///
+/// # Errors
+/// As `resolve`.
+pub fn log_in(settings: &mut Settings, snapshot: &CatalogSnapshot, user: u32) -> SqlResult<()> {
+    settings.set_initial(LOG_IN_ID, user.to_string());
+    settings.set_initial(SESSION_USER_ID, user.to_string());
+
+    let role = settings.initial(ROLE).unwrap_or(NO_ROLE);
+    for (key, value) in role_values(snapshot, user, role)? {
+        settings.set_initial(key, value);
+    }
+    Ok(())
+}
+
+/// Checks a new value (`None`: DEFAULT) of `role` or `session_authorization`, and returns all settings that follow from it.
+///
+/// # Errors
+/// 22023: there is no such role; 42501: the session may not act as it.
+pub fn resolve(
+    settings: &Settings,
+    snapshot: &CatalogSnapshot,
+    parameter: &str,
+    values: Option<&[String]>,
+) -> SqlResult<Values> {
+    let name = match values {
+        None => None,
+        Some([name]) => Some(name.as_str()),
+        Some(_) => {
+            let text = format!("SET {parameter} takes only one argument");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
+        }
+    };
+    if parameter.eq_ignore_ascii_case(ROLE) {
+        let role = name.or(settings.initial(ROLE)).unwrap_or(NO_ROLE);
+        return role_values(snapshot, id(settings, SESSION_USER_ID), role);
+    }
+    let Some(name) = name else {
+        return Ok(KEYS.map(|key| (key, settings.initial(key).unwrap_or_default().to_owned())).to_vec());
+    };
+
+    let (user, log_in) = (find(snapshot, name)?, id(settings, LOG_IN_ID));
+    if user != log_in && snapshot.may(log_in, Need::Superuser).is_err() {
+        return Err(denied("session authorization", name));
+    }
+    let mut values = role_values(snapshot, user, NO_ROLE)?;
+    values.extend([(SESSION_AUTHORIZATION, name.to_owned()), (SESSION_USER_ID, user.to_string())]);
+    Ok(values)
+}
+
+fn role_values(snapshot: &CatalogSnapshot, session_user: u32, name: &str) -> SqlResult<Values> {
+    let role = if name == NO_ROLE { session_user } else { find(snapshot, name)? };
+    snapshot.may(session_user, Need::Become(role)).map_err(|_| denied(ROLE, name))?;
+
+    let superuser = if snapshot.may(role, Need::Superuser).is_ok() { "on" } else { "off" };
+    Ok(vec![
+        (ROLE, name.to_owned()),
+        (CURRENT_USER_ID, role.to_string()),
+        (IS_SUPERUSER, superuser.to_owned()),
+    ])
+}
+
+/// The id and name of `session_user`.
+pub fn session_user(settings: &Settings, snapshot: &CatalogSnapshot) -> (u32, Arc<str>) {
+    named(snapshot, id(settings, SESSION_USER_ID))
+}
+
+/// The id and name of `current_user`.
+pub fn current_user(settings: &Settings, snapshot: &CatalogSnapshot) -> (u32, Arc<str>) {
+    named(snapshot, id(settings, CURRENT_USER_ID))
+}
+
+fn named(snapshot: &CatalogSnapshot, id: u32) -> (u32, Arc<str>) {
+    let name =
+        snapshot.role_by_id(id).map_or_else(|| format!("unknown (OID={id})"), |role| role.name.clone());
+    (id, name.into())
+}
+
+fn id(settings: &Settings, key: &str) -> u32 {
+    settings.get(key).and_then(|id| id.parse().ok()).expect("the log-in has recorded the ids")
+}
+
+fn find(snapshot: &CatalogSnapshot, name: &str) -> SqlResult<u32> {
+    let missing =
+        || SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("role \"{name}\" does not exist"));
+    snapshot.role(name).map(|(id, _)| id).ok_or_else(missing)
+}
+
+fn denied(what: &str, name: &str) -> SqlError {
+    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to set {what} \"{name}\""))
+}
