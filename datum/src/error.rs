@@ -120,6 +120,12 @@ pub enum DatumError {
     /// 2200H
     #[error("{0}")]
     SequenceLimitExceeded(String),
+    /// 25006
+    #[error("cannot execute {0}() in a read-only transaction")]
+    ReadOnlyTransaction(&'static str),
+    /// 42809
+    #[error("{0}")]
+    WrongObjectType(String),
     /// 42501
     #[error("{0}")]
     InsufficientPrivilege(String),

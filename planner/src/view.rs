@@ -1,7 +1,7 @@
 //! What the planner asks of the catalog. Synchronous: the router answers from the catalog that it holds in memory, at one
 //! version for the whole of a statement.
 
-use catalog::{RoleDescriptor, SequenceDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::{EnumTypes, SqlType, TypeId};
 use std::sync::Arc;
 
@@ -21,6 +21,20 @@ pub struct VirtualTable {
     /// OID in pg_class.
     pub oid: u32,
     pub columns: Arc<[(Arc<str>, SqlType)]>,
+}
+
+impl VirtualTable {
+    /// The schema under which a sequence is read as a table, named by its id. No schema of users can have this name.
+    pub const SEQUENCES: &str = "pg_sequence";
+    pub const SEQUENCE_COLUMNS: [(&str, TypeId); 3] =
+        [("last_value", TypeId::INT8), ("log_cnt", TypeId::INT8), ("is_called", TypeId::BOOL)];
+
+    /// A sequence as a table of one row.
+    pub fn of_sequence(id: u32) -> VirtualTable {
+        let columns =
+            Self::SEQUENCE_COLUMNS.iter().map(|(name, ty)| (Arc::from(*name), ty.plain())).collect();
+        VirtualTable { schema: Self::SEQUENCES.into(), name: id.to_string().into(), oid: id, columns }
+    }
 }
 
 /// What a name of the FROM clause stands for.
@@ -46,6 +60,14 @@ pub trait CatalogView {
     fn role(&self, name: &str) -> Option<Arc<RoleDescriptor>>;
     /// The enum type of that name, or the type of arrays of it (`_name`); without a schema the search path decides.
     fn enum_named(&self, _schema: Option<&str>, _name: &str) -> Option<TypeId> {
+        None
+    }
+    /// The sequence that `name` means in the stored default of `column`.
+    fn sequence_of_default(&self, _column: &ColumnDescriptor, _name: &str) -> Option<u32> {
+        None
+    }
+    /// `schema.name` of the sequence that a regclass literal names in this session.
+    fn qualify_sequence(&self, _name: &str) -> Option<String> {
         None
     }
     /// The members of all enum types.

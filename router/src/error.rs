@@ -360,6 +360,8 @@ impl From<DatumError> for SqlError {
             DatumError::SequenceLimitExceeded(_) => SqlState::SEQUENCE_LIMIT_EXCEEDED,
             DatumError::CheckViolation(_) => SqlState::CHECK_VIOLATION,
             DatumError::ExternalRoutineException(_) => SqlState::EXTERNAL_ROUTINE_EXCEPTION,
+            DatumError::ReadOnlyTransaction(_) => SqlState::READ_ONLY_SQL_TRANSACTION,
+            DatumError::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             DatumError::InsufficientPrivilege(_) => SqlState::INSUFFICIENT_PRIVILEGE,
             DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) => SqlState::FEATURE_NOT_SUPPORTED,
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,

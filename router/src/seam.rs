@@ -4,6 +4,7 @@
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::session::activity::ActivityRow;
 use crate::snapshot::CatalogSnapshot;
+use crate::virtual_catalog::defaults;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
 use catalog::rights::{Denied, Need};
@@ -372,6 +373,12 @@ impl CatalogView for SessionCatalog {
             Some(s) => self.enum_in(s, name),
             None => self.schemas(true).iter().find_map(|s| self.enum_in(s, name)),
         }
+    }
+    fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {
+        defaults::sequence(self, column, name)
+    }
+    fn qualify_sequence(&self, name: &str) -> Option<String> {
+        defaults::qualified(self, self.virtuals.reg_in(self, TypeId::REGCLASS.0, name).ok()??)
     }
     fn enums(&self) -> EnumTypes {
         self.snapshot.enums().clone()

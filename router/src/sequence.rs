@@ -13,7 +13,7 @@
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::{SequenceDescriptor, reserved};
 use datum::DatumError;
-use kv::{Bytes, Key};
+use kv::{Bytes, Key, Timestamp};
 use std::collections::{HashMap, HashSet, VecDeque};
 use txn::{Db, TxnError};
 
@@ -36,6 +36,18 @@ pub fn next_of_row(sequence: &SequenceDescriptor, row: Option<&[u8]>) -> i64 {
     }
 }
 
+/// `last_value` and `is_called` by the counter's row: the arguments with which `setval` brings a sequence to this position.
+pub fn position(sequence: &SequenceDescriptor, row: Option<&[u8]>) -> (i64, bool) {
+    let next = next_of_row(sequence, row);
+    let last = next.wrapping_sub(sequence.increment);
+    let bounds = sequence.min..=sequence.max;
+    if next == sequence.start || (bounds.contains(&next) && !bounds.contains(&last)) {
+        return (next, false);
+    }
+    // A block may have taken the counter beyond the end.
+    (last.clamp(sequence.min, sequence.max), true)
+}
+
 /// Values that a session may give out.
 #[derive(Clone, Debug)]
 struct Block {
@@ -48,6 +60,10 @@ struct Block {
 #[derive(Debug, Default)]
 pub struct Sequences {
     blocks: HashMap<u32, VecDeque<Block>>,
+    /// When the newest block of each sequence was taken.
+    fetched_at: HashMap<u32, Timestamp>,
+    /// What DISCARD has set aside of those blocks, for `resume`.
+    discarded: HashMap<u32, (Block, Timestamp)>,
     current: HashMap<u32, i64>,
     last: Option<u32>,
     /// What the running statement took, in order: it comes back if the statement is tried again.
@@ -102,6 +118,12 @@ impl Sequences {
             DatumError::ObjectNotInPrerequisiteState("lastval is not yet defined in this session".to_owned())
         })
     }
+
+    /// The sequence that `lastval` answers for.
+    pub fn last_used(&self) -> Option<u32> {
+        self.last
+    }
+
     /// The first call of a statement asks (and gets `SequenceEmpty`, upon which `fetch` sets it); the second has it done.
     ///
     /// # Errors
@@ -119,7 +141,12 @@ impl Sequences {
     }
     /// DISCARD SEQUENCES.
     pub fn clear(&mut self) {
-        *self = Sequences::default();
+        let Sequences { blocks, fetched_at, mut discarded, .. } = std::mem::take(self);
+        for (id, mut blocks) in blocks {
+            let rest = blocks.pop_back().filter(|block| block.left > 0).zip(fetched_at.get(&id).copied());
+            discarded.extend(rest.map(|rest| (id, rest)));
+        }
+        self.discarded = discarded;
     }
     /// The statement is tried again: what it took went to nobody.
     pub fn give_back(&mut self) {
@@ -142,6 +169,30 @@ fn limit_reached(sequence: &SequenceDescriptor) -> SqlError {
         SqlState::SEQUENCE_LIMIT_EXCEEDED,
         format!("nextval: reached {what} value of sequence \"{}\" ({limit})", sequence.name),
     )
+}
+
+/// Goes on with a discarded block if nobody has touched the counter since it was taken; says whether it did. Pools discard after
+/// every use, which would otherwise cost a whole block each time.
+async fn resume(
+    db: &Db,
+    sequences: &parking_lot::Mutex<Sequences>,
+    id: u32,
+    sequence: &SequenceDescriptor,
+) -> bool {
+    let Some((block, fetched_at)) = sequences.lock().discarded.remove(&id) else { return false };
+    let after = block.next.wrapping_add(block.left.wrapping_mul(block.increment));
+    let bounds = sequence.min..=sequence.max;
+    let fits =
+        block.increment == sequence.increment && bounds.contains(&block.next) && bounds.contains(&after);
+    if !fits || db.get_if_unchanged(key(id, sequence), fetched_at).await != Some(counter_row(sequence, after))
+    {
+        return false;
+    }
+
+    let mut sequences = sequences.lock();
+    sequences.fetched_at.insert(id, fetched_at);
+    sequences.blocks.entry(id).or_default().push_back(block);
+    true
 }
 
 /// Does what a `SequenceEmpty` asks for: takes a block of values, or sets the counter.
@@ -171,6 +222,9 @@ pub async fn fetch(
         s.blocks.remove(&id);
         s.set.insert((id, value, called));
         s.used.insert(id);
+        return Ok(());
+    }
+    if resume(db, sequences, id, sequence).await {
         return Ok(());
     }
     let count = {
@@ -205,6 +259,7 @@ pub async fn fetch(
             let left = (room / i128::from(sequence.increment.unsigned_abs()) + 1).min(i128::from(count));
             let block = Block { next: first as i64, left: left as i64, increment: sequence.increment };
             sequences.lock().blocks.entry(id).or_default().push_back(block);
+            sequences.lock().fetched_at.insert(id, db.clock().now().to_timestamp());
             return Ok(());
         }
         let from = if sequence.increment > 0 { sequence.min } else { sequence.max };

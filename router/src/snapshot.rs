@@ -69,8 +69,29 @@ impl CatalogSnapshot {
         for d in descriptors {
             out.put(d);
         }
+        out.align_sequence_owners();
         out
     }
+
+    /// The sequence of a column belongs to the table's owner. Release 0.1 left it behind when a table changed hands.
+    fn align_sequence_owners(&mut self) {
+        let left_behind = |entry: &Entry| {
+            let Object::Sequence(sequence) = &entry.object else { return None };
+            let owner = self.table(sequence.owned_by_table)?.descriptor.owner;
+            (owner != sequence.owner).then_some((entry.id, owner))
+        };
+        for (id, owner) in self.entries().filter_map(left_behind).collect::<Vec<_>>() {
+            if let Some(Entry { object: Object::Sequence(sequence), .. }) = self.by_id.get_mut(&id) {
+                Arc::make_mut(sequence).owner = owner;
+            }
+        }
+    }
+
+    /// Whether a schema holds the temporary tables of some session.
+    pub fn is_temporary(&self, schema: u32) -> bool {
+        self.schema_by_id(schema).is_some_and(|s| s.name.starts_with("pg_temp_"))
+    }
+
     /// Adds or replaces a descriptor.
     pub fn put(&mut self, descriptor: Descriptor) {
         self.remove(descriptor.id);

@@ -98,6 +98,20 @@ impl Db {
             _ => Err(wrong_reply()),
         }
     }
+
+    /// The value of a key if it is certain that nobody has written it after `since`; `None` also if that cannot be found out.
+    pub async fn get_if_unchanged(&self, key: Key, since: Timestamp) -> Option<Bytes> {
+        // The uncertainty reaches to the present, so any newer version fails the read.
+        let uncertainty_limit = self.services.clock.uncertainty_limit(self.services.clock.now());
+        let header = Header { timestamp: since, uncertainty_limit, ..self.header() };
+        let get = Request::Get(Get { key, ..Default::default() });
+        let mut reply = self.services.sender.send(BatchRequest::new(header, vec![get])).await.ok()?;
+        match reply.replies.pop()?.reply? {
+            Reply::Get(found) if reply.timestamp <= since => found.value,
+            _ => None,
+        }
+    }
+
     /// Writes one value, at once and by itself.
     pub async fn put(&self, key: impl Into<Key>, value: impl Into<Bytes>) -> Result<(), TxnError> {
         let put = Put { key: key.into(), value: value.into(), sequence: 0 };

@@ -133,6 +133,9 @@ fn size_bytes(text: &str) -> Result<i64, DatumError> {
     number.mul(&Numeric::new(1i64 << shift, 0))?.to_i64()
 }
 
+/// `nextval` for an identity column, which needs no privilege on its sequence. It is not registered, so SQL cannot call it.
+pub static NEXT_IDENTITY: Function = fv(9935, "nextval", &[T::REGCLASS], T::INT8, catalog!("next_identity"));
+
 pub static FUNCTIONS: &[Function] = &[
     fs(89, "version", &[], T::TEXT, pure!(|| version())),
     fs(861, "current_database", &[], T::NAME, eval!(ctx, || session(ctx).map(|s| s.current_database()))),

@@ -52,18 +52,20 @@ impl Binder<'_> {
     /// The value of a column that the statement does not give.
     pub(super) fn default_value(&mut self, c: &ColumnDescriptor) -> Result<Scalar> {
         let ty = c.sql_type();
+        if c.identity != 0 {
+            let args = vec![Scalar::constant(Datum::Oid(c.owned_sequence), TypeId::REGCLASS)];
+            let function = &datum::functions::session::NEXT_IDENTITY;
+            let next = Scalar::Call { function, args, spread: false, ty: TypeId::INT8.plain() };
+            return self.coerce(next, ty, CastContext::Assignment, 0);
+        }
         if let Some(sql) = &c.default_sql {
+            let by_id = |name: &str| self.view.sequence_of_default(c, name).map(|id| id.to_string());
+            let sql = &crate::parse::stored::rename_relations(sql, by_id);
             let scopes = std::mem::take(&mut self.scopes);
             let bound =
                 crate::parse::parse_expr(sql).and_then(|e| self.plain_expr(&e, "DEFAULT expressions"));
             self.scopes = scopes;
             return self.coerce(bound?, ty, CastContext::Assignment, 0);
-        }
-        if c.owned_sequence != 0 {
-            let sequence = Scalar::constant(Datum::Oid(c.owned_sequence), TypeId::REGCLASS);
-            let next = self.scalar_call("nextval", vec![sequence], false, &[], 0)?;
-            self.need(AccessObject::Sequence(c.owned_sequence), privilege::USAGE);
-            return self.coerce(next, ty, CastContext::Assignment, 0);
         }
         Ok(Scalar::null(ty))
     }

@@ -10,7 +10,7 @@ use crate::plan::{
     SetFunction, VirtualScan,
 };
 use crate::scalar::Scalar;
-use crate::view::{Relation, TableRef};
+use crate::view::{Relation, TableRef, VirtualTable};
 use catalog::descriptor::privilege;
 use datum::{CastContext, TypeId};
 use std::sync::Arc;
@@ -188,38 +188,47 @@ impl Binder<'_> {
                 scope.tables[0].schema = schema.map(Into::into);
                 Ok((rel, scope))
             }
-            Relation::Virtual(v) => {
-                let label = alias.map_or(name.name.as_str(), |a| a.name.as_str());
-                let columns: Vec<Column> = v
-                    .columns
-                    .iter()
-                    .map(|(n, ty)| Column { id: self.fresh(), name: n.clone(), ty: *ty, source: None })
-                    .collect();
-                let all: Vec<usize> = (0..columns.len()).collect();
-                let scan = VirtualScan {
-                    schema: v.schema.clone(),
-                    name: v.name.clone(),
-                    alias: label.into(),
-                    fetch: all.clone(),
-                    fetch_ids: columns.iter().map(|c| c.id).collect(),
-                    filter: None,
-                    output: all,
-                };
-                let mut scope = alias_scope(&columns, alias, &name.name, at)?;
-                scope.tables[0].oid = v.oid;
-                scope.tables[0].schema = alias.is_none().then(|| v.schema.clone());
-                Ok((Rel::new(RelKind::VirtualScan(scan), columns), scope))
-            }
+            Relation::Virtual(v) => self.virtual_scan(&v, name, alias, at),
             Relation::Sequence { id, version, descriptor } => {
                 self.uses(id, version);
                 self.need(AccessObject::Sequence(id), privilege::SELECT);
-                let _ = descriptor;
-                Err(PlanError::not_supported("reading a sequence as a table")
-                    .at(at)
-                    .with_hint("Use pg_sequences."))
+                let (rel, mut scope) = self.virtual_scan(&VirtualTable::of_sequence(id), name, alias, at)?;
+                let schema = self.view.schema_name(descriptor.schema_id).filter(|_| alias.is_none());
+                scope.tables[0].schema = schema.map(Into::into);
+                Ok((rel, scope))
             }
         }
     }
+
+    fn virtual_scan(
+        &mut self,
+        v: &VirtualTable,
+        name: &ObjectName,
+        alias: Option<&Alias>,
+        at: usize,
+    ) -> Result<(Rel, Scope)> {
+        let label = alias.map_or(name.name.as_str(), |a| a.name.as_str());
+        let columns: Vec<Column> = v
+            .columns
+            .iter()
+            .map(|(n, ty)| Column { id: self.fresh(), name: n.clone(), ty: *ty, source: None })
+            .collect();
+        let all: Vec<usize> = (0..columns.len()).collect();
+        let scan = VirtualScan {
+            schema: v.schema.clone(),
+            name: v.name.clone(),
+            alias: label.into(),
+            fetch: all.clone(),
+            fetch_ids: columns.iter().map(|c| c.id).collect(),
+            filter: None,
+            output: all,
+        };
+        let mut scope = alias_scope(&columns, alias, &name.name, at)?;
+        scope.tables[0].oid = v.oid;
+        scope.tables[0].schema = alias.is_none().then(|| v.schema.clone());
+        Ok((Rel::new(RelKind::VirtualScan(scan), columns), scope))
+    }
+
     pub(super) fn relation(&mut self, name: &ObjectName) -> Result<Relation> {
         if let Some(d) = &name.database
             && d != self.view.current_database()

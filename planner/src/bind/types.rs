@@ -90,7 +90,9 @@ impl Binder<'_> {
         }
     }
     /// In text that is kept, a type of the catalog is named by its mark: the text outlives a new name and another search path.
+    /// A sequence gets its schema, for the same reason.
     fn mark_types(&self, sql: &mut String) -> Result<()> {
+        *sql = crate::parse::stored::rename_relations(sql, |name| self.view.qualify_sequence(name));
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };
             let ty = self.resolve_type(&plain).ok()?.id;

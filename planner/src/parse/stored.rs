@@ -2,7 +2,7 @@
 //! them gets another name. Only names change; everything else stays as written.
 
 use super::ast::{Expr, ExprKind};
-use super::lexer::tokenize;
+use super::lexer::{Tok, Token, tokenize};
 use crate::error::Result;
 use datum::functions::string_any::quote_ident;
 use std::collections::HashMap;
@@ -56,6 +56,41 @@ pub fn rename_columns(sql: &str, rename: impl Fn(&str) -> Option<String>) -> Res
     }
     out.push_str(&sql[copied..]);
     Ok(out)
+}
+
+/// The text with `rename` applied to the literals that name a relation: `'s'::regclass`, and the `'s'` of `nextval('s')` and its
+/// kin, which gets the cast. Text that does not consist of tokens stays as it is.
+pub fn rename_relations(sql: &str, mut rename: impl FnMut(&str) -> Option<String>) -> String {
+    let is_word = |token: &Token, words: &[&str]| matches!(&token.tok, Tok::Ident { name, .. } if words.contains(&name.as_str()));
+    let is_cast = |token: &Token| matches!(&token.tok, Tok::Op(op) if op == "::");
+    let is_call = |name: &Token, open: &Token| {
+        is_word(name, &["nextval", "currval", "setval"]) && open.tok == Tok::Punct('(')
+    };
+
+    let tokens = tokenize(sql).unwrap_or_default();
+    let mut out = String::with_capacity(sql.len());
+    let mut copied = 0;
+    for (i, token) in tokens.iter().enumerate() {
+        let Tok::String(name) = &token.tok else { continue };
+        let end = match (&tokens[..i], &tokens[i + 1..]) {
+            (_, [cast, ty, next, ..])
+                if is_cast(cast) && is_word(ty, &["regclass"]) && next.tok != Tok::Punct('[') =>
+            {
+                ty.end
+            }
+            ([.., function, open], [Token { tok: Tok::Punct(')' | ','), .. }, ..])
+                if is_call(function, open) =>
+            {
+                token.end
+            }
+            _ => continue,
+        };
+        let Some(new) = rename(name) else { continue };
+        out.push_str(&sql[copied..token.start]);
+        out.push_str(&format!("'{}'::regclass", new.replace('\'', "''")));
+        copied = end;
+    }
+    out + &sql[copied..]
 }
 
 #[cfg(test)]

@@ -118,6 +118,7 @@ impl Session {
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
+            read_only: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),
             catalog: parking_lot::Mutex::new(catalog),

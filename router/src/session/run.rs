@@ -271,6 +271,7 @@ impl Session {
             self.warn_of_key(&catalog, &explained.table);
         }
         self.read_past(time, &compiled.plan, &catalog).await?;
+        self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
         match (&compiled.plan.kind, &compiled.kind) {
             (PlanKind::Empty, _) => {
                 backend::empty_query(&mut wire.out);

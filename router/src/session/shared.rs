@@ -9,11 +9,14 @@ use crate::error::{SqlResult, SqlState};
 use crate::seam::SessionCatalog;
 use crate::sequence::Sequences;
 use crate::server::Services;
-use catalog::rights::Need;
+use catalog::SequenceDescriptor;
+use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
+use catalog::rights::{self, Need};
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 /// Microseconds from the Unix epoch to PostgreSQL's (2000-01-01).
@@ -31,6 +34,8 @@ pub struct SessionShared {
     pub sequences: Mutex<Sequences>,
     /// Of the statement that runs.
     pub catalog: Mutex<Arc<SessionCatalog>>,
+    /// Whether the statement that runs is in a read-only transaction.
+    pub read_only: AtomicBool,
     pub clock: Arc<txn::Clock>,
     pub row_ids: Arc<RowIds>,
     /// After `setseed`.
@@ -92,17 +97,38 @@ impl SessionShared {
             _ => Ok(Datum::Bool(services.signal(pid, terminate))),
         }
     }
-    fn sequence_name(&self, id: u32) -> String {
-        self.catalog().snapshot.sequence(id).map(|s| s.1.name.clone()).unwrap_or_default()
+
+    /// A sequence of this database on which the role has any of `privileges`. Each call asks, since an argument may be computed.
+    fn sequence(&self, id: u32, privileges: u32) -> Result<Arc<SequenceDescriptor>, DatumError> {
+        let catalog = self.catalog();
+        let found = catalog.snapshot.sequence(id).filter(|(_, s)| s.database_id == catalog.database_id);
+        let Some((_, sequence)) = found else {
+            return Err(match self.reg_out(datum::TypeId::REGCLASS.0, id) {
+                Some(name) => DatumError::WrongObjectType(format!("\"{name}\" is not a sequence")),
+                None => DatumError::UndefinedTable(id.to_string()),
+            });
+        };
+
+        catalog.may(Need::Any(rights::Object::sequence(sequence), privileges))?;
+        Ok(sequence.clone())
     }
+
+    /// As `sequence`, for a function that moves it. A read-only transaction may move only temporary sequences.
+    fn may_move(&self, function: &'static str, id: u32, privileges: u32) -> Result<(), DatumError> {
+        let sequence = self.sequence(id, privileges)?;
+        if self.read_only.load(Ordering::Relaxed) && !self.catalog().snapshot.is_temporary(sequence.schema_id)
+        {
+            return Err(DatumError::ReadOnlyTransaction(function));
+        }
+        Ok(())
+    }
+
     fn setval(&self, args: &[Datum]) -> Result<Datum, DatumError> {
         let (Some(Datum::Oid(id)), Some(value)) = (args.first(), args.get(1).and_then(Datum::as_i64)) else {
             return Ok(Datum::Null);
         };
         let called = args.get(2).and_then(Datum::as_bool).unwrap_or(true);
-        if self.catalog().snapshot.sequence(*id).is_none() {
-            return Err(DatumError::UndefinedTable(id.to_string()));
-        }
+        self.may_move("setval", *id, UPDATE)?;
         self.sequences.lock().setval(*id, value, called).map(Datum::Int8)
     }
 }
@@ -127,12 +153,18 @@ impl SessionInfo for SessionShared {
         self.pid
     }
     fn nextval(&self, sequence: u32) -> Result<i64, DatumError> {
+        self.may_move("nextval", sequence, USAGE | UPDATE)?;
         self.sequences.lock().nextval(sequence)
     }
     fn currval(&self, sequence: u32) -> Result<i64, DatumError> {
-        self.sequences.lock().currval(sequence, &self.sequence_name(sequence))
+        let descriptor = self.sequence(sequence, USAGE | SELECT)?;
+        self.sequences.lock().currval(sequence, &descriptor.name)
     }
     fn lastval(&self) -> Result<i64, DatumError> {
+        let last = self.sequences.lock().last_used();
+        if let Some(sequence) = last {
+            self.sequence(sequence, USAGE | SELECT)?;
+        }
         self.sequences.lock().lastval()
     }
     fn reg_in(&self, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError> {
@@ -152,6 +184,10 @@ impl SessionInfo for SessionShared {
     fn catalog_function(&self, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
         match name {
             "setval" => self.setval(args),
+            "next_identity" => match args {
+                [Datum::Oid(id)] => self.sequences.lock().nextval(*id).map(Datum::Int8),
+                _ => Ok(Datum::Null),
+            },
             "pg_sleep" => {
                 let Some(Datum::Float8(seconds)) = args.first() else { return Ok(Datum::Null) };
                 self.sleeps.lock().sleep((seconds * 1e6) as i64)

@@ -25,6 +25,11 @@ pub trait ClusterInfo: Send + Sync {
     /// # Errors
     /// The system domicile cannot be read.
     async fn watched_writes(&self) -> Result<Vec<(u32, WatchedWrites)>, QueryError>;
+    /// The present value of the counter of a sequence.
+    ///
+    /// # Errors
+    /// Its domicile cannot be read.
+    async fn counter(&self, key: kv::Key) -> Result<Option<kv::Bytes>, QueryError>;
     /// What went between regions, as far as the processes that answer know.
     async fn traffic(&self) -> Vec<TrafficRow>;
 }

@@ -35,7 +35,8 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
             owners.push(format!("ALTER SEQUENCE {own} OWNED BY {name}.{}", quote_ident(&column.name)));
         }
         let generated_sql = column.generated_sql.clone().filter(|_| !is_filled(column));
-        let column = ColumnDescriptor { generated_sql, ..column.clone() };
+        let default_sql = super::defaults::shown(catalog, column);
+        let column = ColumnDescriptor { generated_sql, default_sql, ..column.clone() };
         elements.push(column_definition(&column, serial, sequence));
     }
     for key in relations::key_constraints(table).filter(|i| i.is_public()) {

@@ -125,7 +125,8 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let sequence = identity(catalog, c);
             let s = sequence.as_ref();
             let (udt_schema, udt_name) = udt(catalog, ty.id);
-            let default = relations::shown_default(c).map(|sql| catalog.name_types(sql).into_owned());
+            let default =
+                relations::shown_default(catalog, c).map(|sql| catalog.name_types(&sql).into_owned());
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, column_name: &c.name,
                 ordinal_position: i32::from(definition::attnum(c.id)), column_default: default,

@@ -9,6 +9,7 @@
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
 //! names               reg* types, visibility
+//! defaults            the sequences that stored defaults name
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
 //! information_schema  the standard's views
 //! privileges          has_*_privilege
@@ -20,6 +21,7 @@
 
 pub mod cluster;
 mod create_table;
+pub mod defaults;
 mod definition;
 mod functions;
 mod information_schema;
@@ -41,6 +43,7 @@ pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 
 use crate::seam::{QueryError, SessionCatalog, VirtualCatalog};
+use crate::sequence;
 use async_trait::async_trait;
 use datum::{Datum, DatumError};
 use definition::Rows;
@@ -56,6 +59,16 @@ impl Virtuals {
     pub fn new(cluster: Arc<dyn ClusterInfo>) -> Virtuals {
         Virtuals { cluster }
     }
+
+    /// The row of a sequence that is read as a table. As in PostgreSQL, it is of the present and not of the transaction's snapshot.
+    async fn sequence_row(&self, catalog: &SessionCatalog, id: &str) -> Result<Vec<Datum>, QueryError> {
+        let found = id.parse().ok().and_then(|id| Some((id, catalog.snapshot.sequence(id)?.1)));
+        let (id, descriptor) = found.ok_or_else(|| QueryError::Internal(format!("no sequence {id}")))?;
+
+        let counter = self.cluster.counter(sequence::key(id, descriptor)).await?;
+        let (last_value, is_called) = sequence::position(descriptor, counter.as_deref());
+        Ok(vec![Datum::Int8(last_value), Datum::Int8(0), Datum::Bool(is_called)])
+    }
 }
 
 #[async_trait]
@@ -69,6 +82,9 @@ impl VirtualCatalog for Virtuals {
         name: &str,
         catalog: &Arc<SessionCatalog>,
     ) -> Result<Vec<Vec<Datum>>, QueryError> {
+        if schema == VirtualTable::SEQUENCES {
+            return Ok(vec![self.sequence_row(catalog, name).await?]);
+        }
         let Some(definition) = definition::find(schema, name) else {
             return Err(QueryError::Internal(format!("no computed table {schema}.{name}")));
         };

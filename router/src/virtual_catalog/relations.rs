@@ -1,7 +1,7 @@
 //! pg_class and what hangs on it: columns, indexes, constraints, defaults, sequences, dependencies, comments.
 
 use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
-use super::{names, print, types};
+use super::{defaults, names, print, types};
 use crate::seam::SessionCatalog;
 use crate::snapshot::Object;
 use catalog::descriptor::ElementState;
@@ -15,9 +15,6 @@ pub const PG_CONSTRAINT: u32 = 2606;
 const PG_ATTRDEF: u32 = 2604;
 const AM_HEAP: u32 = 2;
 const AM_BTREE: u32 = 403;
-/// Columns of a sequence when it is read as a table.
-const SEQUENCE_COLUMNS: [(&str, T); 3] =
-    [("last_value", T::INT8), ("log_cnt", T::INT8), ("is_called", T::BOOL)];
 
 /// Indexes that the catalog shows: not the one over hidden row ids, and not a primary index in the making.
 pub fn shown_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
@@ -108,12 +105,12 @@ fn identity(column: &ColumnDescriptor) -> u8 {
     }
 }
 /// Identity columns show no default, as in PostgreSQL.
-pub fn shown_default(column: &ColumnDescriptor) -> Option<&String> {
-    column.default_sql.as_ref().filter(|_| column.identity == 0)
+pub fn shown_default(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
+    defaults::shown(catalog, column).filter(|_| column.identity == 0)
 }
 /// `pg_attrdef.adbin`: of a default, or of a generated column.
-fn shown_expression(column: &ColumnDescriptor) -> Option<String> {
-    shown_default(column).cloned().or_else(|| print::generation(column))
+fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
+    shown_default(catalog, column).or_else(|| print::generation(column))
 }
 
 pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -134,7 +131,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 name: &c.name,
                 number: attnum(c.id),
                 not_null: c.not_null,
-                has_default: shown_expression(c).is_some(),
+                has_default: shown_expression(catalog, c).is_some(),
                 identity: identity(c),
                 generated: if c.generated_sql.is_some() { b's' } else { 0 },
             };
@@ -154,7 +151,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
     for (id, _) in sequences(catalog) {
-        for (i, (name, ty)) in SEQUENCE_COLUMNS.into_iter().enumerate() {
+        for (i, (name, ty)) in planner::view::VirtualTable::SEQUENCE_COLUMNS.into_iter().enumerate() {
             let a = Attribute {
                 relation: id,
                 name,
@@ -232,7 +229,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_attrdef(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
         for c in t.visible_columns() {
-            if let Some(sql) = shown_expression(c) {
+            if let Some(sql) = shown_expression(catalog, c) {
                 row!(rows, { oid: default_oid(id, c.id), adrelid: id, adnum: attnum(c.id), adbin: sql });
             }
         }
@@ -276,7 +273,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 });
             }
         }
-        for c in t.visible_columns().filter(|c| shown_expression(c).is_some()) {
+        for c in t.visible_columns().filter(|c| shown_expression(catalog, c).is_some()) {
             let generated = c.generated_sql.as_deref();
             row!(rows, {
                 classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,

@@ -30,6 +30,9 @@ impl ClusterInfo for NoCluster {
     async fn watched_writes(&self) -> Result<Vec<(u32, WatchedWrites)>, QueryError> {
         Ok(Vec::new())
     }
+    async fn counter(&self, _: kv::Key) -> Result<Option<kv::Bytes>, QueryError> {
+        Ok(None)
+    }
     async fn traffic(&self) -> Vec<TrafficRow> {
         vec![TrafficRow { from_region: "eu".into(), messages: 3, ..TrafficRow::default() }]
     }

@@ -157,6 +157,10 @@ async fn set_owned_by(
     (s.owned_by_table, s.owned_by_column) = (0, 0);
     if let Some((name, column)) = target {
         let (table_id, table) = edit.owned_table(name)?;
+        if table.owner != s.owner {
+            let text = "sequence must have same owner as table it is linked to";
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+        }
         let mut table: TableDescriptor = (*table).clone();
         let found =
             table.columns.iter_mut().find(|c| c.is_public() && c.name == *column).ok_or_else(|| {

@@ -6,6 +6,7 @@
 use crate::catalog_store::editor::undefined_table;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
+use catalog::rights::{self, Need};
 use catalog::{descriptor::privilege, reserved};
 use kv::DomicileId;
 use planner::parse::ddl::{Ddl, ObjectName};
@@ -92,6 +93,7 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
 async fn restart(txn: &Transaction, session: &DdlSession, table: &TableRef) -> SqlResult<()> {
     for id in table.descriptor.columns.iter().map(|c| c.owned_sequence).filter(|id| *id != 0) {
         if let Some((_, sequence)) = session.catalog.snapshot.sequence(id) {
+            session.catalog.may(Need::Own(rights::Object::sequence(sequence)))?;
             let before = sequence.start.wrapping_sub(sequence.increment).to_be_bytes().to_vec();
             txn.put(reserved::sequence_key(DomicileId(sequence.domicile_id), id), before).await?;
         }
