@@ -394,7 +394,7 @@ impl<'a> Editor<'a> {
                 })?
             }
         };
-        self.need(id, privilege::CREATE)?;
+        self.may_create_in(id)?;
         Ok((id, schema))
     }
 
@@ -516,6 +516,19 @@ impl<'a> Editor<'a> {
     /// Requires all of `privileges` on the table, sequence, schema or database with this id.
     pub fn need(&self, id: u32, privileges: u32) -> SqlResult<()> {
         self.catalog.need(id, privileges)
+    }
+
+    /// Requires the right to put a new name into a schema. A temporary schema takes names only from its own session, whose role
+    /// needs TEMPORARY on the database.
+    pub fn may_create_in(&self, schema_id: u32) -> SqlResult<()> {
+        if !self.snapshot().is_temporary(schema_id) {
+            return self.need(schema_id, privilege::CREATE);
+        }
+        if self.snapshot().schema_name(schema_id).as_deref() != self.catalog.temporary_schema.as_deref() {
+            let text = "cannot create relations in temporary schemas of other sessions";
+            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
+        }
+        self.need(self.session.database_id, privilege::TEMPORARY)
     }
 
     pub fn must_own(&self, owner: u32, kind: &str, name: &str) -> SqlResult<()> {

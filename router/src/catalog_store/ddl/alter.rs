@@ -256,6 +256,7 @@ pub async fn one(
             }
         }
         AlterTable::RenameTable { to } => {
+            edit.may_create_in(table.schema_id)?;
             if edit.name_taken(table.schema_id, to) {
                 return Err(SqlError::new(
                     SqlState::DUPLICATE_TABLE,
@@ -264,16 +265,7 @@ pub async fn one(
             }
             table.name.clone_from(to);
         }
-        AlterTable::SetSchema { to } => {
-            let (schema_id, _) = edit.schema(to)?;
-            if edit.name_taken(schema_id, &table.name) {
-                return Err(SqlError::new(
-                    SqlState::DUPLICATE_TABLE,
-                    format!("relation \"{}\" already exists in schema \"{to}\"", table.name),
-                ));
-            }
-            table.schema_id = schema_id;
-        }
+        AlterTable::SetSchema { to } => return super::moving::move_table(edit, id, table, to).await,
         AlterTable::SetLocality(clause) => return locality::set(edit, id, table, clause).await,
         AlterTable::SetResidency { call, monitor } => {
             return policy_column::set_residency(edit, id, table, call, *monitor).await;

@@ -106,6 +106,9 @@ pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()
     let (id, database) =
         edit.snapshot().database(name).map(|(id, d)| (id, d.clone())).ok_or_else(|| undefined(name))?;
     edit.must_own(database.owner, "database", name)?;
+    if edit.catalog.may(Need::CreateDatabase).is_err() {
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to rename database"));
+    }
     if edit.snapshot().database(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{to}\" already exists")));
     }

@@ -124,7 +124,7 @@ pub async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterType)
             put(edit, id, EnumDescriptor { name: to.clone(), ..(*ty).clone() }).await
         }
         AlterType::SetSchema { to } => {
-            let (schema_id, _) = edit.schema(to)?;
+            let schema_id = super::moving::destination(edit, ty.schema_id, to)?;
             check_free(edit, ty.database_id, schema_id, &ty.name)?;
             put(edit, id, EnumDescriptor { schema_id, ..(*ty).clone() }).await
         }

@@ -162,6 +162,7 @@ pub async fn primary_key(
     name: Option<&str>,
     columns: &[String],
 ) -> SqlResult<IndexDescriptor> {
+    edit.may_create_in(table.schema_id)?;
     let name = constraint_name(edit, table, name, "", "pkey")?;
     let mut key = Vec::new();
     for column in columns {
@@ -211,6 +212,7 @@ pub async fn unique(
     columns: &[String],
     include: &[String],
 ) -> SqlResult<IndexDescriptor> {
+    edit.may_create_in(table.schema_id)?;
     let name = constraint_name(edit, table, name, &columns.join("_"), "key")?;
     let mut key = Vec::new();
     for column in columns {
@@ -227,6 +229,7 @@ pub async fn unique(
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {
     let (table_id, old) = edit.owned_table(&create.table)?;
+    edit.may_create_in(old.schema_id)?;
     let mut table = (*old).clone();
     let column_names: Vec<&str> = create.columns.iter().map(|c| c.name.as_str()).collect();
     let name = match &create.name {
@@ -389,6 +392,7 @@ pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, t
         return Err(undefined_table(name));
     };
     edit.must_own(old.owner, "index", &name.name)?;
+    edit.may_create_in(old.schema_id)?;
     if edit.name_taken(old.schema_id, to) {
         return Err(taken(to));
     }

@@ -3,6 +3,7 @@
 
 mod database;
 pub use database::{public_database, public_schema};
+mod moving;
 mod schema;
 mod table;
 mod alter;

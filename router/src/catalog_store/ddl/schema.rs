@@ -13,10 +13,7 @@ pub async fn create(
     owner: Option<&str>,
 ) -> SqlResult<()> {
     edit.need(edit.session.database_id, privilege::CREATE)?;
-    if name.starts_with("pg_") {
-        return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
-            .with_detail("The prefix \"pg_\" is reserved for system schemas."));
-    }
+    check_name(name)?;
     if planner::CatalogView::schema_exists(&edit.catalog, name) {
         if if_not_exists {
             edit.notice(format!("schema \"{name}\" already exists, skipping"));
@@ -32,6 +29,14 @@ pub async fn create(
     let database_id = edit.session.database_id;
     let schema = SchemaDescriptor { name: name.to_owned(), database_id, owner, grants: Vec::new() };
     edit.put(id, DescriptorKind::Schema(schema)).await
+}
+
+fn check_name(name: &str) -> SqlResult<()> {
+    if name.starts_with("pg_") {
+        return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
+            .with_detail("The prefix \"pg_\" is reserved for system schemas."));
+    }
+    Ok(())
 }
 
 pub async fn drop_all(
@@ -94,10 +99,19 @@ pub async fn drop_all(
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
     let (id, schema) = edit.schema(name)?;
     edit.must_own(schema.owner, "schema", name)?;
+    edit.need(edit.session.database_id, privilege::CREATE)?;
+    check_name(to)?;
+    if edit.snapshot().is_temporary(id) {
+        return Err(SqlError::unsupported("cannot rename a temporary schema"));
+    }
     if planner::CatalogView::schema_exists(&edit.catalog, to) {
         return Err(SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{to}\" already exists")));
     }
-    edit.put(id, DescriptorKind::Schema(SchemaDescriptor { name: to.to_owned(), ..(*schema).clone() })).await
+
+    let before = edit.catalog.clone();
+    edit.put(id, DescriptorKind::Schema(SchemaDescriptor { name: to.to_owned(), ..(*schema).clone() }))
+        .await?;
+    super::moving::follow_sequences(edit, &before).await
 }
 
 /// The schema of the session's temporary tables, unless it is there. The names of such schemas say which start of which

@@ -21,6 +21,7 @@ pub fn descriptor(
     ty: TypeId,
     options: &SequenceOptions,
 ) -> SqlResult<SequenceDescriptor> {
+    edit.may_create_in(schema_id)?;
     let ty = options.ty.unwrap_or(ty);
     let bounds = match ty {
         TypeId::INT2 => (i64::from(i16::MIN), i64::from(i16::MAX)),
@@ -262,17 +263,13 @@ pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, t
         return Err(crate::catalog_store::editor::undefined_table(name));
     };
     edit.must_own(s.owner, "sequence", &s.name)?;
+    edit.may_create_in(s.schema_id)?;
     if edit.name_taken(s.schema_id, to) {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{to}\" already exists")));
     }
-    // Defaults name the sequence by text: those of the column that owns it follow.
-    if let Some(owner) = edit.snapshot().table(s.owned_by_table) {
-        let (old, new) = (default_sql(edit, s.schema_id, &s.name), default_sql(edit, s.schema_id, to));
-        let mut table = (*owner.descriptor).clone();
-        for column in table.columns.iter_mut().filter(|c| c.default_sql.as_deref() == Some(&old)) {
-            column.default_sql = Some(new.clone());
-        }
-        edit.put_table(owner.id, table).await?;
-    }
-    edit.put(id, DescriptorKind::Sequence(SequenceDescriptor { name: to.to_owned(), ..(*s).clone() })).await
+
+    let before = edit.catalog.clone();
+    edit.put(id, DescriptorKind::Sequence(SequenceDescriptor { name: to.to_owned(), ..(*s).clone() }))
+        .await?;
+    super::moving::follow_sequences(edit, &before).await
 }

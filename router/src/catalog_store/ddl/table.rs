@@ -17,7 +17,7 @@ pub const COLUMNS_MAX: usize = 1_600;
 pub const ROW_ID: &str = "rowid";
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()> {
-    let (schema_id, _) = edit.creation_schema(&create.name)?;
+    let (schema_id, _) = edit.creation_schema(&create.name).map_err(|e| e.with_position(create.name.at))?;
     let name = &create.name.name;
     if edit.name_taken(schema_id, name) {
         if create.if_not_exists {
