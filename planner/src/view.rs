@@ -52,6 +52,13 @@ pub trait CatalogView {
     /// Existing schemas of the search path in order, `pg_catalog` included where it is searched.
     fn search_path(&self) -> Vec<String>;
     fn schema_exists(&self, name: &str) -> bool;
+    /// Checks that the role may look up names in a schema. A schema that does not exist passes.
+    ///
+    /// # Errors
+    /// `InsufficientPrivilege`.
+    fn use_schema(&self, _name: &str) -> Result<(), datum::DatumError> {
+        Ok(())
+    }
     /// The relation of that name; without a schema the search path decides.
     fn relation(&self, schema: Option<&str>, name: &str) -> Option<Relation>;
     fn table_by_id(&self, id: u32) -> Option<TableRef>;
@@ -67,8 +74,11 @@ pub trait CatalogView {
         None
     }
     /// `schema.name` of the sequence that a regclass literal names in this session.
-    fn qualify_sequence(&self, _name: &str) -> Option<String> {
-        None
+    ///
+    /// # Errors
+    /// The name is malformed, or the role may not use its schema.
+    fn qualify_sequence(&self, _name: &str) -> Result<Option<String>, datum::DatumError> {
+        Ok(None)
     }
     /// The members of all enum types.
     fn enums(&self) -> EnumTypes {

@@ -7,11 +7,12 @@ use crate::snapshot::CatalogSnapshot;
 use crate::virtual_catalog::defaults;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
-use catalog::rights::{Denied, Need};
+use catalog::descriptor::privilege;
+use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, EvalContext, TypeId, types};
 use futures::stream::BoxStream;
 use kv::{DomicileId, TxnId};
-use planner::parse::ddl::{Ddl, TEMPORARY_SCHEMA};
+use planner::parse::ddl::{Ddl, ObjectName, TEMPORARY_SCHEMA};
 use planner::plan::{Plan, Rel};
 use planner::view::{CatalogView, VirtualTable};
 use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
@@ -277,7 +278,7 @@ impl SessionCatalog {
         Ok(self.may(Need::All(self.snapshot.guarded(id).ok_or_else(gone)?, privileges))?)
     }
 
-    /// Existing schemas of the search path; with pg_catalog in front unless the path names it.
+    /// The schemas of the search path that exist and that the role may use; with pg_catalog in front unless the path names it.
     pub fn schemas(&self, implicit: bool) -> Vec<String> {
         let mut out: Vec<String> = Vec::with_capacity(self.search_path.len() + 2);
         if let Some(temporary) =
@@ -289,12 +290,21 @@ impl SessionCatalog {
             out.push("pg_catalog".to_owned());
         }
         for name in self.search_path.iter() {
-            if self.schema_exists(name) && !out.contains(name) {
+            if self.schema_exists(name) && self.use_schema(name).is_ok() && !out.contains(name) {
                 out.push(name.clone());
             }
         }
         out
     }
+
+    /// Checks USAGE on the schema of a qualified name.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn use_schema_of(&self, name: &ObjectName) -> SqlResult<()> {
+        Ok(name.schema.iter().try_for_each(|schema| self.use_schema(schema))?)
+    }
+
     /// The name of a schema; `pg_temp` is the session's own.
     pub fn real_schema<'a>(&'a self, name: &'a str) -> &'a str {
         match &self.temporary_schema {
@@ -352,6 +362,14 @@ impl CatalogView for SessionCatalog {
     fn schema_exists(&self, name: &str) -> bool {
         VIRTUAL_SCHEMAS.contains(&name) || self.snapshot.schema(self.database_id, name).is_some()
     }
+    fn use_schema(&self, name: &str) -> Result<(), DatumError> {
+        match self.snapshot.schema(self.database_id, name) {
+            Some((_, schema)) if self.temporary_schema.as_deref() != Some(name) => {
+                Ok(self.may(Need::All(rights::Object::schema(schema), privilege::USAGE))?)
+            }
+            _ => Ok(()),
+        }
+    }
     fn relation(&self, schema: Option<&str>, name: &str) -> Option<planner::Relation> {
         match schema {
             Some(s) => self.relation_in(s, name),
@@ -377,8 +395,8 @@ impl CatalogView for SessionCatalog {
     fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {
         defaults::sequence(self, column, name)
     }
-    fn qualify_sequence(&self, name: &str) -> Option<String> {
-        defaults::qualified(self, self.virtuals.reg_in(self, TypeId::REGCLASS.0, name).ok()??)
+    fn qualify_sequence(&self, name: &str) -> Result<Option<String>, DatumError> {
+        Ok(self.virtuals.reg_in(self, TypeId::REGCLASS.0, name)?.and_then(|id| defaults::qualified(self, id)))
     }
     fn enums(&self) -> EnumTypes {
         self.snapshot.enums().clone()

@@ -43,6 +43,8 @@ pub struct CatalogSnapshot {
     pub loaded_at: Timestamp,
     /// It holds changes of a transaction that has not committed: plans made over it are not for other sessions.
     pub uncommitted: bool,
+    /// The version of the newer catalog whose roles, owners and grants it has taken over.
+    pub privileges_version: Option<u64>,
     /// Says which features may be used: see `catalog::version`.
     pub cluster_version: ClusterVersion,
     by_id: BTreeMap<u32, Entry>,

@@ -229,6 +229,11 @@ impl Binder<'_> {
         Ok((Rel::new(RelKind::VirtualScan(scan), columns), scope))
     }
 
+    /// Checks USAGE on the schema of a qualified name.
+    pub(super) fn use_schema(&self, schema: Option<&str>, at: usize) -> Result<()> {
+        schema.map_or(Ok(()), |s| self.view.use_schema(s)).map_err(|e| PlanError::from(e).at(at))
+    }
+
     pub(super) fn relation(&mut self, name: &ObjectName) -> Result<Relation> {
         if let Some(d) = &name.database
             && d != self.view.current_database()
@@ -236,6 +241,7 @@ impl Binder<'_> {
             let what = format!("cross-database references are not implemented: \"{name}\"");
             return error(PlanErrorKind::FeatureNotSupported(what), name.at);
         }
+        self.use_schema(name.schema.as_deref(), name.at)?;
         match self.view.relation(name.schema.as_deref(), &name.name) {
             Some(r) => Ok(r),
             None => error(PlanErrorKind::UndefinedTable(name.to_string()), name.at),

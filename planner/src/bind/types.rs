@@ -19,6 +19,7 @@ impl Binder<'_> {
             Err(e) if matches!(e.kind(), PlanErrorKind::UndefinedObject(_)) => e,
             known => return known,
         };
+        self.use_schema(name.schema.as_deref(), name.at)?;
         let Some(id) = self.view.enum_named(name.schema.as_deref(), &name.name) else {
             return match &name.schema {
                 Some(s) if !self.view.schema_exists(s) => {
@@ -92,7 +93,15 @@ impl Binder<'_> {
     /// In text that is kept, a type of the catalog is named by its mark: the text outlives a new name and another search path.
     /// A sequence gets its schema, for the same reason.
     fn mark_types(&self, sql: &mut String) -> Result<()> {
-        *sql = crate::parse::stored::rename_relations(sql, |name| self.view.qualify_sequence(name));
+        let mut allowed = Ok(());
+        *sql = crate::parse::stored::rename_relations(sql, |name| {
+            self.view.qualify_sequence(name).unwrap_or_else(|error| {
+                allowed = Err(error);
+                None
+            })
+        });
+        allowed?;
+
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };
             let ty = self.resolve_type(&plain).ok()?.id;

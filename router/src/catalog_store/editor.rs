@@ -15,6 +15,7 @@ use catalog::{
 use datum::{TypeId, types};
 use kv::{Key, Timestamp, request::WaitPolicy};
 use parking_lot::Mutex;
+use planner::CatalogView;
 use planner::parse::ddl::ObjectName;
 use prost::Message;
 use std::collections::BTreeSet;
@@ -387,7 +388,7 @@ impl<'a> Editor<'a> {
             }
             Some(s) => self.schema(s).map_err(|e| e.with_position(name.at))?,
             None => {
-                let found = self.catalog.search_path.iter().find_map(|s| self.schema(s).ok());
+                let found = self.usable_path().find_map(|s| self.schema(s).ok());
                 found.ok_or_else(|| {
                     SqlError::new(SqlState::INVALID_SCHEMA_NAME, "no schema has been selected to create in")
                         .with_position(name.at)
@@ -401,6 +402,7 @@ impl<'a> Editor<'a> {
     /// What a relation's name stands for, searched along the path.
     fn find(&self, name: &ObjectName) -> SqlResult<Option<(u32, u32)>> {
         self.check_database(name)?;
+        self.catalog.use_schema_of(name)?;
         let look = |schema: &str| {
             let schema = self.catalog.real_schema(schema);
             let (schema_id, _) = self.snapshot().schema(self.session.database_id, schema)?;
@@ -415,11 +417,12 @@ impl<'a> Editor<'a> {
     }
     /// Where names without a schema are searched: temporary tables come first.
     fn path(&self) -> impl Iterator<Item = &str> {
-        self.catalog
-            .temporary_schema
-            .as_deref()
-            .into_iter()
-            .chain(self.catalog.search_path.iter().map(String::as_str))
+        self.catalog.temporary_schema.as_deref().into_iter().chain(self.usable_path())
+    }
+
+    /// The search path without the schemas that the role may not use.
+    fn usable_path(&self) -> impl Iterator<Item = &str> {
+        self.catalog.search_path.iter().map(String::as_str).filter(|s| self.catalog.use_schema(s).is_ok())
     }
 
     /// A table by name, if there is one.
@@ -457,6 +460,7 @@ impl<'a> Editor<'a> {
     /// Table id, table, and the index's number within it.
     pub fn find_index(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<TableDescriptor>, u32)>> {
         self.check_database(name)?;
+        self.catalog.use_schema_of(name)?;
         let look = |schema: &str| {
             let schema = self.catalog.real_schema(schema);
             let (schema_id, _) = self.snapshot().schema(self.session.database_id, schema)?;

@@ -59,6 +59,7 @@ fn tag(text: &str) -> SqlResult<Option<String>> {
 
 /// SHOW CREATE TABLE.
 fn create_table_row(catalog: &SessionCatalog, name: &ObjectName) -> SqlResult<Vec<Datum>> {
+    catalog.use_schema_of(name)?;
     match catalog.relation(name.schema.as_deref(), &name.name) {
         Some(Relation::Table(t)) => {
             let statements = create_statements(catalog, &t.descriptor);

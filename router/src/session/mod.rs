@@ -273,6 +273,7 @@ impl Session {
     fn plan_key(&self, catalog: &SessionCatalog) -> Option<PlanKey> {
         (!catalog.snapshot.uncommitted).then(|| PlanKey {
             catalog_version: catalog.snapshot.version,
+            privileges_version: catalog.snapshot.privileges_version,
             settings_version: self.shared.settings.lock().version() + self.names_version,
             user_id: self.user_id,
         })

@@ -23,6 +23,8 @@ const PLAN_TEXT_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PlanKey {
     pub catalog_version: u64,
+    /// Privileges on schemas decide what names mean.
+    pub privileges_version: Option<u64>,
     /// Grows with each change of settings (search path, date style) and role.
     pub settings_version: u64,
     pub user_id: u32,

@@ -139,6 +139,9 @@ pub fn split_name(text: &str) -> Result<Vec<String>, DatumError> {
 /// Malformed names, other databases.
 pub fn find_relation(catalog: &SessionCatalog, text: &str) -> Result<Option<u32>, DatumError> {
     let parts = split_name(text)?;
+    if let [.., schema, _] = parts.as_slice() {
+        catalog.use_schema(schema)?;
+    }
     match parts.as_slice() {
         [name] => Ok(relation_on_path(catalog, name)),
         [schema, name] => Ok(relation_in(catalog, schema, name)),
@@ -246,7 +249,12 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
     }
     match T(type_oid) {
         T::REGCLASS => find_relation(catalog, text),
-        T::REGTYPE => Ok(find_type(catalog, text).map(|t| t.0)),
+        T::REGTYPE => {
+            if let Ok([schema, _]) = split_name(text.trim_end_matches("[]")).as_deref() {
+                catalog.use_schema(schema)?;
+            }
+            Ok(find_type(catalog, text).map(|t| t.0))
+        }
         T::REGPROC => match builtin_name(text)? {
             Some(name) => only(routines::by_name(&name).map(|r| r.oid), "function", &format!("\"{name}\"")),
             None => Ok(None),

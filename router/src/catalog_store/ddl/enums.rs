@@ -86,6 +86,7 @@ fn taken(label: &str) -> SqlError {
 
 /// An enum type by name, owned by the session's role; `None`: no type has the name.
 fn owned(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<Option<(u32, Arc<EnumDescriptor>)>> {
+    edit.catalog.use_schema_of(name)?;
     let found = planner::CatalogView::enum_named(&edit.catalog, name.schema.as_deref(), &name.name);
     let found = found.and_then(|id| Some((id.0, edit.snapshot().enum_by_id(id.0)?.clone())));
     if let Some((_, ty)) = &found {

@@ -35,6 +35,7 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
             let want_tables = matches!(on, GrantObject::AllTablesInSchemas(_));
             for schema in schemas {
                 let (schema_id, _) = edit.schema(schema)?;
+                edit.need(schema_id, privilege::USAGE)?;
                 out.extend(edit.snapshot().entries().filter_map(|e| match &e.object {
                     Object::Table(t) if want_tables && t.schema_id == schema_id => {
                         Some((e.id, privilege::TABLE_ALL))

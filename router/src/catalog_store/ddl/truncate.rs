@@ -17,6 +17,7 @@ use txn::{ScanOptions, Transaction, TxnError, Values};
 const PAGE_ENTRIES: u64 = 5_000;
 
 fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
+    session.catalog.use_schema_of(name)?;
     match session.catalog.relation(name.schema.as_deref(), &name.name) {
         Some(Relation::Table(table)) => Ok(table),
         _ => Err(undefined_table(name)),
