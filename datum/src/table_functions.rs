@@ -67,6 +67,23 @@ fn values(values: Vec<Datum>) -> Result<Box<dyn Rows>, DatumError> {
     Ok(Box::new(Iter(values.into_iter())))
 }
 
+/// Options of the form `name=value`, as rows of name and value.
+struct Options(std::vec::IntoIter<Datum>);
+
+impl Rows for Options {
+    fn next(&mut self) -> Result<Option<Vec<Datum>>, DatumError> {
+        Ok(self.0.next().map(|option| match option.as_str().and_then(|text| text.split_once('=')) {
+            Some((name, value)) => vec![Datum::text(name), Datum::text(value)],
+            None => vec![option, Datum::Null],
+        }))
+    }
+}
+
+fn options_to_table(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
+    let options: &Array = get(args, 0)?;
+    Ok(Box::new(Options(options.values.clone().into_iter())))
+}
+
 /// An arithmetic series of integers; stops rather than overflows.
 struct IntSeries {
     next: Option<i64>,
@@ -220,6 +237,10 @@ fn generate_instants(ctx: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>,
 
 /// All table functions.
 pub static FUNCTIONS: &[TableFunction] = &[
+    TableFunction {
+        columns: &[("option_name", T::TEXT), ("option_value", T::TEXT)],
+        ..t(2289, "pg_options_to_table", &[T::TEXT_ARRAY], T::RECORD, options_to_table)
+    },
     t(1066, "generate_series", &[T::INT4, T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1067, "generate_series", &[T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1068, "generate_series", &[T::INT8, T::INT8, T::INT8], T::INT8, |_, a| int_series(a, true)),

@@ -183,6 +183,7 @@ pub static FUNCTIONS: &[Function] = &[
     // inet is not among the types; these give NULL, as over a Unix socket.
     ns(2196, "inet_client_addr", &[], T::TEXT, pure!(|| Datum::Null)),
     ns(2198, "inet_server_addr", &[], T::TEXT, pure!(|| Datum::Null)),
+    fs(3943, "acldefault", &[T::CHAR, T::OID], T::TEXT_ARRAY, catalog!("acldefault")),
     fs(1716, "pg_get_expr", &[T::TEXT, T::OID], T::TEXT, catalog!("pg_get_expr")),
     fs(2509, "pg_get_expr", &[T::TEXT, T::OID, T::BOOL], T::TEXT, catalog!("pg_get_expr")),
     fs(3495, "to_regclass", &[T::TEXT], T::REGCLASS, to_reg!(REGCLASS)),

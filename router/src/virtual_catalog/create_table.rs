@@ -94,15 +94,9 @@ fn column_definition(
     } else if let Some(expression) = print::generation(column) {
         out += &format!(" GENERATED ALWAYS AS ({}) STORED", print::expression(&expression, true));
     } else if let Some(sql) = column.default_sql.as_ref().filter(|_| serial.is_none()) {
-        out += &format!(" DEFAULT {}", default_text(sql));
+        out += &format!(" DEFAULT {sql}");
     }
     out
-}
-
-/// A default as it may stand in a column's definition, where an expression such as `a AND b` needs parentheses.
-fn default_text(sql: &str) -> String {
-    let plain = planner::parse(&format!("CREATE TABLE t (c text DEFAULT {sql})")).is_ok();
-    if plain { sql.to_owned() } else { format!("({sql})") }
 }
 
 /// The type that makes the column with this very sequence.

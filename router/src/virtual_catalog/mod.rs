@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! definition          columns of every table (tables.txt), rows by names of columns
+//! built_in            what pg_dump must take for part of the system
 //! cluster             meridian_catalog: what the cluster tells
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
@@ -19,6 +20,7 @@
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
 //! (triggers, views, publications, ...). Comments on objects other than tables and columns are not kept.
 
+mod built_in;
 pub mod cluster;
 mod create_table;
 pub mod defaults;
@@ -150,6 +152,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         | "pg_statio_user_indexes" => {
             relations::pg_stat_indexes(rows, catalog);
         }
+        "pg_extension" => built_in::pg_extension(rows, catalog),
         "pg_authid" => roles::pg_authid(rows, catalog),
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),

@@ -120,6 +120,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
         "has_column_privilege" => column(catalog, args),
         "has_schema_privilege" => schema(catalog, args),
         "has_database_privilege" => database(catalog, args),
+        "acldefault" => initial_access_list(catalog, args),
         "pg_has_role" => role(catalog, args),
         // Functions, types and languages are the system's, for all to use.
         "has_function_privilege" | "has_type_privilege" | "has_language_privilege" => everyone(catalog, args),
@@ -132,6 +133,34 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
         _ => return None,
     })
 }
+
+/// `acldefault(kind, owner)`: what an access list that is NULL stands for.
+fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let [Datum::Char(kind), owner] = args else { return Ok(Datum::Null) };
+    let (for_owner, for_public) = match kind {
+        b'c' => (0, 0),
+        b'r' => (privilege::TABLE_ALL, 0),
+        b's' => (privilege::SEQUENCE_ALL, 0),
+        b'n' => (privilege::SCHEMA_ALL, 0),
+        b'd' => (privilege::DATABASE_ALL, privilege::DATABASE_PUBLIC),
+        b'f' => (privilege::EXECUTE, privilege::EXECUTE),
+        b'l' | b'T' => (privilege::USAGE, privilege::USAGE),
+        b'F' | b'S' => (privilege::USAGE, 0),
+        b'L' => (privilege::SELECT | privilege::UPDATE, 0),
+        b't' => (privilege::CREATE, 0),
+        other => {
+            let text = format!("unrecognized object type abbreviation: {}", char::from(*other));
+            return Err(DatumError::InvalidParameterValue(text));
+        }
+    };
+
+    let acl = rights::Acl::initial(super::functions::oid(owner), for_public);
+    let mut entries = super::print::grants(acl, for_owner);
+    entries.retain(|entry| entry.privileges != 0);
+    entries.reverse(); // PUBLIC comes first.
+    Ok(super::print::access_items(&catalog.snapshot, &entries))
+}
+
 fn everyone(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     split(catalog, args, 2).map(|_| Datum::Bool(true))
 }

@@ -96,6 +96,15 @@ fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
         attidentity: a.identity, attgenerated: a.generated, attislocal: true, attcollation: layout.collation,
     });
 }
+
+/// Fills the number of a dropped or hidden column: clients rely on numbers without gaps.
+fn dropped_attribute(rows: &mut Rows<'_>, relation: u32, number: u32) {
+    row!(rows, {
+        attrelid: relation, attname: format!("........pg.dropped.{number}........"), attlen: -1i16, attnum: attnum(number),
+        attcacheoff: -1, atttypmod: -1, attalign: b'i', attstorage: b'p', attisdropped: true, attislocal: true,
+    });
+}
+
 /// `pg_attribute.attidentity`.
 fn identity(column: &ColumnDescriptor) -> u8 {
     match column.identity {
@@ -125,7 +134,10 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
     for (id, t) in tables(catalog) {
+        let mut next = 1;
         for c in t.visible_columns() {
+            (next..c.id).for_each(|number| dropped_attribute(rows, id, number));
+            next = c.id + 1;
             let a = Attribute {
                 relation: id,
                 name: &c.name,
@@ -249,6 +261,7 @@ pub fn sequence_type(s: &SequenceDescriptor) -> T {
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::built_in::pg_depend(rows);
     for (id, s) in sequences(catalog) {
         let Some(t) = catalog.snapshot.table(s.owned_by_table) else { continue };
         let identity = t.descriptor.column(s.owned_by_column).is_some_and(|c| c.identity != 0);
@@ -279,6 +292,11 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,
                 refobjsubid: i32::from(attnum(c.id)), deptype: if generated.is_some() { b'i' } else { b'a' },
             });
+            for sequence in defaults::sequences(catalog, c) {
+                row!(rows, {
+                    classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: sequence, deptype: b'n',
+                });
+            }
             for read in generated.map_or_else(Vec::new, |sql| check_columns(t, sql)) {
                 row!(rows, {
                     classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,
@@ -304,11 +322,13 @@ pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option
 }
 
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::built_in::pg_description(rows, catalog);
     for (id, t) in tables(catalog) {
         for (class, oid, text) in element_comments(t) {
             row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });
         }
-        for c in &t.comments {
+        let is_shown = |id: u32| id == 0 || t.visible_columns().any(|c| c.id == id);
+        for c in t.comments.iter().filter(|c| is_shown(c.column_id)) {
             row!(rows, {
                 objoid: id, classoid: PG_CLASS, objsubid: i32::from(attnum(c.column_id)), description: &c.text,
             });

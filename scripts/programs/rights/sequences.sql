@@ -57,3 +57,12 @@ discard sequences;
 select setval('pooled', 32);
 select nextval('pooled');
 drop table counted; drop sequence plain, pooled; drop role guest;
+
+-- A sequence stays while a column needs it.
+reset client_min_messages;
+create table tied (id int generated always as identity (sequence name given), n serial);
+drop sequence given cascade;
+drop sequence tied_n_seq;
+drop sequence tied_n_seq cascade;
+select count(*) from pg_attrdef where adrelid = 'tied'::regclass;
+drop table tied;

@@ -153,7 +153,7 @@ pub async fn one(
                 ));
             }
             let (column_id, ty) = (c.id, TypeId(c.type_oid));
-            let name = edit.choose_name(table.schema_id, &table.name, column, "seq", &[]);
+            let name = sequence::name_for_column(edit, &table, column, &identity.options)?;
             let made = SequenceDescriptor {
                 name: name.clone(),
                 owner: table.owner,

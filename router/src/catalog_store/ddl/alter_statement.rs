@@ -26,6 +26,7 @@ pub async fn alter(
     if_exists: bool,
     actions: &[AlterTable],
 ) -> SqlResult<()> {
+    edit.catalog.use_schema_of(name)?;
     match (edit.catalog.relation(name.schema.as_deref(), &name.name), actions) {
         (Some(Relation::Virtual(_)), _) => {
             let text = format!("permission denied: \"{}\" is a system catalog", name.name);
@@ -33,6 +34,9 @@ pub async fn alter(
         }
         (Some(Relation::Sequence { .. }), [AlterTable::RenameTable { to }]) => {
             return sequence::rename(edit, name, if_exists, to).await;
+        }
+        (Some(Relation::Sequence { id, .. }), [AlterTable::Owner { to }]) => {
+            return super::owner::set_by_id(edit, id, to).await;
         }
         (None, [AlterTable::RenameTable { to }]) if edit.find_index(name)?.is_some() => {
             return index::rename(edit, name, if_exists, to).await;

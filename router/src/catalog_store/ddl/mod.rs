@@ -133,8 +133,9 @@ pub async fn execute(
             sequence::alter(edit, name, *if_exists, options).await?;
             "ALTER SEQUENCE"
         }
-        Ddl::DropSequence { names, if_exists, .. } => {
-            sequence::drop_all(edit, names, *if_exists).await?;
+        Ddl::DropSequence { names, if_exists, cascade } => {
+            let dependents = if *cascade { Dependents::Cascade } else { Dependents::Restrict };
+            sequence::drop_all(edit, names, *if_exists, dependents).await?;
             "DROP SEQUENCE"
         }
         Ddl::RenameSequence { name, if_exists, to } => {

@@ -2,7 +2,9 @@
 
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
-use catalog::{DescriptorKind, SequenceDescriptor, TableDescriptor, reserved};
+use crate::virtual_catalog::defaults;
+use catalog::rights::Dependents;
+use catalog::{ColumnDescriptor, DescriptorKind, SequenceDescriptor, TableDescriptor, reserved};
 use datum::TypeId;
 use kv::DomicileId;
 use planner::parse::ddl::{ObjectName, SequenceOptions};
@@ -117,6 +119,30 @@ fn quote(name: &str) -> String {
     if plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
+/// The name for the sequence of a serial or identity column: that of SEQUENCE NAME, or else a free one.
+pub fn name_for_column(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    column: &str,
+    options: &SequenceOptions,
+) -> SqlResult<String> {
+    let Some(given) = &options.name else {
+        return Ok(edit.choose_name(table.schema_id, &table.name, column, "seq", &[]));
+    };
+
+    if let Some(schema) = &given.schema
+        && edit.schema(schema)?.0 != table.schema_id
+    {
+        let text = "sequence must be in same schema as table it is linked to";
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+    }
+    if given.name == table.name || edit.name_taken(table.schema_id, &given.name) {
+        let text = format!("relation \"{}\" already exists", given.name);
+        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, text));
+    }
+    Ok(given.name.clone())
+}
+
 pub async fn create(
     edit: &mut Editor<'_>,
     name: &ObjectName,
@@ -221,7 +247,12 @@ pub async fn set_options(
     edit.put(id, DescriptorKind::Sequence(s)).await
 }
 
-pub async fn drop_all(edit: &mut Editor<'_>, names: &[ObjectName], if_exists: bool) -> SqlResult<()> {
+pub async fn drop_all(
+    edit: &mut Editor<'_>,
+    names: &[ObjectName],
+    if_exists: bool,
+    dependents: Dependents,
+) -> SqlResult<()> {
     for name in names {
         let Some((id, s)) = edit.find_sequence(name)? else {
             if if_exists {
@@ -234,22 +265,49 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[ObjectName], if_exists: bo
             ));
         };
         edit.must_own(s.owner, "sequence", &s.name)?;
-        let used = edit
-            .snapshot()
-            .table(s.owned_by_table)
-            .filter(|t| t.descriptor.columns.iter().any(|c| c.owned_sequence == id));
-        if let Some(table) = used {
-            return Err(SqlError::new(
-                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-                format!("cannot drop sequence {} because other objects depend on it", s.name),
-            )
-            .with_detail(format!(
-                "a column of table {} depends on sequence {}",
-                table.descriptor.name, s.name
-            ))
-            .with_hint("Drop the column's default first."));
-        }
+        detach(edit, id, &s.name, dependents).await?;
         super::table::forget(edit, id).await?;
+    }
+    Ok(())
+}
+
+/// Frees all columns of a sequence that is about to be dropped. CASCADE drops the defaults that name it.
+async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
+    let catalog = edit.catalog.clone();
+    let in_default = |c: &ColumnDescriptor| defaults::sequences(&catalog, c).contains(&id);
+    let is_tied = |c: &ColumnDescriptor| c.owned_sequence == id || in_default(c);
+    let refusal = |why: &str| {
+        SqlError::new(
+            SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+            format!("cannot drop sequence {name} because {why}"),
+        )
+    };
+
+    for (table_id, old) in catalog.snapshot.tables(catalog.database_id) {
+        if !old.columns.iter().any(is_tied) {
+            continue;
+        }
+        let mut table = (**old).clone();
+        for column in table.columns.iter_mut().filter(|c| is_tied(c)) {
+            let user = format!("column {} of table {}", column.name, old.name);
+            if column.identity != 0 {
+                return Err(refusal(&format!("{user} requires it"))
+                    .with_hint(format!("You can drop {user} instead.")));
+            }
+            if in_default(column) {
+                if dependents == Dependents::Restrict {
+                    return Err(refusal("other objects depend on it")
+                        .with_detail(format!("default value for {user} depends on sequence {name}"))
+                        .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+                }
+                edit.notice(format!("drop cascades to default value for {user}"));
+                column.default_sql = None;
+            }
+            if column.owned_sequence == id {
+                column.owned_sequence = 0;
+            }
+        }
+        edit.put_table(table_id, table).await?;
     }
     Ok(())
 }

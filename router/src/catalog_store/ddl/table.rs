@@ -133,8 +133,8 @@ pub async fn add_column(
         ..Default::default()
     };
     if def.serial || def.identity.is_some() {
-        let name = edit.choose_name(table.schema_id, &table.name, &def.name, "seq", &[]);
         let options = def.identity.as_ref().map(|i| i.options.clone()).unwrap_or_default();
+        let name = sequence::name_for_column(edit, table, &def.name, &options)?;
         let sequence = SequenceDescriptor {
             name: name.clone(),
             owner: table.owner,
