@@ -203,6 +203,25 @@ impl Transaction {
         let cause = TxnRetry { retry_at: at, reason: reason.to_owned(), key: Key::new() };
         self.inner.refresh_to(at, KvError::TxnRetry(cause)).await
     }
+
+    /// Waits until the transaction's uncertainty has passed, and reads at its end from then on: no value can move the read
+    /// timestamp any more. Does nothing unless the transaction is read-only and has not read yet.
+    pub async fn outwait_uncertainty(&self) {
+        let limit = self.inner.state.lock().uncertainty_limit;
+        let may_move = || self.is_read_only() && self.inner.state.lock().read_spans().is_empty();
+        if !may_move() {
+            return;
+        }
+        self.inner.services.clock.reach(limit).await;
+
+        let _alone = self.inner.read_gate.write().await;
+        if may_move() {
+            let mut state = self.inner.state.lock();
+            state.read_ts.forward(limit);
+            state.write_ts.forward(limit);
+        }
+    }
+
     pub fn savepoint(&self) -> Savepoint {
         self.inner.state.lock().sequences.savepoint()
     }

@@ -12,6 +12,7 @@ mod demo;
 mod drivers;
 mod known_places;
 mod leaks;
+mod long_read;
 mod online;
 mod policies;
 mod policy_jobs;

@@ -70,7 +70,7 @@ impl KvCatalogStore {
 
 impl CatalogSnapshot {
     /// Who was allowed to read then may not be now: roles, and owners and grants of what is still there, are those of `present`.
-    fn take_privileges(&mut self, present: &CatalogSnapshot) {
+    pub(crate) fn take_privileges(&mut self, present: &CatalogSnapshot) {
         self.privileges_version = Some(present.version);
         let is_role = |e: &&crate::snapshot::Entry| matches!(e.object, Object::Role(_));
         let old: Vec<u32> = self.entries().filter(is_role).map(|e| e.id).collect();

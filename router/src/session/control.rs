@@ -14,7 +14,7 @@ use crate::wire::backend::{self, Field};
 use crate::wire::row::RowWriter;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::Session as Command;
-use planner::parse::ddl::{Discard, ObjectName, SetValue, TransactionModes};
+use planner::parse::ddl::{Discard, IsolationLevel, ObjectName, SetValue, TransactionModes};
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
 
@@ -233,10 +233,10 @@ impl Session {
                 tag(if name.is_some() { "CLOSE CURSOR" } else { "CLOSE CURSOR ALL" })
             }
             Command::Discard(what) => self.discard(*what).await,
-            Command::LockTable { mode: strength, .. } => {
+            Command::LockTable { tables, mode: strength, .. } => {
                 self.need_block("LOCK TABLE")?;
-                // Reads of a serializable transaction are of one snapshot without any lock.
                 if strength.eq_ignore_ascii_case("access share") {
+                    self.lock_for_reading(catalog, tables).await?;
                     return tag("LOCK TABLE");
                 }
                 Err(SqlError::unsupported(format!(
@@ -324,6 +324,10 @@ impl Session {
     }
 
     fn set_modes(&mut self, modes: &TransactionModes) -> SqlResult<()> {
+        if let Some(level) = &modes.isolation {
+            self.txn.wants_snapshot =
+                matches!(level, IsolationLevel::RepeatableRead | IsolationLevel::Serializable);
+        }
         if let Some(time) = &modes.as_of {
             self.begin_in_past(time)?;
         }

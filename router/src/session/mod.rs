@@ -10,6 +10,7 @@
 //! create_as    CREATE TABLE AS
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
+//! long_read    the snapshot of pg_dump, LOCK TABLE
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! ```
@@ -23,6 +24,7 @@ mod copy;
 mod create_as;
 mod cursor;
 pub mod identity;
+mod long_read;
 pub mod parameter;
 mod planning;
 mod prepared;
@@ -194,7 +196,8 @@ impl Session {
                 }
             }
         } else {
-            self.newest_snapshot().await?
+            let newest = self.newest_snapshot().await?;
+            self.kept_or(newest)
         };
         let settings_version = self.shared.settings.lock().version();
         let key = CatalogKey { snapshot: Arc::as_ptr(&snapshot).addr(), settings_version };

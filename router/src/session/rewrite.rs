@@ -12,6 +12,7 @@ use crate::snapshot::CatalogSnapshot;
 use catalog::rewrite::RewriteStage;
 use catalog::{Descriptor, DescriptorKind, reserved};
 use planner::{Plan, TableRef};
+use std::sync::Arc;
 
 /// Rows of a draft that a transaction copies at most. It holds up other schema changes meanwhile.
 const DRAFT_ROWS_MAX: usize = 100_000;
@@ -21,7 +22,7 @@ impl Session {
     ///
     /// # Errors
     /// 40001, which asks for another attempt: a table has switched to its new shape. 0A000: a draft cannot be used.
-    pub(super) async fn use_tables(&mut self, plan: &Plan, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+    pub(super) async fn use_tables(&mut self, plan: &Plan, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
         self.use_catalog(snapshot).await?;
         // A read of the past goes by the catalog of its time.
         if self.txn.as_of.is_some() {

@@ -46,6 +46,10 @@ pub struct TxnContext {
     /// Statements that ended well in this transaction: only before the first can it be begun anew.
     pub statements: u32,
     pub read_only: bool,
+    /// It has named REPEATABLE READ or SERIALIZABLE.
+    pub wants_snapshot: bool,
+    /// The catalog of its first query, if it is a long read.
+    pub kept_catalog: Option<Arc<CatalogSnapshot>>,
     /// It reads as of this time.
     pub as_of: Option<Timestamp>,
     /// A statement said so, not the transaction: that one ends with it, so that the next one reads the present.
@@ -98,7 +102,10 @@ impl Session {
     ///
     /// # Errors
     /// 40001: what it has read has changed.
-    pub(super) async fn use_catalog(&mut self, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+    pub(super) async fn use_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        if self.is_long_read() {
+            self.txn.kept_catalog.get_or_insert_with(|| snapshot.clone());
+        }
         if let Some(txn) = &self.txn.txn {
             txn.set_catalog_version(snapshot.version);
         }
@@ -218,6 +225,7 @@ impl Session {
         }
         self.txn.not_before.forward(not_before);
         self.txn.used.clear();
+        self.txn.kept_catalog = None;
         self.txn.statement_start = None;
         self.txn.overlay = None;
     }
