@@ -56,6 +56,7 @@ program() { # NAME COMMAND ...: it says itself what is wrong
 }
 program "psql prints what it prints of PostgreSQL; Ctrl-C" scripts/programs/psql.sh "$url"
 program "roles and privileges answer as in PostgreSQL" scripts/programs/rights.sh "$url"
+program "pg_dump restores here and into PostgreSQL" scripts/dump/test.sh "$url"
 program "psycopg: types, savepoints, errors, COPY" /usr/bin/python3 scripts/programs/drivers.py "$url"
 program "time limits, deadlocks, cancel, privileges" /usr/bin/python3 scripts/programs/sessions.py "${urls[1]}"
 is "meridian_catalog shows nine cells" "9" "$(sql "$url" 'select count(*) from meridian_catalog.cells where state = $$live$$')"

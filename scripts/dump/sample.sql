@@ -1,0 +1,46 @@
+-- One of everything that a dump must carry. It runs as dump_owner in Meridian and in PostgreSQL.
+create schema "Odd schema";
+create type "Odd schema".mood as enum ('sad', 'it''s ok');
+alter type "Odd schema".mood add value 'fine' before 'it''s ok';
+create sequence tickets as int start 100 increment -5 minvalue 0 maxvalue 100 cycle cache 1;
+create sequence unused start 7;
+create sequence used_up maxvalue 2;
+select nextval('used_up'), nextval('used_up');
+
+create table authors (
+  id serial primary key,
+  gone int,
+  name varchar(40) not null unique check (name <> ''),
+  mood "Odd schema".mood default 'fine'::"Odd schema".mood,
+  ticket int default nextval('tickets'),
+  active bool
+);
+comment on table authors is 'who writes; it''s a \ comment';
+comment on column authors.name is 'in full';
+comment on column authors.gone is 'goes with its column';
+alter table authors drop gone;
+alter table authors alter active set default true and not false;
+insert into authors (name) values ('Mary'), (E'tab\t, line\n, \\. and ''é'' too');
+
+create table "Odd schema"."Books" (
+  id bigint generated always as identity (start 10 cache 1) primary key,
+  author int,
+  "order" text,
+  price numeric(8, 2) default 0,
+  gross numeric generated always as (price * 1.2) stored
+);
+alter sequence "Odd schema"."Books_id_seq" rename to book_numbers;
+create index by_price on "Odd schema"."Books" (price desc nulls last, author) include ("order");
+insert into "Odd schema"."Books" (author, "order", price) values (1, '', 9.9), (2, null, 1);
+alter table "Odd schema"."Books" add constraint positive check (price >= 0) not valid;
+
+create table keyless (b bytea, f float8, t timestamptz, d date, i interval, u uuid, j json, a text[], m "Odd schema".mood[]);
+insert into keyless select '\x00ff', 0.1, '2026-01-02 03:04:05.678+02', 'infinity', '-1 mon 2 days',
+  'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', '{"a": [1]}', '{"x y",NULL}', '{sad}' from generate_series(1, 2);
+insert into keyless (f) values ('NaN');
+alter table keyless add later char(3) default 'x';
+
+grant usage on schema "Odd schema" to "dump reader";
+grant select, update on authors to "dump reader" with grant option;
+grant select on keyless to public;
+grant usage on authors_id_seq, "Odd schema".book_numbers to "dump reader";
