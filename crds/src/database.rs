@@ -96,6 +96,10 @@ pub struct DatabaseSpec {
     #[schemars(length(max = 500))]
     pub image: Option<String>,
 
+    /// Keeps the way back to the previous image open. While this is true, an upgrade is not finished and its new features are refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold_upgrade: Option<bool>,
+
     /// Secrets for pulling the image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]

@@ -51,6 +51,12 @@ pub struct DatabaseStatus {
     /// The image that cells and routers have, or are getting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// The version whose features may be used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// The version of an upgrade that is not finished yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_version: Option<String>,
     /// The cluster's own id, as its cells know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
@@ -81,7 +87,7 @@ pub struct RegionStatus {
 /// A change that takes several steps.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Default)]
 pub struct Operation {
-    /// Initialize, Start, AddCells, RemoveCells, RollCells, SetReplicas or RemoveRouters.
+    /// Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas or RemoveRouters.
     pub kind: String,
     /// What it works at now, and how far it is.
     pub message: String,

@@ -13,16 +13,18 @@ use crate::lineage::Claim;
 use crate::placement::{self, Domiciles, RangeSeeder};
 use crate::registry::{self, ClusterRow};
 use crate::remote::{self, RemoteSeeder};
-use crate::store::{Identity, STORE_VERSION, Starts, Stores};
+use crate::store::{Identity, STORE_VERSION_PREVIOUS, Starts, Stores};
 use crate::traffic;
+use crate::upgrade;
 use crate::view::{Health, NEVER, View};
 use anyhow::Context;
 use async_trait::async_trait;
 use bytes::Bytes;
+use catalog::ClusterVersion;
 use cell::{
     node::{Cell, CellConfig, reserve::DiskLevel},
     seam::{StateReader, StateStore},
-    server::{AdminHandler, StreamPeers},
+    server::{AdminHandler, Callers, StreamPeers},
     transport::{KvHandler, LocalPeers, PeerTransport, RaftHandler, RaftRequest, TransportError},
 };
 use futures::future::BoxFuture;
@@ -82,6 +84,7 @@ pub struct Node {
     pub options: NodeOptions,
     pub clock: Arc<Clock>,
     pub peers: Arc<Peers>,
+    pub callers: Callers,
     pub transport: Arc<dyn CellTransport>,
     pub db: Db,
     sender: Arc<dyn Sender>,
@@ -122,6 +125,7 @@ impl Node {
             options,
             clock,
             peers,
+            callers: Callers::default(),
             transport,
             db,
             sender,
@@ -143,6 +147,10 @@ impl Node {
     /// The cluster's row, once it has been read.
     pub fn cluster(&self) -> Option<ClusterRow> {
         self.cluster.read().clone()
+    }
+    /// Whether the cluster's version, as last read, is below that of this binary.
+    pub fn awaits_upgrade(&self) -> bool {
+        self.cluster().and_then(|row| ClusterVersion::parse(&row.version)) < Some(ClusterVersion::CURRENT)
     }
     /// Waits until the cell runs.
     pub async fn wait_started(&self) {
@@ -173,7 +181,7 @@ impl Node {
         }
         if let Some(bytes) = stores.state.get(Keyspace::Store, CLUSTER_KEY)? {
             let row = ClusterRow::decode(bytes).context("the cluster's row is corrupt")?;
-            *self.cluster.write() = Some(row);
+            self.set_cluster(row);
         }
         self.peers.set_identity(StoreId(identity.store_id), registry::unhex(&identity.cluster_id)?);
         Ok(true)
@@ -257,7 +265,7 @@ impl Node {
                 anyhow::bail!("the store is {} of cluster {} already", StoreId(i.store_id), i.cluster_id)
             }
             None => stores.set_identity(Identity {
-                store_version: STORE_VERSION,
+                store_version: STORE_VERSION_PREVIOUS,
                 cluster_id,
                 store_id: store.0,
                 region: self.options.region.clone(),
@@ -329,12 +337,12 @@ impl Node {
     /// # Errors
     /// The store failed.
     pub async fn save_book(&self) -> anyhow::Result<()> {
+        let stores = self.stores.lock().await;
         let mut batch = WriteBatch::default();
         batch.put(Keyspace::Store, BOOK_KEY, &self.book().encode_to_vec());
         if let Some(row) = self.cluster() {
             batch.put(Keyspace::Store, CLUSTER_KEY, &row.encode_to_vec());
         }
-        let stores = self.stores.lock().await;
         stores.state.write(&[&batch])?;
         Ok(stores.state.persist()?)
     }
@@ -347,9 +355,34 @@ impl Node {
         if let Err(why) = registry::check(&row, registry::binary_version(), self.options.max_offset_ms) {
             return Ok(Err(why));
         }
-        *self.cluster.write() = Some(row.clone());
+        self.adopt(row.clone()).await?;
         Ok(Ok(Some(row)))
     }
+
+    /// Goes by the cluster's row from now on. Once the row has this binary's version, the store remembers that.
+    async fn adopt(&self, row: ClusterRow) -> anyhow::Result<()> {
+        self.set_cluster(row);
+        if self.awaits_upgrade() {
+            return Ok(());
+        }
+
+        self.stores.lock().await.raise_version()?;
+        self.save_book().await
+    }
+
+    /// Keeps the row, and shuts out the binaries that do not fit its version. A row that was read before an upgrade is ignored.
+    fn set_cluster(&self, row: ClusterRow) {
+        let version_of = |row: &ClusterRow| ClusterVersion::parse(&row.version);
+        let mut known = self.cluster.write();
+        if known.as_ref().and_then(version_of) > version_of(&row) {
+            return;
+        }
+
+        let version = row.version.clone();
+        self.callers.restrict(move |binary| registry::compatible(binary, &version));
+        *known = Some(row);
+    }
+
     /// Says to everyone known that this cell is here, and learns whom they know.
     pub async fn meet(&self) {
         let Some(cell) = self.cell.get() else { return };
@@ -511,13 +544,12 @@ impl Node {
         let seeded = self.fill(request).await.map_err(failed)?;
         let row = ClusterRow {
             cluster_id: registry::hex(&self.peers.cluster_id()),
-            version: registry::new_cluster_version(),
+            version: ClusterVersion::CURRENT.to_string(),
             max_offset_ms: self.options.max_offset_ms,
             voters: 0,
         };
         registry::put_cluster(&self.db, &row).await.map_err(failed)?;
-        *self.cluster.write() = Some(row.clone());
-        self.save_book().await.map_err(failed)?;
+        self.adopt(row.clone()).await.map_err(failed)?;
         if seeded {
             return Ok(());
         }
@@ -593,6 +625,7 @@ impl AdminHandler for Node {
             ready: self.cell().is_some() && cluster.is_some(),
             cluster_version: cluster.map(|c| c.version).unwrap_or_default(),
             max_offset_ms: self.options.max_offset_ms,
+            router_versions: self.callers.router_versions(),
             traffic: traffic::counts(self.peers.dialer().traffic()),
         })
     }
@@ -698,6 +731,7 @@ impl AdminHandler for Node {
             under_replicated: view.count(Health::UnderReplicated) as u64 + unavailable,
             unavailable,
             voters: if voters == 0 { placement::VOTERS as u32 } else { voters },
+            upgrade: Some(upgrade::status(&self.db, self.peers.dialer(), &view).await.map_err(failed)?),
         })
     }
     async fn configure(&self, request: wire::ConfigureRequest) -> Result<(), AdminError> {
@@ -706,7 +740,7 @@ impl AdminHandler for Node {
             return Err(AdminError::Refused(format!("{voters} replicas: choose 3 or 5")));
         }
         let row = registry::cluster(&self.db).await.map_err(failed)?;
-        let row = row.ok_or_else(|| AdminError::Refused("`meridian init` is not complete".into()))?;
+        row.ok_or_else(|| AdminError::Refused("`meridian init` is not complete".into()))?;
         for domicile in registry::domiciles(&self.db).await.map_err(failed)? {
             // To survive the loss of a region takes a number of its own.
             if domicile.voters != voters && domicile.survival() != SurvivalGoal::Region {
@@ -715,10 +749,15 @@ impl AdminHandler for Node {
                 self.db.put(key, row.encode_to_vec()).await.map_err(|e| failed(e.into()))?;
             }
         }
-        let row = ClusterRow { voters, ..row };
-        registry::put_cluster(&self.db, &row).await.map_err(failed)?;
-        *self.cluster.write() = Some(row);
+        let row = registry::change_cluster(&self.db, |row| ClusterRow { voters, ..row }).await;
+        self.set_cluster(row.map_err(failed)?);
         Ok(())
+    }
+    async fn finish_upgrade(&self) -> Result<(), AdminError> {
+        upgrade::finish(&self.db, self.peers.dialer()).await.map_err(failed)?.map_err(AdminError::Refused)
+    }
+    async fn adopt_version(&self) -> Result<(), AdminError> {
+        self.read_cluster().await.map_err(failed)?.map(drop).map_err(AdminError::Refused)
     }
     async fn set_password(&self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
         let done = set_password(&self.db, &request.role, &request.password).await;

@@ -175,6 +175,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         raft: node.clone(),
         admin: node.clone(),
         peers: node.peers.clone(),
+        callers: node.callers.clone(),
         clock: node.clock.clone(),
     };
     let server = tokio::spawn(server.serve(accept(listener, Some(tls.clone())), closing.clone()));
@@ -275,12 +276,15 @@ async fn keep_registered(node: &Node, readiness: &Readiness) -> anyhow::Result<(
             );
         }
         let once = async {
-            if !checked {
+            // A cell without replicas may be cut off while an upgrade is finished, and has to find that out by itself.
+            if !checked || node.awaits_upgrade() {
                 match node.read_cluster().await? {
                     Ok(Some(_)) => {}
                     Ok(None) => anyhow::bail!("`meridian init` is not complete"),
                     Err(why) => return Ok(Some(why)),
                 }
+            }
+            if !checked {
                 let order = registry::orders(&node.db).await?.get(&cell.store_id()).copied();
                 if order == Some(registry::Order::Gone) {
                     let store = cell.store_id();

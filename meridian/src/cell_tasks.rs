@@ -67,7 +67,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    async fn connect(&self) -> anyhow::Result<AdminClient> {
+    /// Connects to the first cell that answers.
+    ///
+    /// # Errors
+    /// None does, or the certificates do not read.
+    pub async fn connect(&self) -> anyhow::Result<AdminClient> {
         let (dialer, _) = remote::dialer(&self.certs)?;
         for address in remote::resolve(&self.join).await {
             match AdminClient::connect(&dialer, &address, ANSWER).await {

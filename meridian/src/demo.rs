@@ -161,6 +161,10 @@ async fn start(
     };
     remember(&path, &remembered)?;
     make_database(&cluster, &remembered.password).await?;
+    // All cells and routers are in this process, so none of an older release is left.
+    router::catalog_store::raise_cluster_version(&cluster.home())
+        .await
+        .context("the upgrade was not finished")?;
 
     let tls = sql::self_signed_tls()?;
     let mut routers = Vec::new();

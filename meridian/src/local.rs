@@ -120,6 +120,7 @@ impl LocalCluster {
                     zone: place.zone.clone(),
                 })?;
             }
+            stores.raise_version()?;
             let identity = stores.identity.clone().expect("just written, or read before");
             let store_id = StoreId(identity.store_id);
             let mut config = CellConfig {

@@ -20,11 +20,13 @@ mod sample;
 mod wan;
 mod demo;
 mod lineage;
+mod upgrade;
 mod admin;
 mod decommission;
 mod cell_tasks;
 mod cell_role;
 mod init_role;
+mod upgrade_role;
 mod router_role;
 mod certs_role;
 mod operator_role;
@@ -58,6 +60,8 @@ enum Role {
     Router(router_role::Options),
     /// Makes a cluster of cells that wait for it, once
     Init(init_role::Options),
+    /// Shows or finishes a rolling upgrade
+    Upgrade(upgrade_role::Options),
     /// Makes a CA, and certificates for the processes
     Certs(certs_role::Options),
     /// Reconciles Database resources in a Kubernetes cluster
@@ -77,6 +81,7 @@ impl Role {
             Role::Cell(_) => "cell",
             Role::Router(_) => "router",
             Role::Init(_) => "init",
+            Role::Upgrade(_) => "upgrade",
             Role::Certs(_) => "certs",
             Role::Operator(_) => "operator",
             Role::Crds => "crds",
@@ -90,6 +95,7 @@ impl Role {
             Role::Cell(command) => cell_role::command(command, stop).await,
             Role::Router(options) => router_role::run(options, stop).await,
             Role::Init(options) => init_role::run(options).await,
+            Role::Upgrade(options) => upgrade_role::run(options).await,
             Role::Certs(options) => certs_role::run(&options),
             Role::Operator(options) => operator_role::run(options, stop).await,
             Role::Crds => {

@@ -2,6 +2,7 @@
 
 use anyhow::Context;
 use bytes::Bytes;
+use catalog::ClusterVersion;
 use kv::{
     CellDescriptor, DomicileDescriptor, DomicileId, Key, RangeDescriptor, Reply, Request, Span, StoreId,
     Timestamp, key, reply::RangeInfoReply, request::RangeInfo,
@@ -24,7 +25,7 @@ pub struct ClusterRow {
     /// Hexadecimal.
     #[prost(string, tag = "1")]
     pub cluster_id: String,
-    /// `major.minor`: what all binaries must understand; gates new formats.
+    /// `major.minor`: older binaries are refused. The catalog follows it when an upgrade is finished (`upgrade`).
     #[prost(string, tag = "2")]
     pub version: String,
     /// The bound between any two clocks, in milliseconds.
@@ -49,26 +50,15 @@ pub fn binary_version() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
 
-fn major_minor(version: &str) -> Option<(u32, u32)> {
-    let mut parts = version.split('.');
-    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
-}
-
-/// The cluster version that a new cluster of this binary gets.
-pub fn new_cluster_version() -> String {
-    let (major, minor) = major_minor(binary_version()).expect("Cargo's versions are three numbers");
-    format!("{major}.{minor}")
-}
-
 /// A binary works in a cluster of its own version and of the one before: then it may be rolled through.
 ///
 /// # Errors
 /// It does not: the text names both versions.
 pub fn compatible(binary: &str, cluster: &str) -> Result<(), String> {
-    let (Some(b), Some(c)) = (major_minor(binary), major_minor(cluster)) else {
+    let (Some(b), Some(c)) = (ClusterVersion::parse(binary), ClusterVersion::parse(cluster)) else {
         return Err(format!("version {binary:?} or {cluster:?} is not major.minor"));
     };
-    if b.0 == c.0 && (b.1 == c.1 || b.1 == c.1 + 1) {
+    if b.major == c.major && (b.minor == c.minor || b.minor == c.minor + 1) {
         return Ok(());
     }
     Err(format!(
@@ -106,6 +96,26 @@ pub async fn cluster(db: &Db) -> anyhow::Result<Option<ClusterRow>> {
 /// The system domicile does not answer.
 pub async fn put_cluster(db: &Db, row: &ClusterRow) -> anyhow::Result<()> {
     Ok(db.put(cluster_key(), row.encode_to_vec()).await?)
+}
+
+/// Changes the cluster's row in one transaction, so that concurrent changes do not undo each other.
+///
+/// # Errors
+/// The system domicile does not answer, or the row is missing or corrupt.
+pub async fn change_cluster(
+    db: &Db,
+    change: impl Fn(ClusterRow) -> ClusterRow + Send + Sync,
+) -> anyhow::Result<ClusterRow> {
+    let change = &change;
+    let changed = db.run(Default::default(), |txn| async move {
+        let stored = txn.get(cluster_key()).await?;
+        let row = stored.and_then(|bytes| ClusterRow::decode(bytes).ok()).map(change);
+        if let Some(row) = &row {
+            txn.put(cluster_key(), row.encode_to_vec()).await?;
+        }
+        Ok::<_, txn::TxnError>(row)
+    });
+    changed.await?.context("the cluster's row is missing or corrupt")
 }
 
 /// Writes a cell's row.

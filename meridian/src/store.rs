@@ -16,10 +16,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Version of everything that lies in a cell's directory.
-pub const STORE_VERSION: u32 = 1;
+/// Version of everything that lies in a cell's directory, once its cluster has the version of this binary.
+pub const STORE_VERSION: u32 = 2;
+/// Until then a store keeps the version that the previous release opens.
+pub const STORE_VERSION_PREVIOUS: u32 = 1;
 
-/// Who a store is: written once, before it holds anything.
+/// Who a store is: written before it holds anything. Only the version changes later.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct Identity {
     #[prost(uint32, tag = "1")]
@@ -100,6 +102,24 @@ impl Stores {
         batch.put(Keyspace::Store, START_KEY, &start.to_be_bytes());
         self.state.write(&[&batch])?;
         Ok(self.state.persist()?)
+    }
+
+    /// Marks the store, durably, as one that the previous release must not open.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub fn raise_version(&mut self) -> anyhow::Result<()> {
+        let Some(old) = self.identity.clone().filter(|i| i.store_version < STORE_VERSION) else {
+            return Ok(());
+        };
+        let identity = Identity { store_version: STORE_VERSION, ..old };
+
+        let mut batch = WriteBatch::default();
+        batch.put(Keyspace::Store, IDENTITY_KEY, &identity.encode_to_vec());
+        self.state.write(&[&batch])?;
+        self.state.persist()?;
+        self.identity = Some(identity);
+        Ok(())
     }
 
     /// Gives an empty directory its identity, durably.

@@ -10,6 +10,8 @@ const ASK: Duration = Duration::from_secs(3);
 const OVERVIEW: Duration = Duration::from_secs(10);
 /// For the first ranges, their leases and the catalog.
 const INIT: Duration = Duration::from_secs(90);
+/// For every cell and router to take up a new version.
+const FINISH_UPGRADE: Duration = Duration::from_secs(35);
 
 /// The cluster behind the pods.
 #[derive(Clone, Debug)]
@@ -92,6 +94,7 @@ pub enum Order {
     Decommission(wire::DecommissionRequest),
     Configure(wire::ConfigureRequest),
     SetPassword(wire::SetPasswordRequest),
+    FinishUpgrade,
 }
 
 /// Gives the order to the first cell that carries it out.
@@ -99,14 +102,16 @@ pub enum Order {
 /// # Errors
 /// The first refusal, or what the last cell said.
 pub async fn order(dialer: &Dialer, addresses: &[String], order: &Order) -> Result<(), AdminError> {
+    let timeout = if matches!(order, Order::FinishUpgrade) { FINISH_UPGRADE } else { OVERVIEW };
     let mut last = AdminError::Unreachable("no cell is there".to_owned());
     for address in addresses {
         let given = async {
-            let mut cell = AdminClient::connect(dialer, address, OVERVIEW).await?;
+            let mut cell = AdminClient::connect(dialer, address, timeout).await?;
             match order.clone() {
                 Order::Decommission(request) => cell.decommission(request).await.map(drop),
                 Order::Configure(request) => cell.configure(request).await,
                 Order::SetPassword(request) => cell.set_password(request).await,
+                Order::FinishUpgrade => cell.finish_upgrade().await,
             }
         };
         match given.await {

@@ -9,6 +9,7 @@
 //!                                       that a database still has stay: its rows would lose their home
 //!                   old templates       restart one cell, when the others can do without it
 //!                   missing cells       wait
+//!                   a new release       finish the upgrade, when all pods run it and the spec does not hold it
 //! ```
 //! Since it looks at the world and not at what it did before, it goes on after any interruption, and a change of mind is followed
 //! at once.
@@ -63,6 +64,8 @@ pub enum Step {
     Renew {
         pod: String,
     },
+    /// Raises the cluster's version, which closes the way back to the previous image.
+    FinishUpgrade,
 }
 
 /// The step, and what people are told.
@@ -217,9 +220,34 @@ impl View<'_> {
             let (ready, all) = (pods().filter(is_ready).count(), pods().count());
             return (Step::Nothing, operation("AddCells", format!("{ready} of {all} cells are ready")));
         }
+        if let Some(done) = self.finish_upgrade(spec, overview) {
+            return done;
+        }
         let held = surplus.into_iter().find_map(|s| s.stays);
         (Step::Nothing, held.and_then(|why| operation("RemoveCells", why)))
     }
+
+    /// Every cell has the newest template by now. The routers must have followed.
+    fn finish_upgrade(
+        &self,
+        spec: &DatabaseSpec,
+        overview: &OverviewReply,
+    ) -> Option<(Step, Option<Operation>)> {
+        let upgrade = overview.upgrade.as_ref().filter(|upgrade| !upgrade.pending_version.is_empty())?;
+        if spec.hold_upgrade == Some(true) {
+            return None;
+        }
+
+        let Observed { routers, cell_images, .. } = self.observed;
+        let routers_follow = routers.iter().all(|r| r.settled && cell_images.iter().eq(&r.image));
+        let (step, text) = match upgrade.obstacles.first() {
+            _ if !routers_follow => (Step::Nothing, "waiting for the routers to restart".to_owned()),
+            Some(obstacle) => (Step::Nothing, format!("waiting, because {obstacle}")),
+            None => (Step::FinishUpgrade, format!("the cluster gets version {}", upgrade.pending_version)),
+        };
+        Some((step, operation("FinishUpgrade", text)))
+    }
+
     /// StatefulSets with more cells than wanted.
     fn surplus(&self, spec: &DatabaseSpec, overview: &OverviewReply) -> Vec<Surplus<'_>> {
         let mut out = Vec::new();

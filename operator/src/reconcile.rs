@@ -256,6 +256,7 @@ async fn act(
             let order = Order::Decommission(wire::DecommissionRequest { store_id: *store, cancel: *cancel });
             cells::order(dialer, addresses, &order).await
         }
+        Step::FinishUpgrade => cells::order(dialer, addresses, &Order::FinishUpgrade).await,
         Step::RemoveLast { set, pod, left } => {
             delete_claim(client, names, pod).await?;
             let sets = Api::<StatefulSet>::namespaced(client.clone(), &names.namespace);

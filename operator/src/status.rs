@@ -71,6 +71,8 @@ pub fn status(seen: &Seen<'_>, now: Time) -> DatabaseStatus {
         unavailable_ranges: overview.map(|o| count(o.unavailable)),
         operation: seen.decision.operation.clone(),
         image: Some(seen.image.to_owned()),
+        version: upgrade(seen).map(|upgrade| upgrade.version.clone()),
+        pending_version: pending_version(seen).cloned(),
         cluster_id: overview.map(|o| o.cluster_id.iter().map(|b| format!("{b:02x}")).collect()),
     };
     let old = seen.database.status.as_ref().map(|s| s.conditions.as_slice()).unwrap_or_default();
@@ -110,6 +112,17 @@ pub fn condition(
     }
 }
 
+fn upgrade<'a>(seen: &Seen<'a>) -> Option<&'a proto::wire::UpgradeStatus> {
+    match seen.cluster {
+        Cluster::Running(overview) => overview.upgrade.as_ref(),
+        _ => None,
+    }
+}
+
+fn pending_version<'a>(seen: &Seen<'a>) -> Option<&'a String> {
+    upgrade(seen).map(|upgrade| &upgrade.pending_version).filter(|version| !version.is_empty())
+}
+
 type Answer = (bool, &'static str, String);
 
 fn serves(seen: &Seen<'_>, ready: i32, wanted: i32) -> Answer {
@@ -146,14 +159,25 @@ fn progresses(seen: &Seen<'_>) -> Answer {
             "ConvergeSql",
             "roles, databases, scripts and the places of rows follow the spec".to_owned(),
         ),
+        None if let Some(version) = pending_version(seen) => {
+            (false, "UpgradeHeld", format!("spec.holdUpgrade: the upgrade to {version} is not finished"))
+        }
         None => (false, "Settled", "the database is as the spec says".to_owned()),
     }
 }
 
 /// The kinds of operations are a fixed set.
 fn reason(kind: &str) -> &'static str {
-    const KINDS: [&str; 7] =
-        ["Initialize", "Start", "AddCells", "RemoveCells", "RemoveRouters", "RollCells", "SetReplicas"];
+    const KINDS: [&str; 8] = [
+        "Initialize",
+        "Start",
+        "AddCells",
+        "RemoveCells",
+        "RemoveRouters",
+        "RollCells",
+        "FinishUpgrade",
+        "SetReplicas",
+    ];
     KINDS.into_iter().find(|k| *k == kind).unwrap_or("Changing")
 }
 

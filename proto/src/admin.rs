@@ -114,6 +114,14 @@ impl AdminClient {
     pub async fn set_password(&mut self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.set_password(request)).await.map(|_| ())
     }
+    pub async fn finish_upgrade(&mut self) -> Result<(), AdminError> {
+        let request = wire::FinishUpgradeRequest {};
+        within(self.way.with(&request), self.client.finish_upgrade(request)).await.map(|_| ())
+    }
+    pub async fn adopt_version(&mut self) -> Result<(), AdminError> {
+        let request = wire::AdoptVersionRequest {};
+        within(self.way.with(&request), self.client.adopt_version(request)).await.map(|_| ())
+    }
     pub async fn drain(&mut self) -> Result<(), AdminError> {
         within(self.way.with(&wire::DrainRequest {}), self.client.drain(wire::DrainRequest {}))
             .await

@@ -109,7 +109,14 @@ impl Streams {
         let me = self.cluster.descriptors().into_iter().find(|d| d.store_id == store.0);
         local.register(me.expect("a store of this cluster"), handler.clone(), handler.clone());
         let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await.map_err(|e| e.to_string())?;
-        let server = CellServer { kv: handler.clone(), raft: handler.clone(), admin: handler, peers, clock };
+        let server = CellServer {
+            kv: handler.clone(),
+            raft: handler.clone(),
+            admin: handler,
+            peers,
+            callers: Default::default(),
+            clock,
+        };
         server.serve(accept(Listener(listener), None), CancellationToken::new()).await
     }
 }

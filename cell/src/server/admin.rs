@@ -37,6 +37,14 @@ pub trait AdminHandler: Send + Sync {
     async fn set_password(&self, _: wire::SetPasswordRequest) -> Result<(), AdminError> {
         Err(no_registry())
     }
+    /// Refused by a cell without a registry.
+    async fn finish_upgrade(&self) -> Result<(), AdminError> {
+        Err(no_registry())
+    }
+    /// Refused by a cell without a registry.
+    async fn adopt_version(&self) -> Result<(), AdminError> {
+        Err(no_registry())
+    }
     /// One that is part of another process cannot.
     async fn drain(&self) -> Result<(), AdminError> {
         Err(AdminError::Refused("this cell ends with its process only".into()))
@@ -124,6 +132,22 @@ impl Admin for AdminService {
         let request = from(r, &[Identity::Admin])?;
         self.0.set_password(request).await.map_err(status)?;
         Ok(Response::new(wire::SetPasswordReply {}))
+    }
+    async fn finish_upgrade(
+        &self,
+        r: Request<wire::FinishUpgradeRequest>,
+    ) -> Result<Response<wire::FinishUpgradeReply>, Status> {
+        from(r, &[Identity::Admin])?;
+        self.0.finish_upgrade().await.map_err(status)?;
+        Ok(Response::new(wire::FinishUpgradeReply {}))
+    }
+    async fn adopt_version(
+        &self,
+        r: Request<wire::AdoptVersionRequest>,
+    ) -> Result<Response<wire::AdoptVersionReply>, Status> {
+        from(r, &[Identity::Cell])?;
+        self.0.adopt_version().await.map_err(status)?;
+        Ok(Response::new(wire::AdoptVersionReply {}))
     }
     async fn drain(&self, r: Request<wire::DrainRequest>) -> Result<Response<wire::DrainReply>, Status> {
         from(r, &[Identity::Admin])?;

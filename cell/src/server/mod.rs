@@ -3,6 +3,7 @@
 //! ```text
 //! accept      sockets, handshakes (bounded)
 //! dispatch    one stream: frames in, calls in order, answers in batches
+//! callers     the versions of those who have a stream open, and which are admitted
 //! service     which stream is for whom: wire version, cluster, the certificate's name
 //! admin       starting and joining
 //! peers       the way out: PeerTransport over streams, or by function call within the process
@@ -10,12 +11,14 @@
 
 mod accept;
 mod admin;
+mod callers;
 mod dispatch;
 mod peers;
 mod service;
 
 pub use accept::{Accept, PeerInfo, ServerSocket, accept};
 pub use admin::AdminHandler;
+pub use callers::Callers;
 pub use peers::StreamPeers;
 pub use service::CellServer;
 pub use tokio_util::sync::CancellationToken;

@@ -3,6 +3,7 @@
 use super::{
     accept::{PeerInfo, ServerSocket},
     admin::{AdminHandler, AdminService},
+    callers::Callers,
     dispatch::{self, Answer, Handle, OUTBOUND_FRAMES_MAX},
 };
 use crate::raft::codec;
@@ -36,6 +37,7 @@ pub struct CellServer {
     pub admin: Arc<dyn AdminHandler>,
     /// Knows the cluster that this cell belongs to; streams are refused while it belongs to none.
     pub peers: Arc<Peers>,
+    pub callers: Callers,
     /// Its reading goes with every error.
     pub clock: Arc<txn::Clock>,
 }
@@ -54,6 +56,7 @@ impl CellServer {
             kv: Arc::new(KvCalls { handler: self.kv, clock: self.clock }),
             raft: Arc::new(RaftCalls(self.raft)),
             peers: self.peers,
+            callers: self.callers,
             closing: closing.clone(),
         };
         let streams = cell_server::CellServer::new(streams)
@@ -76,6 +79,7 @@ struct Streams {
     kv: Arc<dyn Handle>,
     raft: Arc<dyn Handle>,
     peers: Arc<Peers>,
+    callers: Callers,
     closing: CancellationToken,
 }
 
@@ -128,12 +132,18 @@ impl Streams {
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame"))??;
         let hello = first.and_then(|f| f.hello).ok_or_else(|| Status::failed_precondition("no hello"))?;
         self.check(class, &hello, peer)?;
+        let closing = self.closing.child_token();
+        let admitted = self.callers.admit(hello, closing.clone()).map_err(Status::failed_precondition)?;
+
         let (outbound, frames) = mpsc::channel(OUTBOUND_FRAMES_MAX);
         let handler = match class {
             Class::Raft | Class::Snapshot => self.raft.clone(),
             Class::Kv => self.kv.clone(),
         };
-        tokio::spawn(dispatch::run(handler, inbound, outbound, self.closing.clone()));
+        tokio::spawn(async move {
+            dispatch::run(handler, inbound, outbound, closing).await;
+            drop(admitted);
+        });
         Ok(Response::new(Box::pin(ReceiverStream::new(frames))))
     }
 }

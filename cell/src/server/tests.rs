@@ -135,6 +135,7 @@ async fn listen_at(address: &str, tls: Option<Arc<TlsFiles>>, cluster: &'static 
         raft: handler.clone(),
         admin: handler.clone(),
         peers: Peers::new(Dialer::new(Arc::new(TcpDial), None), StoreId(2), Bytes::from_static(cluster)),
+        callers: Callers::default(),
         clock: clock(),
     };
     let server = tokio::spawn(server.serve(accept(listener, tls), closing.clone()));

@@ -214,6 +214,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              holdUpgrade:
+                description: >-
+                  Keeps the way back to the previous image open. While this is true, an upgrade
+                  is not finished and its new features are refused.
+                nullable: true
+                type: boolean
               image:
                 description: "The container image of cells and routers. Without it, the operator's own: then an upgrade of the operator upgrades the database too, one cell after the other."
                 maxLength: 500
@@ -608,8 +614,8 @@ spec:
                 properties:
                   kind:
                     description: >-
-                      Initialize, Start, AddCells, RemoveCells, RollCells, SetReplicas or
-                      RemoveRouters.
+                      Initialize, Start, AddCells, RemoveCells, RollCells, FinishUpgrade, SetReplicas
+                      or RemoveRouters.
                     type: string
                   message:
                     description: What it works at now, and how far it is.
@@ -618,6 +624,10 @@ spec:
                 - kind
                 - message
                 type: object
+              pendingVersion:
+                description: The version of an upgrade that is not finished yet.
+                nullable: true
+                type: string
               regions:
                 description: The same for each region, and how to reach its routers.
                 items:
@@ -664,6 +674,10 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              version:
+                description: The version whose features may be used.
+                nullable: true
+                type: string
             type: object
         required:
         - spec

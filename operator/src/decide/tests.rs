@@ -5,7 +5,7 @@ use crate::cells::{Cluster, Waiting};
 use crate::names::Names;
 use crate::observe::{CellPod, Observed, RouterPods};
 use crds::{Database, DatabaseSpec};
-use proto::wire::{CellOverview, OverviewReply};
+use proto::wire::{CellOverview, OverviewReply, UpgradeStatus};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -217,4 +217,30 @@ fn evictions_wait_while_a_cell_is_missed() {
     assert!(decision(&world).may_evict);
     world.cell("shop-eu-1").state = "silent".to_owned();
     assert!(!decision(&world).may_evict);
+}
+
+#[test]
+fn an_upgrade_is_finished_when_all_pods_run_the_new_image_and_nobody_holds_it() {
+    fn upgrade(world: &mut World) -> &mut UpgradeStatus {
+        let Cluster::Running(overview) = &mut world.cluster else { panic!("the cluster does not run") };
+        overview.upgrade.get_or_insert_default()
+    }
+    let step_after = |change: fn(&mut World)| {
+        let mut world = World::new(&[("eu", 3)]);
+        world.run();
+        world.observed.cell_images.insert("new".to_owned());
+        let (name, image) = (world.names.routers_of("eu"), Some("new".to_owned()));
+        world.observed.routers.push(RouterPods { name, ready: 1, settled: true, image });
+        upgrade(&mut world).pending_version = "0.2".to_owned();
+        change(&mut world);
+        step(&world)
+    };
+
+    assert_eq!(step_after(|_| {}), Step::FinishUpgrade);
+    assert_eq!(step_after(|w| w.observed.cells[1].outdated = true), restart("shop-eu-1", true));
+    assert_eq!(step_after(|w| w.observed.routers[0].image = Some("old".to_owned())), Step::Nothing);
+    assert_eq!(step_after(|w| w.observed.routers[0].settled = false), Step::Nothing);
+    assert_eq!(step_after(|w| w.spec.hold_upgrade = Some(true)), Step::Nothing);
+    assert_eq!(step_after(|w| upgrade(w).obstacles.push("an old router drains".to_owned())), Step::Nothing);
+    assert_eq!(step_after(|w| upgrade(w).pending_version.clear()), Step::Nothing);
 }

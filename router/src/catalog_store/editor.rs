@@ -38,7 +38,7 @@ pub async fn load(txn: &Transaction, lock: bool) -> SqlResult<(u64, Vec<Descript
     let (counter, descriptors) = tokio::try_join!(counter, descriptors(txn))?;
     Ok((counter.map_or(Ok(0), |b| counter_value(&b))?, descriptors))
 }
-async fn locked_version(txn: &Transaction) -> SqlResult<u64> {
+pub async fn locked_version(txn: &Transaction) -> SqlResult<u64> {
     let counter = txn.get_for_update(reserved::catalog_version_key(), WaitPolicy::Block).await?.value;
     counter.map_or(Ok(0), |b| counter_value(&b))
 }

@@ -28,8 +28,10 @@ mod regions;
 mod errands;
 mod erase;
 mod past;
+mod upgrade;
 mod store;
 
 pub use ddl::{CACHE_DEFAULT, check_by_row};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::{CatalogOptions, DomicileMaker, KvCatalogStore, Premises};
+pub use upgrade::{cluster_version, raise_cluster_version};

@@ -112,6 +112,10 @@ fn integer(v: u32) -> i32 {
     i32::try_from(v).unwrap_or(i32::MAX)
 }
 
+pub(super) fn versions(rows: &mut Rows<'_>, cluster: catalog::ClusterVersion) {
+    row!(rows, { version: cluster.to_string(), router_version: catalog::ClusterVersion::CURRENT.to_string() });
+}
+
 pub(super) fn cells(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
     for c in cells {
         row!(rows, {

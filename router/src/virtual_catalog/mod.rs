@@ -96,6 +96,7 @@ impl VirtualCatalog for Virtuals {
             "information_schema" => standard(&mut rows, name, catalog),
             _ => match name {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
+                "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
                 "ranges" => cluster::ranges(&mut rows, self.cluster.ranges().await?),
                 "databases" => regions::databases(&mut rows, catalog),
                 "regions" => regions::regions(&mut rows, catalog),

@@ -1,0 +1,68 @@
+//! The versions of the processes that have a stream open to this cell, and the rule that admits them.
+//!
+//! Routers register nowhere, so their streams are the only sign that one of an old release still runs.
+
+use parking_lot::Mutex;
+use proto::wire::Hello;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// Admits the version of a binary, or says why it does not.
+type Rule = Box<dyn Fn(&str) -> Result<(), String> + Send>;
+
+/// The open streams of a cell; clones share them. Every version is admitted until `restrict` is called.
+#[derive(Clone, Default)]
+pub struct Callers(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    rule: Option<Rule>,
+    streams: BTreeMap<u64, (Hello, CancellationToken)>,
+    last_id: u64,
+}
+
+/// Keeps a stream listed until it is dropped.
+pub(super) struct Admitted {
+    callers: Callers,
+    id: u64,
+}
+
+impl Callers {
+    /// The version of each connected router that is a process of its own.
+    pub fn router_versions(&self) -> Vec<String> {
+        let state = self.0.lock();
+        let routers = state.streams.values().filter(|(hello, _)| hello.store_id == 0);
+        routers.map(|(hello, _)| hello.version.clone()).collect()
+    }
+
+    /// Admits only the versions that `rule` accepts from now on, and ends the streams of all others.
+    pub fn restrict(&self, rule: impl Fn(&str) -> Result<(), String> + Send + 'static) {
+        let mut state = self.0.lock();
+        for (hello, closing) in state.streams.values() {
+            if rule(&hello.version).is_err() {
+                closing.cancel();
+            }
+        }
+        state.rule = Some(Box::new(rule));
+    }
+
+    /// Lists a new stream, which ends when `closing` is cancelled.
+    pub(super) fn admit(&self, hello: Hello, closing: CancellationToken) -> Result<Admitted, String> {
+        let mut state = self.0.lock();
+        if let Some(rule) = &state.rule {
+            rule(&hello.version)?;
+        }
+
+        state.last_id += 1;
+        let id = state.last_id;
+        state.streams.insert(id, (hello, closing));
+        Ok(Admitted { callers: self.clone(), id })
+    }
+}
+
+impl Drop for Admitted {
+    fn drop(&mut self) {
+        self.callers.0.lock().streams.remove(&self.id);
+    }
+}
