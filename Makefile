@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim test-root accept e2e generate bench bench-policies fmt lint clean
+.PHONY: help demo bin/meridian test sim test-root test-upgrade accept e2e generate bench bench-policies fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -29,6 +29,9 @@ sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
+
+test-upgrade: bin/meridian ## rolls three cells and a router from the previous release to this one and back, under load
+	@scripts/test-upgrade.sh
 
 e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 7" for some of them
 	@e2e-kind/run $(ARGS)

@@ -2,7 +2,7 @@
 # Every test that needs no root: formatting, the workspace's tests, then real programs against a demo of its own.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-scripts/packages.sh psql=postgresql-client-15 pgbench=postgresql-contrib script=bsdutils \
+scripts/packages.sh psql=postgresql-client-15 pgbench=postgresql-contrib script=bsdutils zstd=zstd \
   /usr/lib/python3/dist-packages/psycopg=python3-psycopg
 step() { echo "== $1"; }
 step "formatting"

@@ -17,6 +17,7 @@ mod online;
 mod policies;
 mod policy_jobs;
 mod regions;
+mod releases;
 mod past;
 mod pauses;
 mod schema_changes;

@@ -1,0 +1,33 @@
+//! This binary opens the data that earlier releases stored (`tests/releases`). The test needs psql, tar and zstd.
+
+use super::demo::Demo;
+use super::sql::rows;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use workload::postgres::connect;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_1_is_read_whole_and_upgraded() {
+    let release = Path::new("tests/releases/format-1");
+    let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let unpacked =
+        Command::new("tar").arg("xf").arg(release.join("data.tar.zst")).arg("-C").arg(dir.path()).status();
+    assert!(unpacked.expect("tar starts").success(), "the data does not unpack: is zstd installed?");
+
+    for start in ["as the release left it", "after the upgrade and a kill"] {
+        let demo = Demo::open(&dir.path().join("data"), &[], Stdio::inherit());
+        assert_eq!(answers(release, &demo.url), expected, "{start}");
+
+        let client = connect(&demo.url).await.expect("a connection");
+        let version = rows(&client, "select version from meridian_catalog.cluster").await;
+        assert_eq!(version, catalog::ClusterVersion::CURRENT.to_string());
+    }
+}
+
+/// What psql prints for `read.sql`, with errors in their places.
+fn answers(release: &Path, url: &str) -> String {
+    let mut psql = Command::new("sh");
+    psql.args(["-c", r#"psql "$0" -Xq -f read.sql 2>&1"#, url]).current_dir(release).env("LC_ALL", "C.UTF-8");
+    String::from_utf8(psql.output().expect("a shell starts").stdout).expect("UTF-8")
+}

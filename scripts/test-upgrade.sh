@@ -1,0 +1,151 @@
+#!/usr/bin/env bash
+# Rolls three cells and a router from the previous release to this one, back, and forward again under load; then finishes the upgrade.
+#   MERIDIAN_PREVIOUS   the previous release's binary; without it, previous-release.sh builds one
+#   MERIDIAN            the new binary (bin/meridian)
+# Ends only what it started.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+. scripts/checks.sh
+scripts/packages.sh psql=postgresql-client-15 curl=curl
+old=${MERIDIAN_PREVIOUS:-$(scripts/previous-release.sh)}
+new=${MERIDIAN:-bin/meridian}
+
+work=$(mktemp -d)
+dir=$work/three
+export BASE_PORT=${BASE_PORT:-$((27000 + RANDOM % 100 * 30))}
+join="127.0.0.1:$((BASE_PORT + 1)),127.0.0.1:$((BASE_PORT + 2)),127.0.0.1:$((BASE_PORT + 3))"
+processes=(cell1 cell2 cell3 router)
+
+cleanup() {
+  { cat "$dir"/*.pid; jobs -p; } 2>/dev/null | xargs -r kill -9 2>/dev/null || true
+  wait 2>/dev/null
+  rm -rf "$work"
+}
+trap cleanup EXIT
+on_fail "$dir"/{cell1,cell2,cell3,router}.log "$work"/{ledger,refused}.log
+
+# --- processes
+pid() { cat "$dir/$1.pid"; }
+url() { sed -n "s/^$1 postgresql/postgresql/p" "$work/urls"; }
+on() { sql "$(url "$1")" "$2"; }
+admin() { "$new" "$@" --join "$join" --certs "$dir/certs/admin"; }
+any_may_stop() { local list; list=$(admin cell list) && [[ $list != *"may not stop"* ]]; }
+start() { MERIDIAN=$1 scripts/three-cells.sh start "$dir" >"$work/urls" || fail "the processes start with $1"; }
+
+stop() { # NAME
+  until_true "every range can do without one cell" 120 any_may_stop
+  kill -TERM "$(pid "$1")"
+  until_true "$1 stops" 60 sh -c "! kill -0 $(pid "$1")"
+  rm "$dir/$1.pid"
+}
+
+roll() { # BINARY NAME...
+  local name
+  for name in "${@:2}"; do
+    stop "$name"
+    start "$1"
+    all_serve "$name" "$name runs $("$1" --version)"
+  done
+}
+
+refused() { # NAME TEXT COMMAND...
+  "${@:3}" >"$work/refused.log" 2>&1 && fail "$1: it was not refused"
+  grep -qE "$2" "$work/refused.log" && ok "$1" || fail "$1: refused in other words"
+}
+
+# --- load
+# Moves money between accounts until told to stop. A transfer may fail while a process restarts, but never by half.
+transfer() { # URL
+  until [ -e "$work/enough" ]; do
+    sql "$1" "begin; select from accounts where id = $((RANDOM % 20)) for share;
+      update accounts set balance = balance - 1 where id = $((RANDOM % 20));
+      update accounts set balance = balance + 1 where id = $((RANDOM % 20));
+      insert into transfers default values returning id; commit" >"$work/transfer.$BASHPID" 2>/dev/null &&
+      grep . "$work/transfer.$BASHPID" >>"$work/acknowledged" || sleep 0.2
+  done
+}
+
+# One process changes the schema; then every process, whatever its release, must use the result.
+round=0
+all_serve() { # CHANGER NAME
+  local table=round_$((++round)) name
+  on "$1" "create table $table (id serial primary key, who text check (who <> '')); grant select on $table to reader" &&
+    on "$1" "alter table $table add column note varchar(9) default lower('KEPT')" &&
+    on "$1" "create unique index on $table (who)" || fail "$2: schema changes"
+  for name in "${processes[@]}"; do
+    on "$name" "insert into $table (who) values ('$name')" || fail "$2: $name writes"
+  done
+  is "$2; all processes serve, and the accounts balance" "4|2000" \
+    "$(on "$1" "select count(*), (select sum(balance) from accounts) from $table where note = 'kept'")"
+}
+
+# What the previous release would misread.
+gated=(
+  "create table children (id int primary key, parent int references parents)"
+  "alter table parents alter column size type bigint"
+  "create table hosts (address inet)"
+  "create index on parents (name text_pattern_ops)"
+)
+
+start "$old"
+on router "create role reader; create table parents (id int primary key, name text, size int);
+  create table accounts (id int primary key, balance int); create table transfers (id bigserial primary key)"
+on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
+"$new" workload ledger --url "$(url cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
+ledger=$!
+transfer "$(url router)" &
+transfer "$(url cell1)" &
+all_serve router "a cluster of $("$old" --version)"
+
+# --- forward and back
+refused "a cluster of old cells cannot finish" "cell 1 at .* runs 0.1" admin upgrade finish
+roll "$new" cell1
+refused "an old cell holds the upgrade up" "cell 3 at .* runs 0.1" admin upgrade finish
+roll "$new" cell2 cell3 router
+is "the version is not raised by itself" "0.1|0.2" "$(on router "select * from meridian_catalog.cluster")"
+for statement in "${gated[@]}"; do
+  refused "refused before the finish: $statement" "until the upgrade to version 0.2 is finished" on router "$statement"
+done
+roll "$old" router cell3 cell2 cell1
+
+# --- forward for good
+roll "$new" cell1 cell2 cell3
+refused "an old router holds the upgrade up" "a router that runs 0.1" admin upgrade finish
+stop cell3
+refused "a cell that is down holds the upgrade up" "cell 3 at .* does not answer" admin upgrade finish
+start "$new"
+
+# No check can see a frozen router: it must find itself shut out when it wakes.
+kill -STOP "$(pid router)"
+until_true "the upgrade is finished" 120 admin upgrade finish
+kill -CONT "$(pid router)"
+is "finishing again changes nothing" "the cluster is at version 0.2" "$(admin upgrade finish)"
+shut_out="0.1.0 does not fit a cluster of version 0.2"
+refused "an old router that slept through the finish serves nobody" "$shut_out" on router "select * from parents"
+stop router
+refused "an old router does not start" "$shut_out" \
+  timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
+stop cell3
+refused "an old cell does not open its store" "store of version 2" timeout 60 "$old" cell --store "$dir/cell3" \
+  --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
+start "$new"
+all_serve router "the upgrade is finished"
+
+for statement in "${gated[@]}"; do
+  on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
+done
+for name in "${processes[@]}"; do
+  refused "$name enforces the foreign key" "violates foreign key constraint" on "$name" "insert into children values (1, 2)"
+done
+
+# --- nothing is lost
+touch "$work/enough"
+kill -TERM $ledger
+wait $ledger || fail "the ledger has every acknowledged row"
+ok "the ledger: $(paste -sd, "$work/ledger.log")"
+wait
+[ -s "$work/acknowledged" ] || fail "no transfer was acknowledged"
+is "all $(wc -l <"$work/acknowledged") acknowledged transfers are there" "" \
+  "$(comm -23 <(sort "$work/acknowledged") <(on router "select id from transfers" | sort))"
+is "the accounts balance" 2000 "$(on router "select sum(balance) from accounts")"
+echo "upgrade: $passed passed, 0 failed"
