@@ -1,6 +1,7 @@
 //! The binary wire format of every type, as PostgreSQL's send and receive functions have it.
 
-use crate::{Array, Datum, DatumError, EvalContext, Interval, Numeric, SqlType, TypeId, text_format};
+use crate::network::mac;
+use crate::{Array, Datum, DatumError, EvalContext, Inet, Interval, Numeric, SqlType, TypeId, text_format};
 use std::sync::Arc;
 
 fn invalid(ty: TypeId, why: impl Into<String>) -> DatumError {
@@ -31,6 +32,9 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
             out.extend_from_slice(&i.months.to_be_bytes());
         }
         Datum::Uuid(u) => out.extend_from_slice(u),
+        Datum::Inet(inet) | Datum::Cidr(inet) => inet.send_into(out, datum.natural_type()),
+        Datum::Macaddr(address) => out.extend_from_slice(address),
+        Datum::Macaddr8(address) => out.extend_from_slice(address),
         Datum::Oid(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Array(a) => {
             let vector = ty == TypeId::INT2VECTOR || ty == TypeId::OIDVECTOR;
@@ -74,7 +78,11 @@ fn exact<const N: usize>(ty: TypeId, body: &[u8]) -> Result<[u8; N], DatumError>
     body.try_into().map_err(|_| invalid(ty, format!("{} bytes where {N} are expected", body.len())))
 }
 
-fn utf8(body: &[u8]) -> Result<&str, DatumError> {
+/// Checks the bytes of a text from a client.
+///
+/// # Errors
+/// `CharacterNotInRepertoire`: they are not UTF-8, or hold a NUL.
+pub fn utf8(body: &[u8]) -> Result<&str, DatumError> {
     let text = std::str::from_utf8(body).map_err(|e| {
         let at = e.valid_up_to();
         let bytes: Vec<String> = body[at..].iter().take(1).map(|b| format!("0x{b:02x}")).collect();
@@ -136,6 +144,11 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
             Datum::Interval(Interval::new(word(12), word(8), micros).coerce_typmod(ty.typmod)?)
         }
         TypeId::UUID => Datum::Uuid(exact(id, body)?),
+        TypeId::INET => Datum::Inet(Inet::receive(body, id)?),
+        TypeId::CIDR => Datum::Cidr(Inet::receive(body, id)?),
+        TypeId::MACADDR => Datum::Macaddr(exact(id, body)?),
+        TypeId::MACADDR8 if body.len() == 6 => Datum::Macaddr8(mac::widen(exact(id, body)?)),
+        TypeId::MACADDR8 => Datum::Macaddr8(exact(id, body)?),
         TypeId::JSON => crate::functions::json::parse(utf8(body)?)?,
         TypeId::OID => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_reg() => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),

@@ -29,6 +29,9 @@ pub fn compare(ty: TypeId, a: &Datum, b: &Datum) -> Ordering {
         (Datum::Timestamptz(a), Datum::Timestamptz(b)) => a.cmp(b),
         (Datum::Interval(a), Datum::Interval(b)) => a.cmp(b),
         (Datum::Uuid(a), Datum::Uuid(b)) => a.cmp(b),
+        (Datum::Inet(a) | Datum::Cidr(a), Datum::Inet(b) | Datum::Cidr(b)) => a.cmp(b),
+        (Datum::Macaddr(a), Datum::Macaddr(b)) => a.cmp(b),
+        (Datum::Macaddr8(a), Datum::Macaddr8(b)) => a.cmp(b),
         (Datum::Enum(a), Datum::Enum(b)) => a.place().cmp(b.place()),
         (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
         (Datum::Oid(a), Datum::Oid(b)) => a.cmp(b),
@@ -110,6 +113,9 @@ fn kind(d: &Datum) -> u8 {
         Datum::Null => 16,
         Datum::Json(_) => 17,
         Datum::Enum(_) => 18,
+        Datum::Inet(_) | Datum::Cidr(_) => 19,
+        Datum::Macaddr(_) => 20,
+        Datum::Macaddr8(_) => 21,
     }
 }
 

@@ -15,6 +15,9 @@ pub enum DatumError {
     /// 22P02
     #[error("invalid input value for enum {ty}: \"{label}\"")]
     InvalidEnumLabel { ty: TypeId, label: String },
+    /// 22P02
+    #[error("invalid cidr value: \"{0}\"")]
+    CidrWithHostBits(String),
     /// 22P03
     #[error("incorrect binary data format for type {type_name}: {why}")]
     InvalidBinaryRepresentation { type_name: String, why: String },
@@ -24,6 +27,9 @@ pub enum DatumError {
     /// 22003, with PostgreSQL's DETAIL (see `detail`).
     #[error("numeric field overflow")]
     NumericFieldOverflow { precision: i32, scale: i32 },
+    /// 22003
+    #[error("macaddr8 data out of range to convert to macaddr")]
+    MacaddrOutOfRange,
     /// 22012
     #[error("division by zero")]
     DivisionByZero,
@@ -173,6 +179,7 @@ impl DatumError {
                     "A field with precision {precision}, scale {scale} must round to an absolute value less than {power}."
                 ))
             }
+            DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
             _ => None,
         }
     }

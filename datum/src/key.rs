@@ -11,19 +11,24 @@
 //! numeric        class byte, then for finite non-zero values: decimal exponent, digit pairs + 1, 0x00
 //!                (complemented for negative values)
 //! interval       microseconds with months of 30 days, 10 bytes, sign bit flipped
+//! inet, cidr     network, length of the mask, address (both addresses: 4 or 16, then so many bytes)
+//! macaddr(8)     6 or 8 bytes
 //! enum           the member's place, 0x00
 //! array          elements as columns, 0x00, lower bound        record  fields as columns, 0x00
 //! ```
 //! Invariant: no encoding of a type is a proper prefix of another of the same type. The bytes are on disk: a golden test
 //! pins them.
 
-use crate::{Array, Datum, DatumError, EnumValue, Interval, Numeric, TypeId};
+use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use num_bigint::{BigInt, BigUint, Sign};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 const VALUE: u8 = 0x01;
 const NULL: u8 = 0x02;
 const END: u8 = 0x00;
+/// Ends a text. Without it, the key of a text is a prefix of the keys of all texts that begin with that text.
+pub const TEXT_END: [u8; 2] = [0x00, 0x01];
 
 const NUMERIC_NEG_INFINITY: u8 = 0x10;
 const NUMERIC_NEGATIVE: u8 = 0x20;
@@ -135,6 +140,13 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
             out.extend_from_slice(&v.to_be_bytes()[6..]);
         }
         Datum::Uuid(u) => out.extend_from_slice(u),
+        Datum::Inet(inet) | Datum::Cidr(inet) => {
+            inet.network().put_address(out);
+            out.push(inet.mask_len());
+            inet.put_address(out);
+        }
+        Datum::Macaddr(address) => out.extend_from_slice(address),
+        Datum::Macaddr8(address) => out.extend_from_slice(address),
         Datum::Oid(v) => out.extend_from_slice(&v.to_be_bytes()),
         // A place has no 0x00 in it.
         Datum::Enum(v) => {
@@ -167,7 +179,7 @@ fn put_bytes(out: &mut Vec<u8>, v: &[u8]) {
         rest = &rest[at + 1..];
     }
     out.extend_from_slice(rest);
-    out.extend_from_slice(&[0x00, 0x01]);
+    out.extend_from_slice(&TEXT_END);
 }
 
 fn put_numeric(out: &mut Vec<u8>, n: &Numeric) {
@@ -295,6 +307,10 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
             Datum::Interval(Interval { months, days, micros })
         }
         TypeId::UUID => Datum::Uuid(r.array()?),
+        TypeId::INET => Datum::Inet(read_inet(r)?),
+        TypeId::CIDR => Datum::Cidr(read_inet(r)?),
+        TypeId::MACADDR => Datum::Macaddr(r.array()?),
+        TypeId::MACADDR8 => Datum::Macaddr8(r.array()?),
         TypeId::OID => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_reg() => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_enum() => {
@@ -325,6 +341,16 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
             None => return Err(corrupt("type has no key")),
         },
     })
+}
+
+fn read_inet(r: &mut Reader<'_, '_>) -> Result<Inet, DatumError> {
+    let address = |r: &mut Reader<'_, '_>| match r.byte()? {
+        4 => r.array::<4>().map(IpAddr::from),
+        16 => r.array::<16>().map(IpAddr::from),
+        _ => Err(corrupt("address has neither 4 nor 16 bytes")),
+    };
+    let (_network, mask_len) = (address(r)?, r.byte()?);
+    Inet::new(address(r)?, mask_len).ok_or_else(|| corrupt("mask is longer than its address"))
 }
 
 fn read_numeric(r: &mut Reader<'_, '_>) -> Result<Numeric, DatumError> {

@@ -4,7 +4,7 @@
 
 use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;
-use crate::functions::args::{Timestamp, Timestamptz, get};
+use crate::functions::args::{Timestamp, Timestamptz, get, session};
 use crate::functions::pattern::{regexp_matches, regexp_split};
 use crate::functions::text::split;
 use crate::{Array, Datum, DatumError, EvalContext, Interval, Numeric, TypeId as T};
@@ -210,6 +210,31 @@ fn subscripts(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     values(if reverse { all.rev().collect() } else { all.collect() })
 }
 
+/// Rows of several columns that are already computed.
+impl Rows for std::vec::IntoIter<Vec<Datum>> {
+    fn next(&mut self) -> Result<Option<Vec<Datum>>, DatumError> {
+        Ok(Iterator::next(self))
+    }
+}
+
+/// Gives each element of an array with its number, counted from 1.
+fn expand_array(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
+    let numbered = get::<&Array>(args, 0)?.values.iter().zip(1..);
+    let rows: Vec<_> = numbered.map(|(element, n)| vec![element.clone(), Datum::Int4(n)]).collect();
+    Ok(Box::new(rows.into_iter()))
+}
+
+/// Asks the session for the rows, because the parser owns the keywords.
+fn keywords(ctx: &EvalContext, _: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
+    let answer = [session(ctx)?.catalog_function("pg_get_keywords", &[])?];
+    let fields = |row: &Datum| match row {
+        Datum::Record(fields) => Ok(fields.to_vec()),
+        _ => Err(DatumError::Internal("a keyword is not a record".into())),
+    };
+    let rows = get::<&Array>(&answer, 0)?.values.iter().map(fields).collect::<Result<Vec<_>, _>>()?;
+    Ok(Box::new(rows.into_iter()))
+}
+
 fn string_to_table(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let Some(text) = get::<Option<&str>>(args, 0)? else { return values(Vec::new()) };
     let null: Option<&str> = if args.len() > 2 { get(args, 2)? } else { None };
@@ -264,6 +289,20 @@ pub static FUNCTIONS: &[TableFunction] = &[
     t(2766, "regexp_split_to_table", &[T::TEXT, T::TEXT, T::TEXT], T::TEXT, |_, a| split_to_table(a)),
     sees_null(t(6160, "string_to_table", &[T::TEXT, T::TEXT], T::TEXT, |_, a| string_to_table(a))),
     sees_null(t(6161, "string_to_table", &[T::TEXT, T::TEXT, T::TEXT], T::TEXT, |_, a| string_to_table(a))),
+    TableFunction {
+        columns: &[("x", T::ANYELEMENT), ("n", T::INT4)],
+        ..t(13208, "_pg_expandarray", &[T::ANYARRAY], T::RECORD, expand_array)
+    },
+    TableFunction {
+        columns: &[
+            ("word", T::TEXT),
+            ("catcode", T::CHAR),
+            ("barelabel", T::BOOL),
+            ("catdesc", T::TEXT),
+            ("baredesc", T::TEXT),
+        ],
+        ..stable(t(1686, "pg_get_keywords", &[], T::RECORD, keywords))
+    },
 ];
 
 /// The overloads of a (lower-case) name; empty if there is none.

@@ -24,7 +24,7 @@ pub struct TypeInfo {
     pub sql_name: &'static str,
     /// Bytes of a fixed-length type; -1: variable, -2: C string.
     pub len: i16,
-    /// `typcategory`: B N S D T A U X P.
+    /// `typcategory`: B N S D T I A U X P.
     pub category: char,
     pub preferred: bool,
     /// The type of arrays of it; 0: none.
@@ -74,6 +74,10 @@ types! {
     FLOAT4 700 "float4" "real" 4 'N' false 1021 0;
     FLOAT8 701 "float8" "double precision" 8 'N' true 1022 0;
     UNKNOWN 705 "unknown" "unknown" -2 'X' false 0 0;
+    CIDR 650 "cidr" "cidr" -1 'I' false 651 0;
+    MACADDR8 774 "macaddr8" "macaddr8" 8 'U' false 775 0;
+    MACADDR 829 "macaddr" "macaddr" 6 'U' false 1040 0;
+    INET 869 "inet" "inet" -1 'I' true 1041 0;
     BPCHAR 1042 "bpchar" "character" -1 'S' false 1014 0;
     VARCHAR 1043 "varchar" "character varying" -1 'S' false 1015 0;
     DATE 1082 "date" "date" 4 'D' false 1182 0;
@@ -103,6 +107,10 @@ types! {
     FLOAT4_ARRAY 1021 "_float4" "real[]" -1 'A' false 0 700;
     FLOAT8_ARRAY 1022 "_float8" "double precision[]" -1 'A' false 0 701;
     OID_ARRAY 1028 "_oid" "oid[]" -1 'A' false 0 26;
+    CIDR_ARRAY 651 "_cidr" "cidr[]" -1 'A' false 0 650;
+    MACADDR8_ARRAY 775 "_macaddr8" "macaddr8[]" -1 'A' false 0 774;
+    MACADDR_ARRAY 1040 "_macaddr" "macaddr[]" -1 'A' false 0 829;
+    INET_ARRAY 1041 "_inet" "inet[]" -1 'A' false 0 869;
     TIMESTAMP_ARRAY 1115 "_timestamp" "timestamp without time zone[]" -1 'A' false 0 1114;
     DATE_ARRAY 1182 "_date" "date[]" -1 'A' false 0 1082;
     TIMESTAMPTZ_ARRAY 1185 "_timestamptz" "timestamp with time zone[]" -1 'A' false 0 1184;

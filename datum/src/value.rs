@@ -1,6 +1,6 @@
 //! A value of any type.
 
-use crate::{Array, EnumValue, Interval, Numeric, TypeId};
+use crate::{Array, EnumValue, Inet, Interval, Numeric, TypeId};
 use std::sync::Arc;
 
 /// One SQL value. Cheap to clone: what is long is shared.
@@ -27,6 +27,10 @@ pub enum Datum {
     Timestamptz(i64),
     Interval(Interval),
     Uuid([u8; 16]),
+    Inet(Inet),
+    Cidr(Inet),
+    Macaddr([u8; 6]),
+    Macaddr8([u8; 8]),
     /// Well-formed text.
     Json(Arc<str>),
     /// oid and the reg* types.
@@ -59,6 +63,10 @@ impl Datum {
             Datum::Timestamptz(_) => TypeId::TIMESTAMPTZ,
             Datum::Interval(_) => TypeId::INTERVAL,
             Datum::Uuid(_) => TypeId::UUID,
+            Datum::Inet(_) => TypeId::INET,
+            Datum::Cidr(_) => TypeId::CIDR,
+            Datum::Macaddr(_) => TypeId::MACADDR,
+            Datum::Macaddr8(_) => TypeId::MACADDR8,
             Datum::Json(_) => TypeId::JSON,
             Datum::Oid(_) => TypeId::OID,
             Datum::Array(a) => a.element.array().unwrap_or(TypeId::ANYARRAY),

@@ -5,12 +5,13 @@
 //!                floats, timestamps    fixed, little-endian             uuid          16 bytes
 //!                numeric               scale varint, then zigzag varint (small) or length varint and two's complement
 //!                interval              months, days, microseconds as zigzag varints
+//!                inet, cidr            length of the mask, 4 or 16, so many bytes;   macaddr(8)   6 or 8 bytes
 //!                array                 element oid, lower bound, count, values;   record   count, values
 //!                enum                  length varint, the member's place; in memory: type, length varint, place NUL label
 //! ```
 //! A form never changes under its tag: a new form gets a new tag. The bytes are on disk: a golden test pins them.
 
-use crate::{Array, Datum, DatumError, EnumValue, Interval, Numeric, TypeId};
+use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use num_bigint::BigInt;
 use num_traits::ToPrimitive;
 use std::sync::Arc;
@@ -44,6 +45,10 @@ const JSON: u8 = 0x19;
 const ENUM: u8 = 0x1A;
 /// Never stored.
 const ENUM_NAMED: u8 = 0x1B;
+const INET: u8 = 0x1C;
+const CIDR: u8 = 0x1D;
+const MACADDR: u8 = 0x1E;
+const MACADDR8: u8 = 0x1F;
 
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
@@ -115,6 +120,22 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
         Datum::Uuid(u) => {
             out.push(UUID);
             out.extend_from_slice(u);
+        }
+        Datum::Inet(inet) => {
+            out.extend_from_slice(&[INET, inet.mask_len()]);
+            inet.put_address(out);
+        }
+        Datum::Cidr(inet) => {
+            out.extend_from_slice(&[CIDR, inet.mask_len()]);
+            inet.put_address(out);
+        }
+        Datum::Macaddr(address) => {
+            out.push(MACADDR);
+            out.extend_from_slice(address);
+        }
+        Datum::Macaddr8(address) => {
+            out.push(MACADDR8);
+            out.extend_from_slice(address);
         }
         Datum::Json(s) => {
             out.push(JSON);
@@ -255,6 +276,11 @@ fn take_scale(input: &mut &[u8]) -> Result<u16, DatumError> {
     Ok(scale as u16)
 }
 
+fn take_inet(input: &mut &[u8]) -> Result<Inet, DatumError> {
+    let mask_len = byte(input)?;
+    Inet::from_octets(take_bytes(input)?, mask_len).ok_or_else(|| corrupt("malformed network address"))
+}
+
 fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
     Ok(match byte(input)? {
         NULL => Datum::Null,
@@ -288,6 +314,10 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
             Datum::Interval(Interval { months, days, micros: take_signed(input)? })
         }
         UUID => Datum::Uuid(fixed(input)?),
+        INET => Datum::Inet(take_inet(input)?),
+        CIDR => Datum::Cidr(take_inet(input)?),
+        MACADDR => Datum::Macaddr(fixed(input)?),
+        MACADDR8 => Datum::Macaddr8(fixed(input)?),
         OID => Datum::Oid(take_u32(input)?),
         ARRAY | RECORD if depth == 0 => return Err(corrupt("nested too deep")),
         ARRAY => {
@@ -320,7 +350,7 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
         FLOAT4 => {
             fixed::<4>(input)?;
         }
-        FLOAT8 | TIMESTAMP | TIMESTAMPTZ => {
+        FLOAT8 | TIMESTAMP | TIMESTAMPTZ | MACADDR8 => {
             fixed::<8>(input)?;
         }
         NUMERIC_SMALL => {
@@ -345,6 +375,12 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
             for _ in 0..3 {
                 take_varint(input)?;
             }
+        }
+        INET | CIDR => {
+            take_inet(input)?;
+        }
+        MACADDR => {
+            fixed::<6>(input)?;
         }
         UUID => {
             fixed::<16>(input)?;

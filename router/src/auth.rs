@@ -1,7 +1,7 @@
 //! From a fresh connection to a session: TLS, start-up parameters, SCRAM-SHA-256, role and database.
 
 use crate::error::{SqlError, SqlResult, SqlState};
-use crate::server::{Registration, Services};
+use crate::server::{Endpoints, Registration, Services};
 use crate::session::settings::Settings;
 use crate::session::{LogIn, identity};
 use crate::wire::startup::{self, Opening, Startup};
@@ -16,7 +16,7 @@ pub use crate::wire::scram::{is_verifier, make_verifier};
 /// Brings a connection to a session; `None` when it has ended (a cancel request, a refusal, a client that went).
 pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, Registration, LogIn)> {
     let options = &services.options;
-    let client = stream.peer_addr().ok();
+    let endpoints = Endpoints::of(&stream);
     let (mut wire, startup) = match startup::open(stream, options.tls.clone(), options.tls_required).await {
         Ok((mut wire, Opening::Cancel { pid, secret })) => {
             services.cancel(pid, &secret);
@@ -32,7 +32,7 @@ pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, 
     };
     match log_in(services, &mut wire, &startup).await {
         Ok(log_in) => {
-            let registration = services.register(log_in.user_id, startup.minor, client);
+            let registration = services.register(log_in.user_id, startup.minor, endpoints);
             for (name, value) in log_in.settings.reported() {
                 backend::parameter_status(&mut wire.out, name, &value);
             }

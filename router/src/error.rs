@@ -368,8 +368,12 @@ impl From<DatumError> for SqlError {
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
             DatumError::InvalidPrecedingOrFollowingSize(_) => SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE,
-            DatumError::MalformedText(_) => SqlState::INVALID_TEXT_REPRESENTATION,
-            DatumError::NumericFieldOverflow { .. } => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+            DatumError::MalformedText(_) | DatumError::CidrWithHostBits(_) => {
+                SqlState::INVALID_TEXT_REPRESENTATION
+            }
+            DatumError::NumericFieldOverflow { .. } | DatumError::MacaddrOutOfRange => {
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE
+            }
             DatumError::IntervalFieldOverflow(_) => SqlState::INTERVAL_FIELD_OVERFLOW,
             DatumError::InvalidTimeZoneDisplacement(_) => SqlState::INVALID_TIME_ZONE_DISPLACEMENT,
             DatumError::InvalidUseOfEscapeCharacter(_) => SqlState::INVALID_USE_OF_ESCAPE_CHARACTER,
@@ -386,6 +390,9 @@ impl From<DatumError> for SqlError {
         let mut error = SqlError::new(code, e.to_string());
         error.0.detail = e.detail();
         match e {
+            DatumError::MacaddrOutOfRange => {
+                error.with_hint("Only an address of the form xx:xx:xx:ff:fe:xx:xx:xx has a macaddr.")
+            }
             DatumError::SequenceEmpty(id) => error.with_retry(Retry::Sequence(id)),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),

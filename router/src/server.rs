@@ -78,12 +78,25 @@ enum Stop {
     Now,
 }
 
+/// The two ends of a client's connection.
+#[derive(Clone, Copy)]
+pub struct Endpoints {
+    pub client: SocketAddr,
+    pub server: SocketAddr,
+}
+
+impl Endpoints {
+    pub fn of(stream: &TcpStream) -> Option<Endpoints> {
+        Some(Endpoints { client: stream.peer_addr().ok()?, server: stream.local_addr().ok()? })
+    }
+}
+
 /// A session as others reach it: cancel requests, `pg_terminate_backend`.
 pub struct SessionHandle {
     pub pid: i32,
     pub user_id: u32,
     secret: Vec<u8>,
-    client: Option<SocketAddr>,
+    endpoints: Option<Endpoints>,
     cancel: Notify,
     terminate: Notify,
     /// Of its session, once it runs.
@@ -128,7 +141,12 @@ const SECRET_BYTES: usize = 24;
 
 impl Services {
     /// Makes a session known. `minor`: of the protocol, which decides how long a cancel key may be.
-    pub fn register(self: &Arc<Self>, user_id: u32, minor: u16, client: Option<SocketAddr>) -> Registration {
+    pub fn register(
+        self: &Arc<Self>,
+        user_id: u32,
+        minor: u16,
+        endpoints: Option<Endpoints>,
+    ) -> Registration {
         let router = (self.options.router_id as u32 & 0x7FF) << PID_SESSION_BITS;
         let secret = if minor >= 2 {
             let mut secret = self.options.router_id.to_be_bytes().to_vec();
@@ -149,7 +167,7 @@ impl Services {
             pid,
             user_id,
             secret,
-            client,
+            endpoints,
             cancel: Notify::new(),
             terminate: Notify::new(),
             shared: OnceLock::new(),
@@ -179,12 +197,18 @@ impl Services {
             .iter()
             .filter_map(|h| {
                 let shared = h.shared.get()?.upgrade()?;
-                Some(ActivityRow { client: h.client, ..shared.activity_row() })
+                Some(ActivityRow { client: h.endpoints.map(|ends| ends.client), ..shared.activity_row() })
             })
             .collect();
         rows.sort_by_key(|r| r.pid);
         rows
     }
+
+    /// The connection of a session of this router.
+    pub fn endpoints_of(&self, pid: i32) -> Option<Endpoints> {
+        self.sessions.lock().get(&pid)?.endpoints
+    }
+
     /// Who logged in to a session of this router.
     pub fn user_of(&self, pid: i32) -> Option<u32> {
         self.sessions.lock().get(&pid).map(|h| h.user_id)

@@ -197,6 +197,9 @@ pub static AGGREGATES: &[Aggregate] = &[
     aggregate(2128, "max", &[T::INTERVAL], T::INTERVAL, &[T::INTERVAL], |types| {
         Box::new(Extreme::new(types, T::INTERVAL, Ordering::Greater))
     }),
+    aggregate(3564, "max", &[T::INET], T::INET, &[T::INET], |types| {
+        Box::new(Extreme::new(types, T::INET, Ordering::Greater))
+    }),
     aggregate(2129, "max", &[T::TEXT], T::TEXT, &[T::TEXT], |types| {
         Box::new(Extreme::new(types, T::TEXT, Ordering::Greater))
     }),
@@ -241,6 +244,9 @@ pub static AGGREGATES: &[Aggregate] = &[
     }),
     aggregate(2144, "min", &[T::INTERVAL], T::INTERVAL, &[T::INTERVAL], |types| {
         Box::new(Extreme::new(types, T::INTERVAL, Ordering::Less))
+    }),
+    aggregate(3565, "min", &[T::INET], T::INET, &[T::INET], |types| {
+        Box::new(Extreme::new(types, T::INET, Ordering::Less))
     }),
     aggregate(2145, "min", &[T::TEXT], T::TEXT, &[T::TEXT], |types| {
         Box::new(Extreme::new(types, T::TEXT, Ordering::Less))

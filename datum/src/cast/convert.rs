@@ -1,7 +1,9 @@
 //! What casts do: one function for each target, over every source that `pg_cast` has for it.
 
 use crate::datetime::{self, Zone};
-use crate::{Datum, DatumError, EvalContext, Numeric, TypeId, text_format};
+use crate::functions::args::get;
+use crate::network::{inet_text, mac};
+use crate::{Datum, DatumError, EvalContext, Inet, Numeric, TypeId, text_format};
 
 type Result = std::result::Result<Datum, DatumError>;
 
@@ -187,6 +189,26 @@ pub(super) fn to_timestamptz(ctx: &EvalContext, args: &[Datum]) -> Result {
         Datum::Timestamp(v) => datetime::timestamp_to_timestamptz(*v, &Zone::of_session(ctx))?,
         v => return Err(foreign(v)),
     }))
+}
+
+pub(super) fn to_inet(_: &EvalContext, args: &[Datum]) -> Result {
+    get(args, 0).map(Datum::Inet)
+}
+
+pub(super) fn to_cidr(_: &EvalContext, args: &[Datum]) -> Result {
+    Ok(Datum::Cidr(get::<Inet>(args, 0)?.network()))
+}
+
+pub(super) fn inet_to_text(_: &EvalContext, args: &[Datum]) -> Result {
+    Ok(Datum::text(inet_text::with_mask(get(args, 0)?)))
+}
+
+pub(super) fn to_macaddr(_: &EvalContext, args: &[Datum]) -> Result {
+    mac::narrow(get(args, 0)?).map(Datum::Macaddr)
+}
+
+pub(super) fn to_macaddr8(_: &EvalContext, args: &[Datum]) -> Result {
+    Ok(Datum::Macaddr8(mac::widen(get(args, 0)?)))
 }
 
 /// By the output function of `FROM`, to any string type.

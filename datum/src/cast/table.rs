@@ -24,6 +24,10 @@ pub(super) static CASTS: &[Cast] = casts! {
     CHAR INT4 Explicit Immutable to_int4;
     CHAR TEXT Implicit Immutable char_to_text;
     CHAR VARCHAR Assignment Immutable char_to_text;
+    CIDR BPCHAR Assignment Immutable inet_to_text;
+    CIDR INET Implicit Immutable to_inet;
+    CIDR TEXT Assignment Immutable inet_to_text;
+    CIDR VARCHAR Assignment Immutable inet_to_text;
     DATE TIMESTAMP Implicit Immutable to_timestamp;
     DATE TIMESTAMPTZ Implicit Stable to_timestamptz;
     FLOAT4 FLOAT8 Implicit Immutable to_float8;
@@ -36,6 +40,10 @@ pub(super) static CASTS: &[Cast] = casts! {
     FLOAT8 INT4 Assignment Immutable to_int4;
     FLOAT8 INT8 Assignment Immutable to_int8;
     FLOAT8 NUMERIC Assignment Immutable to_numeric;
+    INET BPCHAR Assignment Immutable inet_to_text;
+    INET CIDR Assignment Immutable to_cidr;
+    INET TEXT Assignment Immutable inet_to_text;
+    INET VARCHAR Assignment Immutable inet_to_text;
     INT2 FLOAT4 Implicit Immutable to_float4;
     INT2 FLOAT8 Implicit Immutable to_float8;
     INT2 INT4 Implicit Immutable to_int4;
@@ -80,6 +88,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT8 REGPROCEDURE Implicit Immutable to_oid;
     INT8 REGROLE Implicit Immutable to_oid;
     INT8 REGTYPE Implicit Immutable to_oid;
+    MACADDR MACADDR8 Implicit Immutable to_macaddr8;
+    MACADDR8 MACADDR Implicit Immutable to_macaddr;
     NAME BPCHAR Assignment Immutable same;
     NAME TEXT Implicit Immutable same;
     NAME VARCHAR Assignment Immutable same;

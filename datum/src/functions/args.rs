@@ -3,7 +3,7 @@
 //! The binder has coerced every argument to the declared type, so a value of another variant is a broken invariant and
 //! becomes `Internal`, never a panic.
 
-use crate::{Array, Datum, DatumError, EnumValue, EvalContext, Interval, Numeric};
+use crate::{Array, Datum, DatumError, EnumValue, EvalContext, Inet, Interval, Numeric};
 use std::sync::Arc;
 
 /// A Rust type that can be borrowed from a [`Datum`].
@@ -46,6 +46,15 @@ macro_rules! by_value {
 by_value! {
     bool, Bool; i16, Int2; i32, Int4; i64, Int8; f32, Float4; f64, Float8; u8, Char; Interval, Interval; [u8; 16], Uuid;
     Date, Date, Date; Timestamp, Timestamp, Timestamp; Timestamptz, Timestamptz, Timestamptz; Oid, Oid, Oid;
+    [u8; 6], Macaddr; [u8; 8], Macaddr8;
+}
+impl FromDatum<'_> for Inet {
+    fn from_datum(datum: &Datum) -> Option<Self> {
+        match datum {
+            Datum::Inet(inet) | Datum::Cidr(inet) => Some(*inet),
+            _ => None,
+        }
+    }
 }
 impl<'a> FromDatum<'a> for &'a str {
     fn from_datum(datum: &'a Datum) -> Option<Self> {
@@ -126,6 +135,9 @@ into_datum! {
     Timestamp, v => Datum::Timestamp(v.0);
     Timestamptz, v => Datum::Timestamptz(v.0);
     Oid, v => Datum::Oid(v.0);
+    Inet, v => Datum::Inet(v);
+    [u8; 6], v => Datum::Macaddr(v);
+    [u8; 8], v => Datum::Macaddr8(v);
 }
 impl<V: IntoDatum> IntoDatum for Option<V> {
     fn into_datum(self) -> Datum {

@@ -15,6 +15,7 @@ pub mod formatting;
 pub mod json;
 pub mod math;
 pub mod math_numeric;
+pub mod network;
 pub(crate) mod output;
 pub mod pattern;
 pub mod send;
@@ -83,6 +84,7 @@ static CHAPTERS: &[&[Function]] = &[
     pattern::FUNCTIONS,
     formatting::FUNCTIONS,
     datetime::FUNCTIONS,
+    network::FUNCTIONS,
     uuid::FUNCTIONS,
     enums::FUNCTIONS,
     array::FUNCTIONS,

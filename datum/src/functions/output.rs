@@ -1,5 +1,6 @@
 //! The text form of a value whose type only the value itself tells.
 
+use crate::network::inet_text;
 use crate::{Datum, EvalContext, TypeId as T, text_format};
 
 /// The type that a value shows by its variant. A reg* value shows as oid, a char(n) as text.
@@ -21,6 +22,10 @@ pub(crate) fn type_of(datum: &Datum) -> T {
         Datum::Timestamptz(_) => T::TIMESTAMPTZ,
         Datum::Interval(_) => T::INTERVAL,
         Datum::Uuid(_) => T::UUID,
+        Datum::Inet(_) => T::INET,
+        Datum::Cidr(_) => T::CIDR,
+        Datum::Macaddr(_) => T::MACADDR,
+        Datum::Macaddr8(_) => T::MACADDR8,
         Datum::Json(_) => T::JSON,
         Datum::Oid(_) => T::OID,
         Datum::Array(array) => array.element.array().unwrap_or(T::TEXT_ARRAY),
@@ -30,10 +35,11 @@ pub(crate) fn type_of(datum: &Datum) -> T {
     }
 }
 
-/// As the cast to text gives it: as `output`, but for booleans.
+/// As the cast to text gives it: as `output`, but for booleans and inet.
 pub(crate) fn cast_to_text(ctx: &EvalContext, datum: &Datum) -> String {
     match datum {
         Datum::Bool(value) => value.to_string(),
+        Datum::Inet(inet) => inet_text::with_mask(*inet),
         other => output(ctx, other),
     }
 }

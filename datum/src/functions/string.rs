@@ -296,7 +296,6 @@ pub static FUNCTIONS: &[Function] = &[
         eval!(|b: &[u8], from: &str, to: &str| encode::convert_from(b, from)
             .and_then(|s| encode::convert_to(&s, to))),
     ),
-    fs(810, "pg_client_encoding", &[], T::NAME, pure!(|| "UTF8")),
     fs(1039, "getdatabaseencoding", &[], T::NAME, pure!(|| "UTF8")),
     f(
         2015,

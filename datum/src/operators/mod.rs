@@ -48,6 +48,7 @@ static CHAPTERS: &[&[Operator]] = &[
     datetime::OPERATORS,
     crate::functions::array::OPERATORS,
     crate::functions::enums::OPERATORS,
+    crate::functions::network::OPERATORS,
 ];
 
 /// All operators, for `pg_operator`.

@@ -12,6 +12,7 @@ pub use float::{padded_seconds, parse_f32, parse_f64, write_f32, write_f64};
 pub use scalar::{bpchar_input, parse_bool, parse_i16, parse_i32, parse_i64, varchar_input};
 pub(crate) use scalar::{nth_char, parse_char, truncate_name};
 
+use crate::network::{inet_text, mac};
 use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId, datetime};
 use std::fmt::Write;
 
@@ -48,6 +49,10 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         TypeId::INTERVAL => Datum::Interval(datetime::parse_interval(text, ty.typmod, ctx)?),
         TypeId::NUMERIC => Datum::Numeric(text.parse::<Numeric>()?.coerce_typmod(ty.typmod)?),
         TypeId::UUID => Datum::Uuid(scalar::parse_uuid(text)?),
+        TypeId::INET => Datum::Inet(inet_text::parse_inet(text)?),
+        TypeId::CIDR => Datum::Cidr(inet_text::parse_cidr(text)?),
+        TypeId::MACADDR => Datum::Macaddr(mac::parse_macaddr(text)?),
+        TypeId::MACADDR8 => Datum::Macaddr8(mac::parse_macaddr8(text)?),
         TypeId::JSON => crate::functions::json::parse(text)?,
         TypeId::INT2VECTOR | TypeId::OIDVECTOR => array::parse_vector(ty.id, text)?,
         _ if ty.id.is_reg() => Datum::Oid(scalar::parse_reg(ty.id, text, ctx)?),
@@ -96,6 +101,10 @@ pub fn output_into(out: &mut String, datum: &Datum, ty: TypeId, ctx: &EvalContex
         Datum::Timestamptz(v) => datetime::write_timestamptz(out, *v, ctx),
         Datum::Interval(v) => datetime::write_interval(out, v, ctx.interval_style),
         Datum::Uuid(u) => scalar::write_uuid(out, u),
+        Datum::Inet(inet) => out.push_str(&inet.to_string()),
+        Datum::Cidr(cidr) => out.push_str(&inet_text::with_mask(*cidr)),
+        Datum::Macaddr(address) => mac::write(out, address),
+        Datum::Macaddr8(address) => mac::write(out, address),
         Datum::Oid(v) if ty.is_reg() => scalar::write_reg(out, ty, *v, ctx),
         Datum::Oid(v) => {
             // Writing to a String does not fail.

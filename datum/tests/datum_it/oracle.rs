@@ -12,7 +12,9 @@ const KNOWN: &[(&str, &str)] = &[];
 
 fn sqlstate(e: &DatumError) -> &'static str {
     match e {
-        DatumError::InvalidTextRepresentation { .. } | DatumError::MalformedText(_) => "22P02",
+        DatumError::InvalidTextRepresentation { .. }
+        | DatumError::MalformedText(_)
+        | DatumError::CidrWithHostBits(_) => "22P02",
         DatumError::NumericValueOutOfRange(_) | DatumError::NumericFieldOverflow { .. } => "22003",
         DatumError::DivisionByZero => "22012",
         DatumError::StringDataRightTruncation(_) => "22001",

@@ -3775,3 +3775,230 @@ pg_typeof(1)
 pg_typeof(1.5)
 pg_typeof('x'::text)
 pg_typeof(array[1])
+'10.1.2.3'::inet
+'10.1.2.3'::cidr
+'10.1.2.3/8'::inet
+'10.1.2.3/8'::cidr
+'010.001.2.3'::inet
+'010.001.2.3'::cidr
+'10.1/16'::inet
+'10.1/16'::cidr
+'10.1/24'::inet
+'10.1/24'::cidr
+'10'::inet
+'10'::cidr
+'128'::inet
+'128'::cidr
+'192.168'::inet
+'192.168'::cidr
+'224'::inet
+'224'::cidr
+'225'::inet
+'225'::cidr
+'240'::inet
+'240'::cidr
+'0x0a1'::inet
+'0x0a1'::cidr
+'0x'::inet
+'0x'::cidr
+'10.1.2.3.'::inet
+'10.1.2.3.'::cidr
+'10..2.3'::inet
+'10..2.3'::cidr
+'1.2.3.4.5'::inet
+'1.2.3.4.5'::cidr
+'256.0.0.0'::inet
+'256.0.0.0'::cidr
+'+1.2.3.4'::inet
+'+1.2.3.4'::cidr
+'1.2.3.4/'::inet
+'1.2.3.4/'::cidr
+'1.2.3.4/33'::inet
+'1.2.3.4/33'::cidr
+'0/0'::inet
+'0/0'::cidr
+'::'::inet
+'::'::cidr
+'::/0'::inet
+'::/0'::cidr
+'::1.2.3.4'::inet
+'::1.2.3.4'::cidr
+'::ffff:1.2.3/120'::inet
+'::ffff:1.2.3/120'::cidr
+'::102'::inet
+'::102'::cidr
+'1:0:0:2:0:0:3:4'::inet
+'1:0:0:2:0:0:3:4'::cidr
+'1:2:3:4:5:6:7::'::inet
+'1:2:3:4:5:6:7::'::cidr
+'2001:DB8::/32'::inet
+'2001:DB8::/32'::cidr
+'1::2::3'::inet
+'1::2::3'::cidr
+'::/129'::inet
+'::/129'::cidr
+'fe80::1%eth0'::inet
+'fe80::1%eth0'::cidr
+''::inet
+''::cidr
+' 1.2.3.4'::inet
+' 1.2.3.4'::cidr
+'08:00:2B:01:02:03'::macaddr
+'08:00:2B:01:02:03'::macaddr8
+'8-0-2b-1-2-3'::macaddr
+'8-0-2b-1-2-3'::macaddr8
+'08002b:010203'::macaddr
+'08002b:010203'::macaddr8
+'0800.2b01.0203'::macaddr
+'0800.2b01.0203'::macaddr8
+'0800:2b01:0203'::macaddr
+'0800:2b01:0203'::macaddr8
+'08002b010203'::macaddr
+'08002b010203'::macaddr8
+'08:00-2b:01:02:03'::macaddr
+'08:00-2b:01:02:03'::macaddr8
+'08:00:2b:01:02:100'::macaddr
+'08:00:2b:01:02:100'::macaddr8
+'08:00:2b:01:02:03:04'::macaddr
+'08:00:2b:01:02:03:04'::macaddr8
+'08002b01:02030405'::macaddr
+'08002b01:02030405'::macaddr8
+'08::00:2b:01:02:03'::macaddr
+'08::00:2b:01:02:03'::macaddr8
+''::macaddr
+''::macaddr8
+' 08:00:2b:01:02:03 '::macaddr
+' 08:00:2b:01:02:03 '::macaddr8
+abbrev(inet '192.168.1.5/20')
+broadcast(inet '192.168.1.5/20')
+family(inet '192.168.1.5/20')
+host(inet '192.168.1.5/20')
+hostmask(inet '192.168.1.5/20')
+masklen(inet '192.168.1.5/20')
+netmask(inet '192.168.1.5/20')
+network(inet '192.168.1.5/20')
+text(inet '192.168.1.5/20')
+cidr(inet '192.168.1.5/20')
+inet(inet '192.168.1.5/20')
+~(inet '192.168.1.5/20')
+set_masklen(inet '192.168.1.5/20', -1)
+set_masklen(inet '192.168.1.5/20', 9)
+set_masklen(inet '192.168.1.5/20', 33)
+inet '192.168.1.5/20' + 300
+inet '192.168.1.5/20' - 4000000000
+'a' || inet '192.168.1.5/20'
+concat(inet '192.168.1.5/20')
+abbrev(inet '2001:db8::5/0')
+broadcast(inet '2001:db8::5/0')
+family(inet '2001:db8::5/0')
+host(inet '2001:db8::5/0')
+hostmask(inet '2001:db8::5/0')
+masklen(inet '2001:db8::5/0')
+netmask(inet '2001:db8::5/0')
+network(inet '2001:db8::5/0')
+text(inet '2001:db8::5/0')
+cidr(inet '2001:db8::5/0')
+inet(inet '2001:db8::5/0')
+~(inet '2001:db8::5/0')
+set_masklen(inet '2001:db8::5/0', -1)
+set_masklen(inet '2001:db8::5/0', 9)
+set_masklen(inet '2001:db8::5/0', 33)
+inet '2001:db8::5/0' + 300
+inet '2001:db8::5/0' - 4000000000
+'a' || inet '2001:db8::5/0'
+concat(inet '2001:db8::5/0')
+abbrev(cidr '10.1.2.3')
+broadcast(cidr '10.1.2.3')
+family(cidr '10.1.2.3')
+host(cidr '10.1.2.3')
+hostmask(cidr '10.1.2.3')
+masklen(cidr '10.1.2.3')
+netmask(cidr '10.1.2.3')
+network(cidr '10.1.2.3')
+text(cidr '10.1.2.3')
+cidr(cidr '10.1.2.3')
+inet(cidr '10.1.2.3')
+~(cidr '10.1.2.3')
+set_masklen(cidr '10.1.2.3', -1)
+set_masklen(cidr '10.1.2.3', 9)
+set_masklen(cidr '10.1.2.3', 33)
+cidr '10.1.2.3' + 300
+cidr '10.1.2.3' - 4000000000
+'a' || cidr '10.1.2.3'
+concat(cidr '10.1.2.3')
+abbrev(cidr '0/0')
+abbrev(cidr '10.128/9')
+abbrev(cidr '::/0')
+abbrev(cidr '2001::/16')
+abbrev(cidr '2001:db8::/32')
+abbrev(cidr '1:0:2::/48')
+abbrev(cidr '::ffff:1.2.3/120')
+abbrev(cidr '::1')
+inet '10.1.2.3/8' < inet '10.0.0.9/16'
+inet '10.1.2.3/8' = inet '10.0.0.9/16'
+inet '10.1.2.3/8' << inet '10.0.0.9/16'
+inet '10.1.2.3/8' <<= inet '10.0.0.9/16'
+inet '10.1.2.3/8' >> inet '10.0.0.9/16'
+inet '10.1.2.3/8' >>= inet '10.0.0.9/16'
+inet '10.1.2.3/8' && inet '10.0.0.9/16'
+inet '10.1.2.3/8' & inet '10.0.0.9/16'
+inet '10.1.2.3/8' | inet '10.0.0.9/16'
+inet '10.1.2.3/8' - inet '10.0.0.9/16'
+inet_merge('10.1.2.3/8', '10.0.0.9/16')
+inet_same_family('10.1.2.3/8', '10.0.0.9/16')
+inet '10.1.2.3/8' < inet '10.0.0.9/8'
+inet '10.1.2.3/8' = inet '10.0.0.9/8'
+inet '10.1.2.3/8' << inet '10.0.0.9/8'
+inet '10.1.2.3/8' <<= inet '10.0.0.9/8'
+inet '10.1.2.3/8' >> inet '10.0.0.9/8'
+inet '10.1.2.3/8' >>= inet '10.0.0.9/8'
+inet '10.1.2.3/8' && inet '10.0.0.9/8'
+inet '10.1.2.3/8' & inet '10.0.0.9/8'
+inet '10.1.2.3/8' | inet '10.0.0.9/8'
+inet '10.1.2.3/8' - inet '10.0.0.9/8'
+inet_merge('10.1.2.3/8', '10.0.0.9/8')
+inet_same_family('10.1.2.3/8', '10.0.0.9/8')
+inet '10.0.0.1' < inet '::1'
+inet '10.0.0.1' = inet '::1'
+inet '10.0.0.1' << inet '::1'
+inet '10.0.0.1' <<= inet '::1'
+inet '10.0.0.1' >> inet '::1'
+inet '10.0.0.1' >>= inet '::1'
+inet '10.0.0.1' && inet '::1'
+inet '10.0.0.1' & inet '::1'
+inet '10.0.0.1' | inet '::1'
+inet '10.0.0.1' - inet '::1'
+inet_merge('10.0.0.1', '::1')
+inet_same_family('10.0.0.1', '::1')
+inet '1::1' < inet '2::1'
+inet '1::1' = inet '2::1'
+inet '1::1' << inet '2::1'
+inet '1::1' <<= inet '2::1'
+inet '1::1' >> inet '2::1'
+inet '1::1' >>= inet '2::1'
+inet '1::1' && inet '2::1'
+inet '1::1' & inet '2::1'
+inet '1::1' | inet '2::1'
+inet '1::1' - inet '2::1'
+inet_merge('1::1', '2::1')
+inet_same_family('1::1', '2::1')
+trunc(macaddr '08:00:2b:01:02:03')
+~macaddr '08:00:2b:01:02:03'
+macaddr8_set7bit(macaddr '08:00:2b:01:02:03')
+macaddr(macaddr '08:00:2b:01:02:03')
+macaddr '08:00:2b:01:02:03' & 'f0:00:0f:00:00:01'
+macaddr '08:00:2b:01:02:03' | 'f0:00:0f:00:00:01'
+macaddr '08:00:2b:01:02:03' < 'f0:00:0f:00:00:01'
+trunc(macaddr8 '08:00:2b:01:02:03')
+~macaddr8 '08:00:2b:01:02:03'
+macaddr8_set7bit(macaddr8 '08:00:2b:01:02:03')
+macaddr(macaddr8 '08:00:2b:01:02:03')
+macaddr8 '08:00:2b:01:02:03' & 'f0:00:0f:00:00:01'
+macaddr8 '08:00:2b:01:02:03' | 'f0:00:0f:00:00:01'
+macaddr8 '08:00:2b:01:02:03' < 'f0:00:0f:00:00:01'
+macaddr8 '08002b0102030405'::macaddr
+inet '::' - 1
+1 + inet '255.255.255.255'
+'{10/8,::1}'::cidr[]::inet[]
+array[inet '1.2.3.4']::text[]
+'a '::char(3) ~<=~ 'a'::char(1)

@@ -235,9 +235,13 @@ pub fn choose_overload(
         Some(i) => i,
         None => match select_candidate(&types, actual) {
             Ok(i) => i,
-            // Among equals the one that is not variadic wins.
+            // Among equals the one that is not variadic wins. MAC addresses lose too, so that `trunc($1)` stays a
+            // function of numbers, as programs for release 0.1 may expect.
             Err(true) => {
-                let plain: Vec<usize> = (0..which.len()).filter(|i| !overloads[which[*i]].variadic).collect();
+                let is_plain =
+                    |o: &Overload| !o.variadic && !matches!(o.result, TypeId::MACADDR | TypeId::MACADDR8);
+                let plain: Vec<usize> =
+                    (0..which.len()).filter(|i| is_plain(&overloads[which[*i]])).collect();
                 let plain_types: Vec<Vec<TypeId>> = plain.iter().map(|i| types[*i].clone()).collect();
                 if plain.len() == which.len() || plain.is_empty() {
                     return Err(true);

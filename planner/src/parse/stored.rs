@@ -4,6 +4,8 @@
 use super::ast::{Expr, ExprKind};
 use super::lexer::{Tok, Token, tokenize};
 use crate::error::Result;
+use catalog::TableDescriptor;
+use datum::functions::network;
 use datum::functions::string_any::quote_ident;
 use std::collections::HashMap;
 
@@ -27,6 +29,26 @@ pub fn column_names(expr: &Expr) -> Vec<String> {
 /// The text does not parse.
 pub fn names_column(sql: &str, column: &str) -> Result<bool> {
     Ok(column_names(&super::parse_expr(sql)?).iter().any(|n| n == column))
+}
+
+/// Whether an expression of a table names a type or function of network addresses, which it can do without such a column.
+pub fn names_network_addresses(table: &TableDescriptor) -> bool {
+    let is_type =
+        |name: &str| matches!(name.trim_start_matches('_'), "inet" | "cidr" | "macaddr" | "macaddr8");
+    // `trunc` takes numbers too; an argument of another type names that type.
+    let is_function = |name: &str| name != "trunc" && network::FUNCTIONS.iter().any(|f| f.name == name);
+
+    let of_columns = table.columns.iter().flat_map(|c| c.default_sql.iter().chain(&c.generated_sql));
+    let texts = of_columns.chain(table.checks.iter().map(|check| &check.check_sql));
+    let mut found = false;
+    for expr in texts.filter_map(|sql| super::parse_expr(sql).ok()) {
+        expr.walk(&mut |e| match &e.kind {
+            ExprKind::Cast { ty, .. } => found |= super::types::resolve_type(ty).is_ok() && is_type(&ty.name),
+            ExprKind::Call(call) => found |= call.name.last().is_some_and(|n| is_type(n) || is_function(n)),
+            _ => {}
+        });
+    }
+    found
 }
 
 /// The text with `rename` applied to the names of columns, and without the table's name in front of them, so that the table

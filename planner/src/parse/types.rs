@@ -108,12 +108,10 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
         Some(info) => info,
         None => {
             return Err(match name.name.as_str() {
-                "json" | "jsonb" | "xml" | "money" | "time" | "timetz" | "bit" | "varbit" | "inet"
-                | "cidr" | "macaddr" | "point" | "line" | "lseg" | "box" | "path" | "polygon" | "circle"
-                | "tsvector" | "tsquery" | "int4range" | "int8range" | "numrange" | "tsrange"
-                | "tstzrange" | "daterange" | "hstore" | "pg_lsn" | "macaddr8" => {
-                    PlanError::not_supported(format!("type {}", name.name))
-                }
+                "json" | "jsonb" | "xml" | "money" | "time" | "timetz" | "bit" | "varbit" | "point"
+                | "line" | "lseg" | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery"
+                | "int4range" | "int8range" | "numrange" | "tsrange" | "tstzrange" | "daterange"
+                | "hstore" | "pg_lsn" => PlanError::not_supported(format!("type {}", name.name)),
                 _ => undefined(),
             });
         }

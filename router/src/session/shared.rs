@@ -8,7 +8,7 @@ use crate::compiled::modify::RowIds;
 use crate::error::{SqlResult, SqlState};
 use crate::seam::SessionCatalog;
 use crate::sequence::Sequences;
-use crate::server::Services;
+use crate::server::{Endpoints, Services};
 use catalog::SequenceDescriptor;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use catalog::rights::{self, Need};
@@ -83,6 +83,14 @@ impl SessionShared {
             activity: self.activity.lock().clone(),
         }
     }
+
+    fn of_connection(&self, value: fn(Endpoints) -> Datum) -> Datum {
+        self.services
+            .upgrade()
+            .and_then(|services| services.endpoints_of(self.pid))
+            .map_or(Datum::Null, value)
+    }
+
     /// pg_cancel_backend and pg_terminate_backend.
     fn signal(&self, args: &[Datum], terminate: bool) -> Result<Datum, DatumError> {
         let pid = args.first().and_then(Datum::as_i64).and_then(|v| i32::try_from(v).ok()).unwrap_or(0);
@@ -213,6 +221,14 @@ impl SessionInfo for SessionShared {
                 }
                 Ok(Datum::Null)
             }
+            "inet_client_addr" => {
+                Ok(self.of_connection(|c| Datum::Inet(c.client.ip().to_canonical().into())))
+            }
+            "inet_client_port" => Ok(self.of_connection(|c| Datum::Int4(c.client.port().into()))),
+            "inet_server_addr" => {
+                Ok(self.of_connection(|c| Datum::Inet(c.server.ip().to_canonical().into())))
+            }
+            "inet_server_port" => Ok(self.of_connection(|c| Datum::Int4(c.server.port().into()))),
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
             "pg_postmaster_start_time" | "pg_conf_load_time" => {
                 Ok(self.services.upgrade().map_or(Datum::Null, |s| Datum::Timestamptz(s.started_micros)))

@@ -125,7 +125,7 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             datid: s.database_id, datname: &s.database, pid: s.pid, usesysid: s.user_id, usename: &s.user,
             application_name: &s.application_name,
-            client_addr: s.client.filter(|_| seen).map(|c| c.ip().to_string()),
+            client_addr: s.client.filter(|_| seen).map_or(Datum::Null, |c| Datum::Inet(c.ip().to_canonical().into())),
             client_port: s.client.filter(|_| seen).map(|c| i32::from(c.port())),
             backend_start: time(Some(s.backend_start)), xact_start: time(a.transaction_start),
             query_start: time(Some(a.query_start)), state_change: time(Some(a.state_change)),

@@ -7,6 +7,7 @@ use crate::snapshot::Object;
 use catalog::EnumDescriptor;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use datum::function::{CastContext, Volatility};
+use datum::operator_class::{self, OperatorClass};
 use datum::types::TYPES;
 use datum::{Datum, TypeId as T, aggregates, cast, operators};
 use std::collections::HashMap;
@@ -16,50 +17,6 @@ const LANGUAGE_INTERNAL: u32 = 12;
 const AM_BTREE: u32 = 403;
 /// The collations of PostgreSQL that we order by: all by bytes.
 const COLLATIONS: [(u32, &str, u8); 3] = [(100, "default", b'd'), (950, "C", b'c'), (951, "POSIX", b'c')];
-
-/// B-tree operator classes: OID, name, family, type.
-const OPERATOR_CLASSES: [(u32, &str, u32, T); 21] = [
-    (10_000, "array_ops", 397, T::ANYARRAY),
-    (10_003, "bool_ops", 424, T::BOOL),
-    (10_004, "bpchar_ops", 426, T::BPCHAR),
-    (10_006, "bytea_ops", 428, T::BYTEA),
-    (10_007, "char_ops", 429, T::CHAR),
-    (3122, "date_ops", 434, T::DATE),
-    (10_069, "enum_ops", 3522, T::ANYENUM),
-    (10_012, "float4_ops", 1970, T::FLOAT4),
-    (3123, "float8_ops", 1970, T::FLOAT8),
-    (1979, "int2_ops", 1976, T::INT2),
-    (1978, "int4_ops", 1976, T::INT4),
-    (3124, "int8_ops", 1976, T::INT8),
-    (10_022, "interval_ops", 1982, T::INTERVAL),
-    (10_028, "name_ops", 1994, T::NAME),
-    (3125, "numeric_ops", 1988, T::NUMERIC),
-    (1981, "oid_ops", 1989, T::OID),
-    (10_032, "oidvector_ops", 1991, T::OIDVECTOR),
-    (3126, "text_ops", 1994, T::TEXT),
-    (3127, "timestamptz_ops", 434, T::TIMESTAMPTZ),
-    (3128, "timestamp_ops", 434, T::TIMESTAMP),
-    (10_065, "uuid_ops", 2968, T::UUID),
-];
-/// B-tree operator families: OID, name.
-const OPERATOR_FAMILIES: [(u32, &str); 16] = [
-    (397, "array_ops"),
-    (424, "bool_ops"),
-    (426, "bpchar_ops"),
-    (428, "bytea_ops"),
-    (429, "char_ops"),
-    (434, "datetime_ops"),
-    (1970, "float_ops"),
-    (1976, "integer_ops"),
-    (1982, "interval_ops"),
-    (1988, "numeric_ops"),
-    (1989, "oid_ops"),
-    (1991, "oidvector_ops"),
-    (1994, "text_ops"),
-    (2968, "uuid_ops"),
-    (2994, "record_ops"),
-    (3522, "enum_ops"),
-];
 
 /// How PostgreSQL lays a type out, and the functions that it names.
 #[derive(Clone, Copy, Default)]
@@ -116,17 +73,6 @@ pub fn layout(ty: T) -> Layout {
     let layouts = LAYOUTS.get_or_init(|| include_str!("types.txt").lines().filter_map(parse).collect());
     let unknown = Layout { len: -1, align: b'i', storage: b'x', ..Layout::default() };
     layouts.get(&ty.0).copied().unwrap_or(unknown)
-}
-/// The default B-tree operator class for keys of a type.
-pub fn operator_class(ty: T) -> u32 {
-    let ty = match ty {
-        T::VARCHAR => T::TEXT,
-        _ if ty.is_reg() => T::OID,
-        _ if ty.is_enum() => T::ANYENUM,
-        _ if ty.element().is_some() && ty != T::OIDVECTOR => T::ANYARRAY,
-        _ => ty,
-    };
-    OPERATOR_CLASSES.iter().find(|c| c.3 == ty).map_or(0, |c| c.0)
 }
 
 /// What a row of pg_type tells that only the catalog knows.
@@ -269,15 +215,15 @@ pub fn pg_collation(rows: &mut Rows<'_>) {
     }
 }
 pub fn pg_opclass(rows: &mut Rows<'_>) {
-    for (oid, name, family, ty) in OPERATOR_CLASSES {
+    for &OperatorClass { oid, name, family, input, is_default } in operator_class::CLASSES {
         row!(rows, {
             oid: oid, opcmethod: AM_BTREE, opcname: name, opcnamespace: PG_CATALOG_OID, opcowner: ROOT_ROLE_ID,
-            opcfamily: family, opcintype: ty, opcdefault: true,
+            opcfamily: family, opcintype: input, opcdefault: is_default,
         });
     }
 }
 pub fn pg_opfamily(rows: &mut Rows<'_>) {
-    for (oid, name) in OPERATOR_FAMILIES {
+    for &(oid, name) in operator_class::FAMILIES {
         row!(rows, {
             oid: oid, opfmethod: AM_BTREE, opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
         });

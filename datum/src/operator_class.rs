@@ -1,0 +1,119 @@
+//! The operator classes of btree and their families, by PostgreSQL's names and numbers.
+//!
+//! Text compares by bytes, so the pattern classes order keys as the default ones do. An index remembers its class only to
+//! show it, and for a dump that goes to a PostgreSQL with another collation.
+
+use crate::TypeId as T;
+
+/// One row of `pg_opclass`.
+#[derive(Debug, PartialEq, Eq)]
+pub struct OperatorClass {
+    pub oid: u32,
+    pub name: &'static str,
+    pub family: u32,
+    /// The type that its operators take.
+    pub input: T,
+    pub is_default: bool,
+}
+
+const fn default(oid: u32, name: &'static str, family: u32, input: T) -> OperatorClass {
+    OperatorClass { oid, name, family, input, is_default: true }
+}
+
+const fn other(oid: u32, name: &'static str, family: u32, input: T) -> OperatorClass {
+    OperatorClass { oid, name, family, input, is_default: false }
+}
+
+pub static CLASSES: &[OperatorClass] = &[
+    default(10_000, "array_ops", 397, T::ANYARRAY),
+    default(10_003, "bool_ops", 424, T::BOOL),
+    default(10_004, "bpchar_ops", 426, T::BPCHAR),
+    default(10_006, "bytea_ops", 428, T::BYTEA),
+    default(10_007, "char_ops", 429, T::CHAR),
+    default(3122, "date_ops", 434, T::DATE),
+    default(10_069, "enum_ops", 3522, T::ANYENUM),
+    default(10_012, "float4_ops", 1970, T::FLOAT4),
+    default(3123, "float8_ops", 1970, T::FLOAT8),
+    default(1979, "int2_ops", 1976, T::INT2),
+    default(1978, "int4_ops", 1976, T::INT4),
+    default(3124, "int8_ops", 1976, T::INT8),
+    default(10_022, "interval_ops", 1982, T::INTERVAL),
+    default(10_028, "name_ops", 1994, T::NAME),
+    default(3125, "numeric_ops", 1988, T::NUMERIC),
+    default(1981, "oid_ops", 1989, T::OID),
+    default(10_032, "oidvector_ops", 1991, T::OIDVECTOR),
+    default(3126, "text_ops", 1994, T::TEXT),
+    default(3127, "timestamptz_ops", 434, T::TIMESTAMPTZ),
+    default(3128, "timestamp_ops", 434, T::TIMESTAMP),
+    default(10_065, "uuid_ops", 2968, T::UUID),
+    default(10_015, "inet_ops", 1974, T::INET),
+    default(10_024, "macaddr_ops", 1984, T::MACADDR),
+    default(10_026, "macaddr8_ops", 3371, T::MACADDR8),
+    other(10_009, "cidr_ops", 1974, T::INET),
+    other(10_044, "varchar_ops", 1994, T::TEXT),
+    other(4217, "text_pattern_ops", 2095, T::TEXT),
+    other(4218, "varchar_pattern_ops", 2095, T::TEXT),
+    other(4219, "bpchar_pattern_ops", 2097, T::BPCHAR),
+];
+
+/// The rows of `pg_opfamily`: OID and name.
+pub static FAMILIES: &[(u32, &str)] = &[
+    (397, "array_ops"),
+    (424, "bool_ops"),
+    (426, "bpchar_ops"),
+    (428, "bytea_ops"),
+    (429, "char_ops"),
+    (434, "datetime_ops"),
+    (1970, "float_ops"),
+    (1974, "network_ops"),
+    (1976, "integer_ops"),
+    (1982, "interval_ops"),
+    (1984, "macaddr_ops"),
+    (1988, "numeric_ops"),
+    (1989, "oid_ops"),
+    (1991, "oidvector_ops"),
+    (1994, "text_ops"),
+    (2095, "text_pattern_ops"),
+    (2097, "bpchar_pattern_ops"),
+    (2968, "uuid_ops"),
+    (2994, "record_ops"),
+    (3371, "macaddr8_ops"),
+    (3522, "enum_ops"),
+];
+
+/// The type whose operators compare values of `ty`.
+fn input_type(ty: T) -> T {
+    match ty {
+        T::VARCHAR => T::TEXT,
+        T::CIDR => T::INET,
+        _ if ty.is_reg() => T::OID,
+        _ if ty.is_enum() => T::ANYENUM,
+        _ if ty.element().is_some() && ty != T::OIDVECTOR => T::ANYARRAY,
+        _ => ty,
+    }
+}
+
+impl OperatorClass {
+    pub fn by_name(name: &str) -> Option<&'static OperatorClass> {
+        CLASSES.iter().find(|class| class.name == name)
+    }
+
+    pub fn by_oid(oid: u32) -> Option<&'static OperatorClass> {
+        CLASSES.iter().find(|class| class.oid == oid)
+    }
+
+    pub fn default_for(ty: T) -> Option<&'static OperatorClass> {
+        CLASSES.iter().find(|class| class.is_default && class.is_native_to(ty))
+    }
+
+    /// Whether it compares values as their own type does.
+    pub fn is_native_to(&self, ty: T) -> bool {
+        self.input == input_type(ty)
+    }
+
+    /// Whether a column of this type may name it. PostgreSQL also admits types that are stored as its input is.
+    pub fn accepts(&self, ty: T) -> bool {
+        self.is_native_to(ty)
+            || matches!((input_type(ty), self.input), (T::TEXT, T::BPCHAR) | (T::INT4, T::OID))
+    }
+}
