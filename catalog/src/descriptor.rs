@@ -328,6 +328,9 @@ pub struct IndexColumn {
     /// NULLS FIRST for ascending, NULLS LAST for descending: the other way round than the default.
     #[prost(bool, tag = "3")]
     pub nulls_reversed: bool,
+    /// The OID of a `datum::operator_class::OperatorClass`; 0: the default one of the column's type.
+    #[prost(uint32, tag = "55")]
+    pub operator_class: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]

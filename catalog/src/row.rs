@@ -489,7 +489,7 @@ mod tests {
     fn index(id: u32, unique: bool, columns: &[(u32, bool)]) -> IndexDescriptor {
         let columns = columns
             .iter()
-            .map(|&(column_id, descending)| IndexColumn { column_id, descending, nulls_reversed: false })
+            .map(|&(column_id, descending)| IndexColumn { column_id, descending, ..Default::default() })
             .collect();
         IndexDescriptor { id, name: format!("i{id}"), unique, columns, domicile_id: 16, ..Default::default() }
     }

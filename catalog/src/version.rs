@@ -71,6 +71,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
         used.push(Feature::NetworkTypes);
     }
+    if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
+        used.push(Feature::OperatorClasses);
+    }
     used
 }
 

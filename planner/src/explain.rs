@@ -338,6 +338,7 @@ fn constraint(name: &str, c: &ColumnConstraint) -> String {
         ColumnConstraint::Equal(e) => format!("{name} = {}", v(e)),
         ColumnConstraint::In(l) => format!("{name} IN ({})", list(&l.iter().map(v).collect::<Vec<_>>())),
         ColumnConstraint::InArray(a) => format!("{name} = ANY ({})", v(a)),
+        ColumnConstraint::Prefix(e) => format!("{name} ^@ {}", v(e)),
         ColumnConstraint::IsNull => format!("{name} IS NULL"),
         c if c.is_not_null() => format!("{name} IS NOT NULL"),
         ColumnConstraint::Range { low, high } => {
@@ -388,8 +389,7 @@ fn regions(scan: &Scan, index: &catalog::IndexDescriptor) -> String {
     }
     let all: Vec<&str> = index.partitions.iter().map(|p| p.region.as_str()).collect();
     let is_point = |s: &IndexSpan| {
-        let pinned =
-            |c: &ColumnConstraint| !matches!(c, ColumnConstraint::Range { .. } | ColumnConstraint::IsNull);
+        let pinned = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);
         s.columns.len() == index.key_columns().count() && s.columns.iter().all(pinned)
     };
     // A key that names its region is a different one in each.

@@ -184,6 +184,8 @@ pub enum ColumnConstraint {
         low: Option<(Scalar, bool)>,
         high: Option<(Scalar, bool)>,
     },
+    /// Begins with this text; no row if it is NULL. The condition that it follows from stays in the filter.
+    Prefix(Scalar),
 }
 
 /// Rows of a computed table.
@@ -720,6 +722,11 @@ fn reads_slot(e: &Scalar) -> bool {
 }
 
 impl ColumnConstraint {
+    /// Whether it admits a run of values, so that later columns of the index cannot narrow the span.
+    pub fn is_range(&self) -> bool {
+        matches!(self, ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_))
+    }
+
     /// Whether it keeps out nothing but NULL.
     pub fn is_not_null(&self) -> bool {
         matches!(self, ColumnConstraint::Range { low: None, high: None })
@@ -727,7 +734,9 @@ impl ColumnConstraint {
     /// The expressions that it compares a column with.
     pub fn scalars(&self) -> Vec<&Scalar> {
         match self {
-            ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) => vec![e],
+            ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) | ColumnConstraint::Prefix(e) => {
+                vec![e]
+            }
             ColumnConstraint::In(list) => list.iter().collect(),
             ColumnConstraint::IsNull => vec![],
             ColumnConstraint::Range { low, high } => low.iter().chain(high).map(|(e, _)| e).collect(),
@@ -736,6 +745,20 @@ impl ColumnConstraint {
 }
 
 impl Scan {
+    /// The prefix that is the only reason to read a secondary index and look its rows up, if it is known only at execution.
+    /// It may turn out to be empty (`LIKE $1` with `%a`), and then `over_primary` gives the same rows more cheaply.
+    pub fn uncertain_prefix(&self) -> Option<&Scalar> {
+        let [span] = &self.spans[..] else { return None };
+        let [ColumnConstraint::Prefix(prefix)] = &span.columns[..] else { return None };
+        (self.index_join && !self.ordered && prefix.as_const().is_none()).then_some(prefix)
+    }
+
+    /// A scan of the whole primary index in the same regions, with the same filter.
+    pub fn over_primary(&self) -> Scan {
+        let spans = self.spans.iter().map(|span| IndexSpan { columns: vec![], ..span.clone() }).collect();
+        Scan { index_id: self.table.descriptor.primary.id, index_join: false, spans, ..self.clone() }
+    }
+
     pub fn index(&self) -> Option<&catalog::IndexDescriptor> {
         self.table.descriptor.index(self.index_id)
     }

@@ -72,7 +72,7 @@ impl Binder<'_> {
             }
         }
     }
-    pub(super) fn scalar_call(
+    pub(crate) fn scalar_call(
         &mut self,
         name: &str,
         args: Vec<Scalar>,

@@ -3,6 +3,7 @@
 
 use super::ast::{Expr, Statement, TypeName};
 use datum::functions::string_any::quote_ident;
+use datum::operator_class::OperatorClass;
 use datum::{SqlType, TypeId};
 
 /// The schema of the session's temporary tables, whatever its real name is.
@@ -516,6 +517,7 @@ pub struct CreateIndex {
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexColumnDef {
     pub name: String,
+    pub operator_class: Option<&'static OperatorClass>,
     pub descending: bool,
     pub nulls_first: bool,
 }

@@ -7,6 +7,7 @@ use super::parser::Parser;
 use super::types::{resolve_or_defer, resolve_type};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use datum::TypeId;
+use datum::operator_class::OperatorClass;
 
 impl Parser<'_> {
     /// A schema statement, if the first word begins one.
@@ -293,6 +294,19 @@ impl Parser<'_> {
         Ok(Ddl::AlterType { name, action })
     }
 
+    fn operator_class(&mut self) -> Result<Option<&'static OperatorClass>> {
+        if !self.is_name() || self.is("nulls") {
+            return Ok(None);
+        }
+
+        let name = self.object_name()?;
+        let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
+        OperatorClass::by_name(&name.name).filter(|_| is_built_in).map(Some).ok_or_else(|| {
+            let text = format!("operator class \"{name}\" does not exist for access method \"btree\"");
+            PlanError::new(PlanErrorKind::UndefinedObject(text))
+        })
+    }
+
     fn create_index(&mut self, unique: bool) -> Result<Ddl> {
         let concurrently = self.eat("concurrently");
         let if_not_exists = self.eat_if_not_exists();
@@ -321,18 +335,7 @@ impl Parser<'_> {
             if p.eat("collate") {
                 p.collation()?;
             }
-            if p.is_name() && !p.is("nulls") {
-                let class = p.object_name()?;
-                if !class.name.ends_with("_ops") {
-                    return Err(PlanError::new(PlanErrorKind::UndefinedObject(format!(
-                        "operator class \"{class}\" does not exist for access method \"btree\""
-                    )))
-                    .at(class.at));
-                }
-                if class.name.contains("pattern") || class.name.contains("trgm") {
-                    return Err(PlanError::not_supported(format!("operator class \"{class}\"")).at(class.at));
-                }
-            }
+            let operator_class = p.operator_class()?;
             let descending = p.eat("desc");
             if !descending {
                 p.eat("asc");
@@ -346,7 +349,7 @@ impl Parser<'_> {
             } else {
                 descending
             };
-            Ok(IndexColumnDef { name, descending, nulls_first })
+            Ok(IndexColumnDef { name, operator_class, descending, nulls_first })
         })?;
         let include = if self.eat("include") { self.paren_names()? } else { vec![] };
         if self.eat_all(&["nulls", "not", "distinct"]) {

@@ -1,6 +1,7 @@
 //! Chooses the index of each scan: spans from conditions on a prefix of its columns, order for ORDER BY, limits, and
 //! look-ups for joins.
 
+use super::implied_span::Confinement;
 use super::{Rules, shard_key, used_by};
 use crate::eval::eval;
 use crate::plan::*;
@@ -29,11 +30,14 @@ struct Choice {
     covered: bool,
 }
 
-/// The column under a relabelling.
+/// The column under a relabelling, or under a cast that keeps its keys.
 pub(super) fn column_of(s: &Scalar) -> Option<usize> {
     match s {
         Scalar::Column { index, .. } => Some(*index),
         Scalar::Relabel { arg, .. } => column_of(arg),
+        Scalar::Cast { cast, arg, .. } if (cast.from, cast.to) == (TypeId::CIDR, TypeId::INET) => {
+            column_of(arg)
+        }
         _ => None,
     }
 }
@@ -260,7 +264,7 @@ impl Rules<'_, '_> {
             if !matches!(found.constraint, ColumnConstraint::IsNull) {
                 used.extend(without_null);
             }
-            let point = !matches!(found.constraint, ColumnConstraint::Range { .. });
+            let point = !found.constraint.is_range();
             pinned += usize::from(matches!(found.constraint, ColumnConstraint::Equal(_)));
             span.columns.push(found.constraint);
             if !point {
@@ -277,7 +281,7 @@ impl Rules<'_, '_> {
         if let Some(column) = region
             && let Some(p) = s.fetch.iter().position(|f| *f == column.id)
             && let Some(found) = self.constraint(s.fetch_ids[p], column, conditions, &s.fetch_ids)
-            && !matches!(found.constraint, ColumnConstraint::Range { .. })
+            && !found.constraint.is_range()
         {
             used.extend(found.used);
             span.region = Some(found.constraint);
@@ -318,7 +322,8 @@ impl Rules<'_, '_> {
                     } else {
                         continue;
                     };
-                    let name = match (operator.name, flipped) {
+                    // Text compares by bytes, so the operators of the pattern classes (`~<~`) are the ordinary ones.
+                    let name = match (operator.name.trim_matches('~'), flipped) {
                         ("<", true) => ">",
                         (">", true) => "<",
                         ("<=", true) => ">=",
@@ -371,7 +376,12 @@ impl Rules<'_, '_> {
             return listed;
         }
         if low.is_none() && high.is_none() {
-            return None;
+            let constraint = conditions
+                .iter()
+                .filter_map(Confinement::of)
+                .filter(|c| column_of(c.subject) == Some(id) && independent(c.value, own))
+                .find_map(|c| c.constraint(self.binder))?;
+            return Some(Found { constraint, used: vec![] });
         }
         let used = low.iter().chain(&high).map(|(_, i)| *i).collect();
         let constraint = ColumnConstraint::Range { low: low.map(|(b, _)| b), high: high.map(|(b, _)| b) };
@@ -384,7 +394,8 @@ impl Rules<'_, '_> {
         }
         let target = TypeId(column.type_oid);
         let from = value.ty().id;
-        if from == target {
+        // A cidr is compared as an inet, and has the same key.
+        if from == target || (from, target) == (TypeId::INET, TypeId::CIDR) {
             return Some(value.clone());
         }
         let integer = |t: TypeId| matches!(t, TypeId::INT2 | TypeId::INT4 | TypeId::INT8);
@@ -428,6 +439,9 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
         ColumnConstraint::In(_) | ColumnConstraint::InArray(_) => 90,
         ColumnConstraint::IsNull => 60,
         ColumnConstraint::Range { low: Some(_), high: Some(_) } => 50,
+        ColumnConstraint::Prefix(prefix) if prefix.as_const().is_some() => 50,
+        // It may turn out to be empty.
+        ColumnConstraint::Prefix(_) => 25,
         c if c.is_not_null() => 0,
         ColumnConstraint::Range { .. } => 30,
     };
@@ -467,7 +481,7 @@ fn satisfied(
 ) -> Option<bool> {
     let fixed = span.columns.iter().take_while(|c| matches!(c, ColumnConstraint::Equal(_))).count();
     // lists give several runs, which are not one order
-    if span.columns[fixed..].iter().any(|c| !matches!(c, ColumnConstraint::Range { .. })) {
+    if span.columns[fixed..].iter().any(|c| !c.is_range()) {
         return None;
     }
     let fixed_ids: Vec<u32> = index.key_columns().take(fixed).map(|k| k.column_id).collect();

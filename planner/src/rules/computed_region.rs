@@ -42,7 +42,9 @@ impl Rules<'_, '_> {
                 ColumnConstraint::Equal(value) => vec![value],
                 ColumnConstraint::In(values) => values,
                 ColumnConstraint::IsNull => vec![Scalar::constant(Datum::Null, TypeId(column.type_oid))],
-                ColumnConstraint::InArray(_) | ColumnConstraint::Range { .. } => return None,
+                ColumnConstraint::InArray(_)
+                | ColumnConstraint::Range { .. }
+                | ColumnConstraint::Prefix(_) => return None,
             };
             if rows.len() * values.len() > COMPUTED_MAX {
                 return None;

@@ -5,6 +5,7 @@ mod choose_index;
 mod computed_region;
 mod fold;
 mod hold_repeated;
+mod implied_span;
 mod number_columns;
 mod order_joins;
 mod prune_columns;
@@ -35,7 +36,9 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
             let mut out: Vec<&mut Scalar> = s.filter.iter_mut().chain(&mut s.limit).collect();
             for c in s.spans.iter_mut().flat_map(IndexSpan::constraints_mut) {
                 match c {
-                    ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) => out.push(e),
+                    ColumnConstraint::Equal(e)
+                    | ColumnConstraint::InArray(e)
+                    | ColumnConstraint::Prefix(e) => out.push(e),
                     ColumnConstraint::In(list) => out.extend(list),
                     ColumnConstraint::IsNull => {}
                     ColumnConstraint::Range { low, high } => {

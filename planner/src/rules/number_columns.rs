@@ -51,7 +51,9 @@ pub fn number_rel(rel: &mut Rel, outer: &mut Vec<Vec<usize>>) -> Result<()> {
             let fetch = s.fetch_ids.clone();
             for c in s.spans.iter_mut().flat_map(IndexSpan::constraints_mut) {
                 match c {
-                    ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) => number(e, &[], outer)?,
+                    ColumnConstraint::Equal(e)
+                    | ColumnConstraint::InArray(e)
+                    | ColumnConstraint::Prefix(e) => number(e, &[], outer)?,
                     ColumnConstraint::In(list) => list.iter_mut().try_for_each(|e| number(e, &[], outer))?,
                     ColumnConstraint::IsNull => {}
                     ColumnConstraint::Range { low, high } => {

@@ -3,6 +3,7 @@
 
 use super::choose_index::{column_of, scan_with_columns};
 use super::{Rules, used_by};
+use crate::bind::resolve::is_binary_coercible;
 use crate::plan::*;
 use crate::scalar::Scalar;
 use datum::{Datum, TypeId};
@@ -48,7 +49,7 @@ impl Rules<'_, '_> {
         }
         let column_id = map(column_of(arg)?)?;
         let table = all.table.descriptor.clone();
-        let column = table.column(column_id)?;
+        let column = table.column(column_id).filter(|c| is_binary_coercible(c.sql_type().id, call.ty.id))?;
         let id = all.fetch_ids[all.fetch.iter().position(|c| *c == column_id)?];
         let mut scan = all.clone();
         // What other calls ask for is none of this one's business.

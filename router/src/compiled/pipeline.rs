@@ -21,6 +21,8 @@ pub struct Pipeline {
     source: Source,
     /// From the source upwards.
     stages: Vec<Stage>,
+    /// What runs instead if this text is empty (`Scan::uncertain_prefix`).
+    without_prefix: Option<(Scalar, Arc<Pipeline>)>,
 }
 
 enum Source {
@@ -52,6 +54,7 @@ struct ScanOp {
     travel: Option<Travel>,
 }
 
+#[derive(Clone)]
 enum Stage {
     Filter(Scalar),
     Project(Vec<Scalar>),
@@ -89,7 +92,18 @@ impl Pipeline {
             }
         };
         stages.reverse();
-        let pipeline = Pipeline { source, stages };
+
+        let mut without_prefix = None;
+        if let RelKind::Scan(scan) = &at.kind
+            && let Some(prefix) = scan.uncertain_prefix()
+            && let Some(op) = ScanOp::compile(&scan.over_primary(), tables)?
+        {
+            let whole =
+                Pipeline { source: Source::Scan(Box::new(op)), stages: stages.clone(), without_prefix: None };
+            without_prefix = Some((prefix.clone(), Arc::new(whole)));
+        }
+
+        let pipeline = Pipeline { source, stages, without_prefix };
         Ok(pipeline.is_compilable().then_some(pipeline))
     }
     fn is_compilable(&self) -> bool {
@@ -214,6 +228,13 @@ impl Cursor {
     /// # Errors
     /// For the client, or for a retry.
     pub async fn next(&mut self) -> SqlResult<Option<RowBatch>> {
+        if let (State::Start, Some((prefix, whole))) = (&self.state, &self.pipeline.without_prefix) {
+            let env = Env { ctx: &self.ctx, params: &self.params, slots: &self.slots };
+            if eval(prefix, &[], env)?.as_str() == Some("") {
+                self.pipeline = whole.clone();
+            }
+        }
+
         let pipeline = self.pipeline.clone();
         if matches!(self.state, State::Start) {
             self.start(&pipeline)?;

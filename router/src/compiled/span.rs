@@ -56,7 +56,7 @@ fn regions(span: &IndexSpan, env: Env<'_>) -> SqlResult<Option<Vec<Datum>>> {
             });
         }
         Some(ColumnConstraint::IsNull) => &[],
-        Some(ColumnConstraint::Range { .. }) => {
+        Some(ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_)) => {
             return Err(SqlError::internal("a range of regions was not left to the filter"));
         }
     };
@@ -139,6 +139,13 @@ fn one(
                 has_null = true;
                 prefixes.iter_mut().for_each(|p| column.encode(p, &Datum::Null));
             }
+            ColumnConstraint::Prefix(text) => {
+                let text = eval(text, &[], env)?;
+                if !text.is_null() {
+                    out.spans.extend(prefixes.into_iter().map(|prefix| starting_with(column, prefix, &text)));
+                }
+                return Ok(());
+            }
             ColumnConstraint::Range { low, high } => {
                 let bound = |b: &Option<(planner::Scalar, bool)>| -> SqlResult<Option<(Datum, bool)>> {
                     match b {
@@ -189,6 +196,12 @@ fn multiply<'v>(
         }
     }
     Ok(out)
+}
+
+/// The span of one column's values that begin with a text.
+fn starting_with(column: &KeyColumn, mut prefix: Vec<u8>, text: &Datum) -> Span {
+    column.encode(&mut prefix, text);
+    Span::prefix(&prefix[..prefix.len() - datum::key::TEXT_END.len()])
 }
 
 /// The span of one column between two bounds, without NULL.

@@ -6,6 +6,7 @@ use catalog::rights::{self, Acl};
 use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexDescriptor, TableDescriptor};
 use datum::Datum;
 use datum::functions::string_any::quote_ident;
+use datum::operator_class::OperatorClass;
 use planner::parse::ast::ExprKind;
 
 use super::definition::texts;
@@ -42,8 +43,15 @@ fn key_columns(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<String> 
         (true, false) => " DESC",
         (true, true) => " DESC NULLS LAST",
     };
+    let class = |oid| OperatorClass::by_oid(oid).map_or_else(String::new, |class| format!(" {}", class.name));
     let columns = index.columns.iter();
-    columns.map(|c| column_name(table, c.column_id) + options(c.descending, c.nulls_reversed)).collect()
+    columns
+        .map(|c| {
+            column_name(table, c.column_id)
+                + &class(c.operator_class)
+                + options(c.descending, c.nulls_reversed)
+        })
+        .collect()
 }
 fn include(table: &TableDescriptor, index: &IndexDescriptor) -> String {
     let stored: Vec<String> = index.stored_column_ids.iter().map(|id| column_name(table, *id)).collect();

@@ -7,6 +7,7 @@ use crate::snapshot::Object;
 use catalog::descriptor::ElementState;
 use catalog::rights;
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
+use datum::operator_class::OperatorClass;
 use datum::{Datum, SqlType, TypeId as T};
 use std::sync::Arc;
 
@@ -186,6 +187,10 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let key_types = || {
                 index.columns.iter().map(|c| t.column(c.column_id).map_or(T::UNKNOWN, |c| c.sql_type().id))
             };
+            let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
+                0 => OperatorClass::default_for(ty).map_or(0, |class| class.oid),
+                named => named,
+            };
             // Bit 0: descending; bit 1: NULLs first.
             let option = |c: &catalog::IndexColumn| {
                 i16::from(c.descending) | i16::from(c.descending != c.nulls_reversed) << 1
@@ -198,7 +203,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
                 indcollation: oid_vector(key_types().map(|t| types::layout(t).collation)),
-                indclass: oid_vector(key_types().map(types::operator_class)),
+                indclass: oid_vector(index.columns.iter().zip(key_types()).map(class)),
                 indoption: int2_vector(index.columns.iter().map(option)),
             });
         }

@@ -79,10 +79,7 @@ fn column(id: u32, name: &str, ty: TypeId, not_null: bool) -> ColumnDescriptor {
     ColumnDescriptor { id, name: name.into(), type_oid: ty.0, typmod: -1, not_null, ..Default::default() }
 }
 fn index(id: u32, name: &str, unique: bool, columns: &[u32]) -> IndexDescriptor {
-    let columns = columns
-        .iter()
-        .map(|&column_id| IndexColumn { column_id, descending: false, nulls_reversed: false })
-        .collect();
+    let columns = columns.iter().map(|&column_id| IndexColumn { column_id, ..Default::default() }).collect();
     IndexDescriptor {
         id,
         oid: 900 + id,

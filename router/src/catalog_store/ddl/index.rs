@@ -1,6 +1,6 @@
 //! Indexes: descriptors of new ones, and the job that fills one on a table that has rows.
 
-use super::locality;
+use super::{locality, operator_class};
 use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::{
@@ -244,9 +244,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
     };
     let mut key = Vec::new();
+    let version = edit.session.catalog.snapshot.cluster_version;
     for column in &create.columns {
+        let column_id = column_id(&table, &column.name)?;
+        let ty = table.column(column_id).map_or(TypeId::UNKNOWN, |c| c.sql_type().id);
         key.push(IndexColumn {
-            column_id: column_id(&table, &column.name)?,
+            column_id,
+            operator_class: operator_class::stored(column.operator_class, ty, version)?,
             descending: column.descending,
             // By default NULLs come last ascending and first descending.
             nulls_reversed: column.nulls_first != column.descending,

@@ -5,6 +5,7 @@ mod database;
 pub use database::{public_database, public_schema};
 mod moving;
 mod schema;
+mod operator_class;
 mod table;
 mod alter;
 pub use alter::is_dropping;
