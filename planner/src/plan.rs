@@ -213,6 +213,16 @@ pub struct SetCall {
     pub types: Vec<SqlType>,
 }
 
+impl SetCall {
+    /// Its type in a select list, where several columns make a record.
+    pub fn value_type(&self) -> SqlType {
+        match self.types[..] {
+            [only] => only,
+            _ => datum::TypeId::RECORD.plain(),
+        }
+    }
+}
+
 /// What yields rows in FROM or in a select list.
 #[derive(Clone, Copy)]
 pub enum SetFunction {

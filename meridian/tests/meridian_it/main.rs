@@ -4,6 +4,7 @@
 //! `tests/sql/differences.md`, not here. Files without a source beside them are about what PostgreSQL does not have, and written by
 //! hand. There `connection shop@us-east` speaks with the database shop by the router in us-east, until another one is named.
 
+mod applications;
 mod cluster;
 mod column_types;
 mod cost;

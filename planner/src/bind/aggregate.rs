@@ -7,8 +7,8 @@ use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Bound, Call, Expr, OrderItem, Over, WindowSpec};
 use crate::plan::{
-    AggregateCall, AggregateFunction, FrameBound, FrameExclude, FrameUnits, SetCall, SortKey, WindowCall,
-    WindowFrame, WindowFunction,
+    AggregateCall, AggregateFunction, FrameBound, FrameExclude, FrameUnits, SetCall, SetFunction, SortKey,
+    WindowCall, WindowFrame, WindowFunction,
 };
 use crate::scalar::Scalar;
 use datum::{Aggregate, CastContext, SqlType, TypeId};
@@ -196,13 +196,11 @@ impl Binder<'_> {
         let exprs: Vec<&Expr> = call.args.iter().map(|a| &a.expr).collect();
         let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
         let set = self.set_call(name, args, &exprs, at)?;
-        if set.types.len() != 1 {
-            return Err(
-                PlanError::not_supported(format!("{name} with several columns in a select list")).at(at)
-            );
+        let (id, ty) = (self.fresh(), set.value_type());
+        if let SetFunction::Table(function) = set.function {
+            let names = function.columns.iter().map(|(name, _)| *name);
+            self.record_fields.insert(id, names.zip(set.types.iter().copied()).collect());
         }
-        let ty = set.types[0];
-        let id = self.fresh();
         self.state().sets.push((id, set));
         Ok(Scalar::Placeholder { index: id, ty })
     }

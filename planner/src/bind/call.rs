@@ -53,10 +53,19 @@ impl Binder<'_> {
         if !datum::table_functions::by_name(&name).is_empty() && datum::functions::by_name(&name).is_empty() {
             return self.set_call_in_list(&name, call, at);
         }
-        let exprs: Vec<&Expr> = call.args.iter().map(|a| &a.expr).collect();
+        let exprs: Vec<&Expr> =
+            call.args.iter().map(|a| &a.expr).filter(|e| !self.is_void_parameter(e)).collect();
         let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
         self.scalar_call(&name, args, call.variadic, &exprs, at)
     }
+
+    /// JDBC passes the result of `{? = call f(?)}` as a parameter of type void, which is no argument.
+    fn is_void_parameter(&self, e: &Expr) -> bool {
+        let ExprKind::Param(number) = e.kind else { return false };
+        let declared = (number as usize).checked_sub(1).and_then(|at| self.parameters.get(at));
+        declared == Some(&Some(TypeId::VOID.plain()))
+    }
+
     /// The name without its schema, which must be pg_catalog (or one on the path: none has functions of its own).
     pub(super) fn function_name(&self, call: &Call, at: usize) -> Result<String> {
         match call.name.as_slice() {
@@ -158,7 +167,9 @@ impl Binder<'_> {
         let types = if function.columns.is_empty() {
             vec![signature.result.plain()]
         } else {
-            function.columns.iter().map(|(_, ty)| ty.plain()).collect()
+            let element = signature.args.first().and_then(|array| array.element());
+            let concrete = |ty| element.filter(|_| ty == TypeId::ANYELEMENT).unwrap_or(ty);
+            function.columns.iter().map(|(_, ty)| concrete(*ty).plain()).collect()
         };
         Ok(SetCall { function: SetFunction::Table(function), args, types })
     }

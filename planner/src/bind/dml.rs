@@ -114,7 +114,10 @@ impl Binder<'_> {
                 shown.push(ScopeColumn { column, hidden: c.hidden, expr: None });
             }
         }
-        let t = ScopeTable { alias: alias.into(), schema: None, oid: table.id, columns: shown };
+        let schema =
+            self.view.schema_name(table.descriptor.schema_id).filter(|_| alias == table.descriptor.name);
+        let t =
+            ScopeTable { alias: alias.into(), schema: schema.map(Into::into), oid: table.id, columns: shown };
         (Scope::of_table(t), ids)
     }
     pub(super) fn checks(&mut self, table: &TableRef, columns: &[ColumnDescriptor]) -> Result<Vec<Check>> {

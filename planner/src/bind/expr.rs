@@ -15,10 +15,7 @@ impl Binder<'_> {
             ExprKind::Column(parts) => self.column(parts, at),
             // `(t.*)::text`, `count(t.*)`: the whole row; NULL for what an outer join has padded
             ExprKind::Star(parts) if !parts.is_empty() => {
-                let table = parts.last().map_or("", String::as_str);
-                let schema = parts.len().checked_sub(2).map(|i| parts[i].as_str());
-                let row = self.scope_table(schema, table, at)?.columns;
-                let fields: Vec<Scalar> = row.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect();
+                let fields = self.star_fields(parts, at)?;
                 let null = |f: &Scalar| Scalar::IsNull { arg: Box::new(f.clone()), negated: false };
                 let padded = Scalar::And(fields.iter().map(null).collect());
                 let ty = TypeId::RECORD.plain();
@@ -178,8 +175,16 @@ impl Binder<'_> {
             ExprKind::Array(items) => self.array(items, None, at),
             ExprKind::Row { items, .. } => {
                 // literals stay unknown: a comparison gives each the type of its partner
-                let items = items.iter().map(|i| self.expr(i)).collect::<Result<Vec<_>>>()?;
-                Ok(Scalar::Row(items))
+                let mut fields = Vec::new();
+                for item in items {
+                    match &item.kind {
+                        ExprKind::Star(parts) if !parts.is_empty() => {
+                            fields.extend(self.star_fields(parts, item.at)?)
+                        }
+                        _ => fields.push(self.expr(item)?),
+                    }
+                }
+                Ok(Scalar::Row(fields))
             }
             ExprKind::Subscript { expr, index } => {
                 let array = self.expr(expr)?;
@@ -250,9 +255,7 @@ impl Binder<'_> {
                     }
                 }
             }
-            other if other.ty().id == TypeId::RECORD => {
-                Err(PlanError::not_supported(format!("selection of field \"{name}\" of a row value")).at(at))
-            }
+            other if other.ty().id == TypeId::RECORD => self.record_field(other, name, at),
             other => {
                 let ty = other.ty().id;
                 let what =
@@ -261,6 +264,34 @@ impl Binder<'_> {
             }
         }
     }
+
+    /// The columns that `table.*` stands for.
+    fn star_fields(&self, parts: &[String], at: usize) -> Result<Vec<Scalar>> {
+        let table = parts.last().map_or("", String::as_str);
+        let schema = parts.len().checked_sub(2).map(|i| parts[i].as_str());
+        let row = self.scope_table(schema, table, at)?.columns;
+        Ok(row.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect())
+    }
+
+    /// A field of a record that a set-returning function has made.
+    fn record_field(&self, record: Scalar, name: &str, at: usize) -> Result<Scalar> {
+        let known = match &record {
+            Scalar::Column { index, .. } | Scalar::Placeholder { index, .. } => self.record_fields.get(index),
+            _ => None,
+        };
+        let Some(fields) = known else {
+            return Err(
+                PlanError::not_supported(format!("selection of field \"{name}\" of a row value")).at(at)
+            );
+        };
+
+        let Some(index) = fields.iter().position(|(field, _)| *field == name) else {
+            let what = format!("could not identify column \"{name}\" in record data type");
+            return error(PlanErrorKind::UndefinedColumn(what), at);
+        };
+        Ok(Scalar::Field { arg: Box::new(record), index, ty: fields[index].1 })
+    }
+
     pub(super) fn subscript_index(&mut self, e: &Expr) -> Result<Box<Scalar>> {
         let index = self.expr(e)?;
         if !can_coerce(index.ty().id, TypeId::INT4, CastContext::Assignment) {

@@ -26,6 +26,7 @@ use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use datum::SqlType;
 use scope::Scope;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Most columns of a result, as in PostgreSQL.
@@ -48,6 +49,8 @@ pub struct Binder<'a> {
     selects: Vec<aggregate::SelectState>,
     /// The next SELECT may leave literals and parameters without a type: its reader knows one (`give_types`).
     untyped: bool,
+    /// Names and types of the fields of columns that hold a function's records, by the column's identity.
+    record_fields: HashMap<usize, Vec<(&'static str, SqlType)>>,
 }
 
 /// A common table expression while it is bound.
@@ -76,6 +79,7 @@ impl<'a> Binder<'a> {
             versions: vec![],
             selects: vec![],
             untyped: false,
+            record_fields: HashMap::new(),
         }
     }
     pub(crate) fn fresh(&mut self) -> usize {

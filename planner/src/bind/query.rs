@@ -337,6 +337,8 @@ impl Binder<'_> {
         };
         // ORDER BY: a position, an output name, or an expression over the input
         let mut order = Vec::new();
+        // The target that a key names, where `same` would not find it again: a subquery or a volatile call.
+        let mut order_targets = Vec::new();
         for o in &q.order_by {
             let by_name = match &o.expr.kind {
                 ExprKind::Number(n) => Some(ordinal(n, targets.len(), "ORDER BY", o.expr.at)?),
@@ -368,6 +370,7 @@ impl Binder<'_> {
             };
             self.check_sortable(&expr, o.expr.at)?;
             order.push((sort_key(expr, o), o.expr.at));
+            order_targets.push(by_name.filter(|i| !same(&targets[*i].expr, &targets[*i].expr)));
         }
         let mut distinct_on = Vec::new();
         if let Some(Distinct::On(list)) = &s.distinct {
@@ -492,7 +495,7 @@ impl Binder<'_> {
             let mut exprs: Vec<ProjectItem> =
                 rel.columns.iter().map(|c| ProjectItem::Scalar(Scalar::column(c.id, c.ty))).collect();
             for (id, call) in ready {
-                columns.push(Column { id, name: "set".into(), ty: call.types[0], source: None });
+                columns.push(Column { id, name: "set".into(), ty: call.value_type(), source: None });
                 exprs.push(ProjectItem::Set(call));
             }
             rel = Rel::new(RelKind::ProjectSet { input: Box::new(rel), exprs }, columns);
@@ -530,8 +533,8 @@ impl Binder<'_> {
             };
         let mut keys = Vec::new();
         let mut key_positions = Vec::new();
-        for (k, at) in &order {
-            let i = locate(self, &k.expr, &mut exprs, &mut columns);
+        for ((k, at), target) in order.iter().zip(order_targets) {
+            let i = target.unwrap_or_else(|| locate(self, &k.expr, &mut exprs, &mut columns));
             if i >= width && matches!(s.distinct, Some(Distinct::All)) {
                 let what = "for SELECT DISTINCT, ORDER BY expressions must appear in select list".to_string();
                 return error(PlanErrorKind::InvalidColumnReference(what), *at);

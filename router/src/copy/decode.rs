@@ -318,7 +318,8 @@ impl Decoder {
         }
         let data = &self.buffer[..];
         if data.len() < 2 {
-            return if last { Err(short()) } else { Ok(false) };
+            // The data may end after any whole row: pgx sends no trailer.
+            return if last && !data.is_empty() { Err(short()) } else { Ok(false) };
         }
         let count = i16::from_be_bytes([data[0], data[1]]);
         if count == -1 {

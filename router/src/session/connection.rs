@@ -17,7 +17,6 @@ use super::{identity, planning};
 use crate::compiled::Compiled;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::wire::backend::{self, TxnState};
-use crate::wire::frontend::NotUtf8;
 use crate::wire::{Bind, Frontend, Wire, WireError};
 use datum::{Datum, SqlType, TypeId};
 use planner::parse::ast::StatementKind;
@@ -392,7 +391,7 @@ impl Session {
                 None => Datum::Null,
                 Some(bytes) if bind.param_is_binary(at) => datum::binary_format::input(*ty, bytes, &ctx)?,
                 Some(bytes) => {
-                    let text = std::str::from_utf8(bytes).map_err(|_| NotUtf8)?;
+                    let text = datum::binary_format::utf8(bytes)?;
                     datum::text_format::input(*ty, text, &ctx)?
                 }
             };

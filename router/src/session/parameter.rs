@@ -368,9 +368,12 @@ impl Parameter {
                     v.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
                 match plain.as_str() {
                     "utf8" | "unicode" => Ok("UTF8".to_owned()),
+                    // Such a client asks for no conversion. Its bytes are still checked as UTF-8.
+                    "sqlascii" => Ok("SQL_ASCII".to_owned()),
                     _ => Err(SqlError::unsupported(format!(
-                        "client encoding \"{v}\" is not supported, only UTF8 is"
-                    ))),
+                        "client encoding \"{v}\" is not supported, only UTF8 and SQL_ASCII are"
+                    ))
+                    .with_hint("Set PGCLIENTENCODING=UTF8, or the client encoding of the driver.")),
                 }
             }
             Kind::Isolation => match one()?.trim().to_ascii_lowercase().as_str() {

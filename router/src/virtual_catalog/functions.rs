@@ -35,6 +35,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     let first = arg_oid(args, 0);
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,
+        "pg_get_keywords" => super::keywords::all(),
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
             let shown = print::expression(arg_text(args, 0), arg_bool(args, 2));

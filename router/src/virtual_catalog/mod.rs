@@ -25,6 +25,7 @@ pub mod cluster;
 mod create_table;
 pub mod defaults;
 mod definition;
+mod keywords;
 mod functions;
 mod information_schema;
 mod locality;

@@ -1,0 +1,14 @@
+CREATE TABLE orm (id int, a text, b int, PRIMARY KEY (b, id));
+INSERT INTO public.orm VALUES (1, 'x', 5), (2, 'y', 4) RETURNING public.orm.id;
+INSERT INTO public.orm VALUES (1, 'x', 5) ON CONFLICT (b, id) DO UPDATE SET a = 'w' WHERE public.orm.id = 1 RETURNING public.orm.a;
+UPDATE public.orm SET a = 'z' WHERE public.orm.id = 1 RETURNING public.orm.*;
+UPDATE public.orm o SET a = 'z' WHERE public.o.id = 1;
+SELECT DISTINCT id, (SELECT max(b) FROM orm i WHERE i.id = o.id) AS d FROM orm o ORDER BY 2;
+SELECT DISTINCT id, (SELECT max(b) FROM orm i WHERE i.id = o.id) AS d FROM orm o ORDER BY d DESC;
+SELECT ROW(o.*, 2), ROW(o.*) = ROW(1, 'z', 5) FROM orm o;
+SELECT * FROM information_schema._pg_expandarray(ARRAY['a', NULL]);
+SELECT attname, seq FROM (SELECT attname, attnum, (information_schema._pg_expandarray(indkey)).n AS seq, information_schema._pg_expandarray(indkey) AS keys FROM pg_attribute JOIN pg_index ON attrelid = indrelid WHERE indrelid = 'orm'::regclass) r WHERE attnum = (r.keys).x ORDER BY seq;
+SELECT (information_schema._pg_expandarray(ARRAY[1])).missing;
+SELECT catcode, barelabel, catdesc, baredesc, count(*), min(word) FROM pg_get_keywords() GROUP BY 1, 2, 3, 4;
+DELETE FROM public.orm WHERE public.orm.id = 1 RETURNING public.orm.id;
+DROP TABLE orm;
