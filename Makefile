@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim test-root test-upgrade accept e2e generate bench bench-policies fmt lint clean
+.PHONY: help demo bin/meridian test sim test-root test-upgrade test-apps accept e2e generate bench bench-policies fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -32,6 +32,9 @@ test-root: ## tests that need root: power loss on loop devices, a full disk
 
 test-upgrade: bin/meridian ## rolls three cells and a router from the previous release to this one and back, under load
 	@scripts/test-upgrade.sh
+
+test-apps: bin/meridian ## five real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
+	@scripts/test-apps.sh $(ARGS)
 
 e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 7" for some of them
 	@e2e-kind/run $(ARGS)
