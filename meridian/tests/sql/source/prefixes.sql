@@ -33,4 +33,8 @@ SELECT id FROM px WHERE a LIKE 'ab%';
 SELECT p, (SELECT count(t) FROM px WHERE v LIKE p) FROM unnest(ARRAY['ab%', '%c', '', NULL]) p;
 UPDATE px SET v = v || 'x' WHERE v LIKE (SELECT '%c') RETURNING id;
 DELETE FROM px WHERE v LIKE 'ab%' RETURNING id;
+ALTER TABLE px ALTER v TYPE int USING length(v);
+ALTER TABLE px ALTER v TYPE text USING upper(v);
+SELECT pg_get_indexdef('px_v'::regclass);
+BEGIN; DROP INDEX px_v; ALTER TABLE px ALTER v TYPE int USING length(v); COMMIT;
 DROP TABLE px;

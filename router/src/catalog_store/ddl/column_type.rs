@@ -132,6 +132,7 @@ fn check_use(table: &TableDescriptor, new: &ColumnDescriptor) -> SqlResult<()> {
     }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.column_id == new.id) {
         super::index::must_have_order(new)?;
+        super::operator_class::check_new_type(table, new)?;
     }
     Ok(())
 }
