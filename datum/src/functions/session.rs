@@ -133,6 +133,14 @@ fn size_bytes(text: &str) -> Result<i64, DatumError> {
     number.mul(&Numeric::new(1i64 << shift, 0))?.to_i64()
 }
 
+/// `name[i]`: a byte of a name, which has a fixed length and is padded with zeros. Only a subscript calls it.
+pub static NAME_BYTE: Function = f(9936, "name_byte", &[T::NAME, T::INT4], T::CHAR, |_, args| {
+    const NAME_BYTES: usize = 64;
+    let name: &str = get(args, 0)?;
+    let at = usize::try_from(get::<i32>(args, 1)?).ok().filter(|at| *at < NAME_BYTES);
+    Ok(at.map_or(Datum::Null, |at| Datum::Char(name.as_bytes().get(at).copied().unwrap_or(0))))
+});
+
 /// `nextval` for an identity column, which needs no privilege on its sequence. It is not registered, so SQL cannot call it.
 pub static NEXT_IDENTITY: Function = fv(9935, "nextval", &[T::REGCLASS], T::INT8, catalog!("next_identity"));
 

@@ -188,6 +188,11 @@ impl Binder<'_> {
             }
             ExprKind::Subscript { expr, index } => {
                 let array = self.expr(expr)?;
+                if array.ty().id == TypeId::NAME {
+                    let function = &datum::functions::session::NAME_BYTE;
+                    let args = vec![array, *self.subscript_index(index)?];
+                    return Ok(Scalar::Call { function, args, spread: false, ty: TypeId::CHAR.plain() });
+                }
                 let Some(element) = array.ty().id.element() else {
                     let what = format!(
                         "cannot subscript type {} because it does not support subscripting",

@@ -130,6 +130,10 @@ impl Binder<'_> {
                             |t: &Option<TypeName>| t.as_ref().map(|t| self.resolve_type(t)).transpose();
                         *types = type_names.iter().map(resolve).collect::<Result<_>>()?;
                     }
+                    // A name that fails here is looked up again in the newest catalog.
+                    Session::LockTable { tables, .. } => {
+                        tables.iter().try_for_each(|name| self.relation(name).map(drop))?;
+                    }
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,
                     _ => {}
                 }

@@ -40,14 +40,13 @@ impl Session {
     /// LOCK TABLE IN ACCESS SHARE MODE. It locks nothing, since a snapshot stays readable when its tables are changed or dropped.
     ///
     /// # Errors
-    /// 42P01, 42809, 42501.
+    /// 42809, 42501.
     pub(super) async fn lock_for_reading(
         &mut self,
         catalog: &SessionCatalog,
         names: &[ObjectName],
     ) -> SqlResult<()> {
         for name in names {
-            catalog.use_schema_of(name)?;
             match catalog.relation(name.schema.as_deref(), &name.name) {
                 Some(Relation::Table(table)) => {
                     catalog.need(table.id, privilege::SELECT)?;
@@ -57,14 +56,11 @@ impl Session {
                         self.notice(warning);
                     }
                 }
-                Some(Relation::Virtual(_)) => {}
+                // The binder has refused unknown names.
+                Some(Relation::Virtual(_)) | None => {}
                 Some(Relation::Sequence { .. }) => {
                     let text = format!("cannot lock relation \"{}\"", name.name);
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));
-                }
-                None => {
-                    let text = format!("relation \"{name}\" does not exist");
-                    return Err(SqlError::new(SqlState::UNDEFINED_TABLE, text));
                 }
             }
         }
