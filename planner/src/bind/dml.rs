@@ -52,7 +52,7 @@ impl Binder<'_> {
     /// The value of a column that the statement does not give.
     pub(super) fn default_value(&mut self, c: &ColumnDescriptor) -> Result<Scalar> {
         let ty = c.sql_type();
-        if c.identity != 0 {
+        if c.identity != 0 && c.owned_sequence != 0 {
             let args = vec![Scalar::constant(Datum::Oid(c.owned_sequence), TypeId::REGCLASS)];
             let function = &datum::functions::session::NEXT_IDENTITY;
             let next = Scalar::Call { function, args, spread: false, ty: TypeId::INT8.plain() };

@@ -2,7 +2,7 @@
 //!
 //! A default is stored as text, but it means one sequence whoever inserts: neither the search path nor the USAGE of a schema has a
 //! say. So the text names the sequence with its schema, except that SERIAL leaves `public` out. Release 0.1 stored names as they
-//! were written; those are looked up along the search path, and then in the whole database.
+//! were written; those are looked up along the search path, and then in the whole database if only one has the name.
 
 use super::{names, print, relations};
 use crate::seam::SessionCatalog;
@@ -24,7 +24,10 @@ pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str)
         let id = snapshot.relation(catalog.database_id, schema_id, &name)?.id;
         snapshot.sequence(id).map(|_| id)
     };
-    let anywhere = || relations::sequences(catalog).find(|(_, s)| s.name == name).map(|(id, _)| id);
+    let anywhere = || {
+        let mut found = relations::sequences(catalog).filter(|(_, s)| s.name == name).map(|(id, _)| id);
+        found.next().filter(|_| found.next().is_none())
+    };
     match parts.last() {
         Some(schema) => in_schema(schema).or(owned),
         None => owned.or_else(|| catalog.schemas(true).iter().find_map(in_schema)).or_else(anywhere),
