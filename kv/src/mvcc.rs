@@ -98,16 +98,64 @@ pub fn marker_key(key: &[u8], id: TxnId) -> Vec<u8> {
     out
 }
 
-/// What a lock forbids to others.
+/// What a lock forbids to others. The numbers say nothing about which is stronger: see [`LockStrength::strongest`].
+///
+/// ```text
+///               KeyShare  Share  NoKeyUpdate  Exclusive
+/// KeyShare                                        x
+/// Share                               x           x
+/// NoKeyUpdate               x         x           x        a write of a value
+/// Exclusive        x        x         x           x        a deletion
+/// ```
+/// Source: PostgreSQL's manual, "Row-Level Locks".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum LockStrength {
     /// No lock: a plain read.
     None = 0,
-    /// Forbids writes and exclusive locks of others; plain reads go on.
+    /// FOR UPDATE: forbids all writes and locks of others; plain reads go on.
     Exclusive = 1,
-    /// An exclusive lock with a provisional value: reads above its timestamp wait too.
+    /// A stored lock with a provisional value: reads above its timestamp wait too. No request asks for it.
     Intent = 2,
+    /// FOR KEY SHARE: the key stays, but its value may change.
+    KeyShare = 3,
+    /// FOR SHARE: the value stays.
+    Share = 4,
+    /// FOR NO KEY UPDATE: the holder may change the value, and leaves the key.
+    NoKeyUpdate = 5,
+}
+
+impl LockStrength {
+    /// The strength that writing `value` needs; `None` is a deletion.
+    pub fn of_write(value: Option<&Bytes>) -> LockStrength {
+        if value.is_some() { LockStrength::NoKeyUpdate } else { LockStrength::Exclusive }
+    }
+
+    /// Whether two transactions cannot hold these on one key at once.
+    pub fn conflicts_with(self, other: LockStrength) -> bool {
+        self.rank() + other.rank() > LockStrength::Exclusive.rank()
+    }
+
+    /// Whether this forbids everything that `other` forbids.
+    pub fn covers(self, other: LockStrength) -> bool {
+        self.rank() >= other.rank()
+    }
+
+    /// What a transaction holds that has asked for both.
+    pub fn strongest(self, other: LockStrength) -> LockStrength {
+        if self.covers(other) { self } else { other }
+    }
+
+    /// The line in the table of conflicts, which is a triangle.
+    fn rank(self) -> u8 {
+        match self {
+            LockStrength::None => 0,
+            LockStrength::KeyShare => 1,
+            LockStrength::Share => 2,
+            LockStrength::NoKeyUpdate => 3,
+            LockStrength::Exclusive | LockStrength::Intent => 4,
+        }
+    }
 }
 
 /// One provisional value of an intent, kept so that a savepoint can bring it back.
@@ -154,6 +202,18 @@ impl LockRecord {
             .rev()
             .find(|v| v.sequence <= sequence && !ignored.iter().any(|r| r.contains(v.sequence)))
     }
+
+    /// Whether the intent may end as a deletion. Its whole history counts: a rollback to a savepoint brings an earlier value
+    /// back without telling the range.
+    pub fn may_delete(&self) -> bool {
+        self.history.iter().any(|v| v.value.is_none())
+    }
+
+    /// Whether the intent may end as a value.
+    pub fn may_put(&self) -> bool {
+        self.history.iter().any(|v| v.value.is_some())
+    }
+
     pub fn encode_to_bytes(&self) -> Vec<u8> {
         self.encode_to_vec()
     }

@@ -123,7 +123,7 @@ pub struct BatchRequest {
 /// One request, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RequestUnion {
-    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20")]
+    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40")]
     pub request: Option<Request>,
 }
 
@@ -170,6 +170,8 @@ pub enum Request {
     AdminChangeReplicas(AdminChangeReplicas),
     #[prost(message, tag = "20")]
     Collect(Collect),
+    #[prost(message, tag = "40")]
+    Presence(Presence),
 }
 
 /// Reads one key; with `lock`, locks it first (also if it is absent).
@@ -180,6 +182,31 @@ pub struct Get {
     #[prost(enumeration = "LockStrength", tag = "2")]
     pub lock: i32,
 }
+
+/// What a presence read does about locks and about a missing key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
+#[repr(i32)]
+pub enum PresenceKind {
+    /// Ignores locks, as a plain read does.
+    Plain = 0,
+    /// Waits for the locks that conflict with KEY SHARE, and takes none.
+    Await = 1,
+    /// As `Await`; a missing key fails the batch with `ConditionFailed`. It may ride in a commit.
+    Require = 2,
+    /// Takes a KEY SHARE lock if the key is there.
+    Lock = 3,
+}
+
+/// Asks whether a key has a value; the reply is that of a `Get` with an empty value. It conflicts only with writes that change
+/// the answer. Its batch must not write the key.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct Presence {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: Key,
+    #[prost(enumeration = "PresenceKind", tag = "2")]
+    pub kind: i32,
+}
+
 /// Reads a span in key order; with `lock`, locks each row that it returns.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct Scan {
@@ -239,6 +266,9 @@ pub struct Refresh {
     /// The old read timestamp, exclusive.
     #[prost(message, required, tag = "2")]
     pub from: Timestamp,
+    /// Proves only that the keys which had a value at `from` still have one.
+    #[prost(bool, tag = "40")]
+    pub presence_only: bool,
 }
 /// Ends the transaction at its record, or makes a local record DELEGATED.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -430,6 +460,7 @@ impl Request {
     pub fn span(&self) -> Span {
         match self {
             Request::Get(r) => Span::point(r.key.clone()),
+            Request::Presence(r) => Span::point(r.key.clone()),
             Request::Scan(r) => r.span.clone(),
             Request::Put(r) => Span::point(r.key.clone()),
             Request::Delete(r) => Span::point(r.key.clone()),
@@ -455,6 +486,16 @@ impl Request {
             Request::Collect(r) => r.span.clone(),
         }
     }
+
+    /// Whether any replica may serve it at a closed timestamp.
+    pub fn suits_followers(&self) -> bool {
+        match self {
+            Request::Get(_) | Request::Scan(_) | Request::Presence(_) => !self.is_write(),
+            Request::Refresh(r) => r.presence_only,
+            _ => false,
+        }
+    }
+
     /// Whether it changes the range itself, not its keys.
     pub fn is_admin(&self) -> bool {
         matches!(
@@ -467,6 +508,7 @@ impl Request {
         match self {
             Request::Get(r) => r.lock != LockStrength::None as i32,
             Request::Scan(r) => r.lock != LockStrength::None as i32,
+            Request::Presence(r) => r.kind() == PresenceKind::Lock,
             Request::Put(_)
             | Request::Delete(_)
             | Request::ConditionalPut(_)

@@ -7,6 +7,7 @@ use kv::{
     Bytes, Key, Request, Span,
     request::{ConditionalPut, Delete, Put},
 };
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Bytes of keys and values that are buffered before they are sent without waiting for the statement's end.
 pub(crate) const BUFFER_BYTES_MAX: usize = 2 << 20;
@@ -29,7 +30,7 @@ pub(crate) enum WriteKind {
 
 impl WriteKind {
     /// What is there once it is written.
-    fn value(&self) -> Option<&Bytes> {
+    pub fn value(&self) -> Option<&Bytes> {
         match self {
             WriteKind::Put(value) | WriteKind::Conditional { value, .. } => Some(value),
             WriteKind::Delete => None,
@@ -76,6 +77,8 @@ impl BufferedWrite {
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
     writes: Vec<BufferedWrite>,
+    /// How many savepoints lie at each sequence number behind a buffered write.
+    savepoints: BTreeMap<u32, usize>,
     bytes: usize,
 }
 
@@ -102,6 +105,54 @@ impl WriteBuffer {
         let newest = self.writes.iter().rev().find(|w| w.sequence <= sequence && w.key == *key)?;
         Some(newest.kind.value().cloned())
     }
+
+    /// Whether the writes leave a value at each of `keys`; `None`: there is no write here, the range knows.
+    pub fn presence_of<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> BTreeMap<&'k Key, Option<bool>> {
+        let mut found: BTreeMap<_, _> = keys.map(|key| (key, None)).collect();
+        for write in &self.writes {
+            if let Some(is_present) = found.get_mut::<Key>(&write.key) {
+                *is_present = Some(write.kind.value().is_some());
+            }
+        }
+        found
+    }
+
+    /// Notes that a rollback may return to `sequence`, the newest there is.
+    pub fn mark_savepoint(&mut self, sequence: u32) {
+        if !self.writes.is_empty() {
+            *self.savepoints.entry(sequence).or_default() += 1;
+        }
+    }
+
+    pub fn release_savepoint(&mut self, sequence: u32) {
+        if let Some(count) = self.savepoints.remove(&sequence).filter(|count| *count > 1) {
+            self.savepoints.insert(sequence, count - 1);
+        }
+    }
+
+    /// Drops the plain writes that another plain write up to `sequence` replaces with no savepoint between them. Each would
+    /// stay in the history of its intent.
+    pub fn drop_overwritten(&mut self, sequence: u32) {
+        let (mut replaced, mut dropped) = (BTreeSet::new(), BTreeSet::new());
+        let mut next = sequence;
+        for write in self.writes.iter().rev().filter(|write| write.sequence <= sequence) {
+            if self.savepoints.range(write.sequence..next).next().is_some() {
+                replaced.clear();
+            }
+            next = write.sequence;
+
+            if matches!(write.kind, WriteKind::Conditional { .. }) {
+                replaced.remove(&write.key);
+            } else if !replaced.insert(&write.key) {
+                dropped.insert(write.sequence);
+            }
+        }
+
+        if !dropped.is_empty() {
+            self.keep(|write| !dropped.contains(&write.sequence));
+        }
+    }
+
     /// Writes whose condition must be known at the end of their statement.
     pub fn conditions(&self) -> impl Iterator<Item = &BufferedWrite> {
         self.writes.iter().filter(|w| matches!(w.kind, WriteKind::Conditional { late: false, .. }))
@@ -120,6 +171,7 @@ impl WriteBuffer {
     /// Forgets the writes up to `sequence`, which lie at their ranges.
     pub fn sent(&mut self, sequence: u32) {
         self.keep(|w| w.sequence > sequence);
+        self.savepoints.retain(|at, _| *at > sequence);
     }
     /// Drops what was written after `sequence`.
     pub fn truncate_after(&mut self, sequence: u32) {

@@ -5,7 +5,7 @@
 //! all writes buffered       the writes and EndTxn in one batch, whatever was locked before: one phase if one range holds
 //!                           them, else the decision goes with the last of them (`route::commit`); if a range refuses, the
 //!                           writes become intents and two phases follow. What was read goes along if others may have read
-//!                           since: the range then moves reads and writes together
+//!                           since: the range then moves reads and writes together. Keys that must have a value always go along
 //! one domicile              flush, refresh reads to the write timestamp, EndTxn(Committed) at /D/txn/id
 //! several                   the same, then EndTxn(Delegated) at each /D/txn/id, then EndTxn(Committed) at /system/txn/id
 //! ```
@@ -16,14 +16,14 @@ use crate::{
     buffer::BufferedWrite,
     coordinator::{Coordinator, Gate, REFRESHES_MAX},
     resolve::Ended,
-    state::{Phase, State},
+    state::{Phase, Requirement, State},
 };
 use kv::{
     DomicileId, Header, KvError, Reply, Request, Span, Timestamp, TxnStatus,
     error::{ErrorKind, Message, TxnRetry},
     key,
     reply::TxnReply,
-    request::{EndTxn, Refresh, WaitPolicy},
+    request::{EndTxn, WaitPolicy},
     transaction::HEARTBEAT_EXPIRY_MS,
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -47,11 +47,11 @@ pub struct CommitInfo {
 
 /// Proves what was read together with the commit, where all of it lies in the domicile that is written.
 fn refreshes(state: &State, domicile: Option<DomicileId>) -> Vec<Request> {
-    let (spans, from) = (state.read_spans(), state.read_ts);
-    if spans.len() > REFRESHED_MAX || spans.iter().any(|s| key::domicile_of(&s.start).ok() != domicile) {
+    let all = state.refreshes();
+    if all.len() > REFRESHED_MAX || all.iter().any(|r| key::domicile_of(&r.span.start).ok() != domicile) {
         return Vec::new();
     }
-    spans.into_iter().map(|span| Request::Refresh(Refresh { span, from })).collect()
+    all.into_iter().map(Request::Refresh).collect()
 }
 
 /// What became of an attempt to commit with all writes in one batch.
@@ -85,14 +85,16 @@ impl Coordinator {
     }
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
         self.check_absences().await?;
-        let (nothing_written, all_buffered, read_ts, below) = {
+        let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
             state.usable()?;
             let buffered = !state.buffer.is_empty();
             let intents = state.footprint.has_intents();
-            (!buffered && !intents, buffered && !intents, state.read_ts, state.read_below)
+            (!buffered && !intents, buffered && !intents, state.read_below)
         };
         if nothing_written {
+            self.check_required().await?;
+            let read_ts = self.state.lock().read_ts;
             self.rollback().await; // lets go of locks; reads at one timestamp need no decision
             // But they may have looked in the wrong place. Whoever chooses the time answers for that.
             if self.options.start.is_none() && !below.is_zero() && read_ts >= below {
@@ -105,17 +107,19 @@ impl Coordinator {
             return Ok(info);
         }
         self.flush().await?;
+        self.check_required().await?;
         self.commit_in_two_phases().await
     }
 
     async fn commit_in_one_batch(self: &Arc<Self>) -> Result<OneBatch, TxnError> {
-        let mut writes = self.state.lock().buffer.writes().to_vec();
+        let mut writes = self.state.lock().writes_to_send();
         let domicile = |w: &BufferedWrite| key::domicile_of(&w.key).ok();
         let Some(first) = writes.first() else { return Ok(OneBatch::Refused) };
         let (record_key, first_domicile) = (first.key.clone(), domicile(first));
         if writes.iter().any(|w| domicile(w) != first_domicile) {
             return Ok(OneBatch::Refused);
         }
+        let required = self.state.lock().required_of_ranges()?;
         // In key order they cost least, here and at each replica.
         writes.sort_unstable_by(|a, b| (&a.key, a.sequence).cmp(&(&b.key, b.sequence)));
         let mut is_reordered = !writes.is_sorted_by_key(|w| w.sequence);
@@ -163,7 +167,9 @@ impl Coordinator {
             };
             // The reads first, or they would find what this batch writes.
             let reads_sent = reads.len();
-            let requests = writes.iter().map(BufferedWrite::request).chain([Request::EndTxn(end)]);
+            let requests = writes.iter().map(BufferedWrite::request);
+            let requests =
+                requests.chain(required.iter().map(Requirement::presence)).chain([Request::EndTxn(end)]);
             let result = self.send(header, reads.into_iter().chain(requests).collect()).await;
             drop(gate);
             if matches!(&result, Err(e) if e.kind() == ErrorKind::Ambiguous) {
@@ -175,6 +181,9 @@ impl Coordinator {
                 Err(mut error) => {
                     self.undecided(&error);
                     if let KvError::ConditionFailed(failed) = &mut error {
+                        if let Some(missing) = required.iter().find(|r| r.key == failed.key) {
+                            return Err(missing.failure());
+                        }
                         if std::mem::take(&mut is_reordered) {
                             // Of several that fail the client hears of the first in its own order.
                             writes.sort_unstable_by_key(|w| w.sequence);
@@ -199,7 +208,8 @@ impl Coordinator {
                 }
                 return Ok(OneBatch::Committed(CommitInfo { commit_ts, one_phase, domiciles: 1 }));
             }
-            let laid = reply.replies.iter().skip(reads_sent).filter(|r| r.reply.is_some()).count();
+            let of_writes = reply.replies.iter().skip(reads_sent).take(writes.len());
+            let laid = of_writes.filter(|r| r.reply.is_some()).count();
             let (must_move, can_take_reads) = {
                 let state = &mut *self.state.lock();
                 state.phase = Phase::Active;

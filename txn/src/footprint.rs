@@ -1,7 +1,7 @@
 //! Where a transaction may have locks, and in which domiciles it has a record.
 
 use crate::spans::SpanSet;
-use kv::{DomicileId, Key, Span, key};
+use kv::{DomicileId, Key, Span, key, mvcc::LockStrength};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Bytes of lock spans per domicile; then they are condensed, so that a transaction of any size has bounded memory and a
@@ -29,7 +29,7 @@ pub(crate) struct Footprint {
     /// it may still be on its way.
     pub end_sent: bool,
     /// Keys whose locks only the memory of a leaseholder holds.
-    unreplicated: BTreeSet<Key>,
+    unreplicated: BTreeMap<Key, LockStrength>,
 }
 
 impl Footprint {
@@ -48,23 +48,31 @@ impl Footprint {
         self.domiciles.is_empty()
     }
     /// Unreplicated locks were granted.
-    pub fn granted(&mut self, keys: impl IntoIterator<Item = Key>) {
-        for key in keys {
-            if self.unreplicated.len() < UNREPLICATED_MAX {
-                self.unreplicated.insert(key);
+    pub fn granted(&mut self, locks: impl IntoIterator<Item = (Key, LockStrength)>) {
+        for (key, strength) in locks {
+            if let Some(held) = self.unreplicated.get_mut(&key) {
+                *held = held.strongest(strength);
+            } else if self.unreplicated.len() < UNREPLICATED_MAX {
+                self.unreplicated.insert(key, strength);
             }
         }
     }
-    /// Intents were laid, which outlive the leaseholder.
-    pub fn laid<'a>(&mut self, keys: impl IntoIterator<Item = &'a Key>) {
-        for key in keys {
-            if self.unreplicated.is_empty() {
-                return;
+
+    /// Intents were laid, which outlive the leaseholder. A lock that is stronger than its intent is still needed.
+    pub fn laid<'a>(&mut self, intents: impl IntoIterator<Item = (&'a Key, LockStrength)>) {
+        for (key, strength) in intents {
+            if self.unreplicated.get(key).is_some_and(|held| strength.covers(*held)) {
+                self.unreplicated.remove(key);
             }
-            self.unreplicated.remove(key);
         }
     }
-    pub fn unreplicated(&self) -> &BTreeSet<Key> {
+
+    /// Whether writes were sent to the domicile of `key`.
+    pub fn has_intents_near(&self, key: &Key) -> bool {
+        key::domicile_of(key).is_ok_and(|id| self.domiciles.get(&id).is_some_and(|d| d.has_intents))
+    }
+
+    pub fn unreplicated(&self) -> &BTreeMap<Key, LockStrength> {
         &self.unreplicated
     }
     /// Where locks may be besides at `written`.

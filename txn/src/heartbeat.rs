@@ -7,9 +7,9 @@
 
 use crate::{coordinator::Coordinator, state::Phase};
 use kv::{
-    BatchRequest, DomicileId, KvError, Reply, Request,
+    BatchRequest, DomicileId, Key, KvError, Reply, Request,
     mvcc::LockStrength,
-    request::{Get, HeartbeatTxn, WaitPolicy},
+    request::{Get, HeartbeatTxn, Presence, PresenceKind, WaitPolicy},
     transaction::{HEARTBEAT_EXPIRY_MS, HEARTBEAT_INTERVAL_MS, LOCK_AGAIN_INTERVAL_MS},
 };
 use std::sync::Arc;
@@ -57,9 +57,9 @@ impl Coordinator {
             if matches!(state.phase, Phase::Aborted(_) | Phase::Ended) {
                 return false;
             }
-            let lock = LockStrength::Exclusive as i32;
-            let keys = state.footprint.unreplicated().iter();
-            let requests: Vec<_> = keys.map(|k| Request::Get(Get { key: k.clone(), lock })).collect();
+            let locks = state.footprint.unreplicated().iter();
+            let requests: Vec<_> =
+                locks.map(|(key, strength)| lock_request(key.clone(), *strength)).collect();
             if requests.is_empty() {
                 return true;
             }
@@ -117,5 +117,13 @@ impl Coordinator {
             state.write_ts.forward(record.write_ts); // a reader may have pushed it
         }
         Ok(())
+    }
+}
+
+/// The request that takes a lock again. For KEY SHARE it must not read the value, or it would push the writers of the row.
+fn lock_request(key: Key, strength: LockStrength) -> Request {
+    match strength {
+        LockStrength::KeyShare => Request::Presence(Presence { key, kind: PresenceKind::Lock as i32 }),
+        _ => Request::Get(Get { key, lock: strength as i32 }),
     }
 }

@@ -4,6 +4,7 @@
 //! ```text
 //! Db / Transaction     what SQL sessions and background jobs call
 //!   read, write        requests of a statement; buffer: its writes, sent together with the commit
+//!   presence           reads that ask only whether a key has a value: the parents of foreign keys
 //!   sequence           savepoints: sequence numbers that were undone
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
@@ -28,6 +29,7 @@ pub mod entropy;
 pub mod error;
 mod footprint;
 mod heartbeat;
+mod presence;
 mod read;
 pub mod recover;
 mod refresh;
@@ -47,6 +49,7 @@ pub use cost::{Cost, Measure, RegionCost};
 pub use db::{Db, DbOptions};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use error::{TxnError, TxnErrorKind};
+pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use remote::{LocalCells, RemoteCells};
 pub use route::{Distributor, RouteOptions};

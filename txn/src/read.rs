@@ -3,20 +3,24 @@
 use crate::{
     TxnError,
     coordinator::{Coordinator, REFRESHES_MAX},
+    spans::SpanSet,
 };
 use kv::{
-    BatchReply, Bytes, Header, Key, KvError, Reply, Request, Span,
+    BatchReply, Header, Key, KvError, Reply, Request, Span,
     mvcc::LockStrength,
     reply::{GetReply, Row},
     request::{ColumnIds, Get, Scan, WaitPolicy},
 };
 use std::sync::Arc;
 
+/// Keys or spans that one batch of reads names at most.
+pub(crate) const READS_MAX: usize = 50_000;
+
 /// How a span is read.
 #[derive(Clone, Debug)]
 pub struct ScanOptions {
     pub reverse: bool,
-    /// `Exclusive` locks each row that is returned (FOR UPDATE).
+    /// The lock that is taken on each row that is returned.
     pub lock: LockStrength,
     pub wait: WaitPolicy,
     /// Rows at most; 0: no limit.
@@ -89,25 +93,33 @@ impl Coordinator {
             return Err(TxnError::ReadOnly);
         }
         // What this transaction has written and not sent yet is nobody else's business.
-        let (mut found, sequence) = {
+        let (own, sequence) = {
             let state = self.state.lock();
             state.usable()?;
             let sequence = state.sequences.read_at();
             (keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>(), sequence)
         };
-        if found.iter().all(Option::is_none) {
+        if own.iter().all(Option::is_none) {
             return self.get_at_ranges(keys, lock, wait, sequence, values).await;
         }
-        let unknown: Vec<Key> =
-            keys.iter().zip(&found).filter(|(_, f)| f.is_none()).map(|(k, _)| k.clone()).collect();
-        let read = self.get_at_ranges(&unknown, lock, wait, sequence, values).await?;
-        let mut read = read.into_iter();
-        let reply = |found: Option<Option<Bytes>>| match found {
-            Some(value) => Some(GetReply { value, skipped: false }),
-            None => read.next(),
+
+        let asked: Vec<usize> = {
+            let state = self.state.lock();
+            (0..keys.len()).filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock)).collect()
         };
-        Ok(found.drain(..).filter_map(reply).collect())
+        let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
+        let read = self.get_at_ranges(&asked_keys, lock, wait, sequence, values).await?;
+
+        let mut replies: Vec<_> =
+            own.iter().map(|own| GetReply { value: own.clone().flatten(), skipped: false }).collect();
+        for (at, reply) in asked.into_iter().zip(read) {
+            if own[at].is_none() || reply.skipped {
+                replies[at] = reply;
+            }
+        }
+        Ok(replies)
     }
+
     /// Reads keys at their ranges, which show own writes up to `sequence`.
     pub async fn get_at_ranges(
         self: &Arc<Self>,
@@ -120,6 +132,7 @@ impl Coordinator {
         if keys.is_empty() {
             return Ok(Vec::new());
         }
+        let lock = self.state.lock().strength(lock);
         let requests = keys.iter().map(|k| Request::Get(Get { key: k.clone(), lock: lock as i32 })).collect();
         let locking = lock != LockStrength::None;
         let limits = BatchLimits { values, ..BatchLimits::default() };
@@ -137,23 +150,66 @@ impl Coordinator {
         }
         Ok(replies)
     }
+
     pub async fn scan(self: &Arc<Self>, span: Span, options: ScanOptions) -> Result<ScanPage, TxnError> {
-        let request =
-            Request::Scan(Scan { span: span.clone(), reverse: options.reverse, lock: options.lock as i32 });
-        let ScanOptions { keys_max, bytes_max, values, .. } = options;
-        let limits = BatchLimits { keys_max, bytes_max, values };
         let sequence = self.state.lock().sequences.read_at();
         if self.state.lock().buffer.touches(&span, sequence) {
             self.flush().await?;
         }
-        let locking = options.lock != LockStrength::None;
-        let reply = self.read(vec![request], limits, locking, options.wait, sequence).await?;
-        match reply.replies.into_iter().next().and_then(|r| r.reply) {
+        let mut pages = self.scan_at_ranges(vec![span], options, sequence).await?;
+        pages.pop().ok_or_else(|| KvError::bug("a scan was not answered").into())
+    }
+
+    pub async fn scan_many(
+        self: &Arc<Self>,
+        spans: &[Span],
+        options: ScanOptions,
+    ) -> Result<Vec<ScanPage>, TxnError> {
+        if spans.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (asked, unreached) = spans.split_at(spans.len().min(READS_MAX));
+
+        let mut covered = SpanSet::new(usize::MAX);
+        asked.iter().for_each(|span| covered.insert(span.clone()));
+        let (sequence, is_written) = {
+            let state = self.state.lock();
+            let sequence = state.sequences.read_at();
+            let mut seen = state.buffer.writes().iter().filter(|w| w.sequence <= sequence);
+            (sequence, seen.any(|w| covered.covers(&Span::point(w.key.clone()))))
+        };
+        if is_written {
+            self.flush().await?;
+        }
+
+        // Only a span with an end can be resumed.
+        let asked = asked.iter().map(|span| Span::new(span.start.clone(), span.end_key())).collect();
+        let mut pages = self.scan_at_ranges(asked, options, sequence).await?;
+        pages.extend(unreached.iter().map(|span| ScanPage { rows: Vec::new(), resume: Some(span.clone()) }));
+        Ok(pages)
+    }
+
+    async fn scan_at_ranges(
+        self: &Arc<Self>,
+        spans: Vec<Span>,
+        options: ScanOptions,
+        sequence: u32,
+    ) -> Result<Vec<ScanPage>, TxnError> {
+        let ScanOptions { reverse, lock, wait, keys_max, bytes_max, values } = options;
+        let lock = self.state.lock().strength(lock);
+        let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
+        let limits = BatchLimits { keys_max, bytes_max, values };
+
+        let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, sequence).await?;
+        let pages = reply.replies.into_iter().map(|r| match r.reply {
             Some(Reply::Scan(scan)) => Ok(ScanPage { rows: scan.rows, resume: scan.resume }),
             _ => Err(KvError::bug("a scan was not answered by rows").into()),
-        }
+        });
+        pages.collect()
     }
-    async fn read(
+
+    /// Sends reads until they are answered at the read timestamp, and notes what they have read and locked.
+    pub async fn read(
         self: &Arc<Self>,
         requests: Vec<Request>,
         limits: BatchLimits,
@@ -214,19 +270,29 @@ impl Coordinator {
                     false => Span::new(span.start, resume.start.clone()),
                 };
             }
-            state.statement_reads.insert(span);
+            match (request, &reply.reply) {
+                (Request::Presence(_), Some(Reply::Get(got))) if got.value.is_some() => {
+                    state.statement_presences.insert(span);
+                }
+                _ => state.statement_reads.insert(span),
+            }
         }
     }
 }
 
 /// The keys that locking reads have locked.
-fn locked_keys(requests: &[Request], reply: &BatchReply) -> Vec<Key> {
+fn locked_keys(requests: &[Request], reply: &BatchReply) -> Vec<(Key, LockStrength)> {
     let mut keys = Vec::with_capacity(requests.len());
     for (request, reply) in requests.iter().zip(&reply.replies) {
         match (request, &reply.reply) {
-            (Request::Get(get), Some(Reply::Get(got))) if !got.skipped => keys.push(get.key.clone()),
-            (Request::Scan(_), Some(Reply::Scan(page))) => {
-                keys.extend(page.rows.iter().map(|row| row.key.clone()));
+            (Request::Get(get), Some(Reply::Get(got))) if !got.skipped => {
+                keys.push((get.key.clone(), get.lock()));
+            }
+            (Request::Presence(asked), Some(Reply::Get(got))) if got.value.is_some() => {
+                keys.push((asked.key.clone(), LockStrength::KeyShare));
+            }
+            (Request::Scan(scan), Some(Reply::Scan(page))) => {
+                keys.extend(page.rows.iter().map(|row| (row.key.clone(), scan.lock())));
             }
             _ => {}
         }

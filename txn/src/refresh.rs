@@ -33,28 +33,28 @@ impl Coordinator {
     /// `Restart` with `cause` if something that was read has changed since.
     pub async fn refresh_to(&self, at: Timestamp, cause: KvError) -> Result<(), TxnError> {
         let _alone = self.read_gate.write().await;
-        let (spans, from, header) = {
+        let (refreshes, header) = {
             let mut state = self.state.lock();
             state.usable()?;
             if state.read_ts >= at {
                 return Ok(());
             }
-            let spans = state.read_spans();
-            if spans.is_empty() {
+            let refreshes = state.refreshes();
+            if refreshes.is_empty() {
                 state.read_ts = at;
                 state.write_ts.forward(at);
                 return Ok(());
             }
-            let mut header = self.header(&state, state.sequences.read_at(), WaitPolicy::Block)?;
+            // A refresh passes own intents whatever their sequence; with 0 a follower may serve it.
+            let mut header = self.header(&state, 0, WaitPolicy::Block)?;
             if let Some(txn) = &mut header.txn {
                 txn.read_ts = at;
                 txn.write_ts.forward(at);
             }
-            (spans, state.read_ts, header)
+            (refreshes, header)
         };
-        for lot in spans.chunks(REFRESH_SPANS_MAX) {
-            let requests =
-                lot.iter().map(|span| Request::Refresh(Refresh { span: span.clone(), from })).collect();
+        for lot in refreshes.chunks(REFRESH_SPANS_MAX) {
+            let requests = lot.iter().cloned().map(Request::Refresh).collect();
             if let Err(error) = self.refresh_lot(&header, requests).await {
                 return Err(match error.kind() {
                     ErrorKind::RestartTxn | ErrorKind::Reject

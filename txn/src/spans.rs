@@ -49,6 +49,16 @@ impl SpanSet {
         self.bytes = 0;
         self.condensed = false;
     }
+
+    /// Moves all spans of `other`, which has the same bound, into this set.
+    pub fn append(&mut self, other: &mut SpanSet) {
+        if self.is_empty() {
+            return std::mem::swap(self, other);
+        }
+        other.iter().for_each(|span| self.insert(span));
+        other.clear();
+    }
+
     pub fn covers(&self, span: &Span) -> bool {
         self.at_or_before(&span.start).is_some_and(|s| s.contains_span(span))
     }

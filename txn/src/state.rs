@@ -2,12 +2,12 @@
 
 use crate::{
     TxnError,
-    buffer::WriteBuffer,
+    buffer::{BufferedWrite, WriteBuffer},
     footprint::Footprint,
     sequence::{Savepoint, Sequences},
     spans::SpanSet,
 };
-use kv::{BatchReply, Bytes, KvError, Timestamp, Txn, TxnId};
+use kv::{BatchReply, Bytes, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
 use tokio::time::{Duration, Instant};
 
 /// Bytes of read spans of one transaction; then they are condensed.
@@ -49,9 +49,9 @@ pub(crate) enum Phase {
     Ended,
 }
 
-/// A key at which nothing may be.
+/// A key that must be free, or must have a value, when its statement ends.
 #[derive(Clone, Debug)]
-pub(crate) struct Absence {
+pub(crate) struct Requirement {
     pub key: kv::Key,
     /// The caller's; comes back with `ConditionFailed`.
     pub tag: u64,
@@ -70,10 +70,17 @@ pub(crate) struct State {
     pub sequences: Sequences,
     pub buffer: WriteBuffer,
     /// Keys that must be free at the end of the statement.
-    pub absences: Vec<Absence>,
+    pub absences: Vec<Requirement>,
+    /// Keys that must have a value then.
+    pub required: Vec<Requirement>,
     /// What earlier statements have read, and what the current one has.
     pub reads: SpanSet,
     pub statement_reads: SpanSet,
+    /// The same for keys of which only their presence was read.
+    pub presences: SpanSet,
+    pub statement_presences: SpanSet,
+    /// Whether all cells know the strengths below `Exclusive`.
+    pub has_weak_locks: bool,
     pub statement_start: Savepoint,
     pub footprint: Footprint,
     pub heartbeats: bool,
@@ -95,8 +102,12 @@ impl State {
             sequences: Sequences::default(),
             buffer: WriteBuffer::default(),
             absences: Vec::new(),
+            required: Vec::new(),
             reads: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
+            presences: SpanSet::new(READ_SPANS_BYTES_MAX),
+            statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
+            has_weak_locks: false,
             statement_start: Savepoint { sequence: 0 },
             footprint: Footprint::default(),
             heartbeats: false,
@@ -153,19 +164,43 @@ impl State {
     pub fn begin_statement(&mut self) {
         self.sequences.step();
         self.statement_start = self.sequences.savepoint();
-        if self.reads.is_empty() {
-            std::mem::swap(&mut self.reads, &mut self.statement_reads);
-        } else {
-            self.statement_reads.iter().for_each(|s| self.reads.insert(s));
-            self.statement_reads.clear();
-        }
+        self.reads.append(&mut self.statement_reads);
+        self.presences.append(&mut self.statement_presences);
     }
+
+    /// The strength that a range is asked for.
+    pub fn strength(&self, wanted: LockStrength) -> LockStrength {
+        if self.has_weak_locks || wanted == LockStrength::None { wanted } else { LockStrength::Exclusive }
+    }
+
+    /// Whether a key with a buffered write must be locked at its range: its writer may hold only NO KEY UPDATE.
+    pub fn needs_upgrade(&self, key: &kv::Key, wanted: LockStrength) -> bool {
+        self.has_weak_locks
+            && wanted == LockStrength::Exclusive
+            && self.footprint.unreplicated().get(key) != Some(&wanted)
+    }
+
+    /// The requests that prove at a later timestamp all that was read.
+    pub fn refreshes(&self) -> Vec<Refresh> {
+        let refresh = |span, presence_only| Refresh { span, from: self.read_ts, presence_only };
+        let reads = self.read_spans().into_iter().map(|span| refresh(span, false));
+        let presences = self.presences.iter().chain(self.statement_presences.iter());
+        reads.chain(presences.map(|span| refresh(span, true))).collect()
+    }
+
+    /// The buffered writes, without those that nothing can see any more.
+    pub fn writes_to_send(&mut self) -> Vec<BufferedWrite> {
+        self.buffer.drop_overwritten(self.statement_start.sequence);
+        self.buffer.writes().to_vec()
+    }
+
     pub fn read_spans(&self) -> Vec<kv::Span> {
         self.reads.iter().chain(self.statement_reads.iter()).collect()
     }
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.buffer.truncate_after(savepoint.sequence);
         self.absences.retain(|a| a.sequence <= savepoint.sequence);
+        self.required.retain(|r| r.sequence <= savepoint.sequence);
         self.sequences.rollback_to(savepoint);
         if matches!(self.phase, Phase::FlushIncomplete) {
             self.phase = Phase::Active;
@@ -174,7 +209,9 @@ impl State {
     /// Whether nothing was read that a refresh would have to prove: a range may then move the read timestamp by itself,
     /// if the request is the only one under way.
     pub fn may_forward(&self) -> bool {
-        self.reads.is_empty() && self.statement_reads.is_empty()
+        [&self.reads, &self.statement_reads, &self.presences, &self.statement_presences]
+            .iter()
+            .all(|set| set.is_empty())
     }
     /// Learns from a reply how far the writes were pushed, and the reads moved.
     pub fn absorb(&mut self, reply: &BatchReply, forwarded: bool) {

@@ -1,7 +1,7 @@
 //! The handle of a transaction: cheap to clone, usable from several tasks at once.
 
 use crate::{
-    CommitInfo, Measure, Savepoint, ScanOptions, ScanPage, TxnError, TxnErrorKind, buffer::WriteKind,
+    CommitInfo, Hold, Measure, Savepoint, ScanOptions, ScanPage, TxnError, TxnErrorKind, buffer::WriteKind,
     coordinator::Coordinator, read::Values,
 };
 use kv::{
@@ -34,6 +34,10 @@ impl Transaction {
     /// All reads are as of this; it moves up when a refresh allows.
     pub fn read_ts(&self) -> Timestamp {
         self.inner.state.lock().read_ts
+    }
+    /// Where the transaction would commit now; after its commit, where it did.
+    pub fn write_ts(&self) -> Timestamp {
+        self.inner.state.lock().write_ts
     }
     pub fn is_read_only(&self) -> bool {
         self.inner.is_read_only()
@@ -92,15 +96,44 @@ impl Transaction {
         let strength = lock.map_or(LockStrength::None, |_| LockStrength::Exclusive);
         self.inner.get_many(keys, strength, lock.unwrap_or(WaitPolicy::Block), values).await
     }
-    /// Which keys have a value; the values stay where they are. With `lock`, locks all of them first.
+
+    /// Locks the keys with `strength` (also those that are absent), then reads what is wanted of their values.
+    pub async fn lock_many(
+        &self,
+        keys: &[Key],
+        values: Values,
+        strength: LockStrength,
+        wait: WaitPolicy,
+    ) -> Result<Vec<GetReply>, TxnError> {
+        self.inner.get_many(keys, strength, wait, values).await
+    }
+
+    /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
+    pub fn allow_weak_locks(&self) {
+        self.inner.state.lock().has_weak_locks = true;
+    }
+
+    /// Which keys have a value, after all own writes including those of the current statement. The transaction commits only
+    /// where the answers still hold. It does not conflict with writers that overwrite a value.
+    pub async fn hold_present(&self, keys: &[Key], hold: Hold) -> Result<Vec<bool>, TxnError> {
+        self.inner.are_present(keys, hold.into()).await
+    }
+
+    /// Which keys have a value; the values stay where they are. With `lock`, locks all of them against other writers first.
     pub async fn are_there(&self, keys: &[Key], lock: bool) -> Result<Vec<bool>, TxnError> {
-        let strength = if lock { LockStrength::Exclusive } else { LockStrength::None };
+        let strength = if lock { LockStrength::NoKeyUpdate } else { LockStrength::None };
         let got = self.inner.get_many(keys, strength, WaitPolicy::Block, Values::None).await?;
         Ok(got.into_iter().map(|g| g.value.is_some()).collect())
     }
     /// One page of a span of one domicile. Without limits all of it comes in one page (if the server agrees).
     pub async fn scan(&self, span: Span, options: ScanOptions) -> Result<ScanPage, TxnError> {
         self.inner.scan(span, options).await
+    }
+
+    /// One page for each of many sorted, disjoint spans of one domicile, in one round trip for each range (if not in reverse).
+    /// The limits bound all pages together; a span that was not finished or not reached has `resume`.
+    pub async fn scan_many(&self, spans: &[Span], options: ScanOptions) -> Result<Vec<ScanPage>, TxnError> {
+        self.inner.scan_many(spans, options).await
     }
 
     /// Writes a value whatever is there. Buffered; sent when the buffer is full, at `flush`, or with the commit.
@@ -146,6 +179,14 @@ impl Transaction {
     pub async fn require_absent(&self, key: impl Into<Key>, tag: u64) -> Result<(), TxnError> {
         self.inner.require_absent(key.into(), tag).await
     }
+
+    /// Demands that `key` has a value when the statement ends. Else `ConditionFailed` with `tag` comes from `end_statement` or
+    /// `commit`, or from here once there are many. It waits for a deleter and takes no lock, so it suits a statement that commits
+    /// right away; it costs no round trip if the key lies in a range to which that commit writes.
+    pub async fn require_present(&self, key: impl Into<Key>, tag: u64) -> Result<(), TxnError> {
+        self.inner.require_present(key.into(), tag).await
+    }
+
     /// The region of whoever runs this transaction; empty: not known.
     pub fn gateway_region(&self) -> &str {
         &self.inner.services.gateway_region
@@ -173,6 +214,12 @@ impl Transaction {
         self.inner.state.lock().sequences.step();
         Ok(())
     }
+
+    /// Later reads of the current statement see all that was written until now. Unlike `step` it sends nothing.
+    pub fn see_own_writes(&self) {
+        self.inner.state.lock().sequences.step();
+    }
+
     /// After a `Restart` error within a statement of which no row has reached the client: undoes the statement's writes,
     /// forgets its reads, and moves what earlier statements have read to where the new attempt must read.
     ///
@@ -186,6 +233,7 @@ impl Transaction {
             let start = state.statement_start;
             state.rollback_to(start);
             state.statement_reads.clear();
+            state.statement_presences.clear();
             state.usable()?;
         }
         let at = retry_at.max(self.inner.state.lock().write_ts);
@@ -223,7 +271,10 @@ impl Transaction {
     }
 
     pub fn savepoint(&self) -> Savepoint {
-        self.inner.state.lock().sequences.savepoint()
+        let mut state = self.inner.state.lock();
+        let savepoint = state.sequences.savepoint();
+        state.buffer.mark_savepoint(savepoint.sequence);
+        savepoint
     }
     /// Undoes all writes since the savepoint, which stays. Locks are kept until the end. Mends a failed flush.
     ///
@@ -234,8 +285,10 @@ impl Transaction {
         state.rollback_to(savepoint);
         state.usable()
     }
-    /// Forgets a savepoint. Costs nothing and cannot fail; here so that callers read well.
-    pub fn release(&self, _savepoint: Savepoint) {}
+    /// Forgets a savepoint of this transaction, once at most: values that only it could bring back need not be sent.
+    pub fn release(&self, savepoint: Savepoint) {
+        self.inner.state.lock().buffer.release_savepoint(savepoint.sequence);
+    }
 
     /// The commit must lie below `at`: the earliest expiry of the descriptor leases used. The lowest of all calls counts.
     pub fn set_commit_below(&self, at: Timestamp) {

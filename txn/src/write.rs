@@ -5,7 +5,7 @@ use crate::{
     buffer::{BufferedWrite, WriteKind},
     coordinator::{Coordinator, REFRESHES_MAX},
     read::Values,
-    state::{Absence, Phase},
+    state::{Phase, Requirement},
 };
 use kv::{Bytes, Key, KvError, Span, mvcc::LockStrength, request::WaitPolicy};
 use std::{collections::BTreeMap, sync::Arc};
@@ -34,7 +34,7 @@ impl Coordinator {
             let state = &mut *self.state.lock();
             state.usable()?;
             let sequence = state.sequences.next();
-            state.absences.push(Absence { key, tag, sequence });
+            state.absences.push(Requirement { key, tag, sequence });
             state.absences.len() >= ABSENCES_MAX
         };
         if many { self.check_absences().await } else { Ok(()) }
@@ -58,7 +58,7 @@ impl Coordinator {
                 Some(None) => false,
                 None => true,
             });
-            if let Some(Absence { key, tag, .. }) = own {
+            if let Some(Requirement { key, tag, .. }) = own {
                 return Err(TxnError::ConditionFailed { tag, key });
             }
             (open, sequence)
@@ -68,7 +68,7 @@ impl Coordinator {
             self.get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, sequence, Values::None).await?;
         let taken = open.drain(..).zip(found).find(|(_, reply)| reply.value.is_some());
         match taken {
-            Some((Absence { key, tag, .. }, _)) => Err(TxnError::ConditionFailed { tag, key }),
+            Some((Requirement { key, tag, .. }, _)) => Err(TxnError::ConditionFailed { tag, key }),
             None => Ok(()),
         }
     }
@@ -76,6 +76,11 @@ impl Coordinator {
     /// are looked at under locks, which keep them so.
     pub async fn end_statement(self: &Arc<Self>) -> Result<(), TxnError> {
         self.check_absences().await?;
+        self.check_conditions().await?;
+        self.check_required().await
+    }
+
+    async fn check_conditions(self: &Arc<Self>) -> Result<(), TxnError> {
         let (open, sequence) = {
             let state = self.state.lock();
             state.usable()?;
@@ -101,7 +106,7 @@ impl Coordinator {
             let unknown = unknown.filter(|w| !found.contains_key(&w.sequence));
             let (writes, keys): (Vec<u32>, Vec<Key>) = unknown.map(|w| (w.sequence, w.key.clone())).unzip();
             let read = self
-                .get_at_ranges(&keys, LockStrength::Exclusive, WaitPolicy::Block, sequence, values)
+                .get_at_ranges(&keys, LockStrength::NoKeyUpdate, WaitPolicy::Block, sequence, values)
                 .await?;
             found.extend(writes.into_iter().zip(read.into_iter().map(|reply| reply.value)));
         }
@@ -128,7 +133,7 @@ impl Coordinator {
             if state.buffer.is_empty() {
                 return Ok(());
             }
-            let writes = state.buffer.writes().to_vec();
+            let writes = state.writes_to_send();
             for w in &writes {
                 state.footprint.lock(Span::point(w.key.clone()), true);
             }
@@ -140,7 +145,8 @@ impl Coordinator {
         guard.armed = false;
         let state = &mut *self.state.lock();
         state.buffer.sent(newest(&writes));
-        state.footprint.laid(writes.iter().map(|w| &w.key));
+        let (put, delete) = (state.strength(LockStrength::NoKeyUpdate), LockStrength::Exclusive);
+        state.footprint.laid(writes.iter().map(|w| (&w.key, w.kind.value().map_or(delete, |_| put))));
         Ok(())
     }
     async fn send_writes(&self, writes: &[BufferedWrite]) -> Result<(), TxnError> {

@@ -1,8 +1,8 @@
 //! The lock table of one range: who holds which key, and who waits for it, in order.
 //!
 //! ```text
-//! key -> holder?   a transaction; unreplicated locks exist only here, intents are put here when someone meets them
-//!        queue     requests by sequence number (of arrival in the range); the lowest active one is next
+//! key -> holders   transactions; unreplicated locks exist only here, intents are put here when someone meets them
+//!        queue     requests by sequence number (of arrival in the range); `lock_entry` says who is next
 //! ```
 //! A request that has waited keeps its place until it has the lock or gives up. While it runs (or waits for its turn) it
 //! is *active*: those behind it stay behind. While it waits at another key it is not, so that places alone never close
@@ -10,10 +10,10 @@
 //!
 //! Plain reads wait for intents only and have no turn: all of them go when the intent is gone or above them.
 
+pub use super::lock_entry::{Asker, Turn, Want};
+use super::lock_entry::{Entry, Waiter};
 use crate::mvcc::{Conflict, Holder};
-use kv::{
-    Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, mvcc::LockStrength, reply::TxnReply,
-};
+use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -31,91 +31,6 @@ pub const UNREPLICATED_MAX: usize = 100_000;
 /// Finished transactions that are remembered, so that their other intents need no question.
 const FINISHED_MAX: usize = 1_024;
 
-/// What a request wants of a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Want {
-    /// To read at a timestamp (uncertainty limit included), without a lock.
-    Read(Timestamp),
-    /// To write or lock.
-    Write,
-}
-
-/// Who asks.
-#[derive(Clone, Copy, Debug)]
-pub struct Asker {
-    /// Of arrival in the range; kept over retries.
-    pub sequence: u64,
-    pub txn: Option<TxnId>,
-}
-
-/// What a waiter finds when it looks.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Turn {
-    /// Try again now.
-    Go,
-    /// A lock is held. `generation` changes with each holder.
-    Held { holder: Holder, generation: u64 },
-    /// The lock is free and another request is next.
-    Behind { generation: u64 },
-}
-
-struct Waiter {
-    asker: Asker,
-    want: Want,
-    active: bool,
-    wake: Arc<Notify>,
-}
-
-#[derive(Default)]
-struct Entry {
-    holder: Option<Holder>,
-    generation: u64,
-    queue: BTreeMap<u64, Waiter>,
-}
-
-impl Entry {
-    fn blocks(&self, asker: Asker, want: Want) -> Option<Turn> {
-        if let Some(holder) = &self.holder
-            && Some(holder.txn_id) != asker.txn
-        {
-            let held = match want {
-                Want::Write => true,
-                Want::Read(at) => holder.strength == LockStrength::Intent && holder.timestamp <= at,
-            };
-            if held {
-                return Some(Turn::Held { holder: holder.clone(), generation: self.generation });
-            }
-        }
-        // The holder itself never waits for those who wait for it.
-        if want == Want::Write
-            && !(self.holder.is_some() && self.holder.as_ref().map(|h| h.txn_id) == asker.txn)
-        {
-            let before = self.queue.range(..asker.sequence).find(|(_, w)| w.active && w.want == Want::Write);
-            if before.is_some_and(|(_, w)| w.asker.txn.is_none() || w.asker.txn != asker.txn) {
-                return Some(Turn::Behind { generation: self.generation });
-            }
-        }
-        None
-    }
-    /// Wakes all reads and the first request that may have its turn.
-    fn wake(&self) {
-        let mut first = true;
-        for waiter in self.queue.values() {
-            match waiter.want {
-                Want::Read(_) => waiter.wake.notify_one(),
-                Want::Write if first && waiter.active => {
-                    first = false;
-                    waiter.wake.notify_one();
-                }
-                Want::Write => {}
-            }
-        }
-    }
-    fn is_idle(&self) -> bool {
-        self.queue.is_empty() && self.holder.as_ref().is_none_or(|h| h.replicated)
-    }
-}
-
 #[derive(Default)]
 struct State {
     entries: BTreeMap<Key, Entry>,
@@ -126,21 +41,25 @@ struct State {
 }
 
 impl State {
-    fn set_holder(&mut self, key: &Key, holder: Option<Holder>) {
+    /// Changes the entry of `key` if there is one, keeps the counts right, and forgets what nobody needs.
+    fn change(&mut self, key: &Key, change: impl FnOnce(&mut Entry)) {
         let Some(entry) = self.entries.get_mut(key) else { return };
-        let was = entry.holder.as_ref().is_some_and(|h| !h.replicated);
-        let is = holder.as_ref().is_some_and(|h| !h.replicated);
-        if entry.holder.as_ref().map(|h| h.txn_id) != holder.as_ref().map(|h| h.txn_id) {
-            entry.generation += 1;
+        let (locks, waiters) = (entry.locks.len(), entry.queue.len());
+        change(entry);
+        self.unreplicated = self.unreplicated + entry.locks.len() - locks;
+        self.waiters = self.waiters + entry.queue.len() - waiters;
+
+        if entry.queue.is_empty() {
+            entry.intent = None;
+            if entry.locks.is_empty() {
+                self.entries.remove(key);
+            }
         }
-        entry.holder = holder;
-        self.unreplicated = self.unreplicated + usize::from(is) - usize::from(was);
     }
-    fn remove_if_idle(&mut self, key: &Key) {
-        if self.entries.get(key).is_some_and(Entry::is_idle) {
-            self.set_holder(key, None);
-            self.entries.remove(key);
-        }
+
+    fn change_or_add(&mut self, key: &Key, change: impl FnOnce(&mut Entry)) {
+        self.entries.entry(key.clone()).or_default();
+        self.change(key, change);
     }
 }
 
@@ -173,13 +92,13 @@ impl LockTable {
             return None;
         }
         let state = self.state.lock();
-        match state.entries.get(key)?.blocks(asker, want)? {
+        match state.entries.get(key)?.turn(asker, want) {
             Turn::Go => None,
-            Turn::Held { holder, .. } => Some(Conflict { key: key.clone(), holder: Some(holder) }),
-            Turn::Behind { .. } => Some(Conflict { key: key.clone(), holder: None }),
+            Turn::Held(holder) => Some(Conflict { key: key.clone(), holder: Some(holder) }),
+            Turn::Behind => Some(Conflict { key: key.clone(), holder: None }),
         }
     }
-    /// Takes a place in the queue of the conflict's key, and notes the holder that was met there.
+    /// Takes a place in the queue of the conflict's key, and notes the intent that was met there.
     ///
     /// # Errors
     /// `Overloaded` at [`WAITERS_MAX`].
@@ -195,14 +114,14 @@ impl LockTable {
                 let text = format!("{WAITERS_MAX} requests wait for locks of this range");
                 return Err(KvError::Overloaded(Message::new(text)));
             }
-            let entry = state.entries.entry(conflict.key.clone()).or_default();
-            let waiter = Waiter { asker, want, active: true, wake: wake.clone() };
-            if entry.queue.insert(asker.sequence, waiter).is_none() {
-                state.waiters += 1;
-            }
-            if let Some(holder) = &conflict.holder {
-                state.set_holder(&conflict.key, Some(holder.clone()));
-            }
+
+            // The holder may have ended since it was met, and then nobody would wake this request.
+            let intent =
+                conflict.holder.clone().filter(|h| h.replicated && !state.finished.contains_key(&h.txn_id));
+            state.change_or_add(&conflict.key, |entry| {
+                entry.queue.insert(asker.sequence, Waiter { asker, want, active: true, wake: wake.clone() });
+                entry.intent = intent.or(entry.intent.take());
+            });
             Ok(())
         })?;
         Ok(Place { table: self.clone(), key: conflict.key.clone(), asker, wake })
@@ -214,27 +133,22 @@ impl LockTable {
             return;
         }
         self.with(|state| {
-            match state.entries.get(key) {
-                // An unreplicated lock never hides the intent of the same transaction.
-                Some(e)
-                    if !holder.replicated && e.holder.as_ref().is_some_and(|h| h.txn_id == holder.txn_id) =>
-                {
-                    return;
-                }
-                Some(_) => {}
-                None if holder.replicated || state.unreplicated >= UNREPLICATED_MAX => return,
-                None => {
-                    state.entries.insert(key.clone(), Entry::default());
-                }
+            if holder.replicated {
+                return state.change(key, |entry| entry.lay(holder));
             }
-            state.set_holder(key, Some(holder));
-            state.remove_if_idle(key);
+
+            // A request may get its turn after its transaction has ended; nobody would release that lock.
+            let has_ended = state.finished.contains_key(&holder.txn_id);
+            let is_upgrade = || state.entries.get(key).is_some_and(|entry| entry.is_held_by(holder.txn_id));
+            if !has_ended && (state.unreplicated < UNREPLICATED_MAX || is_upgrade()) {
+                state.change_or_add(key, |entry| entry.lock(holder));
+            }
         });
     }
     /// The transaction's lock on `key` has ended.
     pub fn release(&self, key: &Key, txn: TxnId) {
         if self.len.load(Ordering::Acquire) != 0 {
-            self.with(|state| Self::release_in(state, key, txn));
+            self.with(|state| state.change(key, |entry| entry.release(txn)));
         }
     }
     /// All locks of the transaction in `span` have ended.
@@ -252,22 +166,13 @@ impl LockTable {
             let keys: Vec<Key> = state
                 .entries
                 .range(span.start.clone()..span.end.clone())
-                .filter(|(_, e)| e.holder.as_ref().is_some_and(|h| h.txn_id == txn))
+                .filter(|(_, e)| e.is_held_by(txn))
                 .map(|(k, _)| k.clone())
                 .collect();
             for key in keys {
-                Self::release_in(state, &key, txn);
+                state.change(&key, |entry| entry.release(txn));
             }
         });
-    }
-    fn release_in(state: &mut State, key: &Key, txn: TxnId) {
-        if state.entries.get(key).is_some_and(|e| e.holder.as_ref().is_some_and(|h| h.txn_id == txn)) {
-            state.set_holder(key, None);
-            if let Some(entry) = state.entries.get(key) {
-                entry.wake();
-            }
-            state.remove_if_idle(key);
-        }
     }
     /// The transaction's intent on `key` has moved up to `at`: reads below it may pass.
     pub fn moved(&self, key: &Key, txn: TxnId, at: Timestamp) {
@@ -276,7 +181,7 @@ impl LockTable {
         }
         self.with(|state| {
             if let Some(entry) = state.entries.get_mut(key)
-                && let Some(holder) = entry.holder.as_mut().filter(|h| h.txn_id == txn)
+                && let Some(holder) = entry.intent.as_mut().filter(|h| h.txn_id == txn)
             {
                 holder.timestamp.forward(at);
                 entry.wake();
@@ -308,11 +213,11 @@ impl LockTable {
         self.with(|state| {
             let keys: Vec<Key> = state.entries.keys().cloned().collect();
             for key in keys {
-                state.set_holder(&key, None);
-                if let Some(entry) = state.entries.get(&key) {
+                state.change(&key, |entry| {
+                    entry.intent = None;
+                    entry.locks.clear();
                     entry.queue.values().for_each(|w| w.wake.notify_one());
-                }
-                state.remove_if_idle(&key);
+                });
             }
         });
     }
@@ -322,17 +227,14 @@ impl LockTable {
             let moved = state.entries.split_off(key);
             for entry in moved.values() {
                 state.waiters -= entry.queue.len();
-                state.unreplicated -= usize::from(entry.holder.as_ref().is_some_and(|h| !h.replicated));
+                state.unreplicated -= entry.locks.len();
             }
             moved
         });
         right.with(|state| {
             for (key, entry) in moved {
                 entry.queue.values().for_each(|w| w.wake.notify_one());
-                if entry.holder.as_ref().is_some_and(|h| !h.replicated) {
-                    state.entries.insert(key.clone(), Entry::default());
-                    state.set_holder(&key, entry.holder);
-                }
+                state.change_or_add(&key, |new| new.locks = entry.locks);
             }
         });
     }
@@ -355,15 +257,15 @@ impl std::fmt::Display for LockTable {
         let state = self.state.lock();
         for (key, entry) in &state.entries {
             write!(f, "{}", String::from_utf8_lossy(key))?;
-            match &entry.holder {
-                None => write!(f, " free")?,
-                Some(h) => {
-                    let kind = if h.replicated { "intent" } else { "lock" };
-                    write!(f, " {kind} of {}", h.txn_id)?;
-                }
+            if entry.holders().next().is_none() {
+                write!(f, " free")?;
+            }
+            for h in entry.holders() {
+                let kind = if h.replicated { "intent" } else { "lock" };
+                write!(f, " {kind} of {}", h.txn_id)?;
             }
             for (sequence, w) in &entry.queue {
-                let want = if w.want == Want::Write { 'w' } else { 'r' };
+                let want = if matches!(w.want, Want::Lock(_)) { 'w' } else { 'r' };
                 write!(f, " {want}{sequence}{}", if w.active { "" } else { "-" })?;
             }
             writeln!(f)?;
@@ -381,14 +283,26 @@ impl Place {
         let state = self.table.state.lock();
         let Some(entry) = state.entries.get(&self.key) else { return Turn::Go };
         let Some(waiter) = entry.queue.get(&self.asker.sequence) else { return Turn::Go };
-        entry.blocks(self.asker, waiter.want).unwrap_or(Turn::Go)
+        entry.turn(self.asker, waiter.want)
     }
-    /// Whether this is the first that waits: it asks for the holder's fate on behalf of all.
-    pub fn is_first(&self) -> bool {
+
+    /// The transactions that are in the way of `want`, up to `count_max`, the oldest lock first.
+    pub fn blockers(&self, want: Want, count_max: usize) -> Vec<TxnId> {
+        let state = self.table.state.lock();
+        let Some(entry) = state.entries.get(&self.key) else { return Vec::new() };
+        entry.blockers(self.asker, want).map(|holder| holder.txn_id).take(count_max).collect()
+    }
+
+    /// Whether this is the first that waits for `holder`: it asks for the holder's fate on behalf of all.
+    pub fn is_first(&self, holder: TxnId) -> bool {
         let state = self.table.state.lock();
         let Some(entry) = state.entries.get(&self.key) else { return true };
-        entry.queue.iter().find(|(_, w)| w.active).is_none_or(|(s, _)| *s == self.asker.sequence)
+        !entry
+            .queue
+            .range(..self.asker.sequence)
+            .any(|(_, w)| w.active && entry.blocker_of(w) == Some(holder))
     }
+
     /// Waits until something changed at the key.
     pub async fn changed(&self) {
         self.wake.notified().await;
@@ -409,17 +323,13 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.table.with(|state| {
-            let Some(entry) = state.entries.get_mut(&self.key) else { return };
+        let leave = |entry: &mut Entry| {
             if entry.queue.get(&self.asker.sequence).is_some_and(|w| Arc::ptr_eq(&w.wake, &self.wake)) {
                 entry.queue.remove(&self.asker.sequence);
-                if entry.holder.is_none() {
-                    entry.wake();
-                }
-                state.waiters -= 1;
+                entry.wake();
             }
-            state.remove_if_idle(&self.key);
-        });
+        };
+        self.table.with(|state| state.change(&self.key, leave));
     }
 }
 
@@ -427,13 +337,16 @@ impl Drop for Place {
 mod tests {
     use super::*;
     use futures::FutureExt;
+    use kv::mvcc::LockStrength;
+
+    const WRITE: Want = Want::Lock(LockStrength::Exclusive);
 
     fn holder(n: u8, replicated: bool) -> Holder {
         Holder {
             txn_id: TxnId([n; 16]),
             start_ts: Timestamp::new(1, 0),
             timestamp: Timestamp::new(10, 0),
-            strength: if replicated { LockStrength::Intent } else { LockStrength::Exclusive },
+            strength: LockStrength::Exclusive,
             replicated,
         }
     }
@@ -444,8 +357,8 @@ mod tests {
         Key::from_static(b"k")
     }
     fn wait(table: &Arc<LockTable>, asker: Asker) -> Place {
-        let conflict = table.conflict(&key(), asker, Want::Write).expect("locked");
-        table.enqueue(&conflict, asker, Want::Write).unwrap()
+        let conflict = table.conflict(&key(), asker, WRITE).expect("locked");
+        table.enqueue(&conflict, asker, WRITE).unwrap()
     }
 
     #[test]
@@ -453,17 +366,14 @@ mod tests {
         let table = Arc::new(LockTable::default());
         table.acquired(&key(), holder(1, false));
         let (third, second) = (wait(&table, asker(3, 3)), wait(&table, asker(2, 2)));
-        assert!(second.is_first() && !third.is_first());
+        assert!(second.is_first(TxnId([1; 16])) && !third.is_first(TxnId([1; 16])));
         table.release(&key(), TxnId([1; 16]));
         assert_eq!(second.look(), Turn::Go);
-        assert!(matches!(third.look(), Turn::Behind { .. }));
-        assert!(matches!(
-            table.conflict(&key(), asker(9, 9), Want::Write),
-            Some(Conflict { holder: None, .. })
-        ));
+        assert!(matches!(third.look(), Turn::Behind));
+        assert!(matches!(table.conflict(&key(), asker(9, 9), WRITE), Some(Conflict { holder: None, .. })));
         table.acquired(&key(), holder(2, true));
         drop(second);
-        assert!(matches!(third.look(), Turn::Held { holder, .. } if holder.txn_id == TxnId([2; 16])));
+        assert!(matches!(third.look(), Turn::Held(holder) if holder.txn_id == TxnId([2; 16])));
         table.release(&key(), TxnId([2; 16]));
         assert!(third.changed().now_or_never().is_some());
         drop(third);
@@ -493,7 +403,7 @@ mod tests {
         assert!(table.is_empty());
         let conflict = Conflict { key: key(), holder: Some(holder(1, true)) };
         let place = table.enqueue(&conflict, reader, Want::Read(Timestamp::new(20, 0))).unwrap();
-        assert!(matches!(place.look(), Turn::Held { .. }));
+        assert!(matches!(place.look(), Turn::Held(_)));
         table.moved(&key(), TxnId([1; 16]), Timestamp::new(21, 0));
         assert_eq!(place.look(), Turn::Go);
     }
@@ -503,7 +413,7 @@ mod tests {
         let table = Arc::new(LockTable::default());
         table.acquired(&key(), holder(1, false));
         let _second = wait(&table, asker(2, 2));
-        assert!(table.conflict(&key(), asker(3, 1), Want::Write).is_none());
+        assert!(table.conflict(&key(), asker(3, 1), WRITE).is_none());
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! What keeps the requests of one range apart: latches (one request), locks (outlive it), and the timestamp cache.
 
 pub mod latches;
+mod lock_entry;
 pub mod lock_table;
 pub mod pusher;
 pub mod timestamp_cache;
@@ -29,6 +30,8 @@ pub struct Concurrency {
     locks: Arc<LockTable>,
     waits: Waits,
     timestamps: Mutex<TimestampCache>,
+    /// Up to when keys were found to have a value. Only deletions are moved above these reads.
+    presences: Mutex<TimestampCache>,
     tracker: Arc<Tracker>,
     /// Before, locks are granted only to who had them from a former leaseholder.
     locks_from: Mutex<Option<Instant>>,
@@ -42,6 +45,7 @@ impl Concurrency {
             locks: Arc::new(LockTable::default()),
             waits: Waits::default(),
             timestamps: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
+            presences: Mutex::new(TimestampCache::new(Timestamp::ZERO)),
             tracker: Arc::new(Tracker::default()),
             locks_from: Mutex::default(),
         })
@@ -51,6 +55,7 @@ impl Concurrency {
     pub fn on_lease_start(&self, start: Timestamp, read_summary: Option<Timestamp>) {
         let closed = start.max(read_summary.unwrap_or(Timestamp::ZERO));
         self.timestamps.lock().reset(closed);
+        self.presences.lock().reset(closed);
         self.tracker.restore(closed);
     }
     /// Another replica held the lease until just now: its transactions may still hold locks that are known nowhere.
@@ -82,7 +87,8 @@ impl Concurrency {
     /// this lease, and as what was closed. Ask after `check_lease` has stopped granting the lease (transfer), or under a
     /// latch over the span (split).
     pub fn read_summary(&self) -> Timestamp {
-        self.timestamps.lock().max().max(self.tracker.closed())
+        let present = self.presences.lock().max();
+        self.timestamps.lock().max().max(present).max(self.tracker.closed())
     }
     /// The closed timestamp for the next command (see `Tracker::closed_target`): ask while giving the command its lease
     /// index, under the same lock, and put it in the command.
@@ -104,6 +110,9 @@ impl Concurrency {
     }
     pub(crate) fn timestamps(&self) -> &Mutex<TimestampCache> {
         &self.timestamps
+    }
+    pub(crate) fn presences(&self) -> &Mutex<TimestampCache> {
+        &self.presences
     }
     pub(crate) fn tracker(&self) -> &Arc<Tracker> {
         &self.tracker

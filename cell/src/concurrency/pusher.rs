@@ -38,7 +38,7 @@ pub trait Pusher: Send + Sync {
     /// # Errors
     /// Some may be left; calling it again is harmless.
     async fn resolve(&self, spans: Vec<Span>, txn_id: TxnId, record: &TxnReply) -> Result<(), KvError>;
-    /// Registers that `waiter` waits for `holder`, and looks whether that closes a circle: its members, the victim (the
+    /// Registers that `waiter` waits for `holders`, and looks whether that closes a circle: its members, the victim (the
     /// youngest) first. Each member finds the same victim, which acts when it looks itself.
     ///
     /// # Errors
@@ -47,7 +47,7 @@ pub trait Pusher: Send + Sync {
         &self,
         waiter: TxnId,
         start: Timestamp,
-        holder: TxnId,
+        holders: &[TxnId],
     ) -> Result<Option<Vec<TxnId>>, KvError>;
     /// Says that `waiter` waits no more. Best effort.
     async fn forget(&self, waiter: TxnId, start: Timestamp);
@@ -73,9 +73,9 @@ impl Pusher for SenderPusher {
         &self,
         waiter: TxnId,
         start: Timestamp,
-        holder: TxnId,
+        holders: &[TxnId],
     ) -> Result<Option<Vec<TxnId>>, KvError> {
-        Ok(deadlock::look(&*self.sender, waiter, start, &[holder]).await?.map(|circle| circle.members))
+        Ok(deadlock::look(&*self.sender, waiter, start, holders).await?.map(|circle| circle.members))
     }
     async fn forget(&self, waiter: TxnId, start: Timestamp) {
         deadlock::forget(&*self.sender, waiter, start).await;

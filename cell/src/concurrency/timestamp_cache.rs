@@ -146,7 +146,8 @@ impl TimestampCache {
     /// The lowest timestamp at which `txn` may write `key`, if it would write at `at`.
     pub fn forward_write(&self, key: &[u8], at: Timestamp, txn: Option<TxnId>) -> Timestamp {
         let mark = self.lookup(key);
-        if mark.txn.is_some() && mark.txn == txn { at } else { at.max(mark.at.next()) }
+        // An own mark hides the lower marks of others, and lies above `at` after a refresh that failed at another range.
+        if mark.txn.is_some() && mark.txn == txn { at.max(mark.at) } else { at.max(mark.at.next()) }
     }
     /// Nothing above it was read.
     pub fn max(&self) -> Timestamp {

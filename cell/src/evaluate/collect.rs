@@ -2,7 +2,7 @@
 
 use super::{Evaluator, Stop};
 use crate::mvcc::collect::garbage;
-use kv::{KvError, Reply, reply::DoneReply, request::Collect};
+use kv::{KvError, Reply, mvcc::LockStrength, reply::DoneReply, request::Collect};
 
 /// Versions that one command removes; the sender comes again for the rest.
 pub const DELETES_MAX: usize = 2_000;
@@ -14,7 +14,7 @@ impl Evaluator<'_> {
             return Err(KvError::invalid(text).into());
         }
         let found = garbage(&self.workspace, &r.span, r.below, DELETES_MAX, usize::MAX)
-            .map_err(|e| self.stop(e, false))?;
+            .map_err(|e| self.stop(e, LockStrength::None))?;
         self.workspace.remove(&found.deletes, found.bytes);
         self.out.collect_below = Some(r.below);
         Ok(Reply::Done(DoneReply::default()))

@@ -215,9 +215,11 @@ pub fn earlier_commit(input: &super::Input<'_>, batch: &BatchRequest, end: &EndT
     for request in batch.iter() {
         replies.push(ReplyUnion::from(match request {
             // What it has read was proved with the commit.
-            Request::Put(_) | Request::Delete(_) | Request::ConditionalPut(_) | Request::Refresh(_) => {
-                Reply::Done(DoneReply::default())
-            }
+            Request::Put(_)
+            | Request::Delete(_)
+            | Request::ConditionalPut(_)
+            | Request::Refresh(_)
+            | Request::Presence(_) => Reply::Done(DoneReply::default()),
             Request::EndTxn(_) => Reply::Txn(one_phase_reply(at, txn.epoch)),
             Request::Increment(r) => {
                 let found = read::version_at(input.reader, &r.key, at).map_err(Evaluator::bad_row)?;

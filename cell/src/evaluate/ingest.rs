@@ -16,7 +16,7 @@ use crate::{concurrency::lock_table::Want, mvcc::Walk};
 use kv::{
     KvError, Reply,
     command::{Keyspace, WriteIter},
-    mvcc,
+    mvcc::{self, LockStrength::Exclusive},
     reply::{Contested, IngestReply},
     request::Ingest,
 };
@@ -34,7 +34,7 @@ impl Evaluator<'_> {
         let mut walk = Walk::new(reader, &r.span);
         // Who has locked a key and found nothing there will write without looking again.
         let has_locks = !self.input.locks.is_empty();
-        if !has_locks && walk.is_free().map_err(|e| self.stop(e, true))? {
+        if !has_locks && walk.is_free().map_err(|e| self.stop(e, Exclusive))? {
             self.workspace.put_versions(&r.versions, count);
             return Ok(Reply::Ingest(IngestReply { contested }));
         }
@@ -43,16 +43,17 @@ impl Evaluator<'_> {
             let (key, _) = mvcc::split_version_key(write.key).map_err(Self::bad_row)?;
             let (key, value) = (r.versions.slice_ref(key), write.value.unwrap_or_default());
             if has_locks
-                && let Some(conflict) = self.input.locks.conflict(&key, self.input.asker, Want::Write)
+                && let Some(conflict) =
+                    self.input.locks.conflict(&key, self.input.asker, Want::Lock(Exclusive))
             {
-                return Err(Stop::Conflict { conflicts: vec![conflict], want: Want::Write });
+                return Err(Stop::Conflict { conflicts: vec![conflict], want: Want::Lock(Exclusive) });
             }
-            let found = walk.find(&key).map_err(|e| self.stop(e, true))?;
+            let found = walk.find(&key).map_err(|e| self.stop(e, Exclusive))?;
             let mut is_contested = found.lock.is_some();
             let mut other = None;
             if let Some((newest, _)) = found.newest.filter(|(ts, _)| *ts >= at) {
                 is_contested |= newest > at;
-                if let Some(there) = walk.version(&key, at).map_err(|e| self.stop(e, true))? {
+                if let Some(there) = walk.version(&key, at).map_err(|e| self.stop(e, Exclusive))? {
                     let same = mvcc::encode_version(there.as_deref()) == value;
                     if !same {
                         (is_contested, other) = (true, Some(there.unwrap_or_default()));

@@ -14,6 +14,7 @@ pub mod collect;
 mod lookup;
 mod push_txn;
 mod read;
+mod presence;
 pub mod record;
 mod resolve;
 mod write;
@@ -32,6 +33,7 @@ use kv::{
     BatchRequest, Header, Key, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus,
     command::WriteBatch,
     error::{Message, TxnRetry, UncertainRead, WriteTooOld},
+    mvcc::LockStrength,
     reply::{RangeInfoReply, ReplyUnion, TxnReply},
     request::WaitPolicy,
 };
@@ -69,9 +71,9 @@ pub struct Input<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockChange {
     /// An unreplicated lock is taken.
-    Locked(Key),
+    Locked(Key, LockStrength),
     /// An intent lies at the timestamp.
-    Intent(Key, Timestamp),
+    Intent(Key, Timestamp, LockStrength),
     /// The transaction holds nothing in the span any more.
     Released(Span, TxnId),
     /// Its intent has moved up.
@@ -88,6 +90,10 @@ pub struct Evaluation {
     pub replies: Vec<ReplyUnion>,
     /// What was read at the batch's read timestamp.
     pub reads: Vec<Span>,
+    /// Where keys were found to have a value then, and nothing else was read of them.
+    pub presences: Vec<Span>,
+    /// The first locks for which rows were left out (SKIP LOCKED).
+    pub skipped: Vec<Conflict>,
     /// Where the transaction would commit now.
     pub write_ts: Timestamp,
     pub locks: Vec<LockChange>,
@@ -141,7 +147,7 @@ struct Evaluator<'a> {
 const AHEAD_MIN: usize = 16;
 
 /// The keys of a batch that only writes rows, and may commit with them, each once, in key order with their places in the batch: its
-/// requests do not see each other, for the end looks at no row. `None` for any other batch.
+/// requests do not see each other, for the end looks at no row, and presence reads look at others. `None` for any other batch.
 fn distinct_writes(batch: &BatchRequest) -> Option<Vec<(&Key, usize)>> {
     let writes = batch.requests.len() - usize::from(end_txn::commit_of(batch).is_some());
     let mut keys = Vec::with_capacity(writes);
@@ -150,6 +156,7 @@ fn distinct_writes(batch: &BatchRequest) -> Option<Vec<(&Key, usize)>> {
             Request::Put(r) => keys.push((&r.key, index)),
             Request::Delete(r) => keys.push((&r.key, index)),
             Request::ConditionalPut(r) => keys.push((&r.key, index)),
+            Request::Presence(_) => {}
             _ => return None,
         }
     }
@@ -211,6 +218,7 @@ impl<'a> Evaluator<'a> {
         match request {
             Request::Get(r) => self.get(r),
             Request::Scan(r) => self.scan(r),
+            Request::Presence(r) => self.presence(index, r),
             Request::Refresh(r) => self.refresh(r),
             Request::Put(r) => self.put(index, &r.key, Some(r.value.clone()), r.sequence),
             Request::Delete(r) => self.put(index, &r.key, None, r.sequence),
@@ -252,13 +260,14 @@ impl<'a> Evaluator<'a> {
     fn bad_row(error: impl std::fmt::Display) -> Stop {
         KvError::Corrupt(Message::new(error.to_string())).into()
     }
-    /// What to do about a failure of a read (`locking`: or of a write).
-    fn stop(&self, error: MvccError, locking: bool) -> Stop {
+    /// What to do about a failure of a request that needs a lock of `strength`.
+    fn stop(&self, error: MvccError, strength: LockStrength) -> Stop {
         let input = self.input;
         match error {
             MvccError::Conflict(conflicts) => {
                 let limit = input.read_ts.max(input.uncertainty_limit);
-                let want = if locking { Want::Write } else { Want::Read(limit) };
+                let is_locked = conflicts.first().is_some_and(|first| first.forbids(strength));
+                let want = if is_locked { Want::Lock(strength) } else { Want::Read(limit) };
                 Stop::Conflict { conflicts, want }
             }
             MvccError::Uncertain(at) if input.can_forward && at > input.now => Stop::Later(at),

@@ -4,7 +4,7 @@ use super::{Evaluator, LockChange, Stop};
 use crate::{
     concurrency::lock_table::Want,
     mvcc::{
-        Conflict, MvccError, read, resolve,
+        Conflict, MvccError, ReadAt, presence, read, resolve,
         scan::{self, ScanLocks},
     },
 };
@@ -15,33 +15,73 @@ use kv::{
     reply::{DoneReply, GetReply, ScanReply},
     request::{Get, Refresh, Scan},
 };
+use std::cell::RefCell;
 
-impl Evaluator<'_> {
-    /// Whether the read locks: only a transaction can hold a lock.
-    fn locks(&self, strength: i32) -> bool {
-        strength != LockStrength::None as i32 && self.input.txn.is_some()
+/// Skipped locks that one batch reports at most, so that the executor can ask whether their holders live.
+const SKIPPED_MAX: usize = 256;
+
+impl<'a> Evaluator<'a> {
+    /// The lock that a read takes: only a transaction can hold one, and an unknown strength counts as the strongest.
+    fn strength(&self, asked: i32) -> LockStrength {
+        match self.input.txn {
+            Some(_) => LockStrength::try_from(asked).unwrap_or(LockStrength::Exclusive),
+            None => LockStrength::None,
+        }
     }
-    fn lock_in_memory(&self, key: &Key) -> Option<Conflict> {
-        self.input.locks.conflict(key, self.input.asker, Want::Write)
+
+    /// A lock that keeps the value must read the newest one. KEY SHARE reads as a plain read does.
+    fn read_under(&self, strength: LockStrength) -> ReadAt<'a> {
+        self.read_at(strength.covers(LockStrength::Share))
+    }
+
+    /// What is in the way of a lock of `strength`, besides what its read meets in the store.
+    pub(super) fn lock_conflict(
+        &self,
+        key: &Key,
+        strength: LockStrength,
+    ) -> Result<Option<Conflict>, MvccError> {
+        let Some(txn) = self.input.txn.filter(|_| strength != LockStrength::None) else { return Ok(None) };
+        let in_memory = self.input.locks.conflict(key, self.input.asker, Want::Lock(strength));
+        if in_memory.is_some() || strength != LockStrength::KeyShare {
+            return Ok(in_memory);
+        }
+
+        let intent = presence::deleting_intent(&self.workspace, key, txn.id)?;
+        Ok(intent.map(|lock| Conflict::with_intent(key, &lock)).transpose()?)
+    }
+
+    /// As `lock_conflict`. A row that was deleted after the read timestamp cannot be locked: that is `TooOld`.
+    fn row_conflict(&self, key: &Key, strength: LockStrength) -> Result<Option<Conflict>, MvccError> {
+        let conflict = self.lock_conflict(key, strength)?;
+        if conflict.is_none() && strength == LockStrength::KeyShare {
+            presence::is_present(&self.workspace, key, &self.read_at(true))?;
+        }
+        Ok(conflict)
+    }
+
+    /// Whether the row is left out. An intent that allows the lock is no reason for that.
+    fn leaves_out(&self, conflict: &Conflict, strength: LockStrength) -> bool {
+        self.skips() && (strength == LockStrength::None || conflict.forbids(strength))
     }
 
     pub(super) fn get(&mut self, r: &Get) -> Result<Reply, Stop> {
-        let locking = self.locks(r.lock);
-        let held = if locking { self.lock_in_memory(&r.key) } else { None };
-        let found = match held {
+        let strength = self.strength(r.lock);
+        let found = self.row_conflict(&r.key, strength).and_then(|held| match held {
             Some(conflict) => Err(MvccError::Conflict(vec![conflict])),
-            None => read::get(&self.workspace, &r.key, &self.read_at(locking)),
-        };
+            None => read::get(&self.workspace, &r.key, &self.read_under(strength)),
+        });
         let value = match found {
             Ok(value) => value,
-            Err(MvccError::Conflict(_)) if self.skips() => {
+            Err(MvccError::Conflict(met)) if met.iter().all(|c| self.leaves_out(c, strength)) => {
+                met.iter().for_each(|conflict| note_skipped(&mut self.out.skipped, conflict));
                 return Ok(Reply::Get(GetReply { value: None, skipped: true }));
             }
-            Err(e) => return Err(self.stop(e, locking)),
+            Err(e) => return Err(self.stop(e, strength)),
         };
+
         self.out.reads.push(kv::Span::point(r.key.clone()));
-        if locking {
-            self.out.locks.push(LockChange::Locked(r.key.clone()));
+        if strength != LockStrength::None {
+            self.out.locks.push(LockChange::Locked(r.key.clone(), strength));
         }
         if let Some(value) = &value {
             self.limits.admit(r.key.len() + value.len());
@@ -54,21 +94,33 @@ impl Evaluator<'_> {
     }
 
     pub(super) fn scan(&mut self, r: &Scan) -> Result<Reply, Stop> {
-        let locking = self.locks(r.lock);
+        let strength = self.strength(r.lock);
         let mut limits = self.limits;
-        let held = |key: &Key| self.lock_in_memory(key);
+        let skipped = RefCell::new(std::mem::take(&mut self.out.skipped));
+        let skip = |conflict: &Conflict| {
+            let is_left_out = self.leaves_out(conflict, strength);
+            if is_left_out {
+                note_skipped(&mut skipped.borrow_mut(), conflict);
+            }
+            is_left_out
+        };
+        let held = |key: &Key| self.row_conflict(key, strength);
         let ended = |id| self.input.locks.finished(id);
-        let locks = ScanLocks { skip: self.skips(), held: &held, ended: &ended };
+        let locks = ScanLocks { skip: &skip, held: &held, ended: &ended };
         let mut scanned =
-            scan::scan(&self.workspace, &r.span, r.reverse, &self.read_at(locking), &mut limits, &locks)
-                .map_err(|e| self.stop(e, locking))?;
+            scan::scan(&self.workspace, &r.span, r.reverse, &self.read_under(strength), &mut limits, &locks)
+                .map_err(|e| self.stop(e, strength))?;
         self.limits = limits;
+        self.out.skipped = skipped.into_inner();
+
         let read = resolve::scanned_part(&r.span, scanned.resume.as_ref(), r.reverse);
         if read.is_point() || read.start < read.end {
             self.out.reads.push(read);
         }
-        if locking {
-            self.out.locks.extend(scanned.rows.iter().map(|row| LockChange::Locked(row.key.clone())));
+        if strength != LockStrength::None {
+            self.out
+                .locks
+                .extend(scanned.rows.iter().map(|row| LockChange::Locked(row.key.clone(), strength)));
         }
         if !self.input.header.shows_values() {
             scanned.rows.iter_mut().for_each(|row| row.value = Bytes::new());
@@ -78,8 +130,9 @@ impl Evaluator<'_> {
 
     pub(super) fn refresh(&mut self, r: &Refresh) -> Result<Reply, Stop> {
         let txn = self.txn()?;
-        let changed = resolve::changed_between(&self.workspace, &r.span, r.from, self.input.read_ts, txn.id)
-            .map_err(|e| self.stop(e, false))?;
+        let find = if r.presence_only { presence::gone_between } else { resolve::changed_between };
+        let changed = find(&self.workspace, &r.span, r.from, self.input.read_ts, txn.id)
+            .map_err(|e| self.stop(e, LockStrength::None))?;
         if let Some((key, at)) = changed {
             return Err(KvError::TxnRetry(TxnRetry {
                 retry_at: self.input.read_ts.max(at),
@@ -88,7 +141,15 @@ impl Evaluator<'_> {
             })
             .into());
         }
-        self.out.reads.push(r.span.clone());
+
+        let proved = if r.presence_only { &mut self.out.presences } else { &mut self.out.reads };
+        proved.push(r.span.clone());
         Ok(Reply::Done(DoneReply::default()))
+    }
+}
+
+fn note_skipped(skipped: &mut Vec<Conflict>, conflict: &Conflict) {
+    if skipped.len() < SKIPPED_MAX {
+        skipped.push(conflict.clone());
     }
 }

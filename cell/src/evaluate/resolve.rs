@@ -4,6 +4,7 @@ use super::{Evaluator, LockChange, Stop};
 use crate::mvcc::resolve::{self, Outcome};
 use kv::{
     KvError, Reply, Span, TxnId, TxnStatus,
+    mvcc::LockStrength,
     reply::{DoneReply, TxnReply},
     request::ResolveIntent,
 };
@@ -18,7 +19,7 @@ impl Evaluator<'_> {
         let outcome =
             Outcome { txn_id, status, commit_ts: r.commit_ts, epoch: r.epoch, ignored: r.ignored.clone() };
         let resolved = resolve::resolve(&mut self.workspace, &r.span, &outcome, &mut self.resolves_left)
-            .map_err(|e| self.stop(e, true))?;
+            .map_err(|e| self.stop(e, LockStrength::Exclusive))?;
         let count = resolved.keys.len() as u64;
         if status == TxnStatus::Pending {
             let moved = resolved.keys.into_iter().map(|k| LockChange::Moved(k, txn_id, r.commit_ts));

@@ -8,38 +8,47 @@ use crate::{
 use kv::{
     Bytes, Key, KvError, Reply, Span,
     error::{ConditionFailed, Message},
+    mvcc::LockStrength::{self, NoKeyUpdate},
     reply::{DoneReply, IncrementReply},
     request::{ConditionalPut, Increment},
 };
 
 impl Evaluator<'_> {
     /// What the request numbered `index` finds at its key.
-    fn load(&mut self, index: usize, key: &Key) -> Result<KeyState, Stop> {
-        if let Some(conflict) = self.input.locks.conflict(key, self.input.asker, Want::Write) {
-            return Err(Stop::Conflict { conflicts: vec![conflict], want: Want::Write });
+    fn load(&mut self, index: usize, key: &Key, strength: LockStrength) -> Result<KeyState, Stop> {
+        let want = Want::Lock(strength);
+        if let Some(conflict) = self.input.locks.conflict(key, self.input.asker, want) {
+            return Err(Stop::Conflict { conflicts: vec![conflict], want });
         }
         if let Some(state) = self.ahead.get_mut(index).and_then(Option::take) {
             return Ok(state);
         }
-        KeyState::load(&self.workspace, key).map_err(|e| self.stop(e, true))
+        KeyState::load(&self.workspace, key).map_err(|e| self.stop(e, strength))
     }
     /// What the request has left if it is the repetition of one that laid an intent. A commit does not take that for its own work: an
     /// intent that it does not know of would be nobody's to resolve.
-    fn repeated(&self, state: &KeyState, sequence: u32) -> Result<Option<Option<Bytes>>, Stop> {
-        match self.input.mode {
-            Mode::Intent => state.written_by(self.input.txn, sequence).map_err(|e| self.stop(e, true)),
-            Mode::Version => Ok(None),
+    fn repeated(&mut self, state: &KeyState, sequence: u32) -> Result<Option<Option<Bytes>>, Stop> {
+        if self.input.mode == Mode::Version {
+            return Ok(None);
         }
+        let written = state.written_by(self.input.txn, sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
+        if written.is_some() {
+            // The answer that said where the intent lies may be lost, and the commit must not lie below it.
+            self.write_ts.forward(state.intent_ts());
+        }
+        Ok(written)
     }
+
     fn store(&mut self, key: &Key, state: KeyState, value: Option<Bytes>, sequence: u32) -> Result<(), Stop> {
         self.out.adds_data |= value.is_some();
+        let strength = LockStrength::of_write(value.as_ref());
         match (self.input.mode, self.input.txn) {
             (Mode::Intent, Some(txn)) => {
                 let write_ts = self.write_ts;
                 let laid = state.put_intent(&mut self.workspace, value, sequence, txn, write_ts);
-                let at = laid.map_err(|e| self.stop(e, true))?;
+                let at = laid.map_err(|e| self.stop(e, strength))?;
                 self.write_ts.forward(at);
-                self.out.locks.push(LockChange::Intent(key.clone(), at));
+                self.out.locks.push(LockChange::Intent(key.clone(), at, strength));
             }
             (Mode::Version, txn) => {
                 let (at, before) = (self.input.write_ts, self.written.contains(key));
@@ -49,7 +58,7 @@ impl Evaluator<'_> {
                     Err(MvccError::TooOld { actual, .. }) if !self.input.can_forward => {
                         return Err(Stop::NotOnePhase(actual.next()));
                     }
-                    Err(e) => return Err(self.stop(e, true)),
+                    Err(e) => return Err(self.stop(e, strength)),
                 }
                 if self.several || names_txn {
                     self.written.insert(key.clone());
@@ -70,17 +79,18 @@ impl Evaluator<'_> {
         value: Option<Bytes>,
         sequence: u32,
     ) -> Result<Reply, Stop> {
-        let state = self.load(index, key)?;
+        let state = self.load(index, key, LockStrength::of_write(value.as_ref()))?;
         self.store(key, state, value, sequence)?;
         Ok(Reply::Done(DoneReply::default()))
     }
 
     pub(super) fn conditional_put(&mut self, index: usize, r: &ConditionalPut) -> Result<Reply, Stop> {
-        let state = self.load(index, &r.key)?;
+        let state = self.load(index, &r.key, NoKeyUpdate)?;
         if self.repeated(&state, r.sequence)? == Some(Some(r.value.clone())) {
             return Ok(Reply::Done(DoneReply::default()));
         }
-        let actual = state.value_before(&self.read_at(true), r.sequence).map_err(|e| self.stop(e, true))?;
+        let actual =
+            state.value_before(&self.read_at(true), r.sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
         if actual != r.expected {
             let failed = ConditionFailed { index: index as u32, key: r.key.clone() };
             return Err(Stop::Failed {
@@ -93,11 +103,12 @@ impl Evaluator<'_> {
     }
 
     pub(super) fn increment(&mut self, index: usize, r: &Increment) -> Result<Reply, Stop> {
-        let state = self.load(index, &r.key)?;
+        let state = self.load(index, &r.key, NoKeyUpdate)?;
         if let Some(value) = self.repeated(&state, r.sequence)? {
             return Ok(Reply::Increment(IncrementReply { value: counter(value.as_ref())? }));
         }
-        let before = state.value_before(&self.read_at(true), r.sequence).map_err(|e| self.stop(e, true))?;
+        let before =
+            state.value_before(&self.read_at(true), r.sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
         let before = counter(before.as_ref())?;
         let Some(value) = before.checked_add(r.by) else {
             let text = format!("counter at {before} moved by {} leaves 64 bits", r.by);

@@ -8,6 +8,7 @@ pub struct Faults {
     read_without_lease: AtomicBool,
     write_below_timestamp_cache: AtomicBool,
     write_below_closed: AtomicBool,
+    delete_below_presence: AtomicBool,
 }
 
 impl Faults {
@@ -22,6 +23,13 @@ impl Faults {
     /// Writes do not look at what is closed, where followers serve reads already.
     pub fn set_write_below_closed(&self, on: bool) {
         self.write_below_closed.store(on, Ordering::Relaxed);
+    }
+    /// Deletions do not look at when their key was found present.
+    pub fn set_delete_below_presence(&self, on: bool) {
+        self.delete_below_presence.store(on, Ordering::Relaxed);
+    }
+    pub(super) fn delete_below_presence(&self) -> bool {
+        self.delete_below_presence.load(Ordering::Relaxed)
     }
     pub(super) fn write_below_closed(&self) -> bool {
         self.write_below_closed.load(Ordering::Relaxed)

@@ -13,6 +13,7 @@ pub mod faults;
 pub mod replica;
 pub mod validate;
 mod wait;
+mod skipped;
 
 use crate::{
     concurrency::{
@@ -58,6 +59,8 @@ pub struct Executor {
     faults: Arc<Faults>,
     /// Numbers the batches by arrival: their order in the queues of locks.
     arrivals: AtomicU64,
+    /// Held while the holders of skipped locks are asked for their fate.
+    asking_skipped: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A batch on its way: what changes from one attempt to the next.
@@ -112,7 +115,15 @@ impl Executor {
         pusher: Arc<dyn Pusher>,
         faults: Arc<Faults>,
     ) -> Arc<Executor> {
-        Arc::new(Executor { replica, concurrency, clock, pusher, faults, arrivals: AtomicU64::new(1) })
+        Arc::new(Executor {
+            replica,
+            concurrency,
+            clock,
+            pusher,
+            faults,
+            arrivals: AtomicU64::new(1),
+            asking_skipped: Arc::default(),
+        })
     }
 
     /// Serves a batch. Cancelling it is safe: what has been proposed goes on by itself.
@@ -260,6 +271,8 @@ impl Executor {
             }
             Ok(evaluation) => {
                 self.note_reads(&evaluation.reads, passage);
+                self.note_presences(&evaluation.presences, passage);
+                self.free_abandoned(&evaluation.skipped);
                 self.finish(passage, lease, guard, tracked, evaluation)
                     .await
                     .map(|r| r.map_err(|()| Again::NeedLease))
@@ -327,7 +340,7 @@ impl Executor {
         if !passage.is_write {
             return Ok(None);
         }
-        let mut at = passage.write_ts;
+        let mut at = self.above_presences(passage);
         if !self.faults.write_below_timestamp_cache() {
             let timestamps = self.concurrency.timestamps().lock();
             for request in passage.batch.iter() {
@@ -358,6 +371,19 @@ impl Executor {
         }
         Ok(Some(tracked))
     }
+
+    /// The write timestamp, moved above the presence reads of the keys that the batch deletes.
+    fn above_presences(&self, passage: &Passage) -> Timestamp {
+        if self.faults.delete_below_presence() {
+            return passage.write_ts;
+        }
+        let presences = self.concurrency.presences().lock();
+        passage.batch.iter().fold(passage.write_ts, |at, request| match request {
+            Request::Delete(r) => presences.forward_write(&r.key, at, passage.asker.txn),
+            _ => at,
+        })
+    }
+
     fn may_follow_writes(passage: &Passage, evaluation: &Evaluation) -> bool {
         passage.can_forward
             && passage.mode == Mode::Intent
@@ -446,6 +472,15 @@ impl Executor {
             let mut timestamps = self.concurrency.timestamps().lock();
             for span in reads {
                 timestamps.add(span, passage.read_ts, passage.asker.txn);
+            }
+        }
+    }
+
+    fn note_presences(&self, spans: &[kv::Span], passage: &Passage) {
+        if !spans.is_empty() {
+            let mut presences = self.concurrency.presences().lock();
+            for span in spans {
+                presences.add(span, passage.read_ts, passage.asker.txn);
             }
         }
     }
@@ -542,7 +577,7 @@ impl Executor {
             || passage.batch.header.timestamp.is_zero() && passage.txn.is_none()
             // Own intents may not have come here yet.
             || passage.txn.as_ref().is_some_and(|t| t.sequence > 0)
-            || !passage.batch.iter().all(|r| matches!(r, Request::Get(_) | Request::Scan(_)))
+            || !passage.batch.iter().all(Request::suits_followers)
         {
             return None;
         }
@@ -559,6 +594,8 @@ impl Executor {
             self.with_input(passage, &*snapshot, None, |input| evaluate::evaluate(input, &passage.batch));
         match evaluated {
             Ok(evaluation) => Some(Ok(self.reply(passage, evaluation.replies, evaluation.write_ts, None))),
+            // A refresh may have failed by an intent that the leaseholder has resolved already.
+            Err(Stop::Failed { error: KvError::TxnRetry(_), .. }) => None,
             Err(Stop::Failed { error, .. }) => Some(Err(error)),
             // An intent below the closed timestamp: the leaseholder knows what to do about it.
             Err(_) => None,
@@ -606,6 +643,7 @@ fn takes_lock(request: &Request) -> bool {
     match request {
         Request::Get(r) => r.lock != LockStrength::None as i32,
         Request::Scan(r) => r.lock != LockStrength::None as i32,
+        Request::Presence(_) => request.is_write(),
         Request::Ingest(_) => true,
         _ => false,
     }
@@ -613,24 +651,18 @@ fn takes_lock(request: &Request) -> bool {
 
 /// Tells the lock table what the batch of `txn` has done.
 fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option<&TxnView>) {
-    let holder = |timestamp, replicated| {
-        txn.map(|t| Holder {
-            txn_id: t.id,
-            start_ts: t.start_ts,
-            timestamp,
-            strength: if replicated { LockStrength::Intent } else { LockStrength::Exclusive },
-            replicated,
-        })
+    let holder = |timestamp, strength, replicated| {
+        txn.map(|t| Holder { txn_id: t.id, start_ts: t.start_ts, timestamp, strength, replicated })
     };
     for change in changes {
         match change {
-            LockChange::Locked(key) => {
-                if let Some(holder) = holder(Timestamp::ZERO, false) {
+            LockChange::Locked(key, strength) => {
+                if let Some(holder) = holder(Timestamp::ZERO, *strength, false) {
                     locks.acquired(key, holder);
                 }
             }
-            LockChange::Intent(key, at) => {
-                if let Some(holder) = holder(*at, true) {
+            LockChange::Intent(key, at, strength) => {
+                if let Some(holder) = holder(*at, *strength, true) {
                     locks.acquired(key, holder);
                 }
             }

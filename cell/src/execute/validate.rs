@@ -80,6 +80,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
     };
     let (start, end) = match request {
         Request::Get(r) => (&r.key, None),
+        Request::Presence(r) => (&r.key, None),
         Request::Put(r) => (&r.key, None),
         Request::Delete(r) => (&r.key, None),
         Request::ConditionalPut(r) => (&r.key, None),
@@ -141,6 +142,8 @@ pub fn latch(request: &Request, range: &RangeDescriptor) -> Option<(Span, Access
         Request::Get(r) if r.lock == LockStrength::None as i32 => Access::Read,
         Request::Scan(r) if r.lock == LockStrength::None as i32 => Access::Read,
         Request::Refresh(_) => Access::Read,
+        // Also with a lock: every request that conflicts with KEY SHARE has a write latch.
+        Request::Presence(_) => Access::Read,
         Request::RegisterWait(_)
         | Request::RangeInfo(_)
         | Request::LookupRange(_)

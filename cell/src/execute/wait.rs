@@ -27,6 +27,8 @@ use tokio::time::Instant;
 const PUSH_AFTER: Duration = Duration::from_millis(50);
 /// How often it asks again.
 const PUSH_EVERY: Duration = Duration::from_millis(250);
+/// Holders of one key through which a circle is looked for. The others move up when these have ended.
+const BLOCKERS_MAX: usize = txn::deadlock::VISITS_MAX / 2;
 
 /// What a look at the holder's fate has brought.
 enum Fate {
@@ -86,23 +88,22 @@ impl super::Executor {
         let header = &passage.batch.header;
         let lock_deadline =
             (header.lock_timeout_ms > 0).then(|| begun + Duration::from_millis(header.lock_timeout_ms));
-        let mut seen = None;
         let mut push_at = begun + PUSH_AFTER;
         let mut last_holder = TxnId::default();
         loop {
             let now = Instant::now();
             let holder = match place.look() {
                 Turn::Go => return Ok(()),
-                Turn::Behind { .. } if header.wait_policy == WaitPolicy::Error as i32 => {
+                Turn::Behind if header.wait_policy == WaitPolicy::Error as i32 => {
                     return Err(conflict_error(place.key(), last_holder, 0));
                 }
-                Turn::Behind { .. } => {
+                Turn::Behind => {
                     // Nobody is told when the next one has taken the lock. From then on it is waited for, and may itself wait for this one.
                     push_at = now + PUSH_AFTER;
                     None
                 }
-                Turn::Held { holder, generation } => {
-                    if seen.replace(generation) != Some(generation) {
+                Turn::Held(holder) => {
+                    if holder.txn_id != last_holder {
                         push_at = now + PUSH_AFTER;
                     }
                     last_holder = holder.txn_id;
@@ -142,8 +143,8 @@ impl super::Executor {
         holder: &Holder,
         want: Want,
     ) -> Result<(), KvError> {
-        if let (Some(txn), Want::Write) = (&passage.txn, want) {
-            match self.pusher.look(txn.id, txn.start_ts, holder.txn_id).await {
+        if let (Some(txn), Want::Lock(_)) = (&passage.txn, want) {
+            match self.pusher.look(txn.id, txn.start_ts, &place.blockers(want, BLOCKERS_MAX)).await {
                 Ok(Some(circle)) if circle.first() == Some(&txn.id) => {
                     let txn_ids = circle.into_iter().map(Executor::id_bytes).collect();
                     return Err(KvError::Deadlock(Deadlock { txn_ids }));
@@ -152,7 +153,7 @@ impl super::Executor {
                 Err(error) => tracing::debug!(%error, "no look for a deadlock"),
             }
         }
-        if want == Want::Write && !place.is_first() {
+        if matches!(want, Want::Lock(_)) && !place.is_first(holder.txn_id) {
             return Ok(());
         }
         if let Err(error) = self.push(passage, conflicts, holder, place.key(), want).await {
@@ -172,7 +173,7 @@ impl super::Executor {
     ) -> Result<Fate, KvError> {
         let (kind, push_to) = match want {
             Want::Read(at) => (PushKind::Timestamp, at),
-            Want::Write => (PushKind::Query, passage.write_ts),
+            Want::Lock(_) => (PushKind::Query, passage.write_ts),
         };
         let record = self
             .pusher
@@ -221,9 +222,13 @@ impl super::Executor {
                 locks.release(&conflict.key, holder.txn_id);
             }
         }
-        // The lock may have become an intent while this request waited.
-        if spans.is_empty() && holder.replicated {
-            spans.extend(conflicts.first().map(|c| Span::point(c.key.clone())));
+        // While this request waited, the lock may have become an intent, or another holder may have moved up.
+        match conflicts.first() {
+            Some(first) if holder.replicated && spans.is_empty() => {
+                spans.push(Span::point(first.key.clone()))
+            }
+            Some(first) if !holder.replicated && ended => locks.release(&first.key, holder.txn_id),
+            _ => {}
         }
         if spans.is_empty() {
             return Ok(());

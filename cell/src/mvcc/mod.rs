@@ -12,6 +12,7 @@
 
 mod ahead;
 pub mod read;
+pub mod presence;
 pub mod collect;
 pub mod resolve;
 pub mod scan;
@@ -82,8 +83,9 @@ pub struct Holder {
     pub start_ts: Timestamp,
     /// Of an intent: where its value would become a version.
     pub timestamp: Timestamp,
+    /// Of an intent: the strength that its writes need.
     pub strength: LockStrength,
-    /// It lies in the store (otherwise only in the lock table).
+    /// It is an intent and lies in the store (otherwise only in the lock table).
     pub replicated: bool,
 }
 
@@ -95,8 +97,7 @@ impl Holder {
             txn_id: lock.txn_id()?,
             start_ts: lock.txn_start,
             timestamp: lock.timestamp,
-            strength: LockStrength::try_from(lock.strength)
-                .map_err(|_| DecodeError::Form { what: "lock strength" })?,
+            strength: if lock.may_delete() { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate },
             replicated: true,
         })
     }
@@ -108,6 +109,21 @@ pub struct Conflict {
     pub key: Key,
     /// `None`: nobody holds the lock, but another request is next in its queue.
     pub holder: Option<Holder>,
+}
+
+impl Conflict {
+    /// The conflict with an intent.
+    ///
+    /// # Errors
+    /// `DecodeError`: the store is corrupt.
+    pub fn with_intent(key: &Key, lock: &LockRecord) -> Result<Conflict, DecodeError> {
+        Ok(Conflict { key: key.clone(), holder: Some(Holder::of_record(lock)?) })
+    }
+
+    /// Whether it stands in the way of a lock of `strength`; if not, it only hides the value from a read.
+    pub fn forbids(&self, strength: LockStrength) -> bool {
+        self.holder.as_ref().is_none_or(|holder| holder.strength.conflicts_with(strength))
+    }
 }
 
 /// Why a key could not be read or written.

@@ -61,10 +61,10 @@ impl Limits {
 
 /// How a scan treats rows that others have locked.
 pub struct ScanLocks<'a> {
-    /// Leaves out rows that are locked by others (SKIP LOCKED).
-    pub skip: bool,
-    /// Asks whether a lock in memory is in the way of locking this row.
-    pub held: &'a dyn Fn(&Key) -> Option<Conflict>,
+    /// Says whether a row that another has locked is left out (SKIP LOCKED).
+    pub skip: &'a dyn Fn(&Conflict) -> bool,
+    /// Asks what else is in the way of locking a row that could be read.
+    pub held: &'a dyn Fn(&Key) -> Result<Option<Conflict>, MvccError>,
     /// How a transaction has ended, if that is known here: its intents are read as what they will become.
     pub ended: &'a dyn Fn(TxnId) -> Option<TxnReply>,
 }
@@ -301,11 +301,11 @@ pub fn scan(
                 value
             }
         };
-        if conflict.is_none() && at.newest && value.is_some() {
-            conflict = (locks.held)(&key);
+        if conflict.is_none() && value.is_some() {
+            conflict = (locks.held)(&key)?;
         }
         if let Some(conflict) = conflict {
-            if locks.skip {
+            if (locks.skip)(&conflict) {
                 continue;
             }
             return Err(MvccError::Conflict(scan.gather(conflict, at)?));
@@ -369,7 +369,7 @@ mod tests {
         let whole = Span::new(key(0), key(1_000));
         let read_ts = Timestamp::new(2, 0);
         let at = ReadAt { read_ts, uncertainty_limit: read_ts, txn: None, newest: false };
-        let locks = ScanLocks { skip: false, held: &|_| None, ended: &|_| None };
+        let locks = ScanLocks { skip: &|_| false, held: &|_| Ok(None), ended: &|_| None };
         for (reverse, near) in [(false, Span::new(key(0), key(100))), (true, Span::new(key(900), key(1_000)))]
         {
             let mut limits = Limits::new(50, 0);

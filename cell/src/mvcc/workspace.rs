@@ -25,7 +25,9 @@ impl<'a> Workspace<'a> {
         }
     }
     pub fn put(&mut self, keyspace: Keyspace, key: &[u8], value: &[u8]) {
-        self.batch.put(keyspace, key, value);
+        if !self.defers(keyspace) {
+            self.batch.put(keyspace, key, value);
+        }
         self.bytes_delta += (key.len() + value.len()) as i64;
         if let Some(overlay) = &mut self.overlay {
             overlay[keyspace as usize]
@@ -40,7 +42,9 @@ impl<'a> Workspace<'a> {
     }
     /// `old_len`: length of the value that goes, for the count of bytes.
     pub fn delete(&mut self, keyspace: Keyspace, key: &[u8], old_len: usize) {
-        self.batch.delete(keyspace, key);
+        if !self.defers(keyspace) {
+            self.batch.delete(keyspace, key);
+        }
         self.bytes_delta -= (key.len() + old_len) as i64;
         if let Some(overlay) = &mut self.overlay {
             overlay[keyspace as usize].insert(Bytes::copy_from_slice(key), None);
@@ -56,12 +60,25 @@ impl<'a> Workspace<'a> {
         self.bytes_delta -= i64::try_from(bytes).unwrap_or(i64::MAX);
     }
     pub fn is_unchanged(&self) -> bool {
-        self.batch.is_empty()
+        self.batch.is_empty() && self.own(Keyspace::Locks).is_none()
     }
     /// The writes, and the bytes that the range gains by them.
-    pub fn into_writes(self) -> (WriteBatch, i64) {
+    pub fn into_writes(mut self) -> (WriteBatch, i64) {
+        for (key, lock) in self.overlay.iter().flat_map(|overlay| &overlay[Keyspace::Locks as usize]) {
+            match lock {
+                Some(lock) => self.batch.put(Keyspace::Locks, key, lock),
+                None => self.batch.delete(Keyspace::Locks, key),
+            }
+        }
         (self.batch, self.bytes_delta)
     }
+
+    /// Whether only the last write of each key goes into the command. An intent holds its history, so n writes of one key
+    /// would cost n * n / 2 values.
+    fn defers(&self, keyspace: Keyspace) -> bool {
+        keyspace == Keyspace::Locks && self.overlay.is_some()
+    }
+
     fn own(&self, keyspace: Keyspace) -> Option<&BTreeMap<Bytes, Option<Bytes>>> {
         self.overlay.as_ref().map(|o| &o[keyspace as usize]).filter(|o| !o.is_empty())
     }

@@ -78,6 +78,12 @@ impl KeyState {
         };
         Ok(lock.history.iter().find(|v| v.sequence == sequence).map(|v| v.value.clone()))
     }
+
+    /// Where the key's intent lies; zero if it has none.
+    pub fn intent_ts(&self) -> Timestamp {
+        self.lock.as_ref().map_or(Timestamp::ZERO, |lock| lock.timestamp)
+    }
+
     /// The value that a write of `sequence` finds: the newest there is.
     ///
     /// # Errors

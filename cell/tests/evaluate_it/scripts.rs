@@ -163,7 +163,11 @@ impl Script {
                     lock: args.lock(),
                 })]
             }
-            "refresh" => vec![Request::Refresh(Refresh { span: span(2, 3), from: args.at("from").unwrap() })],
+            "refresh" => vec![Request::Refresh(Refresh {
+                span: span(2, 3),
+                from: args.at("from").unwrap(),
+                presence_only: false,
+            })],
             "onephase" => {
                 let mut requests = Vec::new();
                 for (n, pair) in w[2..].iter().enumerate() {

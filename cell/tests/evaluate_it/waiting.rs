@@ -413,3 +413,37 @@ async fn a_follower_whose_rows_are_being_replaced_reads_none() {
     range.replica.is_replaced.store(true, Ordering::Relaxed);
     assert!(matches!(read().await, Err(KvError::NotLeaseholder(_))));
 }
+
+#[tokio::test(start_paused = true)]
+async fn sharers_leave_the_queue_together_and_a_writer_keeps_its_turn_before_later_ones() {
+    use LockStrength::{NoKeyUpdate, Share};
+    let range = Arc::new(Range::new());
+    range.one(with_txn(&txn(1, 2)), lock("k")).await.unwrap();
+    let mut waiting = Vec::new();
+    for (n, strength) in [(2, NoKeyUpdate), (3, Share), (4, Share), (5, NoKeyUpdate)] {
+        let request = Request::Get(Get { key: row("k"), lock: strength as i32 });
+        waiting.push(spawn(&range, with_txn(&txn(n, 2)), vec![request]));
+        tokio::task::yield_now().await;
+    }
+
+    for (ends, granted) in [(1, 1), (2, 3), (3, 3), (4, 4)] {
+        end(&range, &txn(ends, 2), &["k"], TxnStatus::Aborted).await;
+        tokio::time::sleep(Duration::from_millis(1)).await; // the paused clock moves when all tasks rest
+        let done: Vec<bool> = waiting.iter().map(JoinHandle::is_finished).collect();
+        assert_eq!(done, [0, 1, 2, 3].map(|at| at < granted), "after the end of {ends}");
+    }
+    for task in waiting {
+        task.await.unwrap().unwrap();
+    }
+}
+
+#[test]
+fn a_command_holds_only_the_last_intent_of_a_key() {
+    let store = MapStore::default();
+    let mut workspace = cell::mvcc::Workspace::new(&store, true);
+    for intent in [b"first", b"later"] {
+        workspace.put(kv::command::Keyspace::Locks, b"k", intent);
+    }
+    let (writes, _) = workspace.into_writes();
+    assert_eq!(writes.iter().map(|write| write.unwrap().value).collect::<Vec<_>>(), [Some(&b"later"[..])]);
+}

@@ -6,6 +6,8 @@
 //! several, one has /D/txn/id          the others' writes as intents; then its own writes as versions with the record
 //! several, or pushed on the way       all as intents; EndTxn is refused, and the coordinator goes on
 //! ```
+//! Keys that must have a value go with the writes of their range. Ranges without writes are asked first, all at once.
+//!
 //! When an answer was lost and another try then comes to nothing, a copy of the first may still be on its way: the commit is
 //! forbidden before the sender hears of it.
 
@@ -73,6 +75,29 @@ impl Distributor {
         Ok(BatchReply { replies: replies.collect(), ..answer.clone() })
     }
 
+    /// Takes out the ranges that are only asked for the presence of keys, and asks them. The answers hold at the read timestamp,
+    /// which the commit must not move afterwards.
+    async fn require_elsewhere(
+        &self,
+        call: &Call,
+        header: &Header,
+        groups: &mut Vec<(Target, Vec<Piece>)>,
+        gathered: &mut Gathered,
+    ) -> Result<(), KvError> {
+        assert!(!header.can_forward_read_ts, "the commit must lie where the keys were found");
+        let asked: Vec<Piece> = groups
+            .extract_if(.., |(_, pieces)| pieces.iter().all(|p| matches!(p.request, Request::Presence(_))))
+            .flat_map(|(_, pieces)| pieces)
+            .collect();
+
+        // The batch holds all writes of the transaction, so no own intent lies there and a follower may answer.
+        let mut header = header.clone();
+        if let Some(txn) = &mut header.txn {
+            txn.sequence = 0;
+        }
+        self.send_pieces(call, &header, asked, gathered).await
+    }
+
     /// `end` becomes what was sent to a range.
     async fn try_commit(
         &self,
@@ -92,6 +117,7 @@ impl Distributor {
                 }
             }
             groups.retain(|(_, pieces)| !pieces.is_empty());
+            self.require_elsewhere(call, &header, &mut groups, &mut gathered).await?;
         }
         let Some(Parts { record_key, others, mut last }) = around_record(&header, &mut groups)? else {
             let pieces = groups.into_iter().flat_map(|(_, pieces)| pieces).collect();
@@ -100,7 +126,8 @@ impl Distributor {
         };
         let header = &Header { can_forward_read_ts: false, ..header };
         let mut locks = SpanSet::new(LOCK_SPANS_BYTES_MAX);
-        others.iter().map(|p| p.request.span()).chain(end.lock_spans.drain(..)).for_each(|s| locks.insert(s));
+        let written = others.iter().filter(|p| p.request.is_write()).map(|p| p.request.span());
+        written.chain(end.lock_spans.drain(..)).for_each(|s| locks.insert(s));
         self.send_pieces(call, header, others, &mut gathered).await?;
         if gathered.head.txn.as_ref().is_some_and(|t| t.write_ts > t.read_ts) {
             for piece in last.extract_if(.., |p| matches!(p.request, Request::EndTxn(_))) {

@@ -23,7 +23,6 @@ use kv::{
     BatchReply, BatchRequest, DomicileDescriptor, DomicileId, Header, KvError, Lease, RangeDescriptor,
     RangeId, Reply, Request, Span, StoreId, Timestamp, WIRE_VERSION,
     error::{ErrorKind, Message},
-    mvcc::LockStrength,
     reply::ScanReply,
 };
 use parking_lot::Mutex;
@@ -238,6 +237,9 @@ impl Distributor {
         }
         let header = &Header { can_forward_read_ts: false, ..header.clone() };
         let mut left = Limits { keys: header.keys_max, bytes: header.bytes_max, met: false };
+        if requests.len() > 1 && requests.iter().all(|r| matches!(r, Request::Scan(s) if !s.reverse)) {
+            return self.send_scans(call, header, requests, left, gathered).await;
+        }
         for (index, request) in requests.iter().enumerate() {
             if !split::is_divisible(request) {
                 if !left.met {
@@ -290,7 +292,7 @@ impl Distributor {
         }
         Ok(())
     }
-    async fn send_to(
+    pub(super) async fn send_to(
         &self,
         call: &Call,
         target: &Target,
@@ -546,12 +548,7 @@ pub(super) fn pieces_of(requests: &[Request]) -> Vec<Piece> {
 
 /// Whether a transaction reads without locks, and nothing that it has written itself.
 fn reads_as_others_do(header: &Header, pieces: &[Piece]) -> bool {
-    let is_plain = |p: &Piece| match &p.request {
-        Request::Get(r) => r.lock == LockStrength::None as i32,
-        Request::Scan(r) => r.lock == LockStrength::None as i32,
-        _ => false,
-    };
-    header.txn.as_ref().is_some_and(|t| t.sequence == 0) && pieces.iter().all(is_plain)
+    header.txn.as_ref().is_some_and(|t| t.sequence == 0) && pieces.iter().all(|p| p.request.suits_followers())
 }
 
 /// A span must lie in one domicile: keys of two never go to one place.
@@ -589,17 +586,17 @@ fn refuse_indivisible(
 }
 
 /// What is left of a batch's limits.
-struct Limits {
+pub(super) struct Limits {
     keys: u64,
     bytes: u64,
-    met: bool,
+    pub met: bool,
 }
 
 impl Limits {
-    fn header(&self, header: &Header) -> Header {
+    pub fn header(&self, header: &Header) -> Header {
         Header { keys_max: self.keys, bytes_max: self.bytes, ..header.clone() }
     }
-    fn take(&mut self, rows: &[kv::reply::Row]) {
+    pub fn take(&mut self, rows: &[kv::reply::Row]) {
         let bytes: usize = rows.iter().map(|r| r.key.len() + r.value.len()).sum();
         for (left, used) in [(&mut self.keys, rows.len() as u64), (&mut self.bytes, bytes as u64)] {
             if *left != 0 {

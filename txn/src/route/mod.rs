@@ -14,6 +14,7 @@ mod distributor;
 mod domicile;
 mod lookup;
 mod retry;
+mod scans;
 mod split;
 
 pub use cache::{CachedRange, RangeCache};

@@ -212,6 +212,53 @@ async fn on_cells_write_skew_does_not_commit() {
     assert_eq!(results.iter().filter(|r| r.is_err()).count(), 1, "{results:?}");
 }
 
+#[tokio::test]
+async fn on_cells_write_skew_does_not_commit_after_a_refresh_that_failed_halfway() {
+    let cells = Cells::start(&[16, 17], 0).await;
+    let db = cells.db();
+    let (x, y, z) = (row(16, 1), row(17, 1), row(17, 2));
+    db.get(x.clone()).await.unwrap(); // the lease begins before the transactions
+    let a = db.begin(TxnOptions::default());
+    a.get_many(&[x.clone(), y.clone()]).await.unwrap();
+
+    let b = db.begin(TxnOptions::default());
+    b.get(x.clone()).await.unwrap();
+    b.put(y, bytes(1)).await.unwrap();
+    b.put(z.clone(), bytes(1)).await.unwrap();
+    b.commit().await.unwrap();
+
+    let savepoint = a.savepoint();
+    assert_eq!(a.get_for_update(z, WaitPolicy::Block).await.unwrap_err().kind(), TxnErrorKind::Restart);
+    a.rollback_to(savepoint).unwrap();
+    a.put(x, bytes(1)).await.unwrap();
+    assert_eq!(a.commit().await.unwrap_err().kind(), TxnErrorKind::Restart);
+}
+
+#[tokio::test]
+async fn on_cells_overwritten_values_are_sent_only_if_a_savepoint_needs_them() {
+    let cells = Cells::start(&[16], 0).await;
+    let db = cells.db();
+    db.get(row(16, 1)).await.unwrap();
+    let txn = db.begin(TxnOptions::default());
+    let mut kept = None;
+    for n in 1..=1_000 {
+        let statement = txn.savepoint();
+        txn.begin_statement();
+        txn.put(row(16, 1), bytes(n)).await.unwrap();
+        txn.release(statement);
+        kept = kept.or((n == 500).then(|| txn.savepoint()));
+    }
+
+    let measure = txn.measure();
+    txn.flush().await.unwrap();
+    assert!(measure.so_far().values().map(|cost| cost.sent_bytes).sum::<u64>() < 10_000);
+    assert_eq!(number(txn.get(row(16, 1)).await.unwrap()), 999, "a statement does not see its own write");
+
+    txn.rollback_to(kept.unwrap()).unwrap();
+    txn.commit().await.unwrap();
+    assert_eq!(number(db.get(row(16, 1)).await.unwrap()), 500);
+}
+
 async fn bank(max_offset_ns: u64, undelivered: u64, unanswered: u64) {
     let cells = Cells::start(&[16, 17], max_offset_ns).await;
     let clean = cells.db();

@@ -30,6 +30,8 @@ enum Fate {
     Late(KvError),
     /// It is carried out, its transaction is finished by others, and the answer is lost.
     Finished,
+    /// It is carried out, and the answer is lost.
+    Unanswered,
 }
 type Judge = Box<dyn FnMut(&BatchRequest) -> Option<Fate> + Send>;
 
@@ -70,6 +72,7 @@ impl CellTransport for Way {
                 self.late.lock().push((store, batch));
                 Err(error)
             }
+            Some(Fate::Unanswered) => self.inner.send(store, batch).await.and(Err(lost())),
             Some(Fate::Finished) => {
                 let txn = batch.header.txn.clone().unwrap();
                 self.inner.send(store, batch).await.unwrap();
@@ -404,4 +407,23 @@ async fn who_finds_no_addressing_row_asks_less_and_less_often() {
     assert!(matches!(result, Err(TxnError::StatementTimeout { .. })), "{result:?}");
     let asked = way.1.load(Ordering::Relaxed);
     assert!((2..20).contains(&asked), "{asked} look-ups in a second");
+}
+
+#[tokio::test]
+async fn an_insert_whose_answer_was_lost_commits_above_the_deletion_before_it() {
+    let cells = Cells::start(&[16], 0).await;
+    let mut fates = vec![Fate::Unanswered];
+    let inserts = |batch: &BatchRequest| batch.iter().any(|r| matches!(r, Request::ConditionalPut(_)));
+    let way = Way::new(&cells, Box::new(move |batch| fates.pop_if(|_| inserts(batch))));
+    let (db, sender) = (cells.db(), cells.db_over(way));
+    db.put(row(16, 1), bytes(1)).await.unwrap();
+    sender.get(row(16, 2)).await.unwrap(); // finds the leaseholder
+
+    let txn = sender.begin(TxnOptions::default());
+    db.run(TxnOptions::default(), |t| async move { t.delete(row(16, 1)).await }).await.unwrap();
+    txn.insert(row(16, 1), bytes(7), 0).await.unwrap();
+    txn.flush().await.unwrap();
+    txn.commit().await.unwrap();
+
+    assert_eq!(db.get(row(16, 1)).await.unwrap(), Some(bytes(7)));
 }

@@ -6,10 +6,12 @@ mod concurrency;
 mod copies;
 mod faults;
 mod near;
+mod presence;
 mod recovery;
 mod routing;
 mod server;
 mod statements;
+mod strengths;
 mod travel;
 
 use faults::Faults;

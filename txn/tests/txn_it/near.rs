@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
-use txn::{CellTransport, Db, TxnError, TxnOptions};
+use txn::{CellTransport, Db, Hold, TxnError, TxnOptions};
 
 /// The domicile of these tests.
 const D: u32 = 16;
@@ -184,5 +184,29 @@ async fn transactions_that_read_and_write_a_global_domicile_and_others_commit() 
     futures::future::join_all(adds).await;
     for d in [D, 17] {
         assert_eq!(number(cells.db().get(row(d, 1)).await.unwrap()), 13);
+    }
+}
+
+#[tokio::test]
+async fn the_presence_of_a_global_key_is_read_and_proved_in_the_own_region() {
+    let cells = global(20_000_000).await;
+    for store in 1..=3 {
+        let (db, witness) = process(&cells, store);
+        let write_children = async || {
+            witness.asked.lock().clear();
+            let block = db.begin(TxnOptions::default());
+            block.put(row(17, 1), bytes(1)).await.unwrap();
+            block.flush().await.unwrap();
+            assert_eq!(block.hold_present(&[row(D, 1), row(17, 1)], Hold::Prove).await.unwrap(), [true; 2]);
+            block.refresh("a test").await.unwrap();
+            block.commit().await.unwrap();
+
+            let single = db.begin(TxnOptions::default());
+            single.put(row(17, 2), bytes(1)).await.unwrap();
+            single.require_present(row(D, 1), 0).await.unwrap();
+            single.commit().await.unwrap();
+            *witness.asked.lock() == [store; 3]
+        };
+        until("the nearest replica serves alone", write_children).await;
     }
 }

@@ -1,0 +1,72 @@
+//! Frees the locks of dead transactions that SKIP LOCKED has met.
+//!
+//! Only a request that waits asks for the fate of a holder. Where all readers skip, the rows of a coordinator that has died
+//! would be left out for ever, so the range asks in the background.
+
+use super::Executor;
+use crate::{
+    concurrency::{Push, Pusher},
+    mvcc::Conflict,
+};
+use kv::{
+    Key, KvError, Span, Timestamp, TxnId, TxnStatus, request::PushKind, transaction::HEARTBEAT_EXPIRY_MS,
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The pause after a round of questions; a range runs one round at a time.
+const ROUND_PAUSE: Duration = Duration::from_millis(500);
+
+impl Executor {
+    /// Starts a round of questions about those holders of `skipped` that are old enough to have expired.
+    pub(super) fn free_abandoned(&self, skipped: &[Conflict]) {
+        if skipped.is_empty() {
+            return;
+        }
+        let Ok(round) = self.asking_skipped.clone().try_lock_owned() else { return };
+
+        let young = self.clock.now().to_timestamp().saturating_sub_ns(HEARTBEAT_EXPIRY_MS * 1_000_000);
+        let mut holders: BTreeMap<(TxnId, Timestamp), Vec<Key>> = BTreeMap::new();
+        for conflict in skipped {
+            if let Some(holder) = conflict.holder.as_ref().filter(|holder| holder.start_ts < young) {
+                holders.entry((holder.txn_id, holder.start_ts)).or_default().push(conflict.key.clone());
+            }
+        }
+        if holders.is_empty() {
+            return;
+        }
+
+        let pusher = self.pusher.clone();
+        tokio::spawn(async move {
+            for ((holder, start), keys) in holders {
+                if let Err(error) = free_if_ended(&*pusher, holder, start, keys).await {
+                    tracing::debug!(%error, %holder, "the holder of a skipped lock could not be asked");
+                }
+            }
+            tokio::time::sleep(ROUND_PAUSE).await;
+            drop(round);
+        });
+    }
+}
+
+async fn free_if_ended(
+    pusher: &dyn Pusher,
+    holder: TxnId,
+    start: Timestamp,
+    keys: Vec<Key>,
+) -> Result<(), KvError> {
+    let Some(key) = keys.first().cloned() else { return Ok(()) };
+    let push = Push {
+        key,
+        pushee_id: holder,
+        pushee_start: start,
+        kind: PushKind::Query,
+        push_to: Timestamp::ZERO,
+        pusher_id: None,
+    };
+
+    let record = pusher.push(push).await?;
+    if matches!(record.txn_status(), TxnStatus::Committed | TxnStatus::Aborted) {
+        pusher.resolve(keys.into_iter().map(Span::point).collect(), holder, &record).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! Presence reads: whether a key has a value, whatever the value is.
+//!
+//! An intent or a version matters only if it changes the answer. A transaction whose intent was passed may still delete the key,
+//! but that is a new write, which the timestamp cache moves above the read.
+
+use super::{Conflict, MvccError, ReadAt, read};
+use crate::seam::StateReader;
+use kv::{
+    Key, Span, Timestamp, TxnId,
+    command::Keyspace,
+    mvcc::{self, LockRecord},
+};
+
+/// Whether `key` has a value as `at` sees it. With `at.newest` the newest version must give the same answer.
+///
+/// # Errors
+/// `Conflict`, `Uncertain` or `TooOld` if an intent or a version may change the answer; or the store's.
+pub fn is_present(reader: &dyn StateReader, key: &Key, at: &ReadAt<'_>) -> Result<bool, MvccError> {
+    let mut intent = read::lock_of(reader, key)?;
+    if let Some(txn) = at.txn
+        && let Some(own) = intent.take_if(|lock| is_of(lock, txn.id))
+        && let Some(value) = read::own_value(&own, txn)?
+    {
+        return Ok(value.is_some());
+    }
+
+    let newest = read::version_at(reader, key, at.limit())?;
+    let present = matches!(newest, Some((_, Some(_))));
+    let plain = ReadAt { newest: false, ..*at };
+    let may_change = |lock: &LockRecord| if present { lock.may_delete() } else { lock.may_put() };
+    if let Some(lock) = intent.filter(|lock| plain.conflicts(lock) && may_change(lock)) {
+        return Err(MvccError::Conflict(vec![Conflict::with_intent(key, &lock)?]));
+    }
+
+    if let Some((ts, _)) = newest
+        && ts > at.read_ts
+        && has_value(reader, key, at.read_ts)? != present
+    {
+        read::check_version(key, ts, at)?;
+    }
+    Ok(present)
+}
+
+/// The intent of another transaction than `own` that may delete `key`, at whatever timestamp.
+///
+/// # Errors
+/// The store's.
+pub fn deleting_intent(
+    reader: &dyn StateReader,
+    key: &Key,
+    own: TxnId,
+) -> Result<Option<LockRecord>, MvccError> {
+    Ok(read::lock_of(reader, key)?.filter(|lock| !is_of(lock, own) && lock.may_delete()))
+}
+
+/// A key of `span` that had a value at `from` and may have none at `to`, and the timestamp of its deletion.
+///
+/// # Errors
+/// The store's.
+pub fn gone_between(
+    reader: &dyn StateReader,
+    span: &Span,
+    from: Timestamp,
+    to: Timestamp,
+    own: TxnId,
+) -> Result<Option<(Key, Timestamp)>, MvccError> {
+    let gone = |key: Key| match deletion(reader, &key, to, own)? {
+        Some(at) if has_value(reader, &key, from)? => Ok(Some((key, at))),
+        _ => Ok::<_, MvccError>(None),
+    };
+    if span.is_point() {
+        return gone(span.start.clone());
+    }
+    if span.start >= span.end {
+        return Ok(None);
+    }
+
+    for row in reader.range(Keyspace::Locks, &span.start, &span.end, false) {
+        let (key, bytes) = row?;
+        if LockRecord::decode_shared(bytes)?.may_delete()
+            && let Some(found) = gone(key)?
+        {
+            return Ok(Some(found));
+        }
+    }
+
+    for row in reader.range(Keyspace::Versions, &span.start, &read::versions_end(&span.end), false) {
+        let (bytes, version) = row?;
+        let (key, ts) = mvcc::split_version_key(&bytes)?;
+        let is_between = from < ts && ts <= to && span.contains(key);
+        if is_between
+            && mvcc::is_tombstone(&version)?
+            && let Some(found) = gone(bytes.slice(..key.len()))?
+        {
+            return Ok(Some(found));
+        }
+    }
+    Ok(None)
+}
+
+/// The timestamp of the tombstone or of the foreign intent by which `key` may have no value at `at`.
+fn deletion(
+    reader: &dyn StateReader,
+    key: &Key,
+    at: Timestamp,
+    own: TxnId,
+) -> Result<Option<Timestamp>, MvccError> {
+    if let Some(lock) = deleting_intent(reader, key, own)?.filter(|lock| lock.timestamp <= at) {
+        return Ok(Some(lock.timestamp));
+    }
+    Ok(read::version_at(reader, key, at)?.filter(|(_, value)| value.is_none()).map(|(ts, _)| ts))
+}
+
+fn has_value(reader: &dyn StateReader, key: &Key, at: Timestamp) -> Result<bool, MvccError> {
+    Ok(matches!(read::version_at(reader, key, at)?, Some((_, Some(_)))))
+}
+
+fn is_of(lock: &LockRecord, txn: TxnId) -> bool {
+    lock.txn_id[..] == txn.0[..]
+}
