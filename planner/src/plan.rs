@@ -150,6 +150,17 @@ pub struct RowLock {
     pub wait: WaitPolicy,
 }
 
+impl RowLock {
+    /// The lock of a table that two clauses name: the stronger one, and NOWAIT before SKIP LOCKED before waiting.
+    pub fn and(self, other: RowLock) -> RowLock {
+        let wait = match (self.wait, other.wait) {
+            (WaitPolicy::Error, _) | (_, WaitPolicy::Block) => self.wait,
+            _ => other.wait,
+        };
+        RowLock { strength: self.strength.strongest(other.strength), wait }
+    }
+}
+
 /// Constraints on a prefix of an index's columns. Each value has exactly the column's type and is over parameters, slots
 /// and (in a lookup join or an `Apply`) the outer row. All but the last are `Equal`, `In`, `InArray` or `IsNull`.
 #[derive(Clone, Default)]

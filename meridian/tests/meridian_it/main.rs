@@ -19,6 +19,7 @@ mod policies;
 mod policy_jobs;
 mod regions;
 mod releases;
+mod row_locks;
 mod past;
 mod pauses;
 mod schema_changes;

@@ -19,8 +19,6 @@ use datum::{CastContext, Datum, SqlType, TypeId};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 
-const WRITE_LOCK: RowLock = RowLock { strength: LockStrength::Exclusive, wait: WaitPolicy::Block };
-
 /// The columns that writes touch, in the descriptor's order.
 fn written(table: &TableRef) -> Vec<ColumnDescriptor> {
     table
@@ -566,7 +564,13 @@ impl Binder<'_> {
     }
 
     /// The target's scan, locked, of all columns that writes touch.
-    fn target_scan(&mut self, table: &TableRef, alias: &str, columns: &[ColumnDescriptor]) -> (Rel, Scope) {
+    fn target_scan(
+        &mut self,
+        table: &TableRef,
+        alias: &str,
+        columns: &[ColumnDescriptor],
+        strength: LockStrength,
+    ) -> (Rel, Scope) {
         let (scope, ids) = self.row_scope(table, alias, columns);
         let out: Vec<Column> = columns
             .iter()
@@ -578,7 +582,7 @@ impl Binder<'_> {
                 source: Some((table.id, c.id)),
             })
             .collect();
-        let (mut rel, _) = self.scan(table, alias, Some(WRITE_LOCK));
+        let (mut rel, _) = self.scan(table, alias, Some(RowLock { strength, wait: WaitPolicy::Block }));
         if let RelKind::Scan(s) = &mut rel.kind {
             s.fetch = columns.iter().map(|c| c.id).collect();
             s.fetch_ids = ids.clone();
@@ -624,7 +628,8 @@ impl Binder<'_> {
         self.need(AccessObject::Table(table.id), privilege::UPDATE);
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
-        let (target, scope) = self.target_scan(&table, &alias, &columns);
+        // Only the values tell whether a key changes: the executor then asks for the stronger lock.
+        let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::NoKeyUpdate);
         let (mut rel, scope) = self.with_from(target, scope, &s.from, s.at)?;
         self.scopes.push(scope.clone());
         let out: Result<(Option<Scalar>, Vec<(usize, Scalar)>)> = (|| {
@@ -680,7 +685,7 @@ impl Binder<'_> {
         self.need(AccessObject::Table(table.id), privilege::DELETE);
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
-        let (target, scope) = self.target_scan(&table, &alias, &columns);
+        let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::Exclusive);
         let (mut rel, scope) = self.with_from(target, scope, &s.using, s.at)?;
         if let Some(f) = &s.filter {
             self.need(AccessObject::Table(table.id), privilege::SELECT);

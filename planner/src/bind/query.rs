@@ -85,7 +85,8 @@ impl Binder<'_> {
             SetExpr::SetOp { .. } => {
                 let rel = self.set_op(&q.body)?;
                 if let Some(lock) = q.locks.first() {
-                    let what = "FOR UPDATE is not allowed with UNION/INTERSECT/EXCEPT".to_string();
+                    let what =
+                        format!("{} is not allowed with UNION/INTERSECT/EXCEPT", lock.strength.clause());
                     return error(PlanErrorKind::FeatureNotSupported(what), lock.at);
                 }
                 self.finish(rel, q)
@@ -551,7 +552,7 @@ impl Binder<'_> {
         if !q.locks.is_empty() {
             if grouped || s.distinct.is_some() {
                 let part = if grouped { "GROUP BY clause" } else { "DISTINCT clause" };
-                let what = format!("FOR UPDATE is not allowed with {part}");
+                let what = format!("{} is not allowed with {part}", q.locks[0].strength.clause());
                 return error(PlanErrorKind::FeatureNotSupported(what), q.locks[0].at);
             }
             self.lock(&mut rel, &q.locks)?;
@@ -784,7 +785,7 @@ impl Binder<'_> {
         Ok((Rel::new(RelKind::Aggregate(Box::new(rel)), columns), rewrite))
     }
 
-    /// FOR UPDATE: locks the rows of this query's tables.
+    /// FOR UPDATE and its weaker forms: locks the rows of this query's tables.
     fn lock(&mut self, rel: &mut Rel, clauses: &[LockClause]) -> Result<()> {
         for c in clauses {
             let wait = if c.nowait {
@@ -794,14 +795,23 @@ impl Binder<'_> {
             } else {
                 WaitPolicy::Block
             };
-            let lock = RowLock { strength: LockStrength::Exclusive, wait };
+            let strength = match c.strength {
+                LockLevel::Update => LockStrength::Exclusive,
+                LockLevel::NoKeyUpdate => LockStrength::NoKeyUpdate,
+                LockLevel::Share => LockStrength::Share,
+                LockLevel::KeyShare => LockStrength::KeyShare,
+            };
+            let lock = RowLock { strength, wait };
             let names: Vec<&str> = c.of.iter().map(|n| n.name.as_str()).collect();
             let mut found = Vec::new();
             self.lock_scans(rel, lock, &names, &mut found);
             for n in &c.of {
                 if !found.contains(&n.name) {
-                    let what =
-                        format!("relation \"{}\" in FOR UPDATE clause not found in FROM clause", n.name);
+                    let what = format!(
+                        "relation \"{}\" in {} clause not found in FROM clause",
+                        n.name,
+                        c.strength.clause()
+                    );
                     return error(PlanErrorKind::MissingFromEntry(what), n.at);
                 }
             }
@@ -813,7 +823,7 @@ impl Binder<'_> {
             RelKind::Scan(s) => {
                 if of.is_empty() || of.contains(&&*s.alias) {
                     found.push(s.alias.to_string());
-                    s.lock = Some(lock);
+                    s.lock = Some(s.lock.map_or(lock, |other| other.and(lock)));
                     let id = s.table.id;
                     self.need(crate::plan::AccessObject::Table(id), privilege::UPDATE);
                 }

@@ -158,6 +158,18 @@ pub enum LockLevel {
     KeyShare,
 }
 
+impl LockLevel {
+    /// As a statement spells it.
+    pub fn clause(self) -> &'static str {
+        match self {
+            LockLevel::Update => "FOR UPDATE",
+            LockLevel::NoKeyUpdate => "FOR NO KEY UPDATE",
+            LockLevel::Share => "FOR SHARE",
+            LockLevel::KeyShare => "FOR KEY SHARE",
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alias {
     pub name: String,

@@ -13,7 +13,7 @@ use crate::error::SqlResult;
 use catalog::row::IndexCodec;
 use kv::key::INDEX_PREFIX_LEN;
 use kv::reply::GetReply;
-use kv::request::{ColumnIds, WaitPolicy};
+use kv::request::ColumnIds;
 use kv::{Bytes, Key, Span};
 use planner::plan::RowLock;
 use std::collections::VecDeque;
@@ -67,7 +67,7 @@ pub struct PageOptions {
     /// Entries that are of use at most.
     pub wanted: u64,
     /// Locks that may be taken while reading; with several regions none is.
-    pub lock_keys: Option<WaitPolicy>,
+    pub lock_keys: Option<RowLock>,
     pub lock_spans: Option<RowLock>,
 }
 
@@ -290,12 +290,15 @@ pub async fn get(
     txn: &Transaction,
     keys: Vec<Key>,
     values: &Values,
-    lock: Option<WaitPolicy>,
+    lock: Option<RowLock>,
 ) -> SqlResult<Vec<Entry>> {
     if keys.is_empty() {
         return Ok(Vec::new());
     }
-    let read = txn.read_many(&keys, values.clone(), lock).await?;
+    let read = match lock {
+        Some(lock) => txn.lock_many(&keys, values.clone(), lock.strength, lock.wait).await?,
+        None => txn.read_many(&keys, values.clone(), None).await?,
+    };
     let there = |(key, reply): (Key, GetReply)| Some((key, reply.value.filter(|_| !reply.skipped)?));
     Ok(keys.into_iter().zip(read).filter_map(there).collect())
 }

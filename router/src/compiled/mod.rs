@@ -12,6 +12,7 @@ pub mod rewrite;
 pub mod span;
 pub mod stored;
 pub mod table;
+pub mod row_locks;
 mod travel;
 mod write;
 

@@ -3,6 +3,7 @@
 
 use super::eval::{Env, eval, passes};
 use super::generate::compute;
+use super::row_locks::{Rekeyed, read_to_update};
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -10,7 +11,6 @@ use crate::seam::RowBatch;
 use catalog::descriptor::ElementState;
 use datum::{Datum, EvalContext};
 use kv::Key;
-use kv::request::WaitPolicy;
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, Update};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -214,6 +214,7 @@ impl Write {
                 self.insert_or(cx, batch, settled, returning.as_ref(), progress, returned).await
             }
             Kind::Update { assignments, checks, returning } => {
+                let mut rekeyed = Rekeyed::default();
                 for row in batch {
                     if !self.is_first(&row, progress)? {
                         continue;
@@ -227,11 +228,12 @@ impl Write {
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
                     self.codec.update(&cx.txn, &old_full, &new_full).await?;
+                    rekeyed.note(&self.codec, &old_full, &new_full)?;
                     self.codec.show_written(&new_full, &cx.eval);
                     progress.count += 1;
                     give(returning.as_ref(), &new, cx, returned)?;
                 }
-                Ok(())
+                rekeyed.lock(&cx.txn).await
             }
             Kind::Delete { returning } => {
                 for row in batch {
@@ -327,6 +329,7 @@ impl Write {
         }
         let found = self.lock_arbiters(cx, &keys, conflict).await?;
         let settled: Vec<usize> = known_unique.iter().chain(&conflict.arbiters).copied().collect();
+        let mut rekeyed = Rekeyed::default();
         for (n, full) in rows.iter().enumerate() {
             let mine = &keys[n];
             let is_taken = |k: &&(usize, Key)| found.contains_key(&k.1) || progress.seen.contains(&k.1);
@@ -352,6 +355,7 @@ impl Write {
                 let new_full = self.spread(cx, &new);
                 self.check(cx, checks, &new, &new_full)?;
                 self.codec.update(&cx.txn, &existing, &new_full).await?;
+                rekeyed.note(&self.codec, &existing, &new_full)?;
                 self.codec.show_written(&new_full, &cx.eval);
                 progress.count += 1;
                 give(returning, &new, cx, returned)?;
@@ -363,7 +367,7 @@ impl Write {
             progress.count += 1;
             give(returning, &self.gather(full), cx, returned)?;
         }
-        Ok(())
+        rekeyed.lock(&cx.txn).await
     }
 
     /// Locks, for each arbiter of each row, the one key that decides: where the row is, or in the row's own region if it is nowhere.
@@ -396,7 +400,7 @@ impl Write {
         wanted.dedup();
         let reads = matches!(conflict.action, ConflictAction::Update { .. });
         if reads && self.travel.is_none() {
-            let locked = cx.txn.get_many_for_update(&wanted, WaitPolicy::Block).await?;
+            let locked = read_to_update(&cx.txn, &wanted).await?;
             return Ok(wanted
                 .into_iter()
                 .zip(locked)
@@ -438,8 +442,8 @@ impl Write {
         self.codec.primary().row_key().for_each(|p| wanted[p] = true);
         index.codec.decode(key, value, &wanted, &mut full)?;
         let primary_key = self.codec.primary().encode_key(&full)?;
-        let reply = cx.txn.get_for_update(primary_key.clone(), WaitPolicy::Block).await?;
-        let Some(row) = reply.value else { return Ok(None) };
+        let reply = read_to_update(&cx.txn, std::slice::from_ref(&primary_key)).await?.pop();
+        let Some(row) = reply.and_then(|reply| reply.value) else { return Ok(None) };
         self.codec.primary().decode(&primary_key, &row, &all, &mut full)?;
         Ok(Some(full))
     }

@@ -349,7 +349,7 @@ impl Cursor {
         let lock = op.lock.filter(|_| op.index == 0);
         let options = PageOptions {
             wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
-            lock_keys: lock.map(|l| l.wait),
+            lock_keys: lock,
             lock_spans: lock.filter(|_| op.filter.is_none()),
         };
         let of_rows = entries.values_of(&op.row_columns);
@@ -375,7 +375,7 @@ impl Cursor {
             }
             let direct = op.lock.filter(|_| op.filter.is_none());
             locked = direct.is_some();
-            primary_rows = get(&self.txn, primary_keys, &of_rows, direct.map(|l| l.wait)).await?;
+            primary_rows = get(&self.txn, primary_keys, &of_rows, direct).await?;
         }
         let codec = if op.index_join { op.codec.primary() } else { index };
         if let Some(lock) = op.lock.filter(|_| !locked) {
@@ -394,7 +394,7 @@ impl Cursor {
                 if chosen.is_empty() {
                     break;
                 }
-                for (key, value) in get(&self.txn, chosen, &of_rows, Some(lock.wait)).await? {
+                for (key, value) in get(&self.txn, chosen, &of_rows, Some(lock)).await? {
                     if op.admits(codec, &key, &value, &mut full, env)? {
                         granted.push((key, value));
                     }

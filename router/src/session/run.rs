@@ -401,7 +401,12 @@ impl Session {
         self.check_access(&compiled.plan, catalog)?;
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.transaction();
-        self.txn.statement_start = Some(txn.savepoint());
+        if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
+            txn.allow_weak_locks();
+        }
+        if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint()) {
+            txn.release(earlier);
+        }
         txn.begin_statement();
         let query = QueryContext {
             params: bound.params.clone(),

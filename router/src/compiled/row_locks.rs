@@ -1,0 +1,49 @@
+//! The locks of rows that are updated.
+//!
+//! An update reads its rows FOR NO KEY UPDATE, which lets others insert children meanwhile. As in PostgreSQL, the values decide
+//! whether it needs FOR UPDATE: `SET id = id` does not.
+
+use super::table::TableCodec;
+use crate::error::SqlResult;
+use catalog::descriptor::ElementState;
+use datum::Datum;
+use kv::{Key, mvcc::LockStrength, reply::GetReply, request::WaitPolicy};
+use txn::{Transaction, Values};
+
+/// Locks entries FOR NO KEY UPDATE and reads them.
+///
+/// # Errors
+/// As reads of the transaction.
+pub async fn read_to_update(txn: &Transaction, keys: &[Key]) -> SqlResult<Vec<GetReply>> {
+    Ok(txn.lock_many(keys, Values::All, LockStrength::NoKeyUpdate, WaitPolicy::Block).await?)
+}
+
+/// The rows of one batch in which a column of a unique key changes.
+#[derive(Default)]
+pub struct Rekeyed(Vec<Key>);
+
+impl Rekeyed {
+    /// Notes that `old` becomes `new`.
+    ///
+    /// # Errors
+    /// The row's key cannot be encoded.
+    pub fn note(&mut self, codec: &TableCodec, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
+        for index in codec.indexes.iter().filter(|index| index.unique && index.state == ElementState::Public)
+        {
+            if index.codec.encode_key(old)? != index.codec.encode_key(new)? {
+                self.0.push(codec.primary().encode_key(old)?);
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Locks the rows FOR UPDATE, in one round trip.
+    ///
+    /// # Errors
+    /// As reads of the transaction.
+    pub async fn lock(self, txn: &Transaction) -> SqlResult<()> {
+        txn.lock_many(&self.0, Values::None, LockStrength::Exclusive, WaitPolicy::Block).await?;
+        Ok(())
+    }
+}
