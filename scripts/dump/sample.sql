@@ -40,6 +40,11 @@ insert into keyless select '\x00ff', 0.1, '2026-01-02 03:04:05.678+02', 'infinit
 insert into keyless (f) values ('NaN');
 alter table keyless add later char(3) default 'x';
 
+create table visits (path varchar(80), client inet default '10.0.0.1', network cidr, card macaddr);
+create index by_path on visits (path varchar_pattern_ops);
+comment on index by_path is 'for LIKE';
+insert into visits values ('/', '::1', '10.0.0.0/8', '08:00:2b:01:02:03');
+
 grant usage on schema "Odd schema" to "dump reader";
 grant select, update on authors to "dump reader" with grant option;
 grant select on keyless to public;

@@ -38,8 +38,19 @@ for target in "$(as_owner dump_parts)" "$(postgres "$copy")"; do
   same "the copy from two parts" "$target"
 done
 
-echo "a dump warns of the residency that it leaves out"
+echo "a dump leaves residency out only when it is told to, and keeps the regions of rows as values"
 new_database dump_regions 'primary region "eu-west" regions "us-east"'
-sql "$(meridian dump_regions)" -c "create table people (id int primary key) locality regional by row"
-pg_dump "$(meridian dump_regions)" -f /dev/null 2>"$work/warnings"
-grep -q '"public.people" leaves out its locality, hidden column "meridian_region"' "$work/warnings" || fail "no warning of a lost locality"
+regional=$(meridian dump_regions)
+sql "$regional" -f "$here/regions.sql"
+! pg_dump "$regional" >/dev/null 2>"$work/refusal" || fail "a locality was lost silently"
+grep -q 'cannot express the locality and hidden columns of table "people"' "$work/refusal" || fail "$(cat "$work/refusal")"
+PGOPTIONS='-c meridian.plain_dump=on' pg_dump "$regional" --format=custom -f "$work/archive"
+
+sql "$regional" -c "delete from people; delete from customers"
+pg_restore --exit-on-error --data-only -t people -t customers -d "$regional" "$work/archive"
+pg_restore --exit-on-error -d "$(meridian dump_parts)" "$work/archive"
+pg_restore --exit-on-error -d "$(postgres "$copy")" "$work/archive"
+for target in "$regional" "$(meridian dump_parts)" "$(postgres "$copy")"; do
+  found=$(sql "$target" -c "select p.meridian_region, note, c.country, k.meridian_region from people p, customers c, keyed k")
+  [ "$found" = "us-east|unseen|US|us-east" ] || fail "hidden columns came back as '$found'"
+done

@@ -713,6 +713,10 @@ impl Binder<'_> {
                     let item = |kind, at| ast::SelectItem { expr: Expr::new(at, kind), alias: None };
                     let named = |(c, at): &(String, usize)| item(ExprKind::Column(vec![c.clone()]), *at);
                     let items: Vec<ast::SelectItem> = match self.relation(name)? {
+                        // A hidden column is generated when a policy fills it, and can be copied out all the same.
+                        Relation::Table(t) if names_hidden(&t, columns) => {
+                            columns.iter().map(named).collect()
+                        }
                         Relation::Table(t) => copied(&t, columns, s.at)?.iter().map(named).collect(),
                         _ if columns.is_empty() => vec![item(ExprKind::Star(vec![]), s.at)],
                         _ => columns.iter().map(named).collect(),
@@ -787,6 +791,10 @@ fn copied(table: &TableRef, given: &[(String, usize)], at: usize) -> Result<Vec<
             .with_detail("Generated columns cannot be used in COPY."));
     }
     Ok(given.to_vec())
+}
+
+fn names_hidden(table: &TableRef, given: &[(String, usize)]) -> bool {
+    given.iter().any(|(name, _)| table.descriptor.column_by_name(name).is_some_and(|c| c.hidden))
 }
 
 fn table_column(columns: &[ColumnDescriptor], i: usize, name: &str) -> bool {

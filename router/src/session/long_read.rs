@@ -7,11 +7,10 @@
 
 use super::Session;
 use crate::error::{SqlError, SqlResult, SqlState};
-use crate::policy;
 use crate::seam::SessionCatalog;
 use crate::snapshot::CatalogSnapshot;
+use crate::virtual_catalog::plain_dump;
 use catalog::descriptor::privilege;
-use catalog::{ColumnDescriptor, TableDescriptor};
 use planner::parse::ddl::ObjectName;
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
@@ -40,20 +39,20 @@ impl Session {
     /// LOCK TABLE IN ACCESS SHARE MODE. It locks nothing, since a snapshot stays readable when its tables are changed or dropped.
     ///
     /// # Errors
-    /// 42809, 42501.
+    /// 42809, 42501; 55000 if a dump would lose something of a table.
     pub(super) async fn lock_for_reading(
         &mut self,
         catalog: &SessionCatalog,
         names: &[ObjectName],
     ) -> SqlResult<()> {
+        // pg_dump empties its search path and then locks each table that it dumps. Its application name can be overridden.
+        let is_dump = self.is_long_read() && catalog.search_path.is_empty();
         for name in names {
             match catalog.relation(name.schema.as_deref(), &name.name) {
                 Some(Relation::Table(table)) => {
                     catalog.need(table.id, privilege::SELECT)?;
-                    if self.is_long_read()
-                        && let Some(warning) = left_out_of_dump(catalog, name, &table.descriptor)
-                    {
-                        self.notice(warning);
+                    if is_dump {
+                        plain_dump::allow(catalog, &table.descriptor)?;
                     }
                 }
                 // The binder has refused unknown names.
@@ -71,27 +70,4 @@ impl Session {
         }
         Ok(())
     }
-}
-
-/// A warning of what pg_catalog cannot say about a table. pg_dump locks each table that it dumps, and prints the warnings.
-fn left_out_of_dump(
-    catalog: &SessionCatalog,
-    name: &ObjectName,
-    table: &TableDescriptor,
-) -> Option<SqlError> {
-    let mut lost = Vec::new();
-    if catalog.snapshot.database_by_id(table.database_id).is_some_and(|d| !d.regions.is_empty()) {
-        lost.push("its locality".to_owned());
-    }
-    if policy::all_uses(table).next().is_some() {
-        lost.push("its policies".to_owned());
-    }
-    let is_hidden = |c: &&ColumnDescriptor| c.hidden && c.is_public() && Some(c.id) != table.row_id();
-    lost.extend(table.columns.iter().filter(is_hidden).map(|c| format!("hidden column \"{}\"", c.name)));
-
-    (!lost.is_empty()).then(|| {
-        let text = format!("a dump of table \"{name}\" leaves out {}", lost.join(", "));
-        SqlError::warning(SqlState::WARNING, text)
-            .with_hint("Keep the output of SHOW CREATE TABLE, and COPY hidden columns by name.")
-    })
 }

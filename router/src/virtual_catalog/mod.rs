@@ -9,6 +9,7 @@
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
+//! plain_dump          tables with localities and hidden columns, as pg_dump gets them
 //! names               reg* types, visibility
 //! defaults            the sequences that stored defaults name
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
@@ -30,6 +31,7 @@ mod functions;
 mod information_schema;
 mod locality;
 mod names;
+pub mod plain_dump;
 mod print;
 mod policies;
 mod privileges;
@@ -93,7 +95,7 @@ impl VirtualCatalog for Virtuals {
         };
         let mut rows = Rows::new(definition);
         match schema {
-            "pg_catalog" => pg_catalog(&mut rows, name, catalog),
+            "pg_catalog" => pg_catalog(&mut rows, name, &plain_dump::shown(catalog)),
             "information_schema" => standard(&mut rows, name, catalog),
             _ => match name {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
