@@ -69,7 +69,7 @@ impl SimClient {
         txn.flushes &= !bulk;
         Box::new(txn)
     }
-    fn transaction(&mut self) -> SimTransaction<'_> {
+    pub(crate) fn transaction(&mut self) -> SimTransaction<'_> {
         let options = TxnOptions {
             lock_timeout_ms: LOCK_TIMEOUT_MS,
             statement_timeout_ms: STATEMENT_TIMEOUT_MS,
@@ -113,8 +113,8 @@ impl Client for SimClient {
     }
 }
 
-struct SimTransaction<'a> {
-    txn: txn::Transaction,
+pub(crate) struct SimTransaction<'a> {
+    pub txn: txn::Transaction,
     /// Sends each write by itself: a commit of two phases.
     flushes: bool,
     /// Locks what it reads by key.
@@ -133,7 +133,7 @@ fn number(value: &[u8]) -> Result<i64, ClientError> {
 }
 
 /// Before the commit was sent nothing can have happened.
-fn before_commit(error: &TxnError) -> ClientError {
+pub(crate) fn before_commit(error: &TxnError) -> ClientError {
     match error.kind() {
         TxnErrorKind::Corrupt | TxnErrorKind::Bug => ClientError::Fatal(format!("{error:?}")),
         _ => ClientError::Retry(error.to_string()),

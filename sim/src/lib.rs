@@ -6,7 +6,7 @@
 //! calls      network of function calls: `network`'s links             steps      traps between two steps on a disk
 //! streams    network of turmoil, with the product's streams           clock      virtual time with skews that jump
 //! places     where ranges lie, by the placement driver's advice
-//! load       what clients do and how it is judged: `client`, `ledger`, `past`
+//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`
 //! trace      what happened, as a hash
 //! ```
 //! The code of `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
@@ -24,6 +24,8 @@ pub mod conductor;
 pub mod client;
 pub mod ledger;
 pub mod past;
+pub mod family;
+pub mod orphans;
 pub mod load;
 pub mod story;
 pub mod calls;

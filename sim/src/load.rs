@@ -3,7 +3,9 @@
 use crate::{
     client::{SimClient, cell_key},
     cluster::Cluster,
+    family::Family,
     ledger::{self, Ledger},
+    orphans::Orphans,
     past,
 };
 use kv::{
@@ -32,9 +34,20 @@ use workload::{
 /// How long a split or the transfer of a lease is waited for, milliseconds.
 const ADMIN_MS: u64 = 3_000;
 
+/// What clients do besides writing the ledger and moving ranges.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Work {
+    /// Bank, registers, lists and tokens.
+    Mixed,
+    /// Tables with foreign keys.
+    Families,
+}
+
 /// The workloads of one run.
 pub struct Load {
     cluster: Arc<Cluster>,
+    work: Work,
+    pub orphans: Orphans,
     bank: Bank,
     tokens: Tokens,
     lists: Lists,
@@ -76,9 +89,11 @@ async fn voter(client: &SimClient, rng: &mut StdRng, key: &Key) -> Option<(Store
 }
 
 impl Load {
-    pub fn new(cluster: Arc<Cluster>) -> Arc<Load> {
+    pub fn new(cluster: Arc<Cluster>, work: Work) -> Arc<Load> {
         Arc::new(Load {
             cluster,
+            work,
+            orphans: Orphans::default(),
             bank: Bank { tables: both("bank"), accounts: 6, initial: 50 },
             tokens: Tokens { tables: both("token"), count: 6 },
             lists: Lists { tables: all("list"), lists: 3 },
@@ -119,6 +134,7 @@ impl Load {
         let turn = rng.random_range(0..40);
         self.cluster.trace.event(format_args!("client {id} turn {turn} number {number}"));
         match turn {
+            0..33 if self.work == Work::Families => self.orphans.step(client, rng).await,
             0..9 => {
                 let mut once = false;
                 let stop = move || std::mem::replace(&mut once, true);
@@ -188,7 +204,10 @@ impl Load {
             ["bank", "register", "ledger", "list", "token"].into_iter().flat_map(all).collect();
         let table = &tables[rng.random_range(0..tables.len())];
         let far = [1, 1 << 12, 1 << 20][rng.random_range(0..3)];
-        let key = cell_key(table, rng.random_range(0..6) * far);
+        let key = match self.work {
+            Work::Mixed => cell_key(table, rng.random_range(0..6) * far),
+            Work::Families => Family::draw(rng).draw_key(rng),
+        };
         let mut stores = self.cluster.stores();
         stores.retain(|s| !self.cluster.is_lost(*s));
         let one = stores[rng.random_range(0..stores.len())].0;
@@ -224,6 +243,9 @@ impl Load {
             .await?
             .map_err(|w| format!("the last audit saw {} instead of {}", w.seen, w.expected))?;
         retry(async || self.tokens.audit(client).await).await??;
+        if self.work == Work::Families {
+            retry(async || self.orphans.audit_all(client).await).await?;
+        }
         let mut found = [Vec::new(), Vec::new()];
         for (table, found) in ledger::TABLES.iter().zip(&mut found) {
             *found = retry(async || {

@@ -1,5 +1,6 @@
 //! Runs a seed on the network that its options name.
 
+pub use crate::load::Work;
 pub use crate::story::{Failure, Options, Planted, Report, Wiring};
 use crate::{calls, streams};
 

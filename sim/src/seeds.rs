@@ -68,7 +68,7 @@ pub fn run_all(seeds: Range<u64>, options: &Options, threads: usize) -> Result<C
 
 fn line(r: &Report) -> String {
     format!(
-        "{} events, {} ms virtual, {:?}, {} at traps; {} splits, {} lease transfers, {} replicas moved ({} ranges), {} versions collected, {} follower reads; {} transfers, {} audits, {} retries, {} unknown; {} moves, {} register operations, {} list transactions; ledger {:?}",
+        "{} events, {} ms virtual, {:?}, {} at traps; {} splits, {} lease transfers, {} replicas moved ({} ranges), {} versions collected, {} follower reads; {} transfers, {} audits, {} retries, {} unknown; {} moves, {} register operations, {} list transactions; ledger {:?}; families {:?}",
         r.trace.len(),
         r.virtual_ms,
         r.harm,
@@ -86,7 +86,8 @@ fn line(r: &Report) -> String {
         r.moves,
         r.registers,
         r.lists,
-        r.ledger
+        r.ledger,
+        r.families
     )
 }
 

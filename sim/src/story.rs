@@ -7,7 +7,8 @@ use crate::{
     client::{SimClient, cell_key},
     cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, OPEN, put},
     conductor::{Act, Harm, Phase},
-    load::Load,
+    load::{Load, Work},
+    orphans::Checked,
     places::REGIONS,
     steps::Coverage,
     wires::Wires,
@@ -41,6 +42,7 @@ pub enum Planted {
     ReadWithoutLease,
     WriteBelowTimestampCache,
     WriteBelowClosed,
+    DeleteBelowPresence,
 }
 
 /// How nodes reach each other.
@@ -56,6 +58,7 @@ pub enum Wiring {
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
     pub wiring: Wiring,
+    pub work: Work,
     pub planted: Planted,
     /// Virtual time of the faults.
     pub faults_for: Duration,
@@ -64,7 +67,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         let faults_for = Duration::from_secs(15);
-        Options { wiring: Wiring::Calls, planted: Planted::Nothing, faults_for }
+        Options { wiring: Wiring::Calls, work: Work::Mixed, planted: Planted::Nothing, faults_for }
     }
 }
 
@@ -87,6 +90,7 @@ pub struct Report {
     pub moves: u32,
     pub registers: usize,
     pub lists: usize,
+    pub families: Checked,
     /// Acknowledged, refused, unknown.
     pub ledger: (usize, usize, usize),
 }
@@ -113,7 +117,7 @@ pub struct Play {
 
 impl Play {
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Play {
-        Play { load: Load::new(cluster.clone()), cluster, act: Act::default(), options }
+        Play { load: Load::new(cluster.clone(), options.work), cluster, act: Act::default(), options }
     }
     /// One seed in four has perfect clocks: there more is promised.
     pub fn is_skewed(seed: u64) -> bool {
@@ -236,6 +240,7 @@ impl Play {
             Planted::ReadWithoutLease => cluster.faults.set_read_without_lease(on),
             Planted::WriteBelowTimestampCache => cluster.faults.set_write_below_timestamp_cache(on),
             Planted::WriteBelowClosed => cluster.faults.set_write_below_closed(on),
+            Planted::DeleteBelowPresence => cluster.faults.set_delete_below_presence(on),
         }
     }
     /// What the run did, if all that clients saw is possible.
@@ -269,6 +274,7 @@ impl Play {
             moves: load.moves.load(Ordering::Relaxed),
             registers,
             lists,
+            families: *load.orphans.checked.lock(),
             ledger: load.ledger.counts(),
         })
     }

@@ -1,13 +1,15 @@
 //! Seeds of the simulator on the fast network. See `sim::seeds` for how to run others.
 
 use sim::{
-    scenario::{Failure, Options, Planted, run},
+    scenario::{Failure, Options, Planted, Work, run},
     seeds,
     steps::points,
 };
 
 /// Seeds of an ordinary run.
 const SEEDS: u64 = 50;
+/// Seeds of an ordinary run with foreign keys.
+const FAMILY_SEEDS: u64 = 16;
 /// Seeds within which a planted fault must be found.
 const FOUND_WITHIN: u64 = 30;
 /// Runs of seeds at once.
@@ -58,4 +60,23 @@ fn planted_faults_are_found() {
             "seed {seed} is wrong without the fault too"
         );
     }
+}
+
+#[test]
+fn seeds_with_foreign_keys_leave_no_orphans() {
+    let options = Options { work: Work::Families, ..Options::default() };
+    let outcome = seeds::run_all(seeds::asked(FAMILY_SEEDS), &options, THREADS);
+    assert_eq!(outcome.err(), None, "these seeds failed");
+}
+
+#[test]
+fn orphans_of_a_planted_fault_are_found() {
+    let sound = Options { work: Work::Families, ..Options::default() };
+    let faulty = Options { planted: Planted::DeleteBelowPresence, ..sound };
+    let has_orphans =
+        |seed: &u64| matches!(run(*seed, &faulty), Err(Failure::Wrong(e)) if e.contains("orphans"));
+
+    let seed = (1..=FOUND_WITHIN).find(has_orphans).expect("no seed has counted an orphan");
+    println!("found by seed {seed}");
+    assert!(run(seed, &sound).unwrap().families.references > 0);
 }

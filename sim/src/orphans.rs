@@ -1,0 +1,154 @@
+//! Transactions on families, and the count of rows whose parent is missing.
+//!
+//! A later write may give an orphan a parent again, so the family is read as of each acknowledged commit. That happens a while
+//! later: a read of the present would push the writers and so hide what they might do wrong.
+
+use crate::{
+    client::{SimClient, before_commit},
+    family::{FAMILIES, Family, LEVELS, Statement},
+};
+use kv::Timestamp;
+use parking_lot::Mutex;
+use rand::{RngExt, rngs::StdRng};
+use std::collections::VecDeque;
+use txn::{Transaction, TxnError, TxnOptions};
+use workload::{ClientError, Transaction as _};
+
+/// Statements of one transaction at most.
+const STATEMENTS_MAX: u32 = 3;
+/// How old a commit is before its snapshot is read.
+const AUDIT_AFTER_NS: u64 = 1_000_000_000;
+/// Longest time of an audit, milliseconds.
+const AUDIT_MS: u64 = 5_000;
+
+/// How much was done and checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Checked {
+    pub commits: usize,
+    pub snapshots: usize,
+    /// Rows in the snapshots that named a parent.
+    pub references: usize,
+}
+
+#[derive(Default)]
+pub struct Orphans {
+    /// Commits whose snapshot has not been read yet.
+    unread: Mutex<VecDeque<(Family, Timestamp)>>,
+    pub checked: Mutex<Checked>,
+}
+
+impl Orphans {
+    /// Runs one transaction, then reads the snapshots that are due.
+    ///
+    /// # Errors
+    /// Orphans, or a fatal error of the client, as text.
+    pub async fn step(&self, client: &mut SimClient, rng: &mut StdRng) -> Result<(), String> {
+        if let Err(ClientError::Fatal(text)) = self.transact(client, rng).await {
+            return Err(text);
+        }
+
+        let due = client.process.db.clock().now().to_timestamp().saturating_sub_ns(AUDIT_AFTER_NS);
+        while let Some((family, at)) = self.take_unread(due) {
+            if let Err(ClientError::Fatal(text)) = self.audit(client, family, Some(at)).await {
+                return Err(text);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads all families as they are now.
+    ///
+    /// # Errors
+    /// `Fatal` names the orphans; after another error, try again.
+    pub async fn audit_all(&self, client: &SimClient) -> Result<(), ClientError> {
+        for family in FAMILIES {
+            self.audit(client, family, None).await?;
+        }
+        Ok(())
+    }
+
+    fn take_unread(&self, due: Timestamp) -> Option<(Family, Timestamp)> {
+        let mut unread = self.unread.lock();
+        if unread.front()?.1 <= due { unread.pop_front() } else { None }
+    }
+
+    async fn transact(&self, client: &mut SimClient, rng: &mut StdRng) -> Result<(), ClientError> {
+        let family = Family::draw(rng);
+        let session = client.transaction();
+        let txn = session.txn.clone();
+        txn.allow_weak_locks();
+        statements(&txn, family, rng).await.map_err(|e| before_commit(&e))?;
+
+        let has_writes = txn.has_writes();
+        Box::new(session).commit().await?;
+        if has_writes {
+            self.unread.lock().push_back((family, txn.write_ts()));
+            self.checked.lock().commits += 1;
+        }
+        Ok(())
+    }
+
+    async fn audit(
+        &self,
+        client: &SimClient,
+        family: Family,
+        start: Option<Timestamp>,
+    ) -> Result<(), ClientError> {
+        let txn = client.process.db.begin(TxnOptions {
+            start,
+            statement_timeout_ms: AUDIT_MS,
+            ..Default::default()
+        });
+        let mut tables = Vec::new();
+        for level in 0..LEVELS {
+            tables.push(family.rows(&txn, level).await.map_err(|e| before_commit(&e))?);
+        }
+
+        let (mut references, mut orphans) = (0, 0);
+        for (parents, children) in tables.iter().zip(&tables[1..]) {
+            for wanted in children.iter().filter_map(|child| child.parent) {
+                references += 1;
+                orphans += usize::from(!parents.iter().any(|parent| parent.id == wanted));
+            }
+        }
+        if orphans > 0 {
+            let at = txn.read_ts();
+            return Err(ClientError::Fatal(format!(
+                "{orphans} orphans in {family:?} as of {at}: {tables:?}"
+            )));
+        }
+
+        let checked = &mut *self.checked.lock();
+        checked.snapshots += 1;
+        checked.references += references;
+        Ok(())
+    }
+}
+
+/// One statement whose conditions go with the commit, or a block in which statements are flushed, fail and are rolled back.
+async fn statements(txn: &Transaction, family: Family, rng: &mut StdRng) -> Result<(), TxnError> {
+    if rng.random() {
+        txn.begin_statement();
+        return family.run(txn, Statement::draw(rng)).await;
+    }
+
+    for _ in 0..rng.random_range(1..=STATEMENTS_MAX) {
+        let savepoint = txn.savepoint();
+        let (statement, flushes) = (Statement::draw(rng), rng.random_ratio(1, 3));
+        txn.begin_statement();
+        let run = async {
+            family.run(txn, statement).await?;
+            txn.end_statement().await?;
+            if flushes { txn.flush().await } else { Ok(()) }
+        };
+
+        match run.await {
+            Ok(()) if rng.random_ratio(5, 6) => txn.release(savepoint),
+            Ok(()) | Err(TxnError::ConditionFailed { .. } | TxnError::Restart { .. }) => {
+                txn.rollback_to(savepoint)?
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
