@@ -246,10 +246,12 @@ impl txn::CellTransport for LocalPeers {
             tokio::time::sleep(time).await;
         }
         let class = TrafficClass::of_batch(&batch);
+        // As behind a stream, the cell's locks and latches must not depend on whether the caller keeps polling.
+        let handle = move |batch| txn::driven(cell.kv.handle(batch));
         let answer = if link.crosses() {
             link.note_request(class, &batch);
             let lost = |e| Err(kv_error(e));
-            let answer = call(&link, store, move || cell.kv.handle(batch), lost).await;
+            let answer = call(&link, store, move || Box::pin(handle(batch)), lost).await;
             match &answer {
                 Ok(reply) => link.note_answer(class, reply),
                 Err(e) => {
@@ -260,7 +262,7 @@ impl txn::CellTransport for LocalPeers {
             answer
         } else {
             link.note_local_call(class);
-            cell.kv.handle(batch).await
+            handle(batch).await
         };
         if verdict == Verdict::DropReply {
             return Err(kv_error(TransportError::Lost {

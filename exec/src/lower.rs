@@ -2,7 +2,7 @@
 
 use crate::rows::{BATCH_ROWS, Op, RowExec, RowStream, chunks, each, later};
 use crate::scalar::physical;
-use crate::scope::{Row, Scope};
+use crate::scope::{Materialised, Row, Scope};
 use crate::{ExecError, ScanEnv, aggregate, apply, join, key, recursive, set, window};
 use arrow::compute::SortOptions;
 use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
@@ -17,6 +17,7 @@ use planner::plan::*;
 use planner::rules::node_scalars_mut;
 use planner::{Scalar, eval_in};
 use std::sync::Arc;
+use tokio_util::task::AbortOnDropHandle;
 
 pub(crate) type Node = Arc<dyn ExecutionPlan>;
 
@@ -218,12 +219,7 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             scope.node(format!("CteScan: {cte}"), rel, &[], move |_| {
                 let (s, fetch) = (s.clone(), fetch.clone());
                 later(async move {
-                    let missing =
-                        || ExecError::Internal(format!("common table expression {cte} is not there"));
-                    let plan = s.run.plan.clone();
-                    let rel = &plan.ctes.get(cte).ok_or_else(missing)?.rel;
-                    let top = Scope { run: s.run.clone(), outer: Vec::new(), working: Vec::new() };
-                    let held = s.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await?.clone();
+                    let held = common_table(&s, cte).await?;
                     let mut at = 0;
                     Ok(stream::iter(std::iter::from_fn(move || {
                         let end = (at + BATCH_ROWS).min(held.rows.len());
@@ -237,6 +233,23 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             })
         }
     }
+}
+
+/// The rows of a common table expression, which its first reader computes.
+///
+/// A task does the work and the waiting: an operator may stop polling one reader while it waits for another.
+async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecError> {
+    let missing = move || ExecError::Internal(format!("common table expression {cte} is not there"));
+    if let Some(held) = scope.run.ctes.get(cte).ok_or_else(missing)?.get() {
+        return Ok(held.clone());
+    }
+
+    let top = Scope { run: scope.run.clone(), outer: Vec::new(), working: Vec::new() };
+    let task = AbortOnDropHandle::new(tokio::spawn(async move {
+        let rel = &top.run.plan.ctes.get(cte).ok_or_else(missing)?.rel;
+        top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()
+    }));
+    task.await.map_err(|e| ExecError::Internal(format!("common table expression {cte}: {e}")))?
 }
 
 /// The scan with values in place of outer rows.

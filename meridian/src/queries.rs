@@ -147,8 +147,11 @@ impl ScanSource for Rows {
         let cursor = router::compiled::scan(&scan, env.params, env.slots, env.eval, self.txn.clone());
         match cursor {
             Err(error) => stream::once(async move { Err(BoxError::from(error)) }).boxed(),
-            Ok(cursor) => stream::try_unfold(cursor, |mut cursor| async move {
-                Ok(cursor.next().await.map_err(BoxError::from)?.map(|rows| (rows, cursor)))
+            // Operators and clients stop polling at any time, and a read that is under way holds up its transaction's refresh.
+            Ok(cursor) => stream::try_unfold(cursor, |mut cursor| {
+                txn::driven(Box::pin(async move {
+                    Ok(cursor.next().await.map_err(BoxError::from)?.map(|rows| (rows, cursor)))
+                }))
             })
             .boxed(),
         }

@@ -52,6 +52,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<rustls::ServerConfig>> {
 #[cfg(test)]
 mod tests {
     mod jobs;
+    mod standstill;
 
     use super::*;
     use crate::{demo, local};

@@ -16,7 +16,7 @@ pub const NEVER: Duration = Duration::from_secs(u32::MAX as u64);
 pub const STEADY: Duration = Duration::from_secs(10);
 
 /// How long a domicile may take to tell its ranges, and how many are asked at once.
-const DOMICILE_WAIT: Duration = Duration::from_secs(2);
+pub const DOMICILE_WAIT: Duration = Duration::from_secs(2);
 const READ_AT_ONCE: usize = 16;
 
 /// Leases move only between cells whose counts differ by this much: one going there and back would change nothing.
@@ -88,8 +88,11 @@ impl View {
             (id, answer.map_err(anyhow::Error::from).flatten())
         };
         let domiciles: Vec<DomicileId> = self.domiciles.keys().copied().collect();
-        let mut all = futures::stream::iter(domiciles.into_iter().map(read)).buffered(READ_AT_ONCE);
-        while let Some((id, ranges)) = all.next().await {
+        let reads = futures::stream::iter(domiciles.into_iter().map(read)).buffered(READ_AT_ONCE);
+        // All reads end first: nobody would poll them while the loop awaits.
+        let answers: Vec<_> = reads.collect().await;
+
+        for (id, ranges) in answers {
             match ranges {
                 Ok(ranges) => self.ranges.extend(ranges),
                 Err(error) => {

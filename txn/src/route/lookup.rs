@@ -20,9 +20,12 @@ use kv::{
     request::{Get, LookupRange},
 };
 use prost::Message;
+use std::time::Duration;
 
 /// Ranges that one look-up brings: neighbours are often asked for next.
 const LOOKUP_RANGES_MAX: u32 = 8;
+/// How long a look-up waits for another one in its domicile. Waiting only saves requests, and the other's caller may have stopped polling.
+const LOOKUP_GATE_WAIT: Duration = Duration::from_secs(1);
 
 impl Distributor {
     /// Where a request that begins at `key` goes.
@@ -66,7 +69,7 @@ impl Distributor {
                 let domicile = key::domicile_of(key).map_err(|e| KvError::invalid(e.to_string()))?;
                 let gate = self.lookup_gate(domicile);
                 let outcome = {
-                    let _alone = gate.lock().await;
+                    let _alone = tokio::time::timeout(LOOKUP_GATE_WAIT, gate.lock()).await;
                     if let Some(found) = self.cache.find(key) {
                         return Ok(found);
                     }
