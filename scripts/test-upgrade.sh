@@ -84,6 +84,7 @@ gated=(
   "create table children (id int primary key, parent int references parents)"
   "alter table parents alter column size type bigint"
   "create table hosts (address inet)"
+  "create table peers (address text check (family(address::inet) = 4))"
   "create index on parents (name text_pattern_ops)"
 )
 
