@@ -43,7 +43,7 @@ impl Drop for Guard {
 
 /// Libraries speak of their own insides: only what is wrong there is of use. It is no fault that a replica that has stopped takes no
 /// messages, nor that a log ends in the middle of an entry after a crash.
-const LIBRARIES: [&str; 8] = [
+const LIBRARIES: [&str; 9] = [
     "openraft=error",
     "openraft::raft::raft_inner=off",
     "fjall=warn",
@@ -52,6 +52,8 @@ const LIBRARIES: [&str; 8] = [
     "raft_engine::file_pipe_log::pipe_builder=error",
     "h2=warn",
     "hyper=warn",
+    // Java ends every TLS connection with the alert `user_canceled`.
+    "rustls::common_state=error",
 ];
 
 /// Installs the subscriber; call once, inside the runtime (the OTLP exporter needs it).
