@@ -112,6 +112,12 @@ impl Load {
             ended: Mutex::default(),
         })
     }
+
+    /// Acknowledged commits to the ledger and to families.
+    pub fn acknowledged(&self) -> usize {
+        self.ledger.counts().0 + self.orphans.checked.lock().commits
+    }
+
     /// Fills accounts and tokens.
     ///
     /// # Errors
@@ -134,7 +140,7 @@ impl Load {
         let turn = rng.random_range(0..40);
         self.cluster.trace.event(format_args!("client {id} turn {turn} number {number}"));
         match turn {
-            0..33 if self.work == Work::Families => self.orphans.step(client, rng).await,
+            0..33 if self.work == Work::Families => self.orphans.step(client, rng, &self.cluster.trace).await,
             0..9 => {
                 let mut once = false;
                 let stop = move || std::mem::replace(&mut once, true);

@@ -6,6 +6,7 @@
 use crate::{
     client::{SimClient, before_commit},
     family::{FAMILIES, Family, LEVELS, Statement},
+    trace::Trace,
 };
 use kv::Timestamp;
 use parking_lot::Mutex;
@@ -42,8 +43,10 @@ impl Orphans {
     ///
     /// # Errors
     /// Orphans, or a fatal error of the client, as text.
-    pub async fn step(&self, client: &mut SimClient, rng: &mut StdRng) -> Result<(), String> {
-        if let Err(ClientError::Fatal(text)) = self.transact(client, rng).await {
+    pub async fn step(&self, client: &mut SimClient, rng: &mut StdRng, trace: &Trace) -> Result<(), String> {
+        let outcome = self.transact(client, rng).await;
+        trace.event(format_args!("family transaction: {outcome:?}"));
+        if let Err(ClientError::Fatal(text)) = outcome {
             return Err(text);
         }
 

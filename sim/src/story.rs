@@ -170,7 +170,7 @@ impl Play {
             cluster.lose(stores[rng.random_range(0..stores.len())]);
             self.within("the replicas of a lost disk are not made anew", cluster.replace_lost(&db)).await?;
         }
-        let before = load.ledger.counts().0;
+        let before = load.acknowledged();
         tokio::time::sleep(PEACE).await;
         load.stop.store(true, Ordering::Relaxed);
         let ended = self.until(|| load.ended.lock().len() as u64 == CLIENTS);
@@ -181,7 +181,7 @@ impl Play {
         if let Some(failure) = cluster.failure() {
             return Err(Failure::Wrong(failure));
         }
-        if load.ledger.counts().0 <= before {
+        if load.acknowledged() <= before {
             return Err(self.stuck("nothing was written in the peace after the healing"));
         }
         let judged = load.judge(&mut admin);
