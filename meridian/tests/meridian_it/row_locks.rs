@@ -17,6 +17,7 @@ const WRITERS: [(&str, usize); 12] = [
     ("update t set v = 1 where id = #", 2),
     ("update t set id = #, u = #, v = 1 where id = #", 2),
     ("update t set v = 1 where id = #; select * from t where id >= # and id < # + 1", 2),
+    // PostgreSQL locks this one FOR UPDATE: in ON CONFLICT it goes by the assigned columns, not by their values.
     ("insert into t values (#, #, 1) on conflict (u) do update set id = excluded.id, v = 1", 2),
     ("insert into t values (#, #, 1) on conflict (id) do update set u = -#", 3),
     ("update t set id = -# where id = #", 3),
