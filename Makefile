@@ -50,6 +50,11 @@ bench-policies: ## what a shard key by a policy module costs, against the same t
 	@$(CARGO) build --release --workspace --bin meridian
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-policies.sh $(ARGS)
 
+.PHONY: bench-foreign-keys
+bench-foreign-keys: ## what foreign keys cost an insert, and a cascade over 100,000 children; release build
+	@$(CARGO) build --release --workspace --bin meridian
+	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-foreign-keys.sh $(ARGS)
+
 accept: ## the long acceptance: pgbench in all protocols, kills, idle cost; prints its figures
 	@scripts/accept.sh
 

@@ -55,7 +55,8 @@ program() { # NAME COMMAND ...: it says itself what is wrong
   timeout 300 "$@" >"$work/program.log" 2>&1 && ok "$name" || { cat "$work/program.log"; fail "$name"; }
 }
 program "psql prints what it prints of PostgreSQL; Ctrl-C" scripts/programs/psql.sh "$url"
-program "roles and privileges answer as in PostgreSQL" scripts/programs/rights.sh "$url"
+program "roles and privileges answer as in PostgreSQL" scripts/programs/transcripts.sh rights "$url"
+program "foreign keys answer as in PostgreSQL" scripts/programs/transcripts.sh foreign_keys "$url"
 program "pg_dump restores here and into PostgreSQL" scripts/dump/test.sh "$url"
 program "psycopg: types, savepoints, errors, COPY" /usr/bin/python3 scripts/programs/drivers.py "$url"
 program "time limits, deadlocks, cancel, privileges" /usr/bin/python3 scripts/programs/sessions.py "${urls[1]}"

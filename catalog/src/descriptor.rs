@@ -8,6 +8,7 @@
 //! ```
 
 use crate::CatalogError;
+use crate::foreign_key::ForeignKey;
 use crate::policy::{PolicyModuleDescriptor, ResidencyChange};
 use datum::{EnumType, SqlType, TypeId};
 use kv::{DomicileId, SurvivalGoal, Timestamp};
@@ -459,6 +460,11 @@ pub struct TableDescriptor {
     /// Each row lies where the residency policy in force wants it, unless `residency_change` says that this may end.
     #[prost(bool, tag = "23")]
     pub placed: bool,
+    #[prost(message, repeated, tag = "24")]
+    pub foreign_keys: Vec<ForeignKey>,
+    /// The tables whose foreign keys refer to it. One whose constraint a job has taken back stays listed.
+    #[prost(uint32, repeated, tag = "25")]
+    pub referenced_by: Vec<u32>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -674,6 +680,7 @@ impl TableDescriptor {
     pub fn constraints(&self) -> impl Iterator<Item = (&String, u32)> {
         let keys = self.all_indexes().filter(|index| index.constraint).map(|index| (&index.name, index.oid));
         keys.chain(self.checks.iter().map(|check| (&check.name, check.oid)))
+            .chain(self.foreign_keys.iter().map(|key| (&key.name, key.oid)))
     }
 
     /// The primary index to whose key the entries of `index` refer.
@@ -700,5 +707,28 @@ impl TableDescriptor {
     fn row_id_of(&self, primary: &IndexDescriptor) -> Option<u32> {
         let [key] = &primary.columns[..] else { return None };
         (!primary.constraint && self.column(key.column_id)?.hidden).then_some(key.column_id)
+    }
+}
+
+/// Foreign keys, from the child's side and from the parent's.
+impl TableDescriptor {
+    pub fn foreign_key(&self, oid: u32) -> Option<&ForeignKey> {
+        self.foreign_keys.iter().find(|key| key.oid == oid)
+    }
+
+    /// Whether the table is the child or the parent of a foreign key.
+    pub fn has_references(&self) -> bool {
+        !self.foreign_keys.is_empty() || !self.referenced_by.is_empty()
+    }
+
+    /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
+    /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
+    pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
+        // An index without a name is over hidden row ids, or is being dropped.
+        self.all_indexes().filter(|index| index.unique && !index.name.is_empty()).filter(move |index| {
+            let declared = || index.columns.iter().map(|c| c.column_id);
+            declared().all(|id| column_ids.contains(&id))
+                && column_ids.iter().all(|id| *id == index.region_column_id || declared().any(|d| d == *id))
+        })
     }
 }

@@ -63,7 +63,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,50")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -129,6 +129,9 @@ pub enum JobDetails {
     /// Puts another version of a module in force, if it does for all stored rows of the tables that use it.
     #[prost(message, tag = "21")]
     ReplaceModule(ReplaceModule),
+    /// Checks that each stored row has its parent.
+    #[prost(message, tag = "24")]
+    ValidateForeignKey(ValidateForeignKey),
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -182,6 +185,19 @@ pub struct RewriteTables {
     /// The tables have switched if the primary index of the first one has this id or a later one.
     #[prost(uint32, tag = "2")]
     pub first_index_id: u32,
+}
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ValidateForeignKey {
+    #[prost(uint32, tag = "1")]
+    pub table_id: u32,
+    #[prost(uint32, tag = "2")]
+    pub constraint_oid: u32,
+    /// The constraint came with the job, and goes if the job fails.
+    #[prost(bool, tag = "3")]
+    pub is_new: bool,
+    /// NOT VALID: the job only sees that earlier jobs have added the columns and the index that the constraint needs.
+    #[prost(bool, tag = "4")]
+    pub skips_rows: bool,
 }
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct DropIndex {

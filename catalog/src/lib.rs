@@ -4,6 +4,7 @@
 pub mod reserved;
 pub mod error;
 pub mod policy;
+pub mod foreign_key;
 pub mod descriptor;
 pub mod rewrite;
 pub mod rights;
@@ -18,6 +19,7 @@ pub use descriptor::{
     RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
 };
 pub use error::CatalogError;
+pub use foreign_key::ForeignKey;
 pub use policy::{
     PolicyKind, PolicyModuleDescriptor, PolicySetting, PolicyVersion, ResidencyChange, ResidencyStage,
     WatchedWrites,

@@ -68,6 +68,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if !table.index_comments.is_empty() || !table.constraint_comments.is_empty() {
         used.push(Feature::IndexComments);
     }
+    if table.has_references() {
+        used.push(Feature::ForeignKeys);
+    }
     if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
         used.push(Feature::NetworkTypes);
     }
@@ -80,6 +83,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
 /// The gated feature that a job belongs to. Any router may adopt a job, so all of them must know its kind.
 pub fn job_feature(details: &JobDetails) -> Option<Feature> {
     match details {
+        JobDetails::ValidateForeignKey(_) => Some(Feature::ForeignKeys),
         JobDetails::BuildIndex(_)
         | JobDetails::AdvanceColumn(_)
         | JobDetails::Validate(_)

@@ -3,8 +3,8 @@
 use crate::policy::PolicyModule;
 use catalog::rights::{self, Denied, Need};
 use catalog::{
-    ClusterVersion, DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, IndexDescriptor,
-    RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved,
+    ClusterVersion, DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, ForeignKey,
+    IndexDescriptor, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved,
 };
 use datum::{EnumTypes, TypeId};
 use kv::Timestamp;
@@ -228,6 +228,18 @@ impl CatalogSnapshot {
     }
     pub fn rewritten_tables(&self) -> Vec<TableRef> {
         self.rewritten.iter().filter_map(|id| self.table(*id)).collect()
+    }
+
+    /// The foreign keys that refer to a table, each with its own table, in the order of their OIDs.
+    pub fn references_to(&self, parent_id: u32) -> Vec<(TableRef, ForeignKey)> {
+        let Some(parent) = self.table(parent_id) else { return Vec::new() };
+        let mut found = Vec::new();
+        for child in parent.descriptor.referenced_by.iter().filter_map(|id| self.table(*id)) {
+            let keys = child.descriptor.foreign_keys.iter().filter(|key| key.parent_id == parent_id);
+            found.extend(keys.map(|key| (child.clone(), key.clone())));
+        }
+        found.sort_by_key(|(_, key)| key.oid);
+        found
     }
     pub fn sequence(&self, id: u32) -> Option<(u64, &Arc<SequenceDescriptor>)> {
         let e = self.by_id.get(&id)?;

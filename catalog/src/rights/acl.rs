@@ -15,11 +15,18 @@ pub struct Acl {
     grants: Vec<Grant>,
 }
 
-/// What REVOKE does about privileges that were passed on with a grant option that it takes away.
+/// What DROP or REVOKE does about that which depends on what it takes away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dependents {
     Restrict,
     Cascade,
+}
+
+impl Dependents {
+    /// By whether the statement says CASCADE.
+    pub fn of(cascade: bool) -> Dependents {
+        if cascade { Dependents::Cascade } else { Dependents::Restrict }
+    }
 }
 
 /// Why a list cannot be changed as asked.

@@ -2,6 +2,7 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 use super::ast::{Expr, Statement, TypeName};
+use catalog::foreign_key::{Action, Timing};
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
 use datum::{SqlType, TypeId};
@@ -384,14 +385,30 @@ pub enum TableConstraint {
         /** The columns that it names. */
         columns: Vec<String>,
     },
-    ForeignKey {
-        name: Option<String>,
-        columns: Vec<String>,
-        table: ObjectName,
-        referenced: Vec<String>,
-        on_delete: String,
-        on_update: String,
-    },
+    ForeignKey(ForeignKeyDef),
+}
+
+/// A foreign key as written; `catalog::ForeignKey` explains the fields.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForeignKeyDef {
+    pub name: Option<String>,
+    pub columns: Vec<String>,
+    pub parent: ObjectName,
+    /// Empty: the parent's primary key.
+    pub parent_columns: Vec<String>,
+    pub match_full: bool,
+    pub on_delete: Action,
+    pub on_update: Action,
+    pub delete_set_columns: Vec<String>,
+    pub timing: Timing,
+    pub not_valid: bool,
+}
+
+/// What SET CONSTRAINTS says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConstraintMode {
+    Immediate,
+    Deferred,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -450,6 +467,10 @@ pub enum AlterTable {
         name: String,
         if_exists: bool,
         cascade: bool,
+    },
+    AlterConstraint {
+        name: String,
+        timing: Timing,
     },
     ValidateConstraint {
         name: String,
@@ -644,6 +665,11 @@ pub enum Session {
         name: String,
     },
     PrepareTransaction,
+    /// `None`: ALL.
+    SetConstraints {
+        names: Option<Vec<ObjectName>>,
+        mode: ConstraintMode,
+    },
     /// SET TRANSACTION.
     SetTransaction(TransactionModes),
     /// SET SESSION CHARACTERISTICS AS TRANSACTION.

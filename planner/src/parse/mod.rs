@@ -7,6 +7,7 @@ pub mod ast;
 pub mod ddl;
 mod dml;
 mod expr;
+mod foreign_key;
 mod grant;
 mod lexer;
 mod parser;

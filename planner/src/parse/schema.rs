@@ -671,6 +671,9 @@ impl Parser<'_> {
             let if_exists = self.eat_if_exists();
             return Ok(AlterTable::DropColumn { if_exists, name: self.name()?, cascade: self.cascade() });
         }
+        if self.eat_all(&["alter", "constraint"]) {
+            return self.alter_constraint();
+        }
         if self.eat("alter") {
             self.eat("column");
             let column = self.name()?;

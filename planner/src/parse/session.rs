@@ -214,8 +214,8 @@ impl Parser<'_> {
         if self.eat_all(&["session", "characteristics", "as", "transaction"]) {
             return Ok(Session::SetSessionCharacteristics(self.transaction_modes()?));
         }
-        if self.is("constraints") {
-            return Err(PlanError::not_supported("SET CONSTRAINTS").at(self.at()));
+        if self.eat("constraints") {
+            return self.set_constraints();
         }
         let local = self.eat("local");
         // `SET session = 1` names a setting, `SET SESSION x = 1` does not

@@ -215,47 +215,6 @@ impl Parser<'_> {
         let columns = column_names(&expr);
         Ok(TableConstraint::Check { name, sql, expr: Box::new(expr), not_valid: false, columns })
     }
-    fn references(&mut self, name: Option<String>, columns: Vec<String>) -> Result<TableConstraint> {
-        self.expect("references")?;
-        let table = self.object_name()?;
-        let referenced = if self.is_punct('(') { self.paren_names()? } else { vec![] };
-        let (mut on_delete, mut on_update) = (String::new(), String::new());
-        loop {
-            if self.eat("match") {
-                self.label()?;
-            } else if self.eat_all(&["on", "delete"]) {
-                on_delete = self.referential_action()?;
-            } else if self.eat_all(&["on", "update"]) {
-                on_update = self.referential_action()?;
-            } else {
-                break;
-            }
-        }
-        Ok(TableConstraint::ForeignKey { name, columns, table, referenced, on_delete, on_update })
-    }
-    fn referential_action(&mut self) -> Result<String> {
-        for words in
-            [&["no", "action"][..], &["set", "null"], &["set", "default"], &["cascade"], &["restrict"]]
-        {
-            if self.eat_all(words) {
-                return Ok(words.join(" "));
-            }
-        }
-        self.unexpected()
-    }
-    fn constraint_attributes(&mut self, mut constraint: TableConstraint) -> Result<TableConstraint> {
-        loop {
-            if self.eat_all(&["not", "valid"]) {
-                if let TableConstraint::Check { not_valid, .. } = &mut constraint {
-                    *not_valid = true;
-                }
-            } else if self.is("deferrable") || self.are(&["initially", "deferred"]) {
-                return Err(PlanError::not_supported("deferrable constraints").at(self.at()));
-            } else if !self.eat_all(&["not", "deferrable"]) && !self.eat_all(&["initially", "immediate"]) {
-                return Ok(constraint);
-            }
-        }
-    }
     pub(super) fn column_def(&mut self, table: &str) -> Result<(ColumnDef, Vec<TableConstraint>)> {
         let at = self.at();
         let name = self.name()?;

@@ -502,22 +502,7 @@ impl<'a> Editor<'a> {
     ) -> String {
         (0u32..)
             .map(|n| {
-                let number = if n == 0 { String::new() } else { n.to_string() };
-                let tail = if columns.is_empty() {
-                    format!("_{suffix}{number}")
-                } else {
-                    format!("_{columns}_{suffix}{number}")
-                };
-                let room = 63usize.saturating_sub(tail.len());
-                let mut head = table;
-                while head.len() > room {
-                    head = &head[..head.char_indices().next_back().map_or(0, |(i, _)| i)];
-                }
-                let mut name = format!("{head}{tail}");
-                while name.len() > 63 {
-                    name.pop();
-                }
-                name
+                object_name(table, columns, &if n == 0 { suffix.to_owned() } else { format!("{suffix}{n}") })
             })
             .find(|name| !self.name_taken(schema_id, name) && !also.contains(name))
             .expect("numbers do not end before names do")
@@ -558,6 +543,17 @@ impl<'a> Editor<'a> {
             SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
         })
     }
+}
+
+/// Joins the parts of a name. Of the first two the longer one is shortened until the name fits.
+fn object_name(table: &str, columns: &str, suffix: &str) -> String {
+    const NAME_BYTES_MAX: usize = 63;
+    let room = NAME_BYTES_MAX - suffix.len() - if columns.is_empty() { 1 } else { 2 };
+    let of_columns = columns.len().min(room.saturating_sub(table.len()).max(room / 2));
+
+    let table = &table[..table.floor_char_boundary(room - of_columns)];
+    let columns = &columns[..columns.floor_char_boundary(of_columns)];
+    if columns.is_empty() { format!("{table}_{suffix}") } else { format!("{table}_{columns}_{suffix}") }
 }
 
 pub fn undefined_table(name: &ObjectName) -> SqlError {

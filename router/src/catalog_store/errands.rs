@@ -11,7 +11,10 @@
 
 use super::pass::Part;
 use super::store::KvCatalogStore;
-use super::{backfill, fill_column, jobs, place_rows, regions, replace_module, rewrite_tables, steps};
+use super::{
+    backfill, fill_column, jobs, place_rows, regions, replace_module, rewrite_tables, steps,
+    validate_foreign_key,
+};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::job::{Errand, Job, JobDetails};
 use catalog::reserved;
@@ -349,6 +352,9 @@ async fn work_in(store: &KvCatalogStore, job: &Job, part: Part) -> SqlResult<()>
             backfill::fill_in(store, part, build).await
         }
         Some(JobDetails::Validate(rule)) => backfill::validate_in(store, part, rule).await,
+        Some(JobDetails::ValidateForeignKey(key)) => {
+            validate_foreign_key::run_in(store, job, part, key).await
+        }
         Some(JobDetails::AdvanceColumn(column)) => fill_column::fill_in(store, part, column).await,
         Some(JobDetails::PlaceRows(place)) => place_rows::place_in(store, part, place).await,
         Some(JobDetails::ChangeRegion(change)) => regions::look_in(store, part, change).await,

@@ -20,6 +20,7 @@ mod steps;
 mod pass;
 mod backfill;
 mod fill_column;
+mod validate_foreign_key;
 mod place_rows;
 mod replace_module;
 mod rewrite_rows;

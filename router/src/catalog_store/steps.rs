@@ -20,6 +20,7 @@ use super::regions;
 use super::replace_module;
 use super::rewrite_tables;
 use super::store::KvCatalogStore;
+use super::validate_foreign_key;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::CatalogStore;
 use catalog::{
@@ -54,7 +55,7 @@ pub async fn step(
 }
 /// The step that makes what a job does final. One that somebody wants to stop does not get there: its worker ends it here, unless it is
 /// to go on before the worker has heard of that.
-async fn last_step(
+pub async fn last_step(
     store: &Arc<KvCatalogStore>,
     table_id: u32,
     job: u64,
@@ -238,6 +239,7 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<()> {
             })
             .await
         }
+        Some(JobDetails::ValidateForeignKey(key)) => validate_foreign_key::run(store, job, key).await,
         Some(JobDetails::ChangeRegion(change)) => regions::change(store, job, change).await,
         Some(JobDetails::PlaceRows(place)) => {
             place_rows::place(store, job, place).await?;
@@ -389,6 +391,7 @@ pub async fn revert(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<bool> {
             .await?;
             step(store, validate.table_id, forget_job(job.id)).await
         }
+        Some(JobDetails::ValidateForeignKey(key)) => validate_foreign_key::revert(store, key).await,
         Some(JobDetails::ChangeRegion(change)) => return regions::revert(store, job, change).await,
         Some(JobDetails::PlaceRows(place)) => {
             let is_back = place_rows::revert(store, job, place).await?;

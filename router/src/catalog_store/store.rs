@@ -398,8 +398,9 @@ impl CatalogStore for KvCatalogStore {
         session: &DdlSession,
         statement: &Ddl,
     ) -> SqlResult<DdlOutcome> {
-        if let Some(tag) = ddl::truncate::run(txn, session, statement).await? {
-            return Ok(DdlOutcome { tag: tag.to_owned(), ..Default::default() });
+        let mut notices = Vec::new();
+        if let Some(tag) = ddl::truncate::run(txn, session, statement, &mut notices).await? {
+            return Ok(DdlOutcome { tag: tag.to_owned(), notices, ..Default::default() });
         }
         let (edits, known) = {
             let mut state = self.state.lock();

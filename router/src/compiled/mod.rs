@@ -5,6 +5,7 @@
 
 pub mod entries;
 pub mod eval;
+pub mod foreign_key;
 pub mod generate;
 pub mod modify;
 pub mod pipeline;
@@ -103,14 +104,6 @@ impl Compiled {
             _ => CompiledKind::Other,
         };
         Ok(Compiled { plan, kind, slots, fields })
-    }
-    /// The table whose conditional writes this plan makes.
-    pub fn written(&self) -> Option<&Arc<TableCodec>> {
-        match &self.kind {
-            CompiledKind::Write { write, .. } => Some(&write.codec),
-            CompiledKind::CopyFrom { codec, .. } => Some(codec),
-            _ => None,
-        }
     }
 }
 

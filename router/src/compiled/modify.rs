@@ -2,6 +2,7 @@
 //! holds one batch and the transaction's write buffer.
 
 use super::eval::{Env, eval, passes};
+use super::foreign_key::Changes;
 use super::generate::compute;
 use super::row_locks::{Rekeyed, read_to_update};
 use super::table::{TableCodec, Tables};
@@ -103,11 +104,17 @@ struct Settled<'a> {
 }
 
 /// What accumulates over the batches of one statement.
-#[derive(Default)]
 pub struct Progress {
     pub count: u64,
+    pub changes: Changes,
     /// Keys that this statement has written: of arbiters (INSERT ... ON CONFLICT), or of target rows.
     seen: HashSet<Key>,
+}
+
+impl Progress {
+    pub fn new(changes: Changes) -> Progress {
+        Progress { count: 0, changes, seen: HashSet::new() }
+    }
 }
 
 impl Write {
@@ -203,6 +210,7 @@ impl Write {
                     let full = self.spread(cx, &row);
                     self.check(cx, checks, &row, &full)?;
                     self.codec.insert(&cx.txn, &full, known_unique).await?;
+                    progress.changes.inserted(&full)?;
                     self.codec.show_written(&full, &cx.eval);
                     progress.count += 1;
                     give(returning.as_ref(), &self.gather(&full), cx, returned)?;
@@ -229,6 +237,7 @@ impl Write {
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
                     self.codec.update(&cx.txn, &old_full, &new_full).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
+                    progress.changes.updated(&old_full, &new_full)?;
                     self.codec.show_written(&new_full, &cx.eval);
                     progress.count += 1;
                     give(returning.as_ref(), &new, cx, returned)?;
@@ -240,7 +249,9 @@ impl Write {
                     if !self.is_first(&row, progress)? {
                         continue;
                     }
-                    self.codec.delete(&cx.txn, &self.spread(cx, &row)).await?;
+                    let full = self.spread(cx, &row);
+                    self.codec.delete(&cx.txn, &full).await?;
+                    progress.changes.deleted(&full)?;
                     progress.count += 1;
                     give(returning.as_ref(), &row, cx, returned)?;
                 }
@@ -275,13 +286,7 @@ impl Write {
         self.positions.iter().copied().eq(0..self.codec.columns_len())
     }
     fn check(&self, cx: &WriteContext, checks: &[Check], row: &[Datum], full: &[Datum]) -> SqlResult<()> {
-        self.codec.check_not_null(full, &cx.eval)?;
-        for check in checks {
-            if let Datum::Bool(false) = eval(&check.condition, row, cx.env())? {
-                return Err(self.codec.check_violation(&check.name, full, &cx.eval));
-            }
-        }
-        Ok(())
+        self.codec.check_row(checks, row, full, cx.env())
     }
     /// Whether a target row comes for the first time; it may come again only through a join.
     fn is_first(&self, row: &[Datum], progress: &mut Progress) -> SqlResult<bool> {
@@ -356,12 +361,14 @@ impl Write {
                 self.check(cx, checks, &new, &new_full)?;
                 self.codec.update(&cx.txn, &existing, &new_full).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;
+                progress.changes.updated(&existing, &new_full)?;
                 self.codec.show_written(&new_full, &cx.eval);
                 progress.count += 1;
                 give(returning, &new, cx, returned)?;
                 continue;
             }
             self.codec.insert(&cx.txn, full, &settled).await?;
+            progress.changes.inserted(full)?;
             self.codec.show_written(full, &cx.eval);
             progress.seen.extend(mine.iter().map(|k| k.1.clone()));
             progress.count += 1;

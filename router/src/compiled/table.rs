@@ -1,5 +1,6 @@
 //! A table at one version, ready to read and write: the codecs of its indexes, and its constraints' errors.
 
+use super::eval::{Env, eval};
 use super::rewrite::mirror::Mirror;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{WRITTEN, Watch};
@@ -10,6 +11,7 @@ use datum::{Datum, EvalContext, TypeId, text_format};
 use kv::request::ColumnIds;
 use kv::{DomicileId, Key};
 use planner::TableRef;
+use planner::plan::Check;
 use std::sync::Arc;
 
 /// One index of a table.
@@ -185,6 +187,19 @@ impl TableCodec {
             at.iter().map(|p| show(&values[*p], TypeId(columns[*p].type_oid), ctx)).collect();
         Some((names.join(", "), shown.join(", ")))
     }
+    /// Checks a new row: `seen` is laid out as the checks want it, `row` as the descriptor.
+    ///
+    /// # Errors
+    /// 23502, 23514.
+    pub fn check_row(&self, checks: &[Check], seen: &[Datum], row: &[Datum], env: Env<'_>) -> SqlResult<()> {
+        self.check_not_null(row, env.ctx)?;
+        for check in checks {
+            if let Datum::Bool(false) = eval(&check.condition, seen, env)? {
+                return Err(self.check_violation(&check.name, row, env.ctx));
+            }
+        }
+        Ok(())
+    }
     /// # Errors
     /// 23502.
     pub fn check_not_null(&self, row: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
@@ -217,7 +232,7 @@ impl TableCodec {
         .with_constraint(name);
         self.name_table(self.show_row(error, row, ctx))
     }
-    fn name_table(&self, mut error: SqlError) -> SqlError {
+    pub(super) fn name_table(&self, mut error: SqlError) -> SqlError {
         error.0.table = Some(self.descriptor().name.clone());
         error.0.schema_id = self.descriptor().schema_id;
         error
@@ -255,7 +270,7 @@ fn of_row(mut error: SqlError, key: &Key) -> SqlError {
 /// Characters of a value that a failing row shows.
 const SHOWN_CHARS_MAX: usize = 64;
 
-fn show(value: &Datum, ty: TypeId, ctx: &EvalContext) -> String {
+pub(super) fn show(value: &Datum, ty: TypeId, ctx: &EvalContext) -> String {
     if value.is_null() { "null".to_owned() } else { text_format::output(value, ty, ctx) }
 }
 

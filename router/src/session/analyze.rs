@@ -49,7 +49,7 @@ impl Session {
         let mode = Mode { describe: false, discard: true, ..mode };
         let tag = self.attempt_inner(wire, &inner, mode).await?.unwrap_or_default();
         if !mode.autocommit {
-            txn.flush().await.map_err(|e| self.txn_error(e, self.txn.written.as_ref()))?;
+            txn.flush().await.map_err(|e| self.name_conflict(e.into()))?;
         }
         let ms = started.elapsed().as_secs_f64() * 1e3;
         Ok(vec![

@@ -128,6 +128,10 @@ impl Session {
                 self.rollback_to_savepoint(name)?;
                 tag("ROLLBACK")
             }
+            Command::SetConstraints { names, mode } => {
+                Box::pin(self.set_constraints(catalog, names.as_deref(), *mode)).await?;
+                tag("SET CONSTRAINTS")
+            }
             Command::SetTransaction(modes) => {
                 if self.txn.block == Block::None {
                     self.notice(SqlError::warning(

@@ -3,6 +3,7 @@
 use super::Session;
 use super::run::{Bound, Mode, read_only};
 use crate::compiled::eval::{Env, eval};
+use crate::compiled::foreign_key::{Changes, Scope};
 use crate::compiled::generate::{asks_policies, compute};
 use crate::compiled::table::TableCodec;
 use crate::compiled::{Compiled, CompiledKind, Reader};
@@ -66,7 +67,10 @@ impl Session {
             self.use_tables(&compiled.plan, &catalog.snapshot).await?;
             let txn = self.transaction();
             txn.begin_statement();
+            let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             let job = CopyJob {
+                scope: scope.as_ref(),
+                changes: &mut changes,
                 session: self,
                 plan,
                 codec: codec.clone(),
@@ -82,7 +86,7 @@ impl Session {
             };
             let copied = job.run(wire, &mut input).await;
             let ended = match copied {
-                Ok(rows) => self.end_copy(codec, mode).await.map(|()| rows),
+                Ok(rows) => self.end_write(scope, changes, mode).await.map(|()| rows),
                 Err(e) => Err(e),
             };
             match ended {
@@ -98,13 +102,6 @@ impl Session {
         };
         self.services.metrics.copied_rows.inc_by(rows);
         Ok(format!("COPY {rows}"))
-    }
-    async fn end_copy(&mut self, codec: &Arc<TableCodec>, mode: Mode) -> SqlResult<()> {
-        self.txn.written = Some(codec.clone());
-        if mode.autocommit {
-            return self.commit().await;
-        }
-        self.transaction().end_statement().await.map_err(|e| self.txn_error(e, Some(codec)))
     }
 
     /// COPY ... TO STDOUT.
@@ -254,6 +251,9 @@ struct CopyJob<'a> {
     columns: &'a [(String, SqlType)],
     ctx: &'a EvalContext,
     txn: Transaction,
+    /// Of the table's foreign keys, if it has some.
+    scope: Option<&'a Scope>,
+    changes: &'a mut Changes,
     rows: u64,
     /// Rows whose generated columns are to be computed, with their lines; written when there are `together`.
     pending: Vec<(u64, Vec<Datum>)>,
@@ -347,16 +347,15 @@ impl CopyJob<'_> {
         if let Some(at) = self.codec.row_id.filter(|at| full[*at].is_null()) {
             full[at] = Datum::Int8(self.session.services.row_ids.next());
         }
-        self.codec.check_not_null(&full, self.ctx)?;
-        for check in &self.plan.checks {
-            let env = Env { ctx: self.ctx, params: &[], slots: &[] };
-            if let Datum::Bool(false) = eval(&check.condition, &row, env)? {
-                return Err(self.codec.check_violation(&check.name, &full, self.ctx));
-            }
-        }
+        self.codec.check_row(
+            &self.plan.checks,
+            &row,
+            &full,
+            Env { ctx: self.ctx, params: &[], slots: &[] },
+        )?;
         if let Err(e) = self.codec.insert(&self.txn, &full, &self.known_unique).await {
             // The conflict is of some buffered row, not of this line.
-            let e = self.session.name_conflict(e, Some(&self.codec));
+            let e = self.session.name_conflict(e);
             return Err(if e.0.context.is_none() {
                 e.with_context(format!("COPY {}", self.codec.descriptor().name))
             } else {
@@ -364,6 +363,10 @@ impl CopyJob<'_> {
             });
         }
         self.codec.show_written(&full, self.ctx);
+        self.changes.inserted(&full)?;
+        if let Some(scope) = self.scope {
+            self.changes.sift(scope).await?;
+        }
         self.rows += 1;
         Ok(())
     }

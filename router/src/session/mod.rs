@@ -7,6 +7,7 @@
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
 //! control      what the session does itself: BEGIN, SET, SHOW, PREPARE, ...
+//! constraints  how a write ends, SET CONSTRAINTS, checks at COMMIT
 //! create_as    CREATE TABLE AS
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
@@ -19,6 +20,7 @@ pub mod activity;
 mod analyze;
 mod as_of;
 mod connection;
+mod constraints;
 mod control;
 mod copy;
 mod create_as;
@@ -38,6 +40,7 @@ mod temporary;
 mod transaction;
 
 use crate::compiled::Compiled;
+use crate::compiled::foreign_key::Links;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::{DdlSession, SessionCatalog};
 use crate::server::{Services, SessionHandle};
@@ -70,6 +73,8 @@ pub struct Session {
     prepared: HashMap<String, Named>,
     portals: HashMap<String, Portal>,
     plans: PlanCache,
+    /// The foreign keys of the catalog by which the last write with some went.
+    links: Option<Arc<Links>>,
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
     /// Grows when the temporary schema comes or goes; part of what plans depend on.
@@ -142,6 +147,7 @@ impl Session {
             prepared: HashMap::new(),
             portals: HashMap::new(),
             plans: PlanCache::default(),
+            links: None,
             catalog: None,
             names_version: 0,
             notices: Vec::new(),

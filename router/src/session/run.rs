@@ -355,25 +355,20 @@ impl Session {
                         txn: self.transaction(),
                         row_ids: self.services.row_ids.clone(),
                     };
-                    let mut progress = Progress::default();
+                    let (scope, changes) = self.begin_write(&catalog, &write.codec.table, &ctx)?;
+                    let mut progress = Progress::new(changes);
                     let mut returned = RowBatch::new();
                     while let Some(batch) = source.next().await? {
                         write.run(&cx, batch, &mut progress, &mut returned).await?;
+                        if let Some(scope) = &scope {
+                            progress.changes.sift(scope).await?;
+                        }
                     }
-                    if !mode.autocommit {
-                        cx.txn.end_statement().await?;
-                    }
-                    Ok((progress.count, returned))
+                    Ok((scope, progress, returned))
                 };
-                let (count, returned) = match result.await {
-                    Ok(done) => done,
-                    Err(e) => return Err(self.name_conflict(e, compiled.written())),
-                };
-                self.txn.written = compiled.written().cloned();
-                let tag = write.tag(count);
-                if mode.autocommit {
-                    self.commit().await?;
-                }
+                let (scope, progress, returned) = result.await.map_err(|e| self.name_conflict(e))?;
+                let tag = write.tag(progress.count);
+                self.end_write(scope, progress.changes, mode).await?;
                 if write.returns_rows() {
                     let source = Source::Rows(Some(returned));
                     let given =
@@ -517,6 +512,7 @@ impl Session {
         if self.txn.read_only {
             return Err(read_only("a schema change"));
         }
+        self.refuse_pending(catalog, ddl)?;
         let catalog = &self.with_temporary_schema(catalog, ddl).await?;
         let txn = self.transaction();
         txn.begin_statement();

@@ -1,7 +1,7 @@
 //! A session's transaction: implicit or explicit, its savepoints, and what its commit has to see to.
 
 use super::Session;
-use crate::compiled::table::TableCodec;
+use crate::compiled::foreign_key::Deferred;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::seam::CatalogPin;
 use crate::snapshot::CatalogSnapshot;
@@ -9,7 +9,7 @@ use crate::wire::backend::TxnState;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
 use std::sync::Arc;
-use txn::{Savepoint, Transaction, TxnError, TxnOptions};
+use txn::{Savepoint, Transaction, TxnOptions};
 
 /// Whose block it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -57,8 +57,7 @@ pub struct TxnContext {
     /// Of now(), microseconds since 2000-01-01.
     pub start_micros: i64,
     pub not_before: Timestamp,
-    /// The table whose conditional writes may still be in the buffer.
-    pub written: Option<Arc<TableCodec>>,
+    pub deferred: Deferred,
 }
 
 impl TxnContext {
@@ -131,10 +130,16 @@ impl Session {
     /// the client was told of its statements cannot be taken back, so the error asks for no other attempt.
     ///
     /// # Errors
-    /// 40001, 40003, 23505 of a buffered write; a failed job of a schema change.
+    /// 40001, 40003, 23505 of a buffered write, 23503 of a deferred foreign key; a failed job of a schema change.
     pub(super) async fn commit(&mut self) -> SqlResult<()> {
         if self.portals.values().any(|p| p.hold && !p.is_held())
             && let Err(e) = Box::pin(self.hold_cursors()).await
+        {
+            self.rollback().await;
+            return Err(e.with_retry(Retry::Never));
+        }
+        if self.txn.deferred.is_pending()
+            && let Err(e) = Box::pin(self.check_deferred()).await
         {
             self.rollback().await;
             return Err(e.with_retry(Retry::Never));
@@ -148,7 +153,7 @@ impl Session {
         }
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
-        let TxnContext { block, txn, jobs, catalog_changed, used, written, .. } = context;
+        let TxnContext { block, txn, jobs, catalog_changed, used, .. } = context;
         let result = match &txn {
             Some(txn) => {
                 self.bound_by_leases(txn, &used);
@@ -160,7 +165,7 @@ impl Session {
         drop(used);
         self.shared.settings.lock().end_transaction(result.is_ok());
         if let Err(e) = result {
-            let error = self.txn_error(e, written.as_ref());
+            let error = self.name_conflict(e.into());
             return Err(if block == Block::Explicit { error.with_retry(Retry::Never) } else { error });
         }
         if let Some(txn) = txn.filter(|_| catalog_changed) {
@@ -236,6 +241,7 @@ impl Session {
     pub(super) fn savepoint(&mut self, name: String) {
         let txn = self.transaction();
         self.txn.savepoints.push((name, txn.savepoint()));
+        self.txn.deferred.push_savepoint();
         self.shared.settings.lock().push_savepoint();
     }
     fn find_savepoint(&self, name: &str) -> SqlResult<usize> {
@@ -248,6 +254,7 @@ impl Session {
     pub(super) fn release_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let at = self.find_savepoint(name)?;
         self.txn.savepoints.truncate(at);
+        self.txn.deferred.release_savepoints(at);
         self.shared.settings.lock().release_savepoints(at);
         Ok(())
     }
@@ -258,6 +265,7 @@ impl Session {
         let savepoint = self.txn.savepoints[at].1;
         self.transaction().rollback_to(savepoint)?;
         self.txn.savepoints.truncate(at + 1);
+        self.txn.deferred.rollback_to_savepoint(at);
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         if self.txn.catalog_changed {
@@ -270,24 +278,6 @@ impl Session {
         Ok(())
     }
 
-    /// An error of the transaction; a failed condition is that of a unique index of `written`.
-    pub(super) fn txn_error(&self, error: TxnError, written: Option<&Arc<TableCodec>>) -> SqlError {
-        match (&error, written) {
-            (TxnError::ConditionFailed { tag, key, .. }, Some(codec)) => {
-                codec.unique_violation(*tag, key, &self.eval_context())
-            }
-            _ => error.into(),
-        }
-    }
-    /// Sees whether an error came from a conditional write of `written`.
-    pub(super) fn name_conflict(&self, error: SqlError, written: Option<&Arc<TableCodec>>) -> SqlError {
-        match (&error.0.txn, written) {
-            (Some(TxnError::ConditionFailed { tag, key, .. }), Some(codec)) => {
-                codec.unique_violation(*tag, key, &self.eval_context())
-            }
-            _ => error,
-        }
-    }
     /// What an error asks for before another attempt can be made, if that is allowed; does it.
     ///
     /// # Errors

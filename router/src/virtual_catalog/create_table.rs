@@ -1,7 +1,7 @@
 //! SHOW CREATE TABLE: the statements that make a table like this one, without its rows, owner and grants.
 
 use super::locality::locality_clause;
-use super::{policies, print, relations};
+use super::{foreign_keys, policies, print, relations};
 use crate::catalog_store::CACHE_DEFAULT;
 use crate::policy::{self, Purpose};
 use crate::seam::SessionCatalog;
@@ -59,6 +59,14 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
     out.extend(owners);
     for index in table.indexes.iter().filter(|i| i.is_public() && !i.constraint) {
         out.push(print::index_definition(&name, table, index));
+    }
+    // After the indexes, since a foreign key may refer to one of its own table.
+    for key in &table.foreign_keys {
+        let definition = foreign_keys::definition(catalog, table, key);
+        out.extend(
+            definition
+                .map(|text| format!("ALTER TABLE {name} ADD CONSTRAINT {} {text}", quote_ident(&key.name))),
+        );
     }
     for comment in &table.comments {
         let on = match table.column(comment.column_id) {

@@ -1,6 +1,6 @@
 //! Functions over the catalog, by name (`datum::context::SessionInfo::catalog_function`).
 
-use super::{names, print, privileges, relations, routines};
+use super::{foreign_keys, names, print, privileges, relations, routines};
 use crate::seam::SessionCatalog;
 use datum::{Datum, DatumError, TypeId as T};
 
@@ -140,7 +140,9 @@ fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Op
         return Some(print::key_constraint(&t.descriptor, index));
     }
     let mut checks = relations::tables(catalog).flat_map(|(_, t)| t.checks.iter());
-    let check = checks.find(|c| c.oid == oid)?;
+    let Some(check) = checks.find(|c| c.oid == oid) else {
+        return foreign_keys::definition_by_oid(catalog, oid);
+    };
     Some(catalog.name_types(&print::check_constraint(check, pretty)).into_owned())
 }
 fn serial_sequence(catalog: &SessionCatalog, table: &str, column: &str) -> Result<Datum, DatumError> {

@@ -17,15 +17,18 @@ const OCTETS_OF_CHARACTER: i32 = 4;
 /// What the header of a varying value adds to its length in a modifier.
 const MODIFIER_HEADER: i32 = 4;
 
-fn yes(b: bool) -> &'static str {
+pub fn yes(b: bool) -> &'static str {
     if b { YES } else { NO }
+}
+/// Whether the role may see a table.
+pub fn is_seen(catalog: &SessionCatalog, id: u32) -> bool {
+    privileges::on_relation(catalog, catalog.user_id, id, (privilege::TABLE_ALL, false)) == Some(true)
 }
 /// Tables that the role may see, with the name of their schema.
 fn seen_tables(catalog: &SessionCatalog) -> impl Iterator<Item = (String, &TableDescriptor)> {
     relations::tables(catalog).filter_map(|(id, t)| {
-        let seen = privileges::on_relation(catalog, catalog.user_id, id, (privilege::TABLE_ALL, false));
         let schema = catalog.snapshot.schema_name(t.schema_id)?;
-        (seen == Some(true)).then_some((schema, &**t))
+        is_seen(catalog, id).then_some((schema, &**t))
     })
 }
 

@@ -14,6 +14,7 @@
 //! defaults            the sequences that stored defaults name
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
 //! information_schema  the standard's views
+//! foreign_keys        their rows in both, and their SQL text
 //! privileges          has_*_privilege
 //! functions           all other functions over the catalog
 //! ```
@@ -27,6 +28,7 @@ mod create_table;
 pub mod defaults;
 mod definition;
 mod keywords;
+mod foreign_keys;
 mod functions;
 mod information_schema;
 mod locality;
@@ -96,7 +98,10 @@ impl VirtualCatalog for Virtuals {
         let mut rows = Rows::new(definition);
         match schema {
             "pg_catalog" => pg_catalog(&mut rows, name, &plain_dump::shown(catalog)),
-            "information_schema" => standard(&mut rows, name, catalog),
+            "information_schema" => {
+                standard(&mut rows, name, catalog);
+                foreign_keys::standard(&mut rows, name, catalog);
+            }
             _ => match name {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
                 "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
@@ -139,11 +144,17 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_class" => relations::pg_class(rows, catalog),
         "pg_attribute" => relations::pg_attribute(rows, catalog),
         "pg_index" => relations::pg_index(rows, catalog),
-        "pg_constraint" => relations::pg_constraint(rows, catalog),
+        "pg_constraint" => {
+            relations::pg_constraint(rows, catalog);
+            foreign_keys::pg_constraint(rows, catalog);
+        }
         "pg_attrdef" => relations::pg_attrdef(rows, catalog),
         "pg_sequence" => relations::pg_sequence(rows, catalog),
         "pg_sequences" => relations::pg_sequences(rows, catalog),
-        "pg_depend" => relations::pg_depend(rows, catalog),
+        "pg_depend" => {
+            relations::pg_depend(rows, catalog);
+            foreign_keys::pg_depend(rows, catalog);
+        }
         "pg_description" => relations::pg_description(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
         "pg_indexes" => relations::pg_indexes(rows, catalog),

@@ -56,7 +56,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             reltuples: Datum::Float4(-1.0), relhasindex: shown_indexes(t).next().is_some(),
             relpersistence: if temporary { b't' } else { b'p' },
             relkind: b'r', relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
-            relispopulated: true, relreplident: b'd',
+            relispopulated: true, relreplident: b'd', relhastriggers: t.has_references(),
             relacl: print::access_list(snapshot, rights::Object::table(t)),
         });
         for index in shown_indexes(t) {
@@ -351,7 +351,8 @@ pub fn pg_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, t) in tables(catalog) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(t.schema_id), tablename: &t.name, tableowner: owner(catalog, t.owner),
-            hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: false, rowsecurity: false,
+            hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references(),
+            rowsecurity: false,
         });
     }
 }

@@ -1,10 +1,12 @@
 //! The actions of ALTER TABLE. What an older version of the table would misread goes through states by a job; the rest is one edit.
 
+use super::foreign_key::{self, Occasion};
 use super::index::{self, Rows};
-use super::{draft, keys, locality, policy_column, sequence, table as create_table};
+use super::{draft, keys, locality, policy_column, references, sequence, table as create_table};
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{self, Purpose};
+use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor,
     descriptor::ElementState,
@@ -203,10 +205,25 @@ pub async fn one(
             table.columns[at].identity = always.map_or(identity, |always| if always { 1 } else { 2 });
         }
         AlterTable::AddConstraint(constraint) => return add_constraint(edit, id, table, constraint).await,
-        AlterTable::DropConstraint { name, if_exists, .. } => {
-            return drop_constraint(edit, id, table, name, *if_exists).await;
+        AlterTable::DropConstraint { name, if_exists, cascade } => {
+            if let Some(key) = table.foreign_keys.iter().find(|key| key.name == *name) {
+                return references::remove(edit, id, key).await;
+            }
+            let index = table.all_indexes().find(|index| index.constraint && index.name == *name);
+            if let Some(index) = index {
+                references::release_index(edit, id, index.id, Dependents::of(*cascade)).await?;
+            }
+            return drop_constraint(edit, id, edit.table_to_edit(id)?, name, *if_exists).await;
         }
+        AlterTable::AlterConstraint { name, timing } => foreign_key::set_timing(&mut table, name, *timing)?,
         AlterTable::ValidateConstraint { name } => {
+            match table.foreign_keys.iter().find(|key| key.name == *name) {
+                Some(key) if key.not_valid => {
+                    return foreign_key::validate(edit, id, key.oid, Occasion::Validate).await;
+                }
+                Some(_) => return Ok(()),
+                None => {}
+            }
             let check = table
                 .checks
                 .iter()
@@ -247,6 +264,7 @@ pub async fn one(
         AlterTable::RenameConstraint { from, to } => {
             keys::check_rename(edit, &table, from, to)?;
             let names = table.checks.iter_mut().map(|c| &mut c.name);
+            let names = names.chain(table.foreign_keys.iter_mut().map(|key| &mut key.name));
             let indexes =
                 std::iter::once(&mut table.primary).chain(&mut table.indexes).filter(|i| i.constraint);
             let found = names.chain(indexes.map(|i| &mut i.name)).find(|n| *n == from);
@@ -438,6 +456,8 @@ async fn drop_column(
         }
         return Err(no_column(&table, name));
     }
+    references::release_column(edit, id, table.columns[position(&table, name)?].id, Dependents::of(cascade))
+        .await?;
     droppable(&table, name)?;
     let (of_table, readers) = (&table.name, generated_from(&table, name)?);
     if !readers.is_empty() && !cascade {
@@ -458,6 +478,13 @@ async fn drop_column(
             return Err(being_built(&table, &format!("generated column \"{reader}\"")));
         }
         edit.notice(format!("drop cascades to column {reader} of table {of_table}"));
+        references::release_column(
+            edit,
+            id,
+            table.columns[position(&table, reader)?].id,
+            Dependents::Cascade,
+        )
+        .await?;
         drop_alone(edit, id, reader).await?;
     }
     drop_alone(edit, id, name).await
@@ -558,6 +585,7 @@ async fn add_constraint(
             let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
             index::add(edit, id, table, index).await
         }
+        TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,
         other => {
             let mut check = create_table::check_constraint(edit, &table, other).await?;
             let oid = check.oid;

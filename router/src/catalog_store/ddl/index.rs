@@ -1,8 +1,9 @@
 //! Indexes: descriptors of new ones, and the job that fills one on a table that has rows.
 
-use super::{locality, operator_class};
+use super::{locality, operator_class, references};
 use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::rights::Dependents;
 use catalog::{
     IndexColumn, IndexDescriptor, TableDescriptor,
     descriptor::ElementState,
@@ -332,7 +333,12 @@ pub async fn stored_rows(edit: &Editor<'_>, table: &TableDescriptor, table_id: u
     Ok(try_join_all(looks).await?.into_iter().max().unwrap_or(Rows::None))
 }
 
-pub async fn drop_all(edit: &mut Editor<'_>, names: &[ObjectName], if_exists: bool) -> SqlResult<()> {
+pub async fn drop_all(
+    edit: &mut Editor<'_>,
+    names: &[ObjectName],
+    if_exists: bool,
+    dependents: Dependents,
+) -> SqlResult<()> {
     for name in names {
         let Some((table_id, old, index_id)) = edit.find_index(name)? else {
             if if_exists {
@@ -356,7 +362,8 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[ObjectName], if_exists: bo
             )
             .with_hint(format!("You can drop constraint {} on table {} instead.", name.name, old.name)));
         }
-        remove(edit, table_id, (*old).clone(), index_id).await?;
+        references::release_index(edit, table_id, index_id, dependents).await?;
+        remove(edit, table_id, edit.table_to_edit(table_id)?, index_id).await?;
     }
     Ok(())
 }

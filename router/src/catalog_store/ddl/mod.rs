@@ -4,6 +4,8 @@
 mod database;
 pub use database::{public_database, public_schema};
 mod moving;
+mod references;
+mod foreign_key;
 mod schema;
 mod operator_class;
 mod table;
@@ -101,7 +103,7 @@ pub async fn execute(
             "CREATE TABLE"
         }
         Ddl::DropTable { names, if_exists, cascade } => {
-            table::drop_all(edit, names, *if_exists, *cascade).await?;
+            table::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
             "DROP TABLE"
         }
         Ddl::AlterTable { name, if_exists, actions } => {
@@ -118,8 +120,8 @@ pub async fn execute(
             index::create(edit, create).await?;
             "CREATE INDEX"
         }
-        Ddl::DropIndex { names, if_exists, .. } => {
-            index::drop_all(edit, names, *if_exists).await?;
+        Ddl::DropIndex { names, if_exists, cascade, .. } => {
+            index::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
             "DROP INDEX"
         }
         Ddl::RenameIndex { name, if_exists, to } => {
@@ -192,7 +194,7 @@ pub async fn execute(
             "GRANT"
         }
         Ddl::Revoke { privileges, on, grantees, grant_option_for, cascade } => {
-            let dependents = if *cascade { Dependents::Cascade } else { Dependents::Restrict };
+            let dependents = Dependents::of(*cascade);
             let change = if *grant_option_for { grant::Change::RevokeOption } else { grant::Change::Revoke };
             grant::change(edit, privileges, on, grantees, change(dependents)).await?;
             "REVOKE"

@@ -1,9 +1,11 @@
 //! Schemas.
 
+use super::references;
 use super::{enums, table};
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
+use catalog::rights::Dependents;
 use catalog::{DescriptorKind, SchemaDescriptor, descriptor::privilege};
 
 pub async fn create(
@@ -87,6 +89,8 @@ pub async fn drop_all(
                 .with_hint("Drop these columns first, or the tables."));
             }
         }
+        let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
+        references::release_tables(edit, &ids, Dependents::Cascade).await?;
         for (object, what) in inside {
             edit.notice(format!("drop cascades to {what}"));
             table::forget(edit, object).await?;

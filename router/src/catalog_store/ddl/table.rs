@@ -1,15 +1,19 @@
 //! CREATE TABLE and DROP TABLE.
 
-use super::{index, locality, policy_column, sequence};
+use super::references;
+use super::{foreign_key, index, locality, policy_column, sequence};
 use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
+use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexColumn, IndexDescriptor, SequenceDescriptor,
     TableDescriptor, descriptor::ElementState,
 };
 use datum::TypeId;
-use planner::parse::ddl::{ColumnDef, CreateTable, LocalityClause, ObjectName, TableConstraint};
+use planner::parse::ddl::{
+    ColumnDef, CreateTable, ForeignKeyDef, LocalityClause, ObjectName, TableConstraint,
+};
 
 /// Columns of a table at most, as in PostgreSQL.
 pub const COLUMNS_MAX: usize = 1_600;
@@ -100,6 +104,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
                 let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
                 table.indexes.push(index);
             }
+            TableConstraint::ForeignKey(_) => {}
             other => {
                 let check = check_constraint(edit, &table, other).await?;
                 // A new table has no row that could violate it.
@@ -107,7 +112,15 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             }
         }
     }
-    edit.put_table(id, table).await
+    edit.put_table(id, table).await?;
+
+    // Foreign keys come last, since they may refer to the table itself. An empty table leaves nothing to validate later.
+    for constraint in &create.constraints {
+        if let TableConstraint::ForeignKey(def) = constraint {
+            foreign_key::add(edit, id, &ForeignKeyDef { not_valid: false, ..def.clone() }).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Adds a column, with the sequence that SERIAL or IDENTITY makes for it.
@@ -201,13 +214,12 @@ pub async fn check_constraint(
             let oid = edit.new_id().await?;
             Ok(ConstraintDescriptor { oid, name, check_sql: sql.clone(), not_valid: *not_valid })
         }
-        TableConstraint::ForeignKey { .. } => Err(SqlError::unsupported("foreign keys are not supported")),
         TableConstraint::UsingIndex { .. } => {
             Err(SqlError::unsupported("constraints USING INDEX are not supported"))
         }
-        TableConstraint::PrimaryKey { .. } | TableConstraint::Unique { .. } => {
-            Err(SqlError::internal("an index is not a check"))
-        }
+        TableConstraint::PrimaryKey { .. }
+        | TableConstraint::Unique { .. }
+        | TableConstraint::ForeignKey(_) => Err(SqlError::internal("a key is not a check")),
     }
 }
 
@@ -215,8 +227,9 @@ pub async fn drop_all(
     edit: &mut Editor<'_>,
     names: &[ObjectName],
     if_exists: bool,
-    _cascade: bool,
+    dependents: Dependents,
 ) -> SqlResult<()> {
+    let mut ids = Vec::new();
     for name in names {
         let Some((id, table)) = edit.find_table(name)? else {
             if if_exists {
@@ -229,6 +242,13 @@ pub async fn drop_all(
             return Err(error);
         };
         edit.must_own(table.owner, "table", &table.name)?;
+        if !ids.contains(&id) {
+            ids.push(id);
+        }
+    }
+
+    references::release_tables(edit, &ids, dependents).await?;
+    for id in ids {
         forget(edit, id).await?;
     }
     Ok(())
@@ -244,7 +264,8 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
             for column in t.columns.iter().chain(others).filter(|c| c.owned_sequence != 0) {
                 forget_sequence(edit, column.owned_sequence).await?;
             }
-            edit.put_table(id, TableDescriptor { dropped: true, ..(*t).clone() }).await
+            references::detach(edit, id).await?;
+            edit.put_table(id, TableDescriptor { dropped: true, ..edit.table_to_edit(id)? }).await
         }
         Object::Sequence(_) if super::draft::keeps_sequence(edit, id) => Ok(()),
         Object::Sequence(_) => forget_sequence(edit, id).await,

@@ -6,7 +6,7 @@
 use crate::catalog_store::editor::undefined_table;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
-use catalog::rights::{self, Need};
+use catalog::rights::{self, Dependents, Need};
 use catalog::{descriptor::privilege, reserved};
 use kv::DomicileId;
 use planner::parse::ddl::{Ddl, ObjectName};
@@ -37,11 +37,12 @@ pub async fn run(
     txn: &Transaction,
     session: &DdlSession,
     statement: &Ddl,
+    notices: &mut Vec<SqlError>,
 ) -> SqlResult<Option<&'static str>> {
     match statement {
-        Ddl::Truncate { names, restart_identity, .. } => {
-            for name in names {
-                let table = table(session, name)?;
+        Ddl::Truncate { names, restart_identity, cascade } => {
+            let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
+            for table in with_children(session, named, Dependents::of(*cascade), notices)? {
                 session.catalog.need(table.id, privilege::TRUNCATE)?;
                 truncate(txn, &table).await?;
                 if *restart_identity {
@@ -64,6 +65,37 @@ pub async fn run(
         }
         _ => Ok(None),
     }
+}
+
+/// The tables, and under CASCADE all that refer to them.
+fn with_children(
+    session: &DdlSession,
+    mut tables: Vec<TableRef>,
+    children: Dependents,
+    notices: &mut Vec<SqlError>,
+) -> SqlResult<Vec<TableRef>> {
+    let mut next = 0;
+    while let Some(parent) = tables.get(next).cloned() {
+        next += 1;
+        for (child, _) in session.catalog.snapshot.references_to(parent.id) {
+            if tables.iter().any(|table| table.id == child.id) {
+                continue;
+            }
+            let name = &child.descriptor.name;
+            if children == Dependents::Restrict {
+                return Err(SqlError::unsupported(
+                    "cannot truncate a table referenced in a foreign key constraint",
+                )
+                .with_detail(format!("Table \"{name}\" references \"{}\".", parent.descriptor.name))
+                .with_hint(format!(
+                    "Truncate table \"{name}\" at the same time, or use TRUNCATE ... CASCADE."
+                )));
+            }
+            notices.push(SqlError::notice(format!("truncate cascades to table \"{name}\"")));
+            tables.push(child);
+        }
+    }
+    Ok(tables)
 }
 
 async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {

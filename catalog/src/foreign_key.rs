@@ -1,0 +1,68 @@
+//! Foreign keys as descriptors hold them.
+//!
+//! The *child* table owns the constraint. The *parent* table only lists the tables that refer to it. A constraint names columns
+//! and no index, because jobs replace indexes.
+
+/// What happens to the children of a parent that is deleted or gets another key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Action {
+    NoAction = 0,
+    Restrict = 1,
+    Cascade = 2,
+    SetNull = 3,
+    SetDefault = 4,
+}
+
+impl Action {
+    /// As SQL spells it.
+    pub fn sql(self) -> &'static str {
+        match self {
+            Action::NoAction => "NO ACTION",
+            Action::Restrict => "RESTRICT",
+            Action::Cascade => "CASCADE",
+            Action::SetNull => "SET NULL",
+            Action::SetDefault => "SET DEFAULT",
+        }
+    }
+}
+
+/// When a constraint is checked unless SET CONSTRAINTS says otherwise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Timing {
+    NotDeferrable = 0,
+    InitiallyImmediate = 1,
+    InitiallyDeferred = 2,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct ForeignKey {
+    /// OID in pg_constraint.
+    #[prost(uint32, tag = "1")]
+    pub oid: u32,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    #[prost(uint32, repeated, tag = "3")]
+    pub column_ids: Vec<u32>,
+    #[prost(uint32, tag = "4")]
+    pub parent_id: u32,
+    /// One for each of `column_ids`.
+    #[prost(uint32, repeated, tag = "5")]
+    pub parent_column_ids: Vec<u32>,
+    /// MATCH FULL: a key is NULL in all of its columns or in none.
+    #[prost(bool, tag = "6")]
+    pub match_full: bool,
+    #[prost(enumeration = "Action", tag = "7")]
+    pub on_delete: i32,
+    #[prost(enumeration = "Action", tag = "8")]
+    pub on_update: i32,
+    /// The columns that ON DELETE SET NULL or SET DEFAULT sets; empty: all of `column_ids`.
+    #[prost(uint32, repeated, tag = "9")]
+    pub delete_set_column_ids: Vec<u32>,
+    #[prost(enumeration = "Timing", tag = "10")]
+    pub timing: i32,
+    /// Writers enforce it, but older rows may violate it.
+    #[prost(bool, tag = "11")]
+    pub not_valid: bool,
+}

@@ -1,0 +1,179 @@
+//! REFERENCES, the attributes of constraints, ALTER CONSTRAINT and SET CONSTRAINTS.
+
+use super::ddl::{AlterTable, ConstraintMode, ForeignKeyDef, Session, TableConstraint};
+use super::parser::Parser;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::foreign_key::{Action, Timing};
+
+/// What may follow a constraint.
+struct Attributes {
+    timing: Timing,
+    not_valid: bool,
+    no_inherit: bool,
+}
+
+impl Parser<'_> {
+    pub(super) fn references(
+        &mut self,
+        name: Option<String>,
+        columns: Vec<String>,
+    ) -> Result<TableConstraint> {
+        self.expect("references")?;
+        let parent = self.object_name()?;
+        let parent_columns = if self.is_punct('(') { self.paren_names()? } else { vec![] };
+        let match_full = self.match_full()?;
+
+        let (mut on_delete, mut on_update, mut delete_set_columns) = (None, None, vec![]);
+        loop {
+            let at = self.at();
+            if on_delete.is_none() && self.eat_all(&["on", "delete"]) {
+                let (action, columns) = self.referential_action()?;
+                (on_delete, delete_set_columns) = (Some(action), columns);
+            } else if on_update.is_none() && self.eat_all(&["on", "update"]) {
+                let (action, columns) = self.referential_action()?;
+                if !columns.is_empty() {
+                    let what = format!(
+                        "a column list with {} is only supported for ON DELETE actions",
+                        action.sql()
+                    );
+                    return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(at));
+                }
+                on_update = Some(action);
+            } else {
+                break;
+            }
+        }
+
+        Ok(TableConstraint::ForeignKey(ForeignKeyDef {
+            name,
+            columns,
+            parent,
+            parent_columns,
+            match_full,
+            on_delete: on_delete.unwrap_or_default(),
+            on_update: on_update.unwrap_or_default(),
+            delete_set_columns,
+            timing: Timing::NotDeferrable,
+            not_valid: false,
+        }))
+    }
+
+    fn match_full(&mut self) -> Result<bool> {
+        let at = self.at();
+        if !self.eat("match") || self.eat("simple") {
+            return Ok(false);
+        }
+        if self.is("partial") {
+            let what = "MATCH PARTIAL not yet implemented".to_owned();
+            return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(at));
+        }
+        self.expect("full").map(|()| true)
+    }
+
+    /// The action, and the columns that it lists.
+    fn referential_action(&mut self) -> Result<(Action, Vec<String>)> {
+        let actions = [
+            (&["no", "action"][..], Action::NoAction),
+            (&["restrict"], Action::Restrict),
+            (&["cascade"], Action::Cascade),
+            (&["set", "null"], Action::SetNull),
+            (&["set", "default"], Action::SetDefault),
+        ];
+        let Some((_, action)) = actions.into_iter().find(|(words, _)| self.eat_all(words)) else {
+            return self.unexpected();
+        };
+        let has_list = matches!(action, Action::SetNull | Action::SetDefault) && self.is_punct('(');
+        Ok((action, if has_list { self.paren_names()? } else { vec![] }))
+    }
+
+    pub(super) fn constraint_attributes(
+        &mut self,
+        mut constraint: TableConstraint,
+    ) -> Result<TableConstraint> {
+        let at = self.at();
+        let attributes = self.attributes()?;
+        let is_deferrable = attributes.timing != Timing::NotDeferrable;
+
+        match &mut constraint {
+            TableConstraint::ForeignKey(_) if attributes.no_inherit => {
+                return Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at));
+            }
+            TableConstraint::ForeignKey(key) => {
+                (key.timing, key.not_valid) = (attributes.timing, attributes.not_valid)
+            }
+            TableConstraint::Check { .. } if is_deferrable => {
+                return Err(cannot_be_marked("CHECK", "DEFERRABLE").at(at));
+            }
+            TableConstraint::Check { not_valid, .. } => *not_valid = attributes.not_valid,
+            _ if is_deferrable => {
+                return Err(PlanError::not_supported("a deferrable unique or primary key").at(at));
+            }
+            _ => {}
+        }
+        Ok(constraint)
+    }
+
+    fn attributes(&mut self) -> Result<Attributes> {
+        let (mut deferrable, mut deferred, mut not_valid, mut no_inherit) = (None, None, false, false);
+        loop {
+            let at = self.at();
+            let syntax = |what: &str| Err(PlanError::new(PlanErrorKind::SyntaxError(what.to_owned())).at(at));
+            let (property, value) = if self.eat("deferrable") {
+                (&mut deferrable, true)
+            } else if self.eat_all(&["not", "deferrable"]) {
+                (&mut deferrable, false)
+            } else if self.eat_all(&["initially", "deferred"]) {
+                (&mut deferred, true)
+            } else if self.eat_all(&["initially", "immediate"]) {
+                (&mut deferred, false)
+            } else if self.eat_all(&["not", "valid"]) {
+                not_valid = true;
+                continue;
+            } else if self.eat_all(&["no", "inherit"]) {
+                no_inherit = true;
+                continue;
+            } else {
+                break;
+            };
+
+            if property.replace(value) == Some(!value) {
+                return syntax("conflicting constraint properties");
+            }
+            if (deferrable, deferred) == (Some(false), Some(true)) {
+                return syntax("constraint declared INITIALLY DEFERRED must be DEFERRABLE");
+            }
+        }
+
+        let timing = match (deferrable, deferred) {
+            (_, Some(true)) => Timing::InitiallyDeferred,
+            (Some(true), _) => Timing::InitiallyImmediate,
+            _ => Timing::NotDeferrable,
+        };
+        Ok(Attributes { timing, not_valid, no_inherit })
+    }
+
+    /// What follows ALTER CONSTRAINT.
+    pub(super) fn alter_constraint(&mut self) -> Result<AlterTable> {
+        let name = self.name()?;
+        let at = self.at();
+        match self.attributes()? {
+            Attributes { not_valid: true, .. } => Err(cannot_be_marked("FOREIGN KEY", "NOT VALID").at(at)),
+            Attributes { no_inherit: true, .. } => Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at)),
+            Attributes { timing, .. } => Ok(AlterTable::AlterConstraint { name, timing }),
+        }
+    }
+
+    /// What follows SET CONSTRAINTS.
+    pub(super) fn set_constraints(&mut self) -> Result<Session> {
+        let names = if self.eat("all") { None } else { Some(self.object_names()?) };
+        if self.eat("deferred") {
+            return Ok(Session::SetConstraints { names, mode: ConstraintMode::Deferred });
+        }
+        self.expect("immediate")?;
+        Ok(Session::SetConstraints { names, mode: ConstraintMode::Immediate })
+    }
+}
+
+fn cannot_be_marked(kind: &str, mark: &str) -> PlanError {
+    PlanError::new(PlanErrorKind::FeatureNotSupported(format!("{kind} constraints cannot be marked {mark}")))
+}

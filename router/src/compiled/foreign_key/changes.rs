@@ -1,0 +1,174 @@
+//! What one pass over a table, a statement's or an action's, has done to the keys of its foreign keys.
+
+use super::end::End;
+use super::keys::KeyList;
+use super::link::{Link, Links, Scope, Side};
+use super::parents::{self, Batch};
+use crate::error::SqlResult;
+use catalog::foreign_key::Action;
+use datum::{Datum, value_format};
+use planner::TableRef;
+use std::sync::Arc;
+use txn::Hold;
+
+/// Packed bytes of new keys from which on a pass looks for their parents without waiting for its end.
+const UNSIFTED_BYTES_MAX: usize = 64 << 10;
+
+/// Keys that violate a constraint if a child has them and no parent.
+pub struct Suspects {
+    pub link: Arc<Link>,
+    pub side: Side,
+    pub keys: KeyList,
+}
+
+impl Suspects {
+    pub fn new(link: &Arc<Link>, side: Side) -> Suspects {
+        Suspects { link: link.clone(), side, keys: KeyList::new(link.width()) }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Event {
+    Delete,
+    Update,
+}
+
+/// Keys that parents have given up. Under ON UPDATE CASCADE the new key follows each of them.
+pub struct Removals {
+    pub link: Arc<Link>,
+    pub event: Event,
+    pub keys: KeyList,
+}
+
+impl Event {
+    pub fn action(self, link: &Link) -> Action {
+        match self {
+            Event::Delete => link.key.on_delete(),
+            Event::Update => link.key.on_update(),
+        }
+    }
+
+    /// Whether children get their parent's new key.
+    pub fn hands_down(self, link: &Link) -> bool {
+        self == Event::Update && self.action(link) == Action::Cascade
+    }
+}
+
+/// See the module. All rows are laid out as the table's descriptor.
+#[derive(Default)]
+pub struct Changes {
+    /// For each foreign key of the table: the keys that rows have got, and the position up to which they were sifted.
+    written: Vec<(Suspects, usize)>,
+    /// For each foreign key that refers to the table, and each event.
+    removed: Vec<Removals>,
+}
+
+impl Changes {
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn of(links: &Links, table: &TableRef) -> SqlResult<Changes> {
+        let mut changes = Changes::default();
+        for key in &table.descriptor.foreign_keys {
+            changes
+                .written
+                .extend(links.get(table.id, key.oid)?.map(|link| (Suspects::new(&link, Side::Child), 0)));
+        }
+
+        for (child, key) in links.catalog.references_to(table.id) {
+            let Some(link) = links.get(child.id, key.oid)? else { continue };
+            for event in [Event::Delete, Event::Update] {
+                let width = link.width() * if event.hands_down(&link) { 2 } else { 1 };
+                changes.removed.push(Removals { link: link.clone(), event, keys: KeyList::new(width) });
+            }
+        }
+        Ok(changes)
+    }
+
+    /// # Errors
+    /// 54000: too many keys wait.
+    pub fn inserted(&mut self, row: &[Datum]) -> SqlResult<()> {
+        self.note_written(row, |_| true)
+    }
+
+    /// # Errors
+    /// As `inserted`.
+    pub fn deleted(&mut self, row: &[Datum]) -> SqlResult<()> {
+        for Removals { link, event, keys } in &mut self.removed {
+            if *event == Event::Delete && !link.parent.key_of(row).any(Datum::is_null) {
+                keys.push(link.parent.key_of(row))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// # Errors
+    /// As `inserted`.
+    pub fn updated(&mut self, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
+        for Removals { link, event, keys } in &mut self.removed {
+            let parent = &link.parent;
+            if *event == Event::Update && !parent.key_of(old).any(Datum::is_null) && differs(parent, old, new)
+            {
+                let handed_down = parent.key_of(new).filter(|_| event.hands_down(link));
+                keys.push(parent.key_of(old).chain(handed_down))?;
+            }
+        }
+        self.note_written(new, |link| differs(&link.child, old, new))
+    }
+
+    /// As `updated`, for a row that an action of `cause` has written. It needs a parent also if its key is as it was: the default
+    /// may be the old key, or the new key may round to it.
+    pub(super) fn followed(&mut self, cause: &Link, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
+        self.updated(old, new)?;
+        self.note_written(new, |link| link.key.oid == cause.key.oid && !differs(&link.child, old, new))
+    }
+
+    fn note_written(&mut self, row: &[Datum], concerns: impl Fn(&Link) -> bool) -> SqlResult<()> {
+        for (Suspects { link, keys, .. }, _) in &mut self.written {
+            if link.needs_parent(link.child.key_of(row)) && concerns(link) {
+                keys.push(link.child.key_of(row))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Forgets the keys that have a parent once there are many, so that a long pass needs little memory. Should the transaction
+    /// remove such a parent later, it finds the child.
+    ///
+    /// # Errors
+    /// As reads of the transaction.
+    pub async fn sift(&mut self, scope: &Scope) -> SqlResult<()> {
+        for (Suspects { link, keys, .. }, sifted) in &mut self.written {
+            if keys.end() - *sifted < UNSIFTED_BYTES_MAX {
+                continue;
+            }
+            let unsifted = keys.since(*sifted);
+            keys.truncate(*sifted);
+
+            let mut batches = unsifted.batches();
+            while let Some(batch) = batches.unpack()? {
+                let mut batch = [Batch::new(link, Side::Child, batch)];
+                Box::pin(parents::retain_missing(scope, &mut batch, Hold::Lock)).await?;
+                batch[0].keys.iter().try_for_each(|key| keys.push(key))?;
+            }
+            *sifted = keys.end();
+        }
+        Ok(())
+    }
+
+    /// What there is to check, and what to act on.
+    pub(super) fn into_work(mut self) -> (Vec<Suspects>, Vec<Removals>) {
+        self.removed.retain(|removals| !removals.keys.is_empty());
+        let suspects = self.written.into_iter().map(|(suspects, _)| suspects);
+        (suspects.filter(|suspects| !suspects.keys.is_empty()).collect(), self.removed)
+    }
+}
+
+/// Whether the key is stored differently. As in PostgreSQL, a change from 1.0 to 1.00 cascades.
+fn differs(end: &End, old: &[Datum], new: &[Datum]) -> bool {
+    let stored = |row| {
+        let mut out = Vec::new();
+        end.key_of(row).for_each(|value| value_format::encode(&mut out, value));
+        out
+    };
+    stored(old) != stored(new)
+}

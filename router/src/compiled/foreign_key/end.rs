@@ -1,0 +1,295 @@
+//! One table of a foreign key: which index finds the rows that have a key, and the search through it.
+
+use super::keys::KeyValues;
+use crate::compiled::entries;
+use crate::compiled::table::TableCodec;
+use crate::error::{SqlError, SqlResult};
+use crate::policy;
+use crate::snapshot::CatalogSnapshot;
+use catalog::descriptor::ElementState;
+use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, Part};
+use datum::{Datum, DatumError, SqlType, TypeId};
+use kv::{DomicileId, Key, Span};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use txn::{ScanOptions, Transaction, Values};
+
+/// Rows of a search's first page; often the first row decides.
+const PAGE_ROWS_FIRST: u64 = 16;
+const PAGE_ROWS_MAX: u64 = 1_024;
+const PAGE_BYTES_MAX: u64 = 1 << 20;
+/// Spans that one request names.
+const PAGE_SPANS_MAX: usize = 1_024;
+
+pub struct End {
+    pub codec: Arc<TableCodec>,
+    /// Where the key's columns stand in the descriptor.
+    pub positions: Vec<usize>,
+    pub types: Vec<SqlType>,
+    /// The number of the index that is searched.
+    index: usize,
+    /// The values of a key that give the leading columns of that index; empty: all of it is read.
+    leading: Vec<usize>,
+    shard: Option<Shard>,
+}
+
+/// How a key gives the shard key in front of an index's columns.
+struct Shard {
+    module: u32,
+    /// The values of the key that the module takes.
+    inputs: Vec<usize>,
+}
+
+/// Where rows with one key lie in the index.
+pub struct Place {
+    /// What their entries begin with, behind the prefix of a part.
+    columns: Vec<u8>,
+    /// Their region, if the key names it.
+    region: Option<Datum>,
+}
+
+impl Place {
+    /// What the entries begin with in a part; `None`: none can lie there.
+    pub fn in_part(&self, part: &Part) -> Option<Key> {
+        let is_there = self.region.as_ref().is_none_or(|region| region.label() == part.region.label());
+        let fits = part.prefix.len() + self.columns.len() <= INDEX_KEY_BYTES_MAX;
+        (is_there && fits).then(|| [&part.prefix[..], &self.columns].concat().into())
+    }
+}
+
+impl End {
+    /// Chooses the index that narrows a search most. `searchable` says, for each column of the key, whether an index may use it.
+    pub fn new(codec: Arc<TableCodec>, positions: Vec<usize>, searchable: &[bool]) -> End {
+        let types: Vec<SqlType> =
+            positions.iter().map(|at| codec.descriptor().columns[*at].sql_type()).collect();
+        let value_of =
+            |position: usize| positions.iter().position(|p| *p == position).filter(|n| searchable[*n]);
+
+        let by_index = |index: usize| {
+            let entry = &codec.indexes[index];
+            let declared = entry.codec.declared_columns();
+            let shard = Shard::of(&codec, entry.id, &value_of);
+            let is_usable = shard.is_some() || declared.len() == entry.codec.key_columns.len();
+            let leading = declared.iter().map_while(|c| value_of(c.position).filter(|_| is_usable)).collect();
+            End {
+                codec: codec.clone(),
+                positions: positions.clone(),
+                types: types.clone(),
+                index,
+                leading,
+                shard,
+            }
+        };
+        let public = (0..codec.indexes.len()).filter(|at| codec.indexes[*at].state == ElementState::Public);
+        let best =
+            public.map(by_index).max_by_key(|end| (end.is_point(), end.leading.len(), Reverse(end.index)));
+        best.expect("the primary index is public")
+    }
+
+    pub fn name(&self) -> &str {
+        &self.codec.descriptor().name
+    }
+
+    pub fn index(&self) -> &IndexCodec {
+        &self.codec.indexes[self.index].codec
+    }
+
+    pub fn is_by_primary(&self) -> bool {
+        self.index == 0
+    }
+
+    /// Whether a search reads less than the whole table.
+    pub fn is_indexed(&self) -> bool {
+        self.leading.iter().any(|n| Some(self.positions[*n]) != self.index().region())
+    }
+
+    /// Whether a place is the whole key of an entry, whose presence alone says that a row has the key.
+    pub fn is_point(&self) -> bool {
+        let is_used =
+            |n: usize| self.leading.contains(&n) || Some(self.positions[n]) == self.index().region();
+        self.codec.indexes[self.index].unique
+            && self.leading.len() == self.index().declared_columns().len()
+            && (0..self.positions.len()).all(is_used)
+    }
+
+    pub fn domiciles(&self) -> Vec<DomicileId> {
+        self.codec.descriptor().primary.domiciles()
+    }
+
+    /// The key of a row that is laid out as the descriptor.
+    pub fn key_of<'r>(&self, row: &'r [Datum]) -> impl Iterator<Item = &'r Datum> {
+        self.positions.iter().map(move |at| &row[*at])
+    }
+
+    /// The place of each key, whose values have this table's types; `None`: the table's policy refuses such a key.
+    ///
+    /// # Errors
+    /// 38000: the policy that makes shard keys fails.
+    pub fn places(&self, catalog: &CatalogSnapshot, keys: &[KeyValues]) -> SqlResult<Vec<Option<Place>>> {
+        let index = self.index();
+        let region = self.positions.iter().position(|at| Some(*at) == index.region());
+        let shard_keys =
+            self.shard.as_ref().map(|shard| shard.keys(catalog, &self.types, keys)).transpose()?;
+
+        let place = |(n, key): (usize, &KeyValues)| {
+            let mut columns = Vec::new();
+            if let Some(shard_keys) = &shard_keys {
+                index.key_columns[0].encode(&mut columns, shard_keys[n].as_ref()?);
+            }
+            for (column, value) in index.declared_columns().iter().zip(&self.leading) {
+                column.encode(&mut columns, &key[*value]);
+            }
+            Some(Place { columns, region: region.map(|n| key[n].clone()) })
+        };
+        Ok(keys.iter().enumerate().map(place).collect())
+    }
+
+    /// Begins to read, in one domicile, the rows that may have one of the keys.
+    ///
+    /// # Errors
+    /// As `places`.
+    pub fn search(
+        &self,
+        catalog: &CatalogSnapshot,
+        domicile: DomicileId,
+        keys: &[KeyValues],
+    ) -> SqlResult<Search<'_>> {
+        let part = self.part(domicile)?;
+        let mut starts: Vec<Key> =
+            self.places(catalog, keys)?.iter().flatten().filter_map(|p| p.in_part(part)).collect();
+        starts.sort_unstable();
+        starts.dedup();
+        Ok(Search {
+            end: self,
+            spans: starts.iter().map(|s| Span::prefix(s)).collect(),
+            page_rows: PAGE_ROWS_FIRST,
+        })
+    }
+
+    /// Begins to read all rows of one domicile.
+    ///
+    /// # Errors
+    /// The table has no part there: a bug.
+    pub fn search_all(&self, domicile: DomicileId) -> SqlResult<Search<'_>> {
+        Ok(Search {
+            end: self,
+            spans: [Span::prefix(&self.part(domicile)?.prefix)].into(),
+            page_rows: PAGE_ROWS_MAX,
+        })
+    }
+
+    fn part(&self, domicile: DomicileId) -> SqlResult<&Part> {
+        let part = self
+            .index()
+            .parts()
+            .iter()
+            .find(|p| kv::key::domicile_of(&p.prefix).is_ok_and(|d| d == domicile));
+        part.ok_or_else(|| {
+            SqlError::internal(format!("table {} has no part in domicile {domicile}", self.name()))
+        })
+    }
+
+    /// Reads entries of `index`, one of this table's.
+    ///
+    /// # Errors
+    /// An entry is corrupt.
+    pub fn decode(&self, index: &IndexCodec, entries: &[entries::Entry]) -> SqlResult<Vec<Found>> {
+        let primary = self.codec.primary();
+        let mut row = vec![Datum::Null; self.codec.columns_len()];
+        let mut wanted = vec![false; row.len()];
+        primary.row_key().chain(self.positions.iter().copied()).for_each(|at| wanted[at] = true);
+
+        let mut found = Vec::with_capacity(entries.len());
+        for (key, value) in entries {
+            index.decode(key, value, &wanted, &mut row)?;
+            found.push(Found { row: primary.encode_key(&row)?, key: self.key_of(&row).cloned().collect() });
+        }
+        Ok(found)
+    }
+}
+
+impl Shard {
+    /// `None`: the index has no shard key, or a key does not give all that the module takes.
+    fn of(codec: &TableCodec, index_id: u32, value_of: &dyn Fn(usize) -> Option<usize>) -> Option<Shard> {
+        let table = codec.descriptor();
+        let used = planner::policy::used_by(table.column(table.index(index_id)?.shard_column_id)?)?;
+        let input = |name: &String| value_of(table.columns.iter().position(|c| c.name == *name)?);
+        Some(Shard { module: used.module, inputs: used.columns.iter().map(input).collect::<Option<_>>()? })
+    }
+
+    fn keys(
+        &self,
+        catalog: &CatalogSnapshot,
+        types: &[SqlType],
+        keys: &[KeyValues],
+    ) -> SqlResult<Vec<Option<Datum>>> {
+        let argument = |key: &KeyValues, n: usize| match &key[n] {
+            Datum::Text(text) if types[n].id == TypeId::BPCHAR => Datum::text(text.trim_end_matches(' ')),
+            value => value.clone(),
+        };
+        let question = |key| {
+            std::iter::once(Datum::Oid(self.module)).chain(self.inputs.iter().map(move |n| argument(key, *n)))
+        };
+        let questions: Vec<Vec<Datum>> = keys.iter().map(|key| question(key).collect()).collect();
+        let questions: Vec<&[Datum]> = questions.iter().map(Vec::as_slice).collect();
+
+        match policy::function(catalog, "policy_shard_key", &questions).expect("policies have this function")
+        {
+            Ok(shard_keys) => Ok(shard_keys.into_iter().map(Some).collect()),
+            Err(DatumError::CheckViolation(_)) if keys.len() == 1 => Ok(vec![None]),
+            // The module refuses some key: halving finds which.
+            Err(DatumError::CheckViolation(_)) => {
+                let (first, second) = keys.split_at(keys.len() / 2);
+                Ok([self.keys(catalog, types, first)?, self.keys(catalog, types, second)?].concat())
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// A row that a search has met.
+pub struct Found {
+    /// Its entry in the primary index.
+    pub row: Key,
+    pub key: KeyValues,
+}
+
+/// A read under way. It gives all rows that have one of its keys, and others too unless the index has all columns in front.
+pub struct Search<'e> {
+    end: &'e End,
+    spans: VecDeque<Span>,
+    page_rows: u64,
+}
+
+impl Search<'_> {
+    /// The next rows, perhaps none; `None` at the end.
+    ///
+    /// # Errors
+    /// As reads of the transaction.
+    pub async fn next(&mut self, txn: &Transaction) -> SqlResult<Option<Vec<Found>>> {
+        let spans: Vec<Span> = self.spans.drain(..self.spans.len().min(PAGE_SPANS_MAX)).collect();
+        if spans.is_empty() {
+            return Ok(None);
+        }
+        let options =
+            ScanOptions { keys_max: self.page_rows, bytes_max: PAGE_BYTES_MAX, ..Default::default() };
+        self.page_rows = (self.page_rows * 8).min(PAGE_ROWS_MAX);
+        let pages = txn.scan_many(&spans, options).await?;
+        for rest in pages.iter().rev().filter_map(|page| page.resume.clone()) {
+            self.spans.push_front(rest);
+        }
+
+        let (end, index) = (self.end, self.end.index());
+        let entries: Vec<_> =
+            pages.into_iter().flat_map(|page| page.rows).map(|row| (row.key, row.value)).collect();
+        let found = end.decode(index, &entries)?;
+        if end.positions.iter().all(|at| index.covers(*at)) {
+            return Ok(Some(found));
+        }
+
+        let rows = found.into_iter().map(|found| found.row).collect();
+        let rows = entries::get(txn, rows, &Values::All, None).await?;
+        end.decode(end.codec.primary(), &rows).map(Some)
+    }
+}

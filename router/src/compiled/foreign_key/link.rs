@@ -1,0 +1,171 @@
+//! A foreign key with both of its tables at one version of the catalog, and the errors that it raises.
+
+use super::compare;
+use super::end::End;
+use super::keys::KeyValues;
+use crate::compiled::table::{Tables, show};
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::snapshot::CatalogSnapshot;
+use catalog::ForeignKey;
+use catalog::descriptor::privilege;
+use catalog::rights::{Need, Object};
+use datum::{Datum, EvalContext};
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::sync::Arc;
+use txn::Transaction;
+
+/// The table that a key comes from, and whose types its values have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Side {
+    Parent,
+    Child,
+}
+
+pub struct Link {
+    pub key: ForeignKey,
+    pub child: End,
+    pub parent: End,
+}
+
+/// The foreign keys of one catalog, each prepared when it is first needed.
+pub struct Links {
+    pub catalog: Arc<CatalogSnapshot>,
+    prepared: Mutex<(HashMap<u32, Arc<Link>>, Tables)>,
+}
+
+/// What checks and actions run with.
+#[derive(Clone)]
+pub struct Scope {
+    pub links: Arc<Links>,
+    pub txn: Transaction,
+    pub eval: EvalContext,
+    /// Checks and actions need no rights, but an error shows a key only if this role may read it.
+    pub role_id: u32,
+}
+
+impl Links {
+    pub fn new(catalog: Arc<CatalogSnapshot>) -> Arc<Links> {
+        Arc::new(Links { catalog, prepared: Mutex::default() })
+    }
+
+    /// `None`: the constraint is gone, or a job has taken back a column that came with it.
+    ///
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn get(&self, child_id: u32, oid: u32) -> SqlResult<Option<Arc<Link>>> {
+        let (links, tables) = &mut *self.prepared.lock();
+        if let Some(link) = links.get(&oid) {
+            return Ok(Some(link.clone()));
+        }
+
+        let Some(child) = self.catalog.table(child_id) else { return Ok(None) };
+        let Some(key) = child.descriptor.foreign_key(oid).cloned() else { return Ok(None) };
+        let Some(parent) = self.catalog.table(key.parent_id) else { return Ok(None) };
+        let (child, parent) = (tables.codec(&child)?, tables.codec(&parent)?);
+        let (Ok(of_child), Ok(of_parent)) =
+            (child.positions(&key.column_ids), parent.positions(&key.parent_column_ids))
+        else {
+            return Ok(None);
+        };
+
+        let parent = End::new(parent, of_parent, &vec![true; of_child.len()]);
+        let child_types = of_child.iter().map(|at| child.descriptor().columns[*at].sql_type());
+        let searchable: Vec<bool> =
+            child_types.zip(&parent.types).map(|(c, p)| compare::is_reversible(c.id, p.id)).collect();
+        let link = Arc::new(Link { key, child: End::new(child, of_child, &searchable), parent });
+        links.insert(oid, link.clone());
+        Ok(Some(link))
+    }
+}
+
+impl Link {
+    pub fn end(&self, side: Side) -> &End {
+        match side {
+            Side::Parent => &self.parent,
+            Side::Child => &self.child,
+        }
+    }
+
+    pub fn width(&self) -> usize {
+        self.key.column_ids.len()
+    }
+
+    /// Whether a child with this key violates the constraint unless it has a parent.
+    pub fn needs_parent<'v>(&self, key: impl IntoIterator<Item = &'v Datum>) -> bool {
+        let nulls = key.into_iter().filter(|value| value.is_null()).count();
+        nulls == 0 || self.key.match_full && nulls < self.width()
+    }
+
+    /// The key in the parent's types; `None`: no parent can have it.
+    pub fn as_parent(&self, side: Side, key: &[Datum]) -> Option<KeyValues> {
+        let types = self.end(side).types.iter().zip(&self.parent.types);
+        let values = key.iter().zip(types);
+        values
+            .map(|(value, (from, to))| compare::as_parent(value, from.id, to.id).filter(|v| !v.is_null()))
+            .collect()
+    }
+
+    /// The values by which the child's index is searched for the key; `None`: no child can have it.
+    pub fn as_child(&self, side: Side, key: &[Datum]) -> Option<KeyValues> {
+        let types = self.end(side).types.iter().zip(&self.child.types);
+        let values =
+            key.iter().zip(types).map(|(value, (from, to))| match compare::is_reversible(to.id, from.id) {
+                true => compare::cast(value, from.id, to.id).ok(),
+                // The search does not use this column.
+                false => Some(Datum::Null),
+            });
+        values.collect()
+    }
+
+    /// Bytes that are equal for equal keys, from whichever side they come.
+    pub fn identity(&self, side: Side, key: &[Datum]) -> Vec<u8> {
+        let converted = self.as_parent(side, key);
+        let (side, key) = converted.as_deref().map_or((side, key), |key| (Side::Parent, key));
+
+        let mut out = vec![side as u8];
+        for (value, ty) in key.iter().zip(&self.end(side).types) {
+            datum::key::encode(&mut out, ty.id, value);
+        }
+        out
+    }
+
+    /// 23503 for a key that a child has and no parent. `side`: whose change has caused that.
+    pub fn violation(&self, scope: &Scope, side: Side, key: &[Datum]) -> SqlError {
+        let (name, child, parent) = (&self.key.name, self.child.name(), self.parent.name());
+        let message = match side {
+            Side::Child => {
+                format!("insert or update on table \"{child}\" violates foreign key constraint \"{name}\"")
+            }
+            Side::Parent => format!(
+                "update or delete on table \"{parent}\" violates foreign key constraint \"{name}\" on table \"{child}\""
+            ),
+        };
+
+        let shown = self.describe(scope, side, key);
+        let detail = match side {
+            Side::Child if key.iter().any(Datum::is_null) => {
+                "MATCH FULL does not allow mixing of null and nonnull key values.".to_owned()
+            }
+            Side::Child => format!("{shown} is not present in table \"{parent}\"."),
+            Side::Parent => format!("{shown} is still referenced from table \"{child}\"."),
+        };
+        let error =
+            SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_detail(detail).with_constraint(name);
+        self.child.codec.name_table(error)
+    }
+
+    fn describe(&self, scope: &Scope, side: Side, key: &[Datum]) -> String {
+        let end = self.end(side);
+        let table = end.codec.descriptor();
+        if scope.links.catalog.may(scope.role_id, Need::All(Object::table(table), privilege::SELECT)).is_err()
+        {
+            return "Key".to_owned();
+        }
+
+        let names: Vec<&str> = end.positions.iter().map(|at| table.columns[*at].name.as_str()).collect();
+        let values: Vec<String> =
+            key.iter().zip(&end.types).map(|(value, ty)| show(value, ty.id, &scope.eval)).collect();
+        format!("Key ({})=({})", names.join(", "), values.join(", "))
+    }
+}

@@ -1,0 +1,38 @@
+//! Foreign keys at run time: a statement notes the keys that it changes, and its end checks them and runs the actions.
+//!
+//! ```text
+//! keys        lists of keys, packed
+//! compare     which types a foreign key may join, and how their values meet
+//! end         one table of a foreign key: where rows with a key lie
+//! link        a foreign key with both of its tables, and its errors
+//! parents     which keys have no parent
+//! changes     what a pass over one table has done to keys
+//! rules       what a table asks of a row that an action writes
+//! children    finds, deletes and updates the children of keys
+//! verify      decides whether suspect keys violate their constraint
+//! deferred    suspect keys that wait for COMMIT or SET CONSTRAINTS
+//! statement   the end of a statement: actions breadth first, then checks
+//! ```
+//!
+//! Invariant: no committed child lacks its parent. The writer of a child reads that the parent is present, and the remover of a
+//! parent reads the span where children would lie. Each writes what the other has read, so serializability lets at most one of
+//! them commit. Locks only turn that failure into a wait.
+
+mod keys;
+mod compare;
+mod end;
+mod link;
+mod parents;
+mod changes;
+mod rules;
+mod children;
+mod verify;
+mod deferred;
+mod statement;
+
+pub use changes::Changes;
+pub use compare::are_comparable;
+pub use deferred::Deferred;
+pub use link::{Link, Links, Scope};
+pub use statement::{REQUIRED_TAG_FIRST, Required, end_statement, end_transaction};
+pub use verify::{verify_rows, verify_table};

@@ -1,0 +1,127 @@
+//! Finds the keys that have no parent. The keys of all constraints go out together: first to the nearest place where each parent
+//! may lie, then those that were not there to all other regions.
+
+use super::keys::KeyValues;
+use super::link::{Link, Scope, Side};
+use crate::error::SqlResult;
+use catalog::LocalityKind;
+use kv::Key;
+use std::collections::HashSet;
+use std::sync::Arc;
+use txn::{Hold, Transaction};
+
+/// Entries that one request asks for.
+const ASKED_KEYS_MAX: usize = 4_096;
+
+/// Distinct keys of one side of a constraint.
+pub struct Batch {
+    pub link: Arc<Link>,
+    pub side: Side,
+    pub keys: Vec<KeyValues>,
+}
+
+impl Batch {
+    pub fn new(link: &Arc<Link>, side: Side, mut keys: Vec<KeyValues>) -> Batch {
+        if keys.len() > 1 {
+            let mut seen = HashSet::new();
+            keys.retain(|key| seen.insert(link.identity(side, key)));
+        }
+        Batch { link: link.clone(), side, keys }
+    }
+
+    /// For each key the entries of which its parent has one, the gateway's region first. None while the index is being built.
+    ///
+    /// # Errors
+    /// 38000: the policy that makes the parent's shard keys fails.
+    pub fn entries(&self, scope: &Scope) -> SqlResult<Vec<Vec<Key>>> {
+        let parent = &self.link.parent;
+        let mut entries = vec![Vec::new(); self.keys.len()];
+        if !parent.is_point() {
+            return Ok(entries);
+        }
+
+        let mut parts: Vec<_> = parent.index().parts().iter().collect();
+        parts.sort_by_key(|part| part.region.label() != Some(scope.txn.gateway_region()));
+        let (numbers, keys) = self.as_parents();
+        for (n, place) in numbers.into_iter().zip(parent.places(&scope.links.catalog, &keys)?) {
+            entries[n] = parts.iter().filter_map(|part| place.as_ref()?.in_part(part)).collect();
+        }
+        Ok(entries)
+    }
+
+    /// The keys that a parent can have: their numbers, and their values in its types.
+    fn as_parents(&self) -> (Vec<usize>, Vec<KeyValues>) {
+        self.keys
+            .iter()
+            .enumerate()
+            .filter_map(|(n, key)| Some((n, self.link.as_parent(self.side, key)?)))
+            .unzip()
+    }
+}
+
+/// Leaves in the batches the keys without a parent. The other parents stay present until the transaction ends, or it fails.
+///
+/// # Errors
+/// As reads of the transaction.
+pub async fn retain_missing(scope: &Scope, batches: &mut [Batch], hold: Hold) -> SqlResult<()> {
+    let entries = batches.iter().map(|batch| batch.entries(scope)).collect::<SqlResult<Vec<_>>>()?;
+
+    let mut present = HashSet::new();
+    for (skipped, taken) in [(0, 1), (1, usize::MAX)] {
+        let (mut held, mut global) = (Vec::new(), Vec::new());
+        for (batch, entries) in batches.iter().zip(&entries) {
+            // A lock is taken at the leaseholder, and a GLOBAL table is there to be read at home.
+            let is_global = batch.link.parent.codec.descriptor().locality.kind() == LocalityKind::Global;
+            let asked = if is_global { &mut global } else { &mut held };
+            for places in entries.iter().filter(|places| !places.iter().any(|key| present.contains(key))) {
+                asked.extend(places.iter().skip(skipped).take(taken).cloned());
+            }
+        }
+        let (held, global) =
+            tokio::try_join!(ask(&scope.txn, held, hold), ask(&scope.txn, global, Hold::Prove))?;
+        present.extend(held.into_iter().chain(global));
+    }
+
+    for (batch, entries) in batches.iter_mut().zip(entries) {
+        let mut entries = entries.into_iter();
+        batch.keys.retain(|_| !entries.next().unwrap_or_default().iter().any(|key| present.contains(key)));
+        if !batch.link.parent.is_point() {
+            search(scope, batch).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The entries that are present.
+async fn ask(txn: &Transaction, mut entries: Vec<Key>, hold: Hold) -> SqlResult<Vec<Key>> {
+    entries.sort_unstable();
+    entries.dedup();
+
+    let mut present = Vec::new();
+    for asked in entries.chunks(ASKED_KEYS_MAX) {
+        let answers = txn.hold_present(asked, hold).await?;
+        present
+            .extend(asked.iter().zip(answers).filter(|(_, is_there)| *is_there).map(|(key, _)| key.clone()));
+    }
+    Ok(present)
+}
+
+/// Reads the parent's rows instead: one transaction may add a unique constraint and a foreign key that refers to it.
+async fn search(scope: &Scope, batch: &mut Batch) -> SqlResult<()> {
+    let (_, keys) = batch.as_parents();
+    let (link, side) = (&batch.link, batch.side);
+    let mut missing: HashSet<Vec<u8>> = batch.keys.iter().map(|key| link.identity(side, key)).collect();
+
+    for domicile in link.parent.domiciles() {
+        let mut search = link.parent.search(&scope.links.catalog, domicile, &keys)?;
+        while !missing.is_empty()
+            && let Some(rows) = search.next(&scope.txn).await?
+        {
+            for row in rows {
+                missing.remove(&link.identity(Side::Parent, &row.key));
+            }
+        }
+    }
+    batch.keys.retain(|key| missing.contains(&link.identity(side, key)));
+    Ok(())
+}

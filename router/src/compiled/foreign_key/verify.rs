@@ -1,0 +1,121 @@
+//! Decides whether keys violate their constraint: a child has the key, and no parent.
+
+use super::changes::Suspects;
+use super::children;
+use super::end::Found;
+use super::keys::KeyValues;
+use super::link::{Link, Scope, Side};
+use super::parents::{self, Batch};
+use crate::compiled::entries::Entry;
+use crate::error::SqlResult;
+use futures::future::try_join_all;
+use kv::DomicileId;
+use std::sync::Arc;
+use txn::Hold;
+
+/// Keys of several lists that are gathered before their parents are asked for.
+const GATHERED_KEYS: usize = 4_096;
+
+/// What is known of the children that were written with suspect keys.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Written {
+    StillThere,
+    /// Actions or later statements may have changed them.
+    MayHaveGone,
+}
+
+/// # Errors
+/// 23503 for the first list that violates its constraint; as reads of the transaction.
+pub async fn verify(scope: &Scope, lists: &[Suspects], written: Written, hold: Hold) -> SqlResult<()> {
+    let (mut gathered, mut count) = (Vec::new(), 0);
+    for suspects in lists {
+        let mut batches = suspects.keys.batches();
+        while let Some(keys) = batches.unpack()? {
+            count += keys.len();
+            gathered.push(Batch::new(&suspects.link, suspects.side, keys));
+            if count >= GATHERED_KEYS {
+                verify_batches(scope, std::mem::take(&mut gathered), written, hold).await?;
+                count = 0;
+            }
+        }
+    }
+    verify_batches(scope, gathered, written, hold).await
+}
+
+async fn verify_batches(
+    scope: &Scope,
+    mut batches: Vec<Batch>,
+    written: Written,
+    hold: Hold,
+) -> SqlResult<()> {
+    parents::retain_missing(scope, &mut batches, hold).await?;
+
+    for Batch { link, side, keys } in &batches {
+        let Some(first) = keys.first() else { continue };
+        if *side == Side::Child && written == Written::StillThere {
+            return Err(link.violation(scope, *side, first));
+        }
+        refuse_children(scope, link, *side, keys).await?;
+    }
+    Ok(())
+}
+
+/// # Errors
+/// 23503 if a child in any region has one of the keys.
+pub async fn refuse_children(scope: &Scope, link: &Link, side: Side, keys: &[KeyValues]) -> SqlResult<()> {
+    let searches = link
+        .child
+        .domiciles()
+        .into_iter()
+        .map(|domicile| children::find_in(scope, link, domicile, side, keys));
+    match try_join_all(searches).await?.into_iter().flatten().min() {
+        Some(number) => Err(link.violation(scope, side, &keys[number])),
+        None => Ok(()),
+    }
+}
+
+/// Verifies stored children: entries of the primary index in one domicile, perhaps read before the scope's time.
+///
+/// # Errors
+/// 23503; as reads of the transaction.
+pub async fn verify_rows(
+    scope: &Scope,
+    link: &Arc<Link>,
+    domicile: DomicileId,
+    rows: &[Entry],
+) -> SqlResult<()> {
+    verify_found(scope, link, domicile, link.child.decode(link.child.codec.primary(), rows)?).await
+}
+
+/// Verifies all children that the transaction sees.
+///
+/// # Errors
+/// As `verify_rows`.
+pub async fn verify_table(scope: &Scope, link: &Arc<Link>) -> SqlResult<()> {
+    for domicile in link.child.domiciles() {
+        let mut search = link.child.search_all(domicile)?;
+        while let Some(rows) = search.next(&scope.txn).await? {
+            verify_found(scope, link, domicile, rows).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn verify_found(
+    scope: &Scope,
+    link: &Arc<Link>,
+    domicile: DomicileId,
+    rows: Vec<Found>,
+) -> SqlResult<()> {
+    let keys = rows.into_iter().map(|found| found.key).filter(|key| link.needs_parent(key)).collect();
+    let mut batch = [Batch::new(link, Side::Child, keys)];
+    parents::retain_missing(scope, &mut batch, Hold::Prove).await?;
+
+    let missing = &batch[0].keys;
+    let Some(number) = children::find_in(scope, link, domicile, Side::Child, missing).await? else {
+        return Ok(());
+    };
+    let mut error = link.violation(scope, Side::Child, &missing[number]);
+    error.0.domicile = domicile;
+    Err(error)
+}

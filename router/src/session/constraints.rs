@@ -1,0 +1,233 @@
+//! Constraints within a session: how a write ends, SET CONSTRAINTS, and the checks that wait for COMMIT.
+
+use super::Session;
+use super::run::Mode;
+use super::transaction::Block;
+use crate::compiled::foreign_key::{self, Changes, Links, Scope};
+use crate::compiled::table::TableCodec;
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::seam::SessionCatalog;
+use catalog::foreign_key::Timing;
+use datum::EvalContext;
+use planner::parse::ddl::{AlterTable, ConstraintMode, Ddl, ObjectName};
+use planner::{CatalogView, Relation, TableRef};
+use std::sync::Arc;
+use txn::{Hold, TxnError};
+
+impl Session {
+    /// What the foreign keys of a written table need; no scope if it has none.
+    ///
+    /// # Errors
+    /// A descriptor is malformed.
+    pub(super) fn begin_write(
+        &mut self,
+        catalog: &SessionCatalog,
+        table: &TableRef,
+        ctx: &EvalContext,
+    ) -> SqlResult<(Option<Scope>, Changes)> {
+        if !table.descriptor.has_references() {
+            return Ok((None, Changes::default()));
+        }
+        let scope = self.scope(catalog, ctx.clone());
+        let changes = Changes::of(&scope.links, table)?;
+        Ok((Some(scope), changes))
+    }
+
+    fn scope(&mut self, catalog: &SessionCatalog, eval: EvalContext) -> Scope {
+        self.links.take_if(|links| !Arc::ptr_eq(&links.catalog, &catalog.snapshot));
+        let links = self.links.get_or_insert_with(|| Links::new(catalog.snapshot.clone())).clone();
+        Scope { links, txn: self.transaction(), eval, role_id: catalog.user_id }
+    }
+
+    /// Sees that the constraints of a statement's rows hold, and commits if the statement is a transaction by itself.
+    ///
+    /// # Errors
+    /// 23503, 23505; as `commit`.
+    pub(super) async fn end_write(
+        &mut self,
+        scope: Option<Scope>,
+        changes: Changes,
+        mode: Mode,
+    ) -> SqlResult<()> {
+        let ended = match (scope, mode.autocommit) {
+            (None, true) => self.commit().await,
+            (None, false) => self.transaction().end_statement().await.map_err(SqlError::from),
+            (Some(scope), true) => Box::pin(self.commit_with_references(&scope, changes)).await,
+            (Some(scope), false) => {
+                Box::pin(foreign_key::end_statement(&scope, changes, &mut self.txn.deferred)).await
+            }
+        };
+        ended.map_err(|error| self.name_conflict(error))
+    }
+
+    async fn commit_with_references(&mut self, scope: &Scope, changes: Changes) -> SqlResult<()> {
+        let required = foreign_key::end_transaction(scope, changes).await?;
+        self.commit().await.map_err(|error| match &error.0.txn {
+            Some(TxnError::ConditionFailed { tag, .. }) => required.violation(scope, *tag).unwrap_or(error),
+            _ => error,
+        })
+    }
+
+    /// Makes 23505 of an error that came from the conditional write of a unique index. The key says of which table, since actions
+    /// of foreign keys write to others than the statement names.
+    pub(super) fn name_conflict(&self, error: SqlError) -> SqlError {
+        let Some(TxnError::ConditionFailed { tag, key }) = &error.0.txn else { return error };
+        let table =
+            kv::key::split_prefix(key).ok().and_then(|(_, id, ..)| self.shared.catalog().snapshot.table(id));
+        match table.map(|table| TableCodec::new(&table)) {
+            Some(Ok(codec)) if *tag < foreign_key::REQUIRED_TAG_FIRST => {
+                codec.unique_violation(*tag, key, &self.eval_context())
+            }
+            _ => error,
+        }
+    }
+
+    /// Checks what was deferred until COMMIT.
+    ///
+    /// # Errors
+    /// 23503, 40001.
+    pub(super) async fn check_deferred(&mut self) -> SqlResult<()> {
+        let scope = match self
+            .links
+            .clone()
+            .filter(|links| !self.txn.catalog_changed && !links.catalog.uncommitted)
+        {
+            // The catalog of the last write is pinned; a newer one would cost a refresh.
+            Some(links) => Scope {
+                links,
+                txn: self.transaction(),
+                eval: self.eval_context(),
+                role_id: self.shared.catalog().user_id,
+            },
+            None => {
+                let catalog = self.load_catalog(None).await?;
+                self.use_catalog(&catalog.snapshot).await?;
+                self.scope(&catalog, self.eval_context())
+            }
+        };
+        self.txn.deferred.set_all(ConstraintMode::Immediate);
+        self.txn.deferred.check_due(&scope, Hold::Prove).await
+    }
+
+    /// SET CONSTRAINTS; without names ALL.
+    ///
+    /// # Errors
+    /// 42704, 42809; 23503 of what was deferred until now.
+    pub(super) async fn set_constraints(
+        &mut self,
+        catalog: &SessionCatalog,
+        names: Option<&[ObjectName]>,
+        mode: ConstraintMode,
+    ) -> SqlResult<()> {
+        let named = names.unwrap_or_default().iter().map(|name| deferrable_named(catalog, name, mode));
+        let oids = named.collect::<SqlResult<Vec<_>>>()?.concat();
+        if self.txn.block == Block::None {
+            let text = "SET CONSTRAINTS can only be used in transaction blocks";
+            self.notice(SqlError::warning(SqlState::NO_ACTIVE_SQL_TRANSACTION, text));
+            return Ok(());
+        }
+
+        match names {
+            Some(_) => oids.into_iter().for_each(|oid| self.txn.deferred.set(oid, mode)),
+            None => self.txn.deferred.set_all(mode),
+        }
+        if mode == ConstraintMode::Deferred || !self.txn.deferred.is_pending() {
+            return Ok(());
+        }
+
+        self.use_catalog(&catalog.snapshot).await?;
+        let scope = self.scope(catalog, self.eval_context());
+        self.txn.deferred.check_due(&scope, Hold::Lock).await
+    }
+
+    /// A table cannot change its shape while keys of its rows wait for their check.
+    ///
+    /// # Errors
+    /// 55006, in PostgreSQL's words.
+    pub(super) fn refuse_pending(&self, catalog: &SessionCatalog, ddl: &Ddl) -> SqlResult<()> {
+        if !self.txn.deferred.is_pending() {
+            return Ok(());
+        }
+        let (verb, tables) = reshaped(catalog, ddl);
+        let Some(table) = tables.iter().find(|table| self.txn.deferred.is_pending_on(table.id)) else {
+            return Ok(());
+        };
+
+        let text =
+            format!("cannot {verb} \"{}\" because it has pending trigger events", table.descriptor.name);
+        Err(SqlError::new(SqlState::OBJECT_IN_USE, text))
+    }
+}
+
+/// The command's name, and the tables of which it changes more than a name.
+fn reshaped(catalog: &SessionCatalog, ddl: &Ddl) -> (&'static str, Vec<TableRef>) {
+    let table = |name: &ObjectName| match catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) => Some(table),
+        _ => None,
+    };
+    let by_action = |table: &TableRef, action: &AlterTable| match action {
+        AlterTable::RenameTable { .. }
+        | AlterTable::RenameColumn { .. }
+        | AlterTable::RenameConstraint { .. }
+        | AlterTable::SetSchema { .. } => vec![],
+        AlterTable::DropConstraint { name, .. } => {
+            let key = table.descriptor.foreign_keys.iter().find(|key| key.name == *name);
+            std::iter::once(table.clone())
+                .chain(key.and_then(|key| catalog.snapshot.table(key.parent_id)))
+                .collect()
+        }
+        _ => vec![table.clone()],
+    };
+
+    match ddl {
+        Ddl::DropTable { names, .. } => ("DROP TABLE", names.iter().filter_map(table).collect()),
+        Ddl::Truncate { names, .. } => ("TRUNCATE", names.iter().filter_map(table).collect()),
+        Ddl::AlterTable { name, actions, .. } => {
+            let tables = table(name)
+                .map(|table| actions.iter().flat_map(|action| by_action(&table, action)).collect());
+            ("ALTER TABLE", tables.unwrap_or_default())
+        }
+        _ => ("", Vec::new()),
+    }
+}
+
+/// The OIDs of the deferrable constraints of that name in the first schema that has a constraint of that name.
+fn deferrable_named(
+    catalog: &SessionCatalog,
+    name: &ObjectName,
+    mode: ConstraintMode,
+) -> SqlResult<Vec<u32>> {
+    let schemas = match &name.schema {
+        Some(schema) if !catalog.schema_exists(schema) => {
+            return Err(SqlError::new(
+                SqlState::INVALID_SCHEMA_NAME,
+                format!("schema \"{schema}\" does not exist"),
+            ));
+        }
+        Some(schema) => vec![catalog.real_schema(schema).to_owned()],
+        None => {
+            catalog.temporary_schema.iter().map(ToString::to_string).chain(catalog.schemas(false)).collect()
+        }
+    };
+    let (snapshot, name) = (&catalog.snapshot, &name.name);
+
+    for (schema_id, _) in schemas.iter().filter_map(|schema| snapshot.schema(catalog.database_id, schema)) {
+        let tables =
+            || snapshot.tables(catalog.database_id).map(|(_, t)| t).filter(|t| t.schema_id == schema_id);
+        let count = tables().filter(|table| table.constraints().any(|(n, _)| n == name)).count();
+        let keys = tables().flat_map(|table| &table.foreign_keys);
+        let oids: Vec<u32> =
+            keys.filter(|k| k.name == *name && k.timing() != Timing::NotDeferrable).map(|k| k.oid).collect();
+
+        if oids.len() < count && mode == ConstraintMode::Deferred {
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("constraint \"{name}\" is not deferrable"),
+            ));
+        }
+        if count > 0 {
+            return Ok(oids);
+        }
+    }
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("constraint \"{name}\" does not exist")))
+}
