@@ -8,6 +8,7 @@
 //!   2 txn     txn id  -> TxnRecord            11 domicile    id -> DomicileDescriptor
 //!   3 job     progress of jobs                12 cell        store id -> CellDescriptor
 //!   4 sequence  values                        13 .. 99       the catalog's (see catalog::reserved)
+//!   5 parked  what remote tasks leave for each other
 //! ```
 //! `meta` is the head of its domicile's span, so it is the head of the domicile's first range.
 //! Invariant: within one index no key is a proper prefix of another (every column is self-delimiting), so the versions
@@ -29,6 +30,7 @@ pub const TABLE_META: TableId = 1;
 pub const TABLE_TXN: TableId = 2;
 pub const TABLE_JOB: TableId = 3;
 pub const TABLE_SEQUENCE: TableId = 4;
+pub const TABLE_PARKED: TableId = 5;
 pub const TABLE_ROOT: TableId = 10;
 pub const TABLE_DOMICILE: TableId = 11;
 pub const TABLE_CELL: TableId = 12;
@@ -84,6 +86,15 @@ pub fn txn_record(domicile: DomicileId, id: TxnId) -> Key {
     out.extend_from_slice(&id.0);
     out.into()
 }
+
+/// Where a transaction parks bytes by the write with this sequence number.
+pub fn parked(domicile: DomicileId, id: TxnId, sequence: u32) -> Key {
+    let mut out = index_prefix(domicile, TABLE_PARKED, 1);
+    out.extend_from_slice(&id.0);
+    encoding::put_u32(&mut out, sequence);
+    out.into()
+}
+
 /// The addressing row of the range that ends at `end` (exclusive), in the domicile's meta span.
 /// The last range of a domicile ends at the domicile's own end.
 pub fn meta(domicile: DomicileId, end: &[u8]) -> Key {

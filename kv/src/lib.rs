@@ -21,6 +21,7 @@ pub mod reply;
 pub mod request;
 pub mod ingest;
 pub mod span;
+pub mod task;
 pub mod timestamp;
 pub mod transaction;
 pub mod travel;

@@ -2,6 +2,7 @@
 
 use crate::{
     Bytes, CellDescriptor, ClockTimestamp, Key, Lease, RangeDescriptor, Span, Timestamp, Txn,
+    task::TaskReply,
     transaction::{SequenceRange, TxnStatus},
 };
 
@@ -30,7 +31,7 @@ pub struct BatchReply {
 /// One reply, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct ReplyUnion {
-    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9")]
+    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45")]
     pub reply: Option<Reply>,
 }
 
@@ -56,6 +57,8 @@ pub enum Reply {
     LookupRange(LookupRangeReply),
     #[prost(message, tag = "9")]
     Ingest(IngestReply),
+    #[prost(message, tag = "45")]
+    Task(TaskReply),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

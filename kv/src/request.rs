@@ -4,6 +4,7 @@ use crate::{
     Bytes, ClockTimestamp, Key, Span, Timestamp, Txn,
     descriptor::ReplicaChange,
     mvcc::LockStrength,
+    task::Task,
     transaction::{SequenceRange, TxnStatus},
 };
 
@@ -123,7 +124,7 @@ pub struct BatchRequest {
 /// One request, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RequestUnion {
-    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40")]
+    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45")]
     pub request: Option<Request>,
 }
 
@@ -172,6 +173,8 @@ pub enum Request {
     Collect(Collect),
     #[prost(message, tag = "40")]
     Presence(Presence),
+    #[prost(message, tag = "45")]
+    Task(Task),
 }
 
 /// Reads one key; with `lock`, locks it first (also if it is absent).
@@ -484,6 +487,7 @@ impl Request {
             },
             Request::Ingest(r) => r.span.clone(),
             Request::Collect(r) => r.span.clone(),
+            Request::Task(r) => crate::key::domicile_span(crate::DomicileId(r.domicile_id)),
         }
     }
 
@@ -524,6 +528,7 @@ impl Request {
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_) => true,
             Request::Refresh(_)
+            | Request::Task(_)
             | Request::RegisterWait(_)
             | Request::RangeInfo(_)
             | Request::LookupRange(_) => false,

@@ -47,6 +47,9 @@ pub struct CommitInfo {
 
 /// Proves what was read together with the commit, where all of it lies in the domicile that is written.
 fn refreshes(state: &State, domicile: Option<DomicileId>) -> Vec<Request> {
+    if state.tasks.have_read() {
+        return Vec::new();
+    }
     let all = state.refreshes();
     if all.len() > REFRESHED_MAX || all.iter().any(|r| key::domicile_of(&r.span.start).ok() != domicile) {
         return Vec::new();
@@ -84,6 +87,7 @@ impl Coordinator {
         }
     }
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
+        assert!(!self.state.lock().tasks.is_leaf(), "only the coordinator commits");
         self.check_absences().await?;
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();

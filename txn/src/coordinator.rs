@@ -50,10 +50,21 @@ impl Coordinator {
                 (at, services.clock.uncertainty_limit(now).max(at))
             }
         };
+        let (id, state) = (services.entropy.txn_id(), State::new(read_ts, limit, &options));
+        Coordinator::with_state(services, options, id, now.to_timestamp(), state)
+    }
+
+    pub fn with_state(
+        services: Arc<Services>,
+        options: TxnOptions,
+        id: TxnId,
+        start_ts: Timestamp,
+        state: State,
+    ) -> Arc<Coordinator> {
         Arc::new(Coordinator {
-            id: services.entropy.txn_id(),
-            start_ts: now.to_timestamp(),
-            state: Mutex::new(State::new(read_ts, limit, &options)),
+            id,
+            start_ts,
+            state: Mutex::new(state),
             options,
             services,
             read_gate: Default::default(),
@@ -123,7 +134,7 @@ impl Coordinator {
             Phase::Aborted(_) => (false, true),
             Phase::Active | Phase::FlushIncomplete => (false, false),
         };
-        if gone {
+        if gone || state.tasks.is_leaf() {
             return None;
         }
         state.phase = Phase::Ended;

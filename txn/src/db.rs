@@ -23,7 +23,7 @@ pub struct DbOptions {
 /// Cheap to clone. Must be made within a tokio runtime, which then cleans up after ended transactions.
 #[derive(Clone)]
 pub struct Db {
-    services: Arc<Services>,
+    pub(crate) services: Arc<Services>,
 }
 
 /// How often an internal transaction is tried.

@@ -67,11 +67,6 @@ impl Footprint {
         }
     }
 
-    /// Whether writes were sent to the domicile of `key`.
-    pub fn has_intents_near(&self, key: &Key) -> bool {
-        key::domicile_of(key).is_ok_and(|id| self.domiciles.get(&id).is_some_and(|d| d.has_intents))
-    }
-
     pub fn unreplicated(&self) -> &BTreeMap<Key, LockStrength> {
         &self.unreplicated
     }

@@ -8,6 +8,7 @@
 //!   sequence           savepoints: sequence numbers that were undone
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
+//!   task               parts of the transaction that a cell of another region runs
 //!   cost               by region, for who asks
 //!   heartbeat          keeps the records and the unreplicated locks alive
 //!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
@@ -41,6 +42,7 @@ pub mod sender;
 mod sequence;
 pub mod spans;
 mod state;
+mod task;
 mod transaction;
 mod write;
 
@@ -54,8 +56,10 @@ pub use error::{TxnError, TxnErrorKind};
 pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use remote::{LocalCells, RemoteCells};
+pub use resolve::resolve_intents;
 pub use route::{Distributor, RouteOptions};
 pub use sender::{CellTransport, Sender};
 pub use sequence::Savepoint;
 pub use state::TxnOptions;
+pub use task::{RemoteTask, TaskHost, TaskRunner, Ticket};
 pub use transaction::Transaction;

@@ -82,7 +82,7 @@ impl Coordinator {
             let found = state.buffer.presence_of(keys.iter());
             let unknown = found.iter().filter(|(_, known)| known.is_none()).map(|(key, _)| *key);
             let (written, untouched): (Vec<&Key>, Vec<&Key>) =
-                unknown.partition(|key| state.footprint.has_intents_near(key));
+                unknown.partition(|key| state.has_intents_near(key));
             (found, written, untouched, state.sequences.last())
         };
 

@@ -33,6 +33,7 @@ impl Coordinator {
     /// `Restart` with `cause` if something that was read has changed since.
     pub async fn refresh_to(&self, at: Timestamp, cause: KvError) -> Result<(), TxnError> {
         let _alone = self.read_gate.write().await;
+        self.refresh_tasks(at).await?;
         let (refreshes, header) = {
             let mut state = self.state.lock();
             state.usable()?;

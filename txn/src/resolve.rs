@@ -55,7 +55,7 @@ pub(crate) fn system_header(timeout_ms: u64) -> Header {
 ///
 /// # Errors
 /// Some may be left; sending it again is harmless.
-pub(crate) async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -> Result<(), KvError> {
+pub async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -> Result<(), KvError> {
     let mut todo = intents;
     while !todo.is_empty() {
         let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));

@@ -19,6 +19,23 @@ pub(crate) struct Sequences {
 }
 
 impl Sequences {
+    /// Goes on where a transaction stands, in a leaf of it.
+    pub fn after(txn: &kv::Txn, read_at: u32) -> Sequences {
+        Sequences { last: txn.sequence, read_at: Some(read_at), ignored: txn.ignored.clone() }
+    }
+
+    /// Leaves the numbers up to `end` to a remote task.
+    pub fn reserve_to(&mut self, end: u32) {
+        self.last = self.last.max(end);
+    }
+
+    /// Takes back the numbers after `used` of a reservation up to `end`, unless one at or above `end` is in use.
+    pub fn give_back(&mut self, used: u32, end: u32) {
+        if self.last == end && self.read_at != Some(end) {
+            self.last = used.min(end);
+        }
+    }
+
     pub fn next(&mut self) -> u32 {
         self.last += 1;
         self.last

@@ -6,6 +6,7 @@ use crate::{
     footprint::Footprint,
     sequence::{Savepoint, Sequences},
     spans::SpanSet,
+    task::Tasks,
 };
 use kv::{BatchReply, Bytes, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
 use tokio::time::{Duration, Instant};
@@ -84,6 +85,7 @@ pub(crate) struct State {
     pub statement_start: Savepoint,
     pub footprint: Footprint,
     pub heartbeats: bool,
+    pub tasks: Tasks,
     pub deadline: Option<Instant>,
     pub lock_timeout_ms: u64,
     pub statement_timeout_ms: u64,
@@ -111,6 +113,7 @@ impl State {
             statement_start: Savepoint { sequence: 0 },
             footprint: Footprint::default(),
             heartbeats: false,
+            tasks: Tasks::default(),
             deadline: None,
             lock_timeout_ms: options.lock_timeout_ms,
             statement_timeout_ms: options.statement_timeout_ms,
@@ -162,6 +165,7 @@ impl State {
         }
     }
     pub fn begin_statement(&mut self) {
+        self.tasks.begin_statement();
         self.sequences.step();
         self.statement_start = self.sequences.savepoint();
         self.reads.append(&mut self.statement_reads);
@@ -212,6 +216,7 @@ impl State {
         [&self.reads, &self.statement_reads, &self.presences, &self.statement_presences]
             .iter()
             .all(|set| set.is_empty())
+            && !self.tasks.have_read()
     }
     /// Learns from a reply how far the writes were pushed, and the reads moved.
     pub fn absorb(&mut self, reply: &BatchReply, forwarded: bool) {

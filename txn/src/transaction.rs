@@ -1,12 +1,12 @@
 //! The handle of a transaction: cheap to clone, usable from several tasks at once.
 
 use crate::{
-    CommitInfo, Hold, Measure, Savepoint, ScanOptions, ScanPage, TxnError, TxnErrorKind, buffer::WriteKind,
-    coordinator::Coordinator, read::Values,
+    CommitInfo, Hold, Measure, RemoteTask, Savepoint, ScanOptions, ScanPage, Ticket, TxnError, TxnErrorKind,
+    buffer::WriteKind, coordinator::Coordinator, read::Values,
 };
 use kv::{
-    Bytes, Key, KvError, Span, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength, reply::GetReply,
-    request::WaitPolicy,
+    Bytes, DomicileId, Key, KvError, Span, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength,
+    reply::GetReply, request::WaitPolicy,
 };
 use std::sync::Arc;
 
@@ -201,6 +201,30 @@ impl Transaction {
         self.inner.flush().await
     }
 
+    /// Flushes, has a cell of another region run a part of this transaction, and returns its answer. The task reads at the write
+    /// timestamp, and sees the own writes that a read here would see.
+    ///
+    /// Tasks that write run one at a time; no savepoint may be set or used meanwhile.
+    ///
+    /// # Errors
+    /// `Restart` if the answer was lost. After an error, or if the future is dropped, the transaction is as after a failed flush.
+    pub async fn run_task(&self, task: RemoteTask) -> Result<Bytes, TxnError> {
+        self.inner.run_task(task).await
+    }
+
+    /// Keeps bytes in a domicile until the transaction ends or rolls back to before this call. It counts as a write.
+    pub async fn park(&self, domicile: DomicileId, bytes: Bytes) -> Result<Ticket, TxnError> {
+        if self.is_read_only() {
+            return Err(TxnError::ReadOnly);
+        }
+        self.inner.park(domicile, bytes).await
+    }
+
+    /// The bytes that any part of this transaction has parked.
+    pub async fn parked(&self, ticket: Ticket) -> Result<Bytes, TxnError> {
+        self.inner.parked(ticket).await
+    }
+
     /// Begins a statement: its reads see what earlier statements wrote, not its own writes; its deadline starts.
     /// Never called: reads see all that was written.
     pub fn begin_statement(&self) {
@@ -231,6 +255,7 @@ impl Transaction {
         {
             let state = &mut *self.inner.state.lock();
             let start = state.statement_start;
+            state.tasks.forget_statement();
             state.rollback_to(start);
             state.statement_reads.clear();
             state.statement_presences.clear();

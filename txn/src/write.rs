@@ -81,6 +81,8 @@ impl Coordinator {
     }
 
     async fn check_conditions(self: &Arc<Self>) -> Result<(), TxnError> {
+        // After a flush beside this, the reads below would find the very writes that they check.
+        let alone = self.flush_gate.lock().await;
         let (open, sequence) = {
             let state = self.state.lock();
             state.usable()?;
@@ -90,6 +92,7 @@ impl Coordinator {
             return Ok(());
         }
         if open.len() > CONDITIONS_MAX {
+            drop(alone);
             return self.flush().await;
         }
         // What earlier writes of this transaction have left is known here.
@@ -134,6 +137,7 @@ impl Coordinator {
                 return Ok(());
             }
             let writes = state.writes_to_send();
+            state.tasks.check_sequence(newest(&writes))?;
             for w in &writes {
                 state.footprint.lock(Span::point(w.key.clone()), true);
             }

@@ -238,6 +238,7 @@ impl<'a> Evaluator<'a> {
             Request::LookupRange(r) => self.lookup_range(r),
             Request::Ingest(r) => self.ingest(r),
             Request::Collect(r) => self.collect(r),
+            Request::Task(_) => Err(KvError::invalid("a task is for a cell, not for a range").into()),
             Request::AdminSplit(_) | Request::AdminTransferLease(_) | Request::AdminChangeReplicas(_) => {
                 Err(KvError::invalid("an admin request must be alone in its batch").into())
             }

@@ -100,6 +100,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::LookupRange(r) => (&r.key, None),
         Request::Ingest(r) => (&r.span.start, Some(&r.span.end)),
         Request::Collect(r) => (&r.span.start, Some(&r.span.end)),
+        Request::Task(_) => return Err(KvError::invalid("a task is for a cell, not for a range")),
     };
     if start.is_empty() {
         return Err(KvError::invalid("a request without a key"));

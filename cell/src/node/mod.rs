@@ -169,6 +169,8 @@ pub struct CellConfig {
     pub collect_every: Duration,
     /// Says which rows may leave their region; `None`: all.
     pub travel: Option<Arc<dyn TravelPolicy>>,
+    /// Runs parts of transactions of other regions; `None`: they are refused.
+    pub task_host: Option<Arc<txn::TaskHost>>,
 }
 
 impl CellConfig {
@@ -210,6 +212,7 @@ impl CellConfig {
             collect_after: collect::AFTER,
             collect_every: collect::EVERY,
             travel: None,
+            task_host: None,
         }
     }
 }

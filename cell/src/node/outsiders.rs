@@ -1,16 +1,24 @@
 //! Batches from outside of a domicile that hides its keys: this cell routes them, and tells nothing of the boundaries of ranges,
-//! which are values of rows (`kv::outline`).
+//! which are values of rows (`kv::outline`). Remote tasks come this way too.
 
 use super::Inner;
 use kv::{
     BatchReply, BatchRequest, DomicileId, Key, KvError, RangeDescriptor, RangeId, Reply, Request, key,
-    outline, reply::Row, request::Scan,
+    outline,
+    reply::Row,
+    request::{ResolveIntent, Scan},
 };
 use prost::Message;
 use txn::Sender;
 
 impl Inner {
     pub(super) async fn serve_outsider(&self, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if let Some(Request::Task(task)) = batch.iter().next() {
+            let host =
+                self.config.task_host.as_ref().ok_or_else(|| KvError::invalid("this cell runs no tasks"))?;
+            return host.serve(&batch.header, task.clone()).await;
+        }
+
         let in_txn = batch.header.txn.is_some();
         for request in batch.requests.iter_mut().filter_map(|r| r.request.as_mut()) {
             if matches!(request, Request::RemoveTxnRecord(r) if !r.own) {
@@ -24,7 +32,7 @@ impl Inner {
             }
         }
         let in_meta: Vec<bool> = batch.iter().map(|r| may_be_meta(&r.span().start)).collect();
-        let mut reply = self.sender.send(batch).await?;
+        let mut reply = self.send_whole(batch).await.map_err(conceal_error)?;
         (reply.range, reply.lease) = (None, None);
         for (reply, in_meta) in reply.replies.iter_mut().zip(in_meta) {
             if let Some(reply) = &mut reply.reply {
@@ -33,6 +41,26 @@ impl Inner {
         }
         Ok(reply)
     }
+
+    /// Sends a batch and finishes its resolutions of intents: the key at which one stopped may be known only to a remote task.
+    async fn send_whole(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        let resolution = |(at, request): (usize, &Request)| match request {
+            Request::ResolveIntent(r) => Some((at, r.clone())),
+            _ => None,
+        };
+        let resolutions: Vec<_> = batch.iter().enumerate().filter_map(resolution).collect();
+        let mut reply = self.sender.send(batch).await?;
+
+        let mut rest = Vec::new();
+        for (at, resolution) in resolutions {
+            if let Some(Reply::Done(done)) = reply.replies.get_mut(at).and_then(|r| r.reply.as_mut()) {
+                rest.extend(done.resume.take().map(|span| ResolveIntent { span, ..resolution }));
+            }
+        }
+        txn::resolve_intents(&self.sender, rest).await?;
+        Ok(reply)
+    }
+
     /// Where a range begins that an outsider has named.
     async fn first_key(&self, domicile: DomicileId, range: RangeId) -> Result<Key, KvError> {
         if let Some(slot) = self.slot(range) {
@@ -65,6 +93,14 @@ fn addressed(request: &mut Request) -> Option<&mut Key> {
 /// Whether addressing rows may lie at `start` or after it: they are the head of their domicile.
 fn may_be_meta(start: &[u8]) -> bool {
     key::split_prefix(start).map_or(true, |(_, table, _, _)| table <= key::TABLE_META)
+}
+
+/// A failed refresh names the index, not the row that somebody else has written.
+fn conceal_error(mut error: KvError) -> KvError {
+    if let KvError::TxnRetry(retry) = &mut error {
+        retry.key.truncate(key::INDEX_PREFIX_LEN);
+    }
+    error
 }
 
 fn conceal(reply: &mut Reply, in_meta: bool, in_txn: bool) {

@@ -8,6 +8,7 @@
 //! one-phase commit          yes   its version names the transaction; see `commit`
 //! read, refresh, resolve    yes
 //! write without transaction no    -> Ambiguous
+//! remote task               no    -> Ambiguous
 //! ```
 
 use super::{
@@ -301,7 +302,9 @@ impl Distributor {
     ) -> Result<Sent, KvError> {
         match target {
             Target::Range(range) => self.send_to_range(call, range, header, pieces).await,
-            Target::Gateway(domicile) => self.send_to_gateway(call, domicile, header, pieces).await,
+            Target::Gateway(domicile) => {
+                self.send_to_gateway(call, domicile, header, pieces).await.map(Sent::Reply)
+            }
         }
     }
     /// Asks the leaseholder, or whoever may know it, until one answers or the range must be looked up anew.
@@ -396,7 +399,7 @@ impl Distributor {
         domicile: &DomicileDescriptor,
         header: &Header,
         pieces: &[Piece],
-    ) -> Result<Sent, KvError> {
+    ) -> Result<BatchReply, KvError> {
         let batch = self.batch(header, 0, 0, pieces);
         let mut last =
             KvError::unavailable(format!("no gateway cell of domicile {} is known", domicile.id()));
@@ -406,7 +409,7 @@ impl Distributor {
             gateways.sort_by_key(|c| (c.region != domicile.home_region, c.store_id));
             for cell in gateways {
                 match self.attempt(call, StoreId(cell.store_id), &batch, pieces).await {
-                    Next::Done(reply) => return Ok(Sent::Reply(reply)),
+                    Next::Done(reply) => return Ok(reply),
                     Next::Failed(e) => return Err(e),
                     Next::Elsewhere(e) | Next::Later(e) => last = e,
                 }
@@ -414,6 +417,20 @@ impl Distributor {
             call.backoff(&*self.entropy, &last).await?;
         }
     }
+
+    /// Gives a remote task to a cell at the home of a domicile, or else to one of another region that may hold its rows.
+    async fn send_task(
+        &self,
+        call: &Call,
+        header: &Header,
+        domicile: DomicileId,
+        task: &[Piece],
+    ) -> Result<BatchReply, KvError> {
+        let row = self.domicile(call, domicile).await?;
+        let row = row.ok_or_else(|| KvError::unavailable(format!("domicile {domicile} is not known")))?;
+        self.send_to_gateway(call, &row, header, task).await
+    }
+
     fn batch(&self, header: &Header, range_id: u64, range_generation: u64, pieces: &[Piece]) -> BatchRequest {
         let header = Header { version: WIRE_VERSION, range_id, range_generation, ..header.clone() };
         BatchRequest::new(header, pieces.iter().map(|p| p.request.clone()))
@@ -528,6 +545,9 @@ impl Distributor {
             .map(|r| r.request.ok_or_else(|| KvError::invalid("a request of an unknown kind")))
             .collect::<Result<Vec<Request>, KvError>>()?;
         requests.iter().try_for_each(check_span)?;
+        if let [Request::Task(task)] = &requests[..] {
+            return self.send_task(&call, &header, DomicileId(task.domicile_id), &pieces_of(&requests)).await;
+        }
         let mut gathered = Gathered::default();
         let limited = (header.keys_max | header.bytes_max) != 0 && requests.iter().any(split::is_divisible);
         if limited {

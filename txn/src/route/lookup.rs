@@ -124,7 +124,11 @@ impl Distributor {
         self.cache.find(head).unwrap_or(CachedRange { range, lease: None })
     }
     /// A domicile's descriptor, if it has one.
-    async fn domicile(&self, call: &Call, id: DomicileId) -> Result<Option<DomicileDescriptor>, KvError> {
+    pub(super) async fn domicile(
+        &self,
+        call: &Call,
+        id: DomicileId,
+    ) -> Result<Option<DomicileDescriptor>, KvError> {
         loop {
             if let Some(known) = self.domiciles.get(id) {
                 return Ok(known);

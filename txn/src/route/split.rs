@@ -5,6 +5,7 @@ use kv::{
     error::Message,
     reply::{DoneReply, ReplyUnion, ScanReply, TxnReply},
     request::EndTxn,
+    task::TaskOrder,
     transaction::TxnStatus,
 };
 
@@ -66,6 +67,9 @@ pub fn cut(piece: Piece, range: &Span) -> (Piece, Option<Piece>) {
 /// Intents and locks are laid by (transaction id, sequence), records end once, one-phase commits name their transaction, and
 /// resolutions, refreshes and reads can be repeated. Writes without a transaction cannot: another one may have come between.
 pub fn resend_is_safe(in_txn: bool, requests: &[Piece]) -> bool {
+    if let [Piece { request: Request::Task(task), .. }] = requests {
+        return !matches!(task.order, Some(TaskOrder::Run(_)));
+    }
     in_txn
         || !requests.iter().any(|p| {
             matches!(

@@ -60,6 +60,14 @@ impl Cells {
         max_offset_ns: u64,
         travel: Option<Arc<dyn TravelPolicy>>,
     ) -> Cells {
+        Cells::start_configured(domiciles, max_offset_ns, |config| config.travel = travel.clone()).await
+    }
+
+    pub async fn start_configured(
+        domiciles: &[u32],
+        max_offset_ns: u64,
+        configure: impl Fn(&mut CellConfig),
+    ) -> Cells {
         let peers = LocalPeers::default();
         let base = tokio::time::Instant::now();
         let mut cells = Vec::new();
@@ -83,7 +91,7 @@ impl Cells {
                 evaluator,
             );
             config.blocking = Blocking::Inline;
-            config.travel = travel.clone();
+            configure(&mut config);
             let cell = Cell::start(config).await.unwrap();
             let options = RouteOptions { region: format!("r{store}"), ..Default::default() };
             let route = Distributor::new(

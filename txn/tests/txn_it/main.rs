@@ -12,6 +12,7 @@ mod routing;
 mod server;
 mod statements;
 mod strengths;
+mod tasks;
 mod travel;
 
 use faults::Faults;

@@ -522,6 +522,7 @@ impl Eval<'_> {
             Request::Ingest(_)
             | Request::Collect(_)
             | Request::Presence(_)
+            | Request::Task(_)
             | Request::AdminSplit(_)
             | Request::AdminTransferLease(_)
             | Request::AdminChangeReplicas(_)
