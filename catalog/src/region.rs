@@ -67,6 +67,15 @@ impl DatabaseDescriptor {
         let global = (self.global_domicile_id != 0).then_some(Home::Global);
         std::iter::once(Home::Primary).chain(regions).chain(global).collect()
     }
+
+    /// The region in which rows of one of its domiciles live; `None`: they are GLOBAL, or it has no regions.
+    pub fn region_of(&self, domicile: DomicileId) -> Option<&str> {
+        let is_home = |r: &&crate::DatabaseRegion| {
+            r.domicile_id == domicile.0 || self.domicile_id == domicile.0 && r.name == self.primary_region
+        };
+        self.regions.iter().find(is_home).map(|r| r.name.as_str())
+    }
+
     /// Whether rows of one of its domiciles may not be shown in a region.
     pub fn hides(&self, domicile: DomicileId, region: &str) -> bool {
         let mut all = self.homes().into_iter().map(|home| self.domicile(home, 0));

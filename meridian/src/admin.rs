@@ -236,6 +236,7 @@ impl Node {
             collect_after: self.options.collect_after,
             split_bytes: self.options.split_bytes,
             travel: Some(TravelPolicies::new(self.db.clone())),
+            task_host: Some(crate::sql::task_host(self.db.clone())),
             ..CellConfig::with_executors(
                 store,
                 stores.state.clone(),

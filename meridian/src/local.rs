@@ -126,6 +126,11 @@ impl LocalCluster {
             let mut config = CellConfig {
                 disk_reserve_bytes: DISK_RESERVE_BYTES,
                 travel: Some(policies[&place.region].clone()),
+                task_host: Some(crate::sql::task_host(client(
+                    senders[&place.region].clone(),
+                    &clock,
+                    &place.region,
+                ))),
                 ..CellConfig::with_executors(
                     store_id,
                     stores.state.clone(),

@@ -6,11 +6,12 @@ use crate::queries::Queries;
 use crate::traffic::Counted;
 use proto::{certs, tls};
 use router::catalog_store::{CatalogOptions, KvCatalogStore};
+use router::compiled::foreign_key::ForeignKeyTasks;
 use router::virtual_catalog::Virtuals;
 use router::{Metrics, Router, RouterOptions};
 use std::future::Future;
 use std::sync::Arc;
-use txn::Db;
+use txn::{Db, TaskHost};
 
 /// Folder for compiled policy modules, where a process has a directory of its own.
 pub const POLICY_CACHE: &str = "policy-cache";
@@ -38,6 +39,11 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
     (router, catalog.run())
+}
+
+/// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region.
+pub fn task_host(db: Db) -> Arc<TaskHost> {
+    TaskHost::new(db, Arc::new(ForeignKeyTasks::default()))
 }
 
 /// TLS for a SQL listener with a certificate of its own: as `sslmode=require` wants it, encrypted and not verified.

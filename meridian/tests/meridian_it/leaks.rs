@@ -333,3 +333,55 @@ async fn leaks_on_purpose_are_found(place: &Place, eu: &Markers, us: &Markers) {
         assert_eq!((error.code().code(), error.detail().is_some()), ("23505", shows), "{error:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn foreign_keys_take_nothing_out_of_a_restricted_region() {
+    let place = Place::create().await;
+    let root = place.cluster.connect("eu-west", "app").await;
+    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
+    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
+        .await;
+    let (home, abroad) = (place.connect("us-east").await, place.connect("eu-west").await);
+    let markers = Markers::new("us-east");
+
+    let tables = "create table plans (id int primary key) locality global;
+        create table users (mark text, plan int, primary key (meridian_region, mark), check (plan <> 13),
+            check (case when plan = 14 then mark::int > 0 end)) locality regional by row;
+        create index on users (plan);
+        create table posts (author text) locality regional by row;
+        create table bills (payer text) locality regional by row;
+        insert into plans values (1), (2)";
+    run(&home, tables).await;
+    let users: Vec<String> = markers.all[1..500].iter().map(|m| format!("('{m}', 1)")).collect();
+    let payer = &markers.all[0];
+    run(&home, &format!("insert into users values ('{payer}', 2), {}", users.join(", "))).await;
+    run(&home, "insert into posts select mark from users where meridian_region = 'us-east'").await;
+    run(&home, &format!("insert into bills values ('{payer}'), ('no {payer}')")).await;
+
+    let of_bills =
+        "alter table bills add foreign key (meridian_region, payer) references users initially deferred";
+    refused(&abroad, of_bills, "23503", "").await;
+    run(&home, "delete from bills where meridian_region = 'us-east' and payer like 'no %'").await;
+    for sql in [
+        of_bills,
+        "alter table users add foreign key (plan) references plans on delete cascade on update cascade",
+        "alter table posts add foreign key (meridian_region, author) references users on delete cascade",
+        "update plans set id = 3 where id = 1",
+        "begin; delete from plans; rollback",
+    ] {
+        run(&abroad, sql).await;
+    }
+
+    refused(&abroad, "update plans set id = 13 where id = 2", "23514", "").await;
+    refused(&abroad, "update plans set id = 14 where id = 2", "22P02", "us-east").await;
+    refused(&abroad, "begin; delete from plans where id = 2; commit", "23503", "bills").await;
+    refused(&home, "delete from users where meridian_region = 'us-east' and plan = 2", "23503", "bills")
+        .await;
+    run(&abroad, "delete from plans where id = 3").await;
+    assert_eq!(rows(&home, "select author from posts").await, *payer);
+
+    let found = place.outside(&markers);
+    assert!(found.is_empty(), "rows of us-east are outside: {found:#?}");
+    run(&abroad, "select author from posts").await;
+    assert!(!place.outside(&markers).is_empty(), "a row that a client fetches is found");
+}

@@ -11,6 +11,7 @@ mod cost;
 mod definitions;
 mod demo;
 mod drivers;
+mod foreign_key_regions;
 mod foreign_keys;
 mod known_places;
 mod leaks;

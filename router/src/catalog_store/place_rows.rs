@@ -15,6 +15,7 @@ use super::pass::{self, PageWork, Part};
 use super::steps;
 use super::store::KvCatalogStore;
 use crate::compiled::eval::Env;
+use crate::compiled::foreign_key::{self, Changes, Deferred, Links, Scope};
 use crate::compiled::generate::compute_by;
 use crate::compiled::stored::{bound_insert, enums};
 use crate::compiled::table::TableCodec;
@@ -32,6 +33,7 @@ use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Key, Timestamp, reply::Row, request::WaitPolicy};
 use parking_lot::Mutex;
 use planner::TableRef;
+use planner::parse::ddl::ConstraintMode;
 use planner::plan::Generated;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -326,11 +328,50 @@ impl Pass {
         let found = txn.get_many_for_update(keys, WaitPolicy::Block).await?;
         let stored: Vec<(&Key, Bytes)> =
             keys.iter().zip(found).filter_map(|(key, row)| Some((key, row.value?))).collect();
-        for row in self.ask(&rule, stored.iter().map(|(key, value)| (*key, value)))?.0 {
+        let (moved, _) = self.ask(&rule, stored.iter().map(|(key, value)| (*key, value)))?;
+        for row in &moved {
             rule.codec.update(txn, &row.old, &row.new).await?;
+        }
+        if table.descriptor.has_references() {
+            self.enforce_foreign_keys(txn, &table, &moved).await?;
         }
         Ok(())
     }
+
+    /// A move is an update of the region column, which a foreign key may hold: children follow their parent, or the move fails.
+    async fn enforce_foreign_keys(
+        &self,
+        txn: &Transaction,
+        table: &TableRef,
+        moved: &[Misplaced],
+    ) -> SqlResult<()> {
+        let links = Links::new(self.snapshot.clone());
+        let is_known = self.snapshot.table(table.id).is_some_and(|known| known.version == table.version);
+        let mut changes = Changes::default();
+        if is_known {
+            changes = Changes::of(&links, table)?;
+            moved.iter().try_for_each(|row| changes.updated(&row.old, &row.new))?;
+            if changes.is_empty() {
+                return Ok(());
+            }
+        }
+
+        // Actions write to other tables, on whose descriptors this pass holds no lease.
+        let counter = txn.get(reserved::catalog_version_key()).await?;
+        if !is_known || counter.map_or(Ok(0), |b| super::editor::counter_value(&b))? != self.snapshot.version
+        {
+            let text =
+                format!("the catalog has changed while rows of table \"{}\" moved", table.descriptor.name);
+            return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+        }
+
+        let eval = EvalContext { enums: self.snapshot.enums().clone(), ..EvalContext::default() };
+        let scope = Scope { links, txn: txn.clone(), eval, role_id: table.descriptor.owner };
+        let mut deferred = Deferred::default();
+        deferred.set_all(ConstraintMode::Immediate);
+        Box::pin(foreign_key::end_statement(&scope, changes, &mut deferred)).await
+    }
+
     /// Whether this pass goes by the version of a module that is in force.
     fn knows(&self, module: u32, stored: Option<Bytes>) -> bool {
         let stored = stored.and_then(|b| Descriptor::decode_checked(module, &b).ok()?.kind);

@@ -97,6 +97,12 @@ impl PolicyModules {
         }
         added.push_back((descriptor, policy));
     }
+
+    /// How many modules are loaded.
+    pub fn count(&self) -> usize {
+        self.loaded.lock().len()
+    }
+
     /// Keeps what a new catalog has, and nothing else. Transactions that go by an older one keep theirs.
     pub fn retain(&self, snapshot: &CatalogSnapshot) {
         let of_it = |m: &Arc<PolicyModule>| {

@@ -42,6 +42,7 @@ pub async fn add(edit: &mut Editor<'_>, table_id: u32, def: &ForeignKeyDef) -> S
         parent.referenced_by.push(table_id);
     }
     edit.put_table(parent_id, parent).await?;
+    super::foreign_key_regions::check_confinement(edit)?;
 
     let (_, link) = prepare(edit, table_id, oid)?;
     advise_index(edit, &link);

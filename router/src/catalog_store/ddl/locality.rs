@@ -242,6 +242,7 @@ pub async fn set(
     if locality == table.locality {
         return Ok(());
     }
+    super::foreign_key_regions::check_keys_outlast_locality(edit, id, &table)?;
     let old_locality = std::mem::replace(&mut table.locality, locality.clone());
     if fresh {
         let described = table.clone();

@@ -6,6 +6,7 @@ pub use database::{public_database, public_schema};
 mod moving;
 mod references;
 mod foreign_key;
+mod foreign_key_regions;
 mod schema;
 mod operator_class;
 mod table;
@@ -235,6 +236,7 @@ pub async fn execute(
             return Err(SqlError::internal("this statement does not change the catalog"));
         }
     };
+    foreign_key_regions::check_confinement(edit)?;
     edit.outcome.tag = tag.to_owned();
     Ok(())
 }

@@ -48,6 +48,11 @@ impl Event {
         }
     }
 
+    /// The values of each key of `Removals`.
+    pub fn width(self, link: &Link) -> usize {
+        link.width() * if self.hands_down(link) { 2 } else { 1 }
+    }
+
     /// Whether children get their parent's new key.
     pub fn hands_down(self, link: &Link) -> bool {
         self == Event::Update && self.action(link) == Action::Cascade
@@ -77,7 +82,7 @@ impl Changes {
         for (child, key) in links.catalog.references_to(table.id) {
             let Some(link) = links.get(child.id, key.oid)? else { continue };
             for event in [Event::Delete, Event::Update] {
-                let width = link.width() * if event.hands_down(&link) { 2 } else { 1 };
+                let width = event.width(&link);
                 changes.removed.push(Removals { link: link.clone(), event, keys: KeyList::new(width) });
             }
         }
@@ -137,8 +142,13 @@ impl Changes {
     /// # Errors
     /// As reads of the transaction.
     pub async fn sift(&mut self, scope: &Scope) -> SqlResult<()> {
+        self.sift_from(scope, UNSIFTED_BYTES_MAX).await
+    }
+
+    /// Sifts the lists that have grown by `bytes_min` or more.
+    pub(super) async fn sift_from(&mut self, scope: &Scope, bytes_min: usize) -> SqlResult<()> {
         for (Suspects { link, keys, .. }, sifted) in &mut self.written {
-            if keys.end() - *sifted < UNSIFTED_BYTES_MAX {
+            if keys.end() - *sifted < bytes_min {
                 continue;
             }
             let unsifted = keys.since(*sifted);
@@ -150,9 +160,22 @@ impl Changes {
                 Box::pin(parents::retain_missing(scope, &mut batch, Hold::Lock)).await?;
                 batch[0].keys.iter().try_for_each(|key| keys.push(key))?;
             }
+            batches.tickets.into_iter().for_each(|ticket| keys.push_ticket(ticket));
             *sifted = keys.end();
         }
         Ok(())
+    }
+
+    /// Whether no key has changed.
+    pub fn is_empty(&self) -> bool {
+        self.written.iter().all(|(suspects, _)| suspects.keys.is_empty())
+            && self.removed.iter().all(|removals| removals.keys.is_empty())
+    }
+
+    /// All its lists, in an order that depends only on the descriptors.
+    pub(super) fn lists(&mut self) -> impl Iterator<Item = &mut KeyList> {
+        let written = self.written.iter_mut().map(|(suspects, _)| &mut suspects.keys);
+        written.chain(self.removed.iter_mut().map(|removals| &mut removals.keys))
     }
 
     /// What there is to check, and what to act on.

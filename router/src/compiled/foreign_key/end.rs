@@ -179,6 +179,19 @@ impl End {
         })
     }
 
+    /// Whether rows with this key can lie in a domicile: the key names no other region.
+    ///
+    /// # Errors
+    /// As `search_all`.
+    pub fn may_lie_in(&self, domicile: DomicileId, key: &[Datum]) -> SqlResult<bool> {
+        let region = self.positions.iter().position(|at| Some(*at) == self.index().region());
+        let part = self.part(domicile)?;
+        // A key of type `char(n)` is padded.
+        Ok(region
+            .and_then(|n| key[n].label())
+            .is_none_or(|named| Some(named.trim_end()) == part.region.label()))
+    }
+
     fn part(&self, domicile: DomicileId) -> SqlResult<&Part> {
         let part = self
             .index()

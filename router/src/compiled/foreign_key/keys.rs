@@ -2,6 +2,8 @@
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use datum::{Datum, value_format};
+use kv::DomicileId;
+use txn::{Ticket, Transaction};
 
 /// The values of a foreign key's columns in one row, in the constraint's order.
 pub type KeyValues = Vec<Datum>;
@@ -10,8 +12,12 @@ pub type KeyValues = Vec<Datum>;
 const LIST_BYTES_MAX: usize = 256 << 20;
 /// Packed bytes that are unpacked at once. A child table without an index is read once for each such batch.
 const BATCH_BYTES: usize = 256 << 10;
+/// No value begins with this byte. Domicile and sequence number of a ticket follow it.
+const TICKET: u8 = 0xFF;
 
 /// Keys of one width, in the order in which they came. A position in it is a count of bytes.
+///
+/// A ticket in the list stands for a batch of keys that are parked in another region.
 #[derive(Clone)]
 pub struct KeyList {
     width: usize,
@@ -42,9 +48,53 @@ impl KeyList {
     /// # Errors
     /// As `push`.
     pub fn append(&mut self, other: &KeyList) -> SqlResult<()> {
-        check_size(self.bytes.len() + other.bytes.len())?;
-        self.bytes.extend_from_slice(&other.bytes);
+        self.append_packed(&other.bytes)
+    }
+
+    /// # Errors
+    /// As `push`.
+    pub fn append_packed(&mut self, packed: &[u8]) -> SqlResult<()> {
+        check_size(self.bytes.len() + packed.len())?;
+        self.bytes.extend_from_slice(packed);
         Ok(())
+    }
+
+    pub fn into_packed(self) -> Vec<u8> {
+        self.bytes
+    }
+
+    /// The keys and tickets of a short packed list.
+    ///
+    /// # Errors
+    /// As `Batches::unpack`.
+    pub fn unpack_all(width: usize, packed: &[u8]) -> SqlResult<(Vec<KeyValues>, Vec<Ticket>)> {
+        let (mut batches, mut keys) = (Batches { width, rest: packed, tickets: Vec::new() }, Vec::new());
+        while let Some(batch) = batches.unpack()? {
+            keys.extend(batch);
+        }
+        Ok((keys, batches.tickets))
+    }
+
+    pub fn push_ticket(&mut self, ticket: Ticket) {
+        self.bytes.push(TICKET);
+        kv::encoding::put_u32(&mut self.bytes, ticket.domicile.0);
+        kv::encoding::put_u32(&mut self.bytes, ticket.sequence);
+    }
+
+    /// Parks the keys in a domicile, and gives a list that holds only tickets.
+    ///
+    /// # Errors
+    /// As writes of the transaction.
+    pub async fn park(&self, txn: &Transaction, domicile: DomicileId) -> SqlResult<KeyList> {
+        let (mut tickets, mut batches) = (KeyList::new(self.width), self.batches());
+        while let Some(keys) = batches.unpack()? {
+            let mut batch = KeyList::new(self.width);
+            keys.iter().try_for_each(|key| batch.push(key))?;
+            tickets.push_ticket(txn.park(domicile, batch.bytes.into()).await?);
+        }
+
+        batches.tickets.into_iter().for_each(|ticket| tickets.push_ticket(ticket));
+        Ok(tickets)
     }
 
     /// A copy of the keys from a position on.
@@ -57,7 +107,7 @@ impl KeyList {
     }
 
     pub fn batches(&self) -> Batches<'_> {
-        Batches { width: self.width, rest: &self.bytes }
+        Batches { width: self.width, rest: &self.bytes, tickets: Vec::new() }
     }
 }
 
@@ -75,6 +125,8 @@ fn check_size(bytes: usize) -> SqlResult<()> {
 pub struct Batches<'l> {
     width: usize,
     rest: &'l [u8],
+    /// The tickets that it has passed. The caller must see to them after the last batch.
+    pub tickets: Vec<Ticket>,
 }
 
 impl Batches<'_> {
@@ -83,7 +135,13 @@ impl Batches<'_> {
     pub fn unpack(&mut self) -> SqlResult<Option<Vec<KeyValues>>> {
         let stop = self.rest.len().saturating_sub(BATCH_BYTES);
         let mut batch = Vec::new();
-        while self.rest.len() > stop {
+        while self.rest.len() > stop || batch.is_empty() && !self.rest.is_empty() {
+            if let Some(rest) = self.rest.strip_prefix(&[TICKET]) {
+                self.rest = rest;
+                let mut number = || kv::encoding::take_u32(&mut self.rest).map_err(SqlError::internal);
+                self.tickets.push(Ticket { domicile: DomicileId(number()?), sequence: number()? });
+                continue;
+            }
             batch.push(
                 (0..self.width).map(|_| value_format::decode(&mut self.rest)).collect::<Result<_, _>>()?,
             );

@@ -5,13 +5,16 @@
 //! compare     which types a foreign key may join, and how their values meet
 //! end         one table of a foreign key: where rows with a key lie
 //! link        a foreign key with both of its tables, and its errors
+//! task        sends work on rows of another region there
 //! parents     which keys have no parent
 //! changes     what a pass over one table has done to keys
 //! rules       what a table asks of a row that an action writes
 //! children    finds, deletes and updates the children of keys
+//! regions     the same in all regions
 //! verify      decides whether suspect keys violate their constraint
 //! deferred    suspect keys that wait for COMMIT or SET CONSTRAINTS
 //! statement   the end of a statement: actions breadth first, then checks
+//! serve       does the work of a task, in a cell
 //! ```
 //!
 //! Invariant: no committed child lacks its parent. The writer of a child reads that the parent is present, and the remover of a
@@ -22,17 +25,21 @@ mod keys;
 mod compare;
 mod end;
 mod link;
+mod task;
 mod parents;
 mod changes;
 mod rules;
 mod children;
+mod regions;
 mod verify;
 mod deferred;
 mod statement;
+mod serve;
 
 pub use changes::Changes;
 pub use compare::are_comparable;
 pub use deferred::Deferred;
 pub use link::{Link, Links, Scope};
+pub use serve::ForeignKeyTasks;
 pub use statement::{REQUIRED_TAG_FIRST, Required, end_statement, end_transaction};
 pub use verify::{verify_rows, verify_table};

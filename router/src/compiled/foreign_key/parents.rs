@@ -3,10 +3,11 @@
 
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
+use super::task::{self, Task, Work};
 use crate::error::SqlResult;
 use catalog::LocalityKind;
-use kv::Key;
-use std::collections::HashSet;
+use kv::{DomicileId, Key};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use txn::{Hold, Transaction};
 
@@ -108,20 +109,42 @@ async fn ask(txn: &Transaction, mut entries: Vec<Key>, hold: Hold) -> SqlResult<
 
 /// Reads the parent's rows instead: one transaction may add a unique constraint and a foreign key that refers to it.
 async fn search(scope: &Scope, batch: &mut Batch) -> SqlResult<()> {
-    let (_, keys) = batch.as_parents();
-    let (link, side) = (&batch.link, batch.side);
-    let mut missing: HashSet<Vec<u8>> = batch.keys.iter().map(|key| link.identity(side, key)).collect();
-
+    let link = batch.link.clone();
     for domicile in link.parent.domiciles() {
-        let mut search = link.parent.search(&scope.links.catalog, domicile, &keys)?;
-        while !missing.is_empty()
-            && let Some(rows) = search.next(&scope.txn).await?
-        {
-            for row in rows {
-                missing.remove(&link.identity(Side::Parent, &row.key));
-            }
-        }
+        let (numbers, keys) = batch.as_parents();
+        let found = if task::is_needed(scope, &link, domicile) {
+            let task = Task { link: &link, domicile, work: Work::FindParents, side: Side::Parent };
+            task.send_keys(scope, &keys).await?.numbers.into_iter().map(|n| n as usize).collect()
+        } else {
+            find_in(scope, &link, domicile, &keys).await?
+        };
+
+        let found: HashSet<usize> = found.into_iter().map(|n| numbers[n]).collect();
+        let all = std::mem::take(&mut batch.keys).into_iter().enumerate();
+        batch.keys = all.filter(|(n, _)| !found.contains(n)).map(|(_, key)| key).collect();
     }
-    batch.keys.retain(|key| missing.contains(&link.identity(side, key)));
     Ok(())
+}
+
+/// The numbers of the distinct keys, in the parent's types, that a parent in this domicile has.
+///
+/// # Errors
+/// As reads of the transaction.
+pub async fn find_in(
+    scope: &Scope,
+    link: &Link,
+    domicile: DomicileId,
+    keys: &[KeyValues],
+) -> SqlResult<Vec<usize>> {
+    let mut missing: HashMap<Vec<u8>, usize> =
+        keys.iter().enumerate().map(|(n, key)| (link.identity(Side::Parent, key), n)).collect();
+
+    let mut found = Vec::new();
+    let mut search = link.parent.search(&scope.links.catalog, domicile, keys)?;
+    while !missing.is_empty()
+        && let Some(rows) = search.next(&scope.txn).await?
+    {
+        found.extend(rows.iter().filter_map(|row| missing.remove(&link.identity(Side::Parent, &row.key))));
+    }
+    Ok(found)
 }

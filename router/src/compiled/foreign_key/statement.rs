@@ -4,11 +4,12 @@
 //! the place of recursion, so a chain of any depth needs no stack.
 
 use super::changes::{Changes, Removals, Suspects};
-use super::children;
 use super::deferred::Deferred;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
 use super::parents::Batch;
+use super::regions;
+use super::task::{self, Work};
 use super::verify::{Written, refuse_children, verify};
 use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
@@ -113,6 +114,7 @@ async fn restrict(scope: &Scope, removals: &Removals) -> SqlResult<()> {
     while let Some(keys) = batches.unpack()? {
         refuse_children(scope, &removals.link, Side::Parent, &keys).await?;
     }
+    task::send_parked(scope, &removals.link, Work::Restrict, Side::Parent, &batches.tickets).await?;
     Ok(())
 }
 
@@ -121,10 +123,9 @@ async fn act(scope: &Scope, Removals { link, event, keys }: &Removals) -> SqlRes
     let mut changes = Changes::of(&scope.links, &link.child.codec.table)?;
     let mut batches = keys.batches();
     while let Some(keys) = batches.unpack()? {
-        for domicile in link.child.domiciles() {
-            children::act_in(scope, link, domicile, *event, &keys, &mut changes).await?;
-        }
+        regions::act(scope, link, *event, &keys, &mut changes).await?;
     }
+    regions::act_on_parked(scope, link, *event, &batches.tickets, &mut changes).await?;
     Ok(changes)
 }
 

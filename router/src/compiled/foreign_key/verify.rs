@@ -3,12 +3,13 @@
 use super::changes::Suspects;
 use super::children;
 use super::end::Found;
-use super::keys::KeyValues;
+use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Scope, Side};
 use super::parents::{self, Batch};
+use super::regions;
+use super::task::{self, Task, Work};
 use crate::compiled::entries::Entry;
 use crate::error::SqlResult;
-use futures::future::try_join_all;
 use kv::DomicileId;
 use std::sync::Arc;
 use txn::Hold;
@@ -38,6 +39,7 @@ pub async fn verify(scope: &Scope, lists: &[Suspects], written: Written, hold: H
                 count = 0;
             }
         }
+        task::send_parked(scope, &suspects.link, Work::Verify, suspects.side, &batches.tickets).await?;
     }
     verify_batches(scope, gathered, written, hold).await
 }
@@ -63,12 +65,7 @@ async fn verify_batches(
 /// # Errors
 /// 23503 if a child in any region has one of the keys.
 pub async fn refuse_children(scope: &Scope, link: &Link, side: Side, keys: &[KeyValues]) -> SqlResult<()> {
-    let searches = link
-        .child
-        .domiciles()
-        .into_iter()
-        .map(|domicile| children::find_in(scope, link, domicile, side, keys));
-    match try_join_all(searches).await?.into_iter().flatten().min() {
+    match regions::find(scope, link, side, keys).await? {
         Some(number) => Err(link.violation(scope, side, &keys[number])),
         None => Ok(()),
     }
@@ -93,10 +90,24 @@ pub async fn verify_rows(
 /// As `verify_rows`.
 pub async fn verify_table(scope: &Scope, link: &Arc<Link>) -> SqlResult<()> {
     for domicile in link.child.domiciles() {
-        let mut search = link.child.search_all(domicile)?;
-        while let Some(rows) = search.next(&scope.txn).await? {
-            verify_found(scope, link, domicile, rows).await?;
+        if task::is_needed(scope, link, domicile) {
+            let task = Task { link, domicile, work: Work::VerifyAll, side: Side::Child };
+            task.send(scope, KeyList::new(link.width())).await?;
+        } else {
+            verify_part(scope, link, domicile).await?;
         }
+    }
+    Ok(())
+}
+
+/// The same in one domicile.
+///
+/// # Errors
+/// As `verify_rows`.
+pub async fn verify_part(scope: &Scope, link: &Arc<Link>, domicile: DomicileId) -> SqlResult<()> {
+    let mut search = link.child.search_all(domicile)?;
+    while let Some(rows) = search.next(&scope.txn).await? {
+        verify_found(scope, link, domicile, rows).await?;
     }
     Ok(())
 }

@@ -1,0 +1,210 @@
+//! Sends work on the rows of another region to that region, as a remote task. `serve` does it there.
+//!
+//! A task carries the descriptors that it needs, so it goes by the sender's catalog even if that is not committed.
+
+mod session;
+mod failure;
+
+pub use failure::Failure;
+
+use super::keys::{KeyList, KeyValues};
+use super::link::{Link, Scope, Side};
+use crate::error::{SqlError, SqlResult};
+use crate::policy::{self, Purpose};
+use crate::snapshot::{CatalogSnapshot, Object};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind};
+use kv::DomicileId;
+use prost::Message;
+use session::TaskSession;
+use std::collections::BTreeSet;
+use txn::RemoteTask;
+
+/// What a task does. Keys that were sent concern the task's domicile; keys that are parked there concern all domiciles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Work {
+    /// Answers with the number of a key that a child has.
+    FindChild = 0,
+    /// Answers with the numbers of the keys that a parent has.
+    FindParents = 1,
+    /// Runs the action, and answers with the keys that it has changed in turn.
+    OnDelete = 2,
+    OnUpdate = 3,
+    /// Fails if a child has one of the parked keys.
+    Restrict = 4,
+    /// Fails if a child has one of the parked keys, and no parent.
+    Verify = 5,
+    /// Fails if any child in the domicile lacks its parent.
+    VerifyAll = 6,
+}
+
+#[derive(Clone, Message)]
+pub struct Order {
+    #[prost(enumeration = "Work", tag = "1")]
+    pub work: i32,
+    #[prost(uint32, tag = "2")]
+    pub domicile_id: u32,
+    #[prost(uint32, tag = "3")]
+    pub child_id: u32,
+    #[prost(uint32, tag = "4")]
+    pub constraint_oid: u32,
+    /// A packed `KeyList`: one batch of keys, or one ticket.
+    #[prost(bytes = "vec", tag = "5")]
+    pub keys: Vec<u8>,
+    /// The keys have the child's types.
+    #[prost(bool, tag = "6")]
+    pub are_of_child: bool,
+    /// No value may come back.
+    #[prost(bool, tag = "7")]
+    pub is_confined: bool,
+    #[prost(message, repeated, tag = "8")]
+    pub descriptors: Vec<Descriptor>,
+    #[prost(message, required, tag = "9")]
+    pub session: TaskSession,
+}
+
+#[derive(Clone, Message)]
+pub struct Answer {
+    #[prost(message, optional, tag = "1")]
+    pub failure: Option<Failure>,
+    #[prost(uint32, repeated, tag = "2")]
+    pub numbers: Vec<u32>,
+    /// Packed lists, in the order of `Changes::lists`.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub changes: Vec<Vec<u8>>,
+}
+
+/// A task for one constraint and one domicile.
+pub struct Task<'a> {
+    pub link: &'a Link,
+    pub domicile: DomicileId,
+    pub work: Work,
+    /// Whose types the keys have.
+    pub side: Side,
+}
+
+impl Task<'_> {
+    /// Sends those of the keys that can be found in the domicile, and nothing if there are none. The numbers of the answer count
+    /// all keys.
+    ///
+    /// # Errors
+    /// As `send`.
+    pub async fn send_keys(&self, scope: &Scope, keys: &[KeyValues]) -> SqlResult<Answer> {
+        let end = if self.work == Work::FindParents { &self.link.parent } else { &self.link.child };
+        let (mut list, mut numbers) = (KeyList::new(keys.first().map_or(0, Vec::len)), Vec::new());
+        for (number, key) in (0..).zip(keys) {
+            if end.may_lie_in(self.domicile, key)? {
+                list.push(key)?;
+                numbers.push(number);
+            }
+        }
+        if numbers.is_empty() {
+            return Ok(Answer::default());
+        }
+
+        let mut answer = self.send(scope, list).await?;
+        for number in &mut answer.numbers {
+            *number = *numbers
+                .get(*number as usize)
+                .ok_or_else(|| malformed("it names a key that was not sent"))?;
+        }
+        Ok(answer)
+    }
+
+    /// # Errors
+    /// Why the task has failed; as writes of the transaction.
+    pub async fn send(&self, scope: &Scope, keys: KeyList) -> SqlResult<Answer> {
+        let Task { link, domicile, work, side } = *self;
+        let child = &link.child.codec.table;
+        let acts = matches!(work, Work::OnDelete | Work::OnUpdate);
+
+        let mut tables = BTreeSet::from([child.id, link.key.parent_id]);
+        if acts {
+            tables.extend(child.descriptor.foreign_keys.iter().map(|key| key.parent_id));
+            tables.extend(&child.descriptor.referenced_by);
+        }
+        let order = Order {
+            work: work as i32,
+            domicile_id: domicile.0,
+            child_id: child.id,
+            constraint_oid: link.key.oid,
+            keys: keys.into_packed(),
+            are_of_child: side == Side::Child,
+            is_confined: is_confined(scope, link),
+            descriptors: descriptors(&scope.links.catalog, &tables),
+            session: TaskSession::of(&scope.eval, &child.descriptor),
+        };
+
+        let writes = acts.then(|| kv::key::table_span(domicile, child.id));
+        let task = RemoteTask { domicile, work: order.encode_to_vec().into(), writes };
+        let mut answer = Answer::decode(Box::pin(scope.txn.run_task(task)).await?).map_err(malformed)?;
+        answer.failure.take().map_or(Ok(answer), |failure| Err(failure.into_error(&scope.txn)))
+    }
+}
+
+/// Sends the work to each domicile in which keys of the list are parked, and gives the answers.
+///
+/// # Errors
+/// As `Task::send`.
+pub async fn send_parked(
+    scope: &Scope,
+    link: &Link,
+    work: Work,
+    side: Side,
+    tickets: &[txn::Ticket],
+) -> SqlResult<Vec<Answer>> {
+    let mut answers = Vec::with_capacity(tickets.len());
+    for ticket in tickets {
+        let mut list = KeyList::new(link.width());
+        list.push_ticket(*ticket);
+        answers.push(Task { link, domicile: ticket.domicile, work, side }.send(scope, list).await?);
+    }
+    Ok(answers)
+}
+
+/// Whether a task must read the constraint's rows in this domicile, because another region is their home. Two tables that lie
+/// there whole and may travel need none: the statement has just read the one from there, and can still commit in one phase.
+pub fn is_needed(scope: &Scope, link: &Link, domicile: DomicileId) -> bool {
+    let home = database(scope, link).and_then(|database| database.region_of(domicile));
+    let lie_together = || link.child.domiciles() == [domicile] && link.parent.domiciles() == [domicile];
+    home.is_some_and(|home| home != scope.txn.gateway_region())
+        && (is_confined(scope, link) || !lie_together())
+}
+
+/// Whether PLACEMENT RESTRICTED or a residency policy keeps rows of the constraint in their regions.
+fn is_confined(scope: &Scope, link: &Link) -> bool {
+    let mut policies =
+        [&link.child, &link.parent].into_iter().flat_map(|end| policy::uses(end.codec.descriptor()));
+    database(scope, link).is_some_and(|database| database.restricted)
+        || policies.any(|(_, used)| used.purpose == Purpose::Region)
+}
+
+fn database<'s>(scope: &'s Scope, link: &Link) -> Option<&'s DatabaseDescriptor> {
+    scope.links.catalog.database_by_id(link.child.codec.descriptor().database_id).map(AsRef::as_ref)
+}
+
+/// The tables with their database, enum types and policy modules.
+fn descriptors(catalog: &CatalogSnapshot, tables: &BTreeSet<u32>) -> Vec<Descriptor> {
+    let mut ids = tables.clone();
+    for table in tables.iter().filter_map(|id| catalog.table(*id)) {
+        ids.insert(table.descriptor.database_id);
+        ids.extend(table.descriptor.enums.iter().map(|used| used.type_id));
+        ids.extend(policy::all_uses(&table.descriptor).map(|used| used.module));
+    }
+
+    let descriptor = |id| {
+        let kind = match &catalog.entry(id)?.object {
+            Object::Database(database) => DescriptorKind::Database((**database).clone()),
+            Object::Table(table) => DescriptorKind::Table((**table).clone()),
+            Object::Enum(ty) => DescriptorKind::Enum((**ty).clone()),
+            Object::PolicyModule(module) => DescriptorKind::PolicyModule(module.descriptor.clone()),
+            _ => return None,
+        };
+        Some(Descriptor::new(id, kind))
+    };
+    ids.into_iter().filter_map(descriptor).collect()
+}
+
+pub fn malformed(why: impl std::fmt::Display) -> SqlError {
+    SqlError::internal(format!("a message of a remote task is malformed: {why}"))
+}
