@@ -48,6 +48,9 @@ async fn no_write_is_lost_at_the_switch(demo: &Demo, here: &Client) {
     run(here, "create table hits (id int primary key, n int, code int unique); create index on hits (n)")
         .await;
     run(here, "insert into hits select g, 0, g from generate_series(1, 100) g").await;
+    // Rows that come during a change are younger than its `now()`.
+    run(here, "alter table hits add seen timestamptz default now(), add check (n > 0 or seen <= now())")
+        .await;
 
     let stop = AtomicBool::new(false);
     let change = async {

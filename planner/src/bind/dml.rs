@@ -717,7 +717,12 @@ impl Binder<'_> {
                         Relation::Table(t) if names_hidden(&t, columns) => {
                             columns.iter().map(named).collect()
                         }
-                        Relation::Table(t) => copied(&t, columns, s.at)?.iter().map(named).collect(),
+                        Relation::Table(t) => {
+                            columns
+                                .iter()
+                                .try_for_each(|(name, at)| self.writable(&t, name, *at).map(drop))?;
+                            copied(&t, columns, s.at)?.iter().map(named).collect()
+                        }
                         _ if columns.is_empty() => vec![item(ExprKind::Star(vec![]), s.at)],
                         _ => columns.iter().map(named).collect(),
                     };

@@ -390,7 +390,7 @@ impl<'a> Editor<'a> {
             Some(s) if matches!(s.as_str(), "pg_catalog" | "information_schema" | "meridian_catalog") => {
                 return Err(SqlError::new(
                     SqlState::INSUFFICIENT_PRIVILEGE,
-                    format!("permission denied for schema {s}"),
+                    format!("permission denied to create \"{s}.{}\"", name.name),
                 )
                 .with_hint("System catalogs cannot be changed; create it in another schema."));
             }

@@ -31,6 +31,8 @@ impl PageWork for Fill {
     fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
             let (new, rows) = (&self.0.new, converted(&self.0, &rows)?);
+            rows.iter().try_for_each(|row| new.check(row, at))?;
+
             for index in &new.codec.indexes {
                 let entries = sorted_entries(&index.codec, &rows)?;
                 if let Some(pair) = entries.windows(2).find(|pair| pair[0].0 == pair[1].0) {
@@ -47,7 +49,7 @@ impl PageWork for Fill {
 }
 
 fn converted(conversion: &Conversion, rows: &[Row]) -> SqlResult<Vec<Vec<Datum>>> {
-    rows.iter().map(|row| conversion.convert_checked(&conversion.old.decode(&row.key, &row.value)?)).collect()
+    rows.iter().map(|row| conversion.convert(&conversion.old.decode(&row.key, &row.value)?)).collect()
 }
 
 fn sorted_entries(index: &IndexCodec, rows: &[Vec<Datum>]) -> SqlResult<Vec<(Key, Bytes)>> {

@@ -19,6 +19,7 @@ use futures::future::BoxFuture;
 use planner::TableRef;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Goes on from the stage that the descriptors show.
 ///
@@ -157,14 +158,18 @@ async fn switch(store: &Arc<KvCatalogStore>, job_id: u64, tables: &[TableRef]) -
     ids.extend(columns.map(|column| column.owned_sequence).filter(|id| *id != 0));
 
     let tables: Arc<[TableRef]> = tables.into();
+    // The tables come first. If another worker has taken the job back, their sequences must stay as they are.
+    let switches = Arc::new(AtomicBool::new(false));
     let change = move |kind: &mut DescriptorKind| match kind {
-        DescriptorKind::Table(table) if is_of_job(table, job_id) => {
-            let Some(new) = table.in_other_shape() else { return false };
+        DescriptorKind::Table(table) => {
+            let new = table.in_other_shape().filter(|_| is_of_job(table, job_id));
+            switches.store(new.is_some(), Ordering::Relaxed);
+            let Some(new) = new else { return false };
             *table = new;
             table.job_ids.retain(|id| *id != job_id);
             true
         }
-        DescriptorKind::Sequence(sequence) => {
+        DescriptorKind::Sequence(sequence) if switches.load(Ordering::Relaxed) => {
             let owner = tables.iter().find(|table| table.id == sequence.owned_by_table);
             owner.is_some_and(|TableRef { descriptor: old, .. }| {
                 old.rewrite.as_ref().is_some_and(|rewrite| sequence.follow_column(old, &rewrite.other))

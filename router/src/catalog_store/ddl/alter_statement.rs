@@ -59,6 +59,9 @@ pub async fn alter(
         }
     }
     run(edit, id, actions).await?;
+    if table.is_draft() && actions.iter().all(fits_every_row) {
+        return Ok(());
+    }
     draft::end_statement(edit, id).await
 }
 
@@ -78,6 +81,15 @@ async fn run(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResul
         }
     }
     Ok(())
+}
+
+/// Whether no stored row can stand in the way of an action.
+fn fits_every_row(action: &AlterTable) -> bool {
+    phase(action) == Phase::Drop
+        || matches!(
+            action,
+            AlterTable::SetDefault { .. } | AlterTable::RenameColumn { .. } | AlterTable::RenameTable { .. }
+        )
 }
 
 fn phase(action: &AlterTable) -> Phase {

@@ -253,7 +253,8 @@ async fn try_rows(edit: &Editor<'_>, conversion: &Conversion) -> SqlResult<()> {
         rows += page.len();
 
         for stored in page {
-            let row = conversion.convert_checked(&old.decode(&stored.key, &stored.value)?)?;
+            let row =
+                conversion.convert_checked(&old.decode(&stored.key, &stored.value)?, reader.read_ts())?;
             for index in new.codec.indexes.iter().filter(|index| index.unique) {
                 let key = index.codec.encode_key(&row)?;
                 if keys.contains(&key) {

@@ -126,7 +126,9 @@ pub async fn execute(
             "DROP INDEX"
         }
         Ddl::RenameIndex { name, if_exists, to } => {
-            index::rename(edit, name, *if_exists, to).await?;
+            // As in PostgreSQL, both statements rename any kind of relation.
+            alter_statement::alter(edit, name, *if_exists, &[AlterTable::RenameTable { to: to.clone() }])
+                .await?;
             "ALTER INDEX"
         }
         Ddl::CreateSequence { name, if_not_exists, options } => {

@@ -5,9 +5,9 @@ use crate::compiled::stored::{OneTable, bound_insert, contains_nulls, enums, vio
 use crate::compiled::table::{IndexEntry, TableCodec};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::TableDescriptor;
-use catalog::rewrite::ConversionStep;
+use catalog::rewrite::{ConversionStep, Rewrite};
 use datum::{Datum, EvalContext};
-use kv::Key;
+use kv::{Key, Timestamp};
 use planner::bind::conversion::assigned_value;
 use planner::plan::Check;
 use planner::{Scalar, TableRef};
@@ -17,6 +17,8 @@ use std::sync::Arc;
 
 /// `RowIds` makes no id below this.
 const MADE_ROW_ID_MIN: i64 = 1 << 62;
+/// Microseconds from 1970 to 2000, PostgreSQL's epoch.
+const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
 /// One of the two shapes.
 pub struct Shape {
@@ -38,6 +40,20 @@ impl Shape {
         Ok(Shape { codec: TableCodec::new(&table)?, checks, positions, ctx })
     }
 
+    /// Leaves out the checks that the `old` shape has validated, unless they read a column that the rewrite assigns.
+    fn skip_proven_checks(&mut self, old: &TableDescriptor, rewrite: &Rewrite) {
+        let table = self.codec.descriptor();
+        let is_assigned =
+            |at: usize| rewrite.assignments().any(|a| a.column.id == table.columns[self.positions[at]].id);
+        self.checks.retain(|check| {
+            let oid = table.checks.iter().find(|c| c.name == check.name).map(|c| c.oid);
+            !old.checks.iter().any(|c| Some(c.oid) == oid && !c.not_valid)
+                || check
+                    .condition
+                    .any(&mut |s| matches!(s, Scalar::Column { index, .. } if is_assigned(*index)))
+        });
+    }
+
     /// Reads a whole row from its entry in the primary index.
     pub fn decode(&self, key: &[u8], value: &[u8]) -> SqlResult<Vec<Datum>> {
         let mut row = vec![Datum::Null; self.codec.columns_len()];
@@ -45,9 +61,11 @@ impl Shape {
         Ok(row)
     }
 
+    /// Checks a row with `now` as the time: it may be younger than the statement that began the rewrite.
+    ///
     /// # Errors
     /// 23502, 23514: the row does not fit the shape.
-    pub fn check(&self, row: &[Datum]) -> SqlResult<()> {
+    pub fn check(&self, row: &[Datum], now: Timestamp) -> SqlResult<()> {
         let table = self.codec.descriptor();
         if let Some(at) = self.codec.not_null.iter().find(|at| row[**at].is_null()) {
             return Err(contains_nulls(table, *at));
@@ -56,9 +74,11 @@ impl Shape {
             return Ok(());
         }
 
+        let micros = (now.wall_ns / 1_000) as i64 - EPOCH_MICROS;
+        let ctx = EvalContext { transaction_micros: micros, statement_micros: micros, ..self.ctx.clone() };
         let seen: Vec<Datum> = self.positions.iter().map(|at| row[*at].clone()).collect();
         for check in &self.checks {
-            if planner::eval(&check.condition, &seen, &[], &[], &self.ctx)?.as_bool() == Some(false) {
+            if planner::eval(&check.condition, &seen, &[], &[], &ctx)?.as_bool() == Some(false) {
                 return Err(violated_by_some_row(table, &check.name));
             }
         }
@@ -116,7 +136,8 @@ impl Conversion {
 
         let steps = rewrite.steps.iter().map(|step| Step::new(table, step)).collect::<SqlResult<_>>()?;
         let ctx = settings::restore(&rewrite.settings, enums(descriptor));
-        let (old, new) = (Shape::new(table, old, ctx.clone())?, Shape::new(table, new, ctx)?);
+        let (old, mut new) = (Shape::new(table, old, ctx.clone())?, Shape::new(table, new, ctx)?);
+        new.skip_proven_checks(old.codec.descriptor(), rewrite);
         Ok(Conversion { old, new, steps, job_id: rewrite.job_id })
     }
 
@@ -151,9 +172,9 @@ impl Conversion {
     }
 
     /// Converts a row and checks the constraints of the new shape.
-    pub fn convert_checked(&self, old: &[Datum]) -> SqlResult<Vec<Datum>> {
+    pub fn convert_checked(&self, old: &[Datum], now: Timestamp) -> SqlResult<Vec<Datum>> {
         let new = self.convert(old)?;
-        self.new.check(&new)?;
+        self.new.check(&new, now)?;
         Ok(new)
     }
 

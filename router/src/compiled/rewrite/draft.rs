@@ -71,7 +71,8 @@ pub async fn copy_rows(txn: &Transaction, conversion: &Conversion, rows_max: usi
                 return Err(not_before_commit(conversion, &format!("it has more than {rows_max} rows")));
             }
             for stored in page {
-                let row = conversion.convert_checked(&old.decode(&stored.key, &stored.value)?)?;
+                let row =
+                    conversion.convert_checked(&old.decode(&stored.key, &stored.value)?, txn.read_ts())?;
                 new.codec.insert(txn, &row, &[]).await?;
             }
         }
@@ -141,6 +142,7 @@ impl Reversal {
     /// The old row to write for `row`. An update passes the `stored` row, whose values stay where the update left them alone.
     pub fn written(
         &self,
+        txn: &Transaction,
         conversion: &Conversion,
         row: &[Datum],
         stored: Option<&[Datum]>,
@@ -158,7 +160,10 @@ impl Reversal {
         }
 
         let has_key = old.codec.primary().row_key().all(|at| !written[at].is_null());
-        if !has_key || old.check(&written).is_err() || !converts_into(conversion, &written, row) {
+        if !has_key
+            || old.check(&written, txn.read_ts()).is_err()
+            || !converts_into(conversion, &written, row)
+        {
             return Err(not_before_commit(
                 conversion,
                 "the new row does not fit the table's former definition",

@@ -74,12 +74,16 @@ impl Mirror {
         let after = match (after, &self.direction) {
             (None, _) | (_, Direction::Delete) => None,
             (Some(row), Direction::Back(reversal)) => {
-                Some(reversal.written(conversion, row, before.as_deref())?)
+                Some(reversal.written(txn, conversion, row, before.as_deref())?)
             }
-            (Some(row), Direction::Forward) => Some(conversion.convert_checked(row).map_err(|error| {
-                let table = &self.codec().descriptor().name;
-                error.with_context(format!("converting the row for the running ALTER TABLE of \"{table}\""))
-            })?),
+            (Some(row), Direction::Forward) => {
+                Some(conversion.convert_checked(row, txn.read_ts()).map_err(|error| {
+                    let table = &self.codec().descriptor().name;
+                    error.with_context(format!(
+                        "converting the row for the running ALTER TABLE of \"{table}\""
+                    ))
+                })?)
+            }
         };
         self.replace_entries(txn, before.as_deref(), after.as_deref()).await
     }
