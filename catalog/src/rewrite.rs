@@ -52,6 +52,9 @@ pub struct Rewrite {
     /// The settings under which checks are evaluated.
     #[prost(message, required, tag = "7")]
     pub settings: StepSettings,
+    /// Columns whose values may compare differently afterwards: foreign keys over them must be checked again.
+    #[prost(uint32, repeated, tag = "8")]
+    pub changed_column_ids: Vec<u32>,
 }
 
 /// Assignments that all read the row as it was before the first of them.

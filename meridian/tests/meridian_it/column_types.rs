@@ -21,6 +21,7 @@ async fn types_change_online_and_whole() {
     a_late_row_takes_the_whole_statement_back(&here).await;
     a_cancelled_job_leaves_the_table_as_it_was(&here, &there).await;
     a_transaction_writes_only_what_the_old_type_holds(&here).await;
+    children_keep_their_parents(&here, &there).await;
     rows_stay_in_their_regions(&demo, &here).await;
 }
 
@@ -135,6 +136,31 @@ async fn a_transaction_writes_only_what_the_old_type_holds(here: &Client) {
     refused(here, widen, "0A000", "former definition").await;
     refused(here, "alter table kept alter id type uuid using gen_random_uuid()", "0A000", "volatile").await;
     assert_eq!(rows(here, "select distinct pg_typeof(id) from kept").await, "integer");
+}
+
+async fn children_keep_their_parents(here: &Client, there: &Client) {
+    run(here, "create table parent (id int primary key); create table child (p int references parent on delete cascade)").await;
+
+    let stop = AtomicBool::new(false);
+    let write = async {
+        let mut id = 0;
+        while !stop.load(Ordering::Relaxed) {
+            id += 1;
+            run(there, &format!("insert into parent values ({id}), (-{id})")).await;
+            run(there, &format!("insert into child values ({id}), (-{id})")).await;
+            run(there, &format!("delete from parent where id = -{id}")).await;
+        }
+        id
+    };
+    let change = async {
+        run(here, "alter table child alter p type bigint").await;
+        run(here, "alter table parent alter id type bigint using id + 0").await;
+        stop.store(true, Ordering::Relaxed);
+    };
+    let (kept, ()) = tokio::join!(write, change);
+
+    let counts = "select count(*), count(id) from child left join parent on id = p";
+    assert_eq!(rows(here, counts).await, format!("{kept}|{kept}"));
 }
 
 async fn rows_stay_in_their_regions(demo: &Demo, root: &Client) {

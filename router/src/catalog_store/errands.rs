@@ -359,7 +359,7 @@ async fn work_in(store: &KvCatalogStore, job: &Job, part: Part) -> SqlResult<()>
         Some(JobDetails::PlaceRows(place)) => place_rows::place_in(store, part, place).await,
         Some(JobDetails::ChangeRegion(change)) => regions::look_in(store, part, change).await,
         Some(JobDetails::ReplaceModule(replace)) => replace_module::look_in(store, part, replace).await,
-        Some(JobDetails::RewriteTables(_)) => rewrite_tables::work_in(store, part).await,
+        Some(JobDetails::RewriteTables(_)) => rewrite_tables::work_in(store, job, part).await,
         Some(JobDetails::DropIndex(_)) => Ok(()),
         None => Err(steps::unknown_kind(job)),
     }

@@ -70,9 +70,21 @@ pub struct Part {
 pub async fn run_in(db: &Db, part: Part, source: &IndexCodec, work: Arc<dyn PageWork>) -> SqlResult<()> {
     let lies_there = |span: &Span| key::domicile_of(&span.start).is_ok_and(|d| d == part.domicile);
     let Some(whole) = source.spans().find(lies_there) else { return Ok(()) };
+    run(db, part, position_key(part), whole, work).await
+}
+
+fn position_key(part: Part) -> Key {
     let mut position = key::index_prefix(part.domicile, key::TABLE_JOB, 1);
     encoding::put_u64(&mut position, part.job);
-    run(db, part, position.into(), whole, work).await
+    position.into()
+}
+
+/// Lets the next `run_in` begin with the first row.
+///
+/// # Errors
+/// The store's.
+pub async fn forget_position(db: &Db, part: Part) -> SqlResult<()> {
+    Ok(db.run(Default::default(), move |txn| async move { txn.delete(position_key(part)).await }).await?)
 }
 
 /// Does `work` over all rows of `whole`. The position is kept now and then under `position`.
@@ -122,9 +134,5 @@ async fn run(db: &Db, part: Part, position: Key, whole: Span, work: Arc<dyn Page
     if !is_kept {
         return Ok(());
     }
-    let forgotten = db.run(Default::default(), move |txn| {
-        let position = position.clone();
-        async move { txn.delete(position).await }
-    });
-    Ok(forgotten.await?)
+    forget_position(db, part).await
 }

@@ -1,20 +1,21 @@
 //! The job that rewrites tables into their new shapes (`catalog::rewrite`) while others read and write them.
 //!
 //! ```text
-//! Declared -> DeleteOnly -> WriteOnly -> (fill) -> Filled -> (check keys) -> Switching -> new shape
+//! Declared -> DeleteOnly -> WriteOnly -> (fill) -> Filled -> (check keys) -> Switching -> (check foreign keys) -> new shape
 //! ```
 //! All tables of the job take each step together. Nothing reads a new shape before the last step, so taking the job back only
 //! forgets the new shapes. The eraser collects the indexes of whichever shape is left over.
 
-use super::pass::Part;
+use super::pass::{self, Part};
 use super::store::KvCatalogStore;
-use super::{errands, jobs, rewrite_rows, steps};
+use super::{errands, jobs, rewrite_rows, steps, validate_foreign_key};
 use crate::compiled::rewrite::conversion::Conversion;
+use crate::compiled::rewrite::references::endangered;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::CatalogStore;
-use catalog::job::{Job, RewriteTables};
+use catalog::job::{Job, RewriteTables, ValidateForeignKey};
 use catalog::rewrite::RewriteStage;
-use catalog::{DescriptorKind, TableDescriptor};
+use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 use futures::future::BoxFuture;
 use planner::TableRef;
 use std::collections::BTreeSet;
@@ -49,7 +50,15 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<()> {
                 }
                 RewriteStage::Switching
             }
-            RewriteStage::Switching => return switch(store, job.id, &tables).await,
+            RewriteStage::Switching => {
+                let catalog = store.refresh().await?;
+                let children: Vec<_> =
+                    tables.iter().flat_map(|t| endangered(&catalog, t)).map(|(child, _)| child).collect();
+                if !children.is_empty() {
+                    in_all_domiciles(store, job, &children).await?;
+                }
+                return switch(store, job.id, &tables).await;
+            }
         };
 
         let (ids, job_id) = (tables.iter().map(|table| table.id).collect::<Vec<_>>(), job.id);
@@ -61,16 +70,64 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<()> {
 ///
 /// # Errors
 /// As `run`.
-pub async fn work_in(store: &KvCatalogStore, part: Part) -> SqlResult<()> {
+pub async fn work_in(store: &KvCatalogStore, job: &Job, part: Part) -> SqlResult<()> {
     for table in tables_of(store, part.job).await? {
         let conversion = Conversion::new(&table)?;
         match table.descriptor.rewrite_stage() {
             Some(RewriteStage::WriteOnly) => rewrite_rows::fill(&store.db, part, conversion).await?,
             Some(RewriteStage::Filled) => rewrite_rows::check_unique(&store.db, part, &conversion).await?,
+            Some(RewriteStage::Switching) => check_foreign_keys(store, job, part, &table).await?,
             _ => {}
         }
     }
     Ok(())
+}
+
+/// Checks the foreign keys that the conversion of a table may break, by the catalog that the switch will make. Their writers wait
+/// meanwhile (`session::rewrite`).
+async fn check_foreign_keys(
+    store: &KvCatalogStore,
+    job: &Job,
+    part: Part,
+    table: &TableRef,
+) -> SqlResult<()> {
+    let present = store.refresh().await?;
+    let mut switched = present.clone();
+    for TableRef { id, descriptor, .. } in present.rewritten_tables() {
+        if let Some(new) = descriptor.in_other_shape().filter(|_| is_of_job(&descriptor, job.id)) {
+            Arc::make_mut(&mut switched).put(Descriptor::new(id, DescriptorKind::Table(new)));
+        }
+    }
+
+    for (child, key) in endangered(&present, table) {
+        // Two keys of one child would share the pass's position, so neither goes on from one.
+        pass::forget_position(&store.db, part).await?;
+        let details =
+            ValidateForeignKey { table_id: child.id, constraint_oid: key.oid, ..Default::default() };
+        validate_foreign_key::check_in(store, switched.clone(), job, part, &details).await?;
+    }
+    Ok(())
+}
+
+/// Lets the rewrite of a table end, if there is one, whether it succeeds or not. The future is boxed because a job calls this.
+///
+/// # Errors
+/// 40001: it is paused, so the caller should be tried again.
+pub fn finish(store: &Arc<KvCatalogStore>, table_id: u32) -> BoxFuture<'_, SqlResult<()>> {
+    Box::pin(async move {
+        let Some(rewrite) = steps::table(&store.db, table_id).await?.and_then(|table| table.rewrite) else {
+            return Ok(());
+        };
+        // Whoever declared the rewrite hears how it ended.
+        drop(jobs::run_to_end(store.clone(), rewrite.job_id).await);
+        if tables_of(store, rewrite.job_id).await?.is_empty() {
+            return Ok(());
+        }
+        Err(SqlError::new(
+            SqlState::SERIALIZATION_FAILURE,
+            format!("job {} has to end first", rewrite.job_id),
+        ))
+    })
 }
 
 /// Forgets the new shapes. `false`: it is too late, the tables have switched.

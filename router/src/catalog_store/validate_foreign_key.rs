@@ -21,6 +21,7 @@ use txn::{Db, TxnOptions};
 /// # Errors
 /// 23503; 42830 if a column or the unique constraint that came with the foreign key was taken back; others of the store.
 pub async fn run(store: &Arc<KvCatalogStore>, job: &Job, details: &ValidateForeignKey) -> SqlResult<()> {
+    finish_rewrites(store, details).await?;
     let Some(link) = link(store.refresh().await?, details)? else { return Ok(()) };
     if !link.parent.is_point() {
         let text = format!("the unique index of table \"{}\" is still being built", link.parent.name());
@@ -31,7 +32,27 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job, details: &ValidateForei
     }
 
     errands::everywhere(store, job, link.child.domiciles()).await?;
+    let catalog = store.refresh().await?;
+    for read in [&link.child.codec.table, &link.parent.codec.table] {
+        let now = catalog.table(read.id).map(|table| table.descriptor);
+        if now.is_some_and(|now| now.rewrite.is_some() || now.primary.id != read.descriptor.primary.id) {
+            let text = format!("table \"{}\" was rewritten during the check", read.descriptor.name);
+            return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+        }
+    }
     steps::last_step(store, details.table_id, job.id, mark(details.constraint_oid, Rows::Valid)).await
+}
+
+/// Waits for rewrites of the two tables: the rows that count are those of the shapes that remain.
+async fn finish_rewrites(store: &Arc<KvCatalogStore>, details: &ValidateForeignKey) -> SqlResult<()> {
+    let catalog = store.refresh().await?;
+    let child = catalog.table(details.table_id);
+    let parent_id =
+        child.and_then(|child| Some(child.descriptor.foreign_key(details.constraint_oid)?.parent_id));
+    for table_id in [Some(details.table_id), parent_id].into_iter().flatten() {
+        super::rewrite_tables::finish(store, table_id).await?;
+    }
+    Ok(())
 }
 
 /// Checks the rows of one domicile.
@@ -44,7 +65,20 @@ pub async fn run_in(
     part: Part,
     details: &ValidateForeignKey,
 ) -> SqlResult<()> {
-    let catalog = store.refresh().await?;
+    check_in(store, store.refresh().await?, job, part, details).await
+}
+
+/// As `run_in`, by a given catalog.
+///
+/// # Errors
+/// As `run`.
+pub async fn check_in(
+    store: &KvCatalogStore,
+    catalog: Arc<CatalogSnapshot>,
+    job: &Job,
+    part: Part,
+    details: &ValidateForeignKey,
+) -> SqlResult<()> {
     let Some(link) = link(catalog.clone(), details)? else { return Ok(()) };
 
     // Parents are read as of now, when the indexes of this catalog are complete.

@@ -101,7 +101,7 @@ impl Session {
             },
             None => {
                 let catalog = self.load_catalog(None).await?;
-                self.use_catalog(&catalog.snapshot).await?;
+                self.use_deferred_tables(&catalog.snapshot).await?;
                 self.scope(&catalog, self.eval_context())
             }
         };
@@ -135,7 +135,7 @@ impl Session {
             return Ok(());
         }
 
-        self.use_catalog(&catalog.snapshot).await?;
+        self.use_deferred_tables(&catalog.snapshot).await?;
         let scope = self.scope(catalog, self.eval_context());
         self.txn.deferred.check_due(&scope, Hold::Lock).await
     }

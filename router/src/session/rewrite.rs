@@ -7,15 +7,19 @@
 use super::Session;
 use crate::compiled::rewrite::conversion::Conversion;
 use crate::compiled::rewrite::draft::{copy_rows, not_before_commit};
-use crate::error::SqlResult;
+use crate::compiled::rewrite::references::{Reach, endangered, foreign_keys_of};
+use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::CatalogSnapshot;
 use catalog::rewrite::RewriteStage;
 use catalog::{Descriptor, DescriptorKind, reserved};
-use planner::{Plan, TableRef};
+use planner::{Plan, PlanKind, TableRef};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Rows of a draft that a transaction copies at most. It holds up other schema changes meanwhile.
 const DRAFT_ROWS_MAX: usize = 100_000;
+/// How often a writer that waits for a switch looks at the catalog of its router.
+const SWITCH_POLL: Duration = Duration::from_millis(20);
 
 impl Session {
     /// As `use_catalog`, for a statement that reads or writes rows.
@@ -24,22 +28,75 @@ impl Session {
     /// 40001, which asks for another attempt: a table has switched to its new shape. 0A000: a draft cannot be used.
     pub(super) async fn use_tables(&mut self, plan: &Plan, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
         self.use_catalog(snapshot).await?;
+        let tables = snapshot.rewritten_tables();
         // A read of the past goes by the catalog of its time.
-        if self.txn.as_of.is_some() {
+        if tables.is_empty() || self.txn.as_of.is_some() {
             return Ok(());
         }
+        Box::pin(self.use_rewritten(&tables, &reach(plan, snapshot), snapshot)).await
+    }
 
+    /// As `use_tables`, for the deferred checks of foreign keys.
+    pub(super) async fn use_deferred_tables(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        self.use_catalog(snapshot).await?;
+        // The statements that deferred them have seen to all tables but those that became drafts since.
         for table in snapshot.rewritten_tables() {
-            if !plan.versions.iter().any(|(id, _)| *id == table.id) {
-                continue;
+            let is_pending = |id| self.txn.deferred.is_pending_on(id);
+            let keys = foreign_keys_of(snapshot, &table);
+            if table.descriptor.is_draft()
+                && keys.iter().any(|(child, key)| is_pending(child.id) || is_pending(key.parent_id))
+            {
+                Box::pin(self.copy_draft(&table, snapshot)).await?;
             }
+        }
+        Ok(())
+    }
+
+    async fn use_rewritten(
+        &mut self,
+        tables: &[TableRef],
+        reach: &Reach,
+        snapshot: &CatalogSnapshot,
+    ) -> SqlResult<()> {
+        for table in tables {
+            let is_read = reach.read.contains(&table.id);
+            let is_written = |id| reach.written.contains(&id);
+            let may_orphan = endangered(snapshot, table)
+                .iter()
+                .any(|(child, key)| is_written(child.id) || is_written(key.parent_id));
+
             match table.descriptor.rewrite_stage() {
-                Some(RewriteStage::Draft) => Box::pin(self.copy_draft(&table, snapshot)).await?,
-                Some(RewriteStage::Switching) => Box::pin(self.confirm_shape(&table)).await?,
+                Some(RewriteStage::Draft) if may_orphan => {
+                    return Err(not_before_commit(
+                        &Conversion::new(table)?,
+                        "values of a foreign key may change",
+                    ));
+                }
+                Some(RewriteStage::Draft) if is_read => self.copy_draft(table, snapshot).await?,
+                Some(RewriteStage::Switching) if may_orphan => return self.wait_for_switch(table).await,
+                Some(RewriteStage::Switching) if is_read => self.confirm_shape(table).await?,
                 _ => {}
             }
         }
         Ok(())
+    }
+
+    /// Holds a writer back while the job checks foreign keys over the converted values. A cancellation or a timeout ends the wait.
+    async fn wait_for_switch(&mut self, table: &TableRef) -> SqlResult<()> {
+        // The job may need what this transaction has written.
+        if self.transaction().has_writes() {
+            let text = format!(
+                "the foreign keys of table \"{}\" are being checked for its new types",
+                table.descriptor.name
+            );
+            return Err(
+                SqlError::new(SqlState::SERIALIZATION_FAILURE, text).with_hint("Run the transaction again.")
+            );
+        }
+        while self.newest_snapshot().await?.table(table.id).is_some_and(|now| now.version == table.version) {
+            tokio::time::sleep(SWITCH_POLL).await;
+        }
+        self.plan_again(table).await
     }
 
     async fn confirm_shape(&mut self, table: &TableRef) -> SqlResult<()> {
@@ -51,11 +108,18 @@ impl Session {
         {
             return Ok(());
         }
+        self.plan_again(table).await
+    }
 
+    /// Always fails, with an error that asks for another attempt at the statement by the newest catalog.
+    async fn plan_again(&mut self, table: &TableRef) -> SqlResult<()> {
         self.services.catalog.refresh().await?;
         self.txn.overlay = None;
         self.catalog = None;
-        Err(txn.retry(format!("table \"{}\" has been rewritten", table.descriptor.name)).into())
+        Err(self
+            .transaction()
+            .retry(format!("table \"{}\" has been rewritten", table.descriptor.name))
+            .into())
     }
 
     /// Gives the transaction its copy of the rows, once for each version of the draft.
@@ -81,4 +145,18 @@ impl Session {
         self.txn.copied_drafts.push((table.id, table.version));
         Ok(())
     }
+}
+
+fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
+    let mut reach = Reach::default();
+    reach.read.extend(plan.versions.iter().map(|(id, _)| *id));
+    match &plan.kind {
+        PlanKind::CopyFrom(copy) => reach.insert_into(&copy.table),
+        PlanKind::Insert(insert) if insert.on_conflict.is_none() => reach.insert_into(&insert.table),
+        PlanKind::Insert(insert) => reach.change(snapshot, &insert.table),
+        PlanKind::Update(update) => reach.change(snapshot, &update.table),
+        PlanKind::Delete(delete) => reach.change(snapshot, &delete.table),
+        _ => {}
+    }
+    reach
 }

@@ -60,3 +60,25 @@ BEGIN; CREATE TYPE ty_size2 AS ENUM ('l', 's'); ALTER TABLE ty_shirt ALTER size 
 SELECT * FROM ty_shirt ORDER BY size
 DROP TABLE ty, ty_new, ty_shirt
 DROP TYPE ty_size2
+
+CREATE TABLE ty_parent (id int PRIMARY KEY)
+CREATE TABLE ty_child (parent int CONSTRAINT ty_fk REFERENCES ty_parent ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED)
+INSERT INTO ty_parent VALUES (1), (2), (3), (4); INSERT INTO ty_child VALUES (1), (2), (4)
+ALTER TABLE ty_parent ALTER id TYPE text
+ALTER TABLE ty_child ALTER parent TYPE numeric
+ALTER TABLE ty_parent ALTER id TYPE bigint USING id + 1
+ALTER TABLE ty_child ALTER parent TYPE bigint USING parent + 1
+ALTER TABLE ty_parent DROP CONSTRAINT ty_parent_pkey
+INSERT INTO ty_child VALUES (1); ALTER TABLE ty_parent ALTER id TYPE bigint
+ALTER TABLE ty_child ALTER parent TYPE smallint; DELETE FROM ty_parent WHERE id = 4
+ALTER TABLE ty_child ALTER parent TYPE bigint USING parent + 1
+SELECT * FROM ty_child
+BEGIN; SET CONSTRAINTS ty_fk IMMEDIATE; ALTER TABLE ty_child DROP CONSTRAINT ty_fk; ALTER TABLE ty_parent ALTER id TYPE text USING 'p' || id; ALTER TABLE ty_child ALTER parent TYPE varchar(9) USING 'p' || parent; ALTER TABLE ty_child ADD CONSTRAINT ty_fk FOREIGN KEY (parent) REFERENCES ty_parent; COMMIT
+SELECT convalidated FROM pg_constraint WHERE conname = 'ty_fk'
+DELETE FROM ty_parent WHERE id = 'p2'
+INSERT INTO ty_child VALUES ('p4')
+CREATE TABLE ty_tree (id int PRIMARY KEY, up int REFERENCES ty_tree); INSERT INTO ty_tree VALUES (1, 1); ALTER TABLE ty_tree ALTER id TYPE bigint USING 2
+CREATE TABLE ty_tree (id int PRIMARY KEY, up int REFERENCES ty_tree); INSERT INTO ty_tree VALUES (1, 1); ALTER TABLE ty_tree ALTER id TYPE bigint USING 2, ALTER up TYPE bigint USING 2
+ALTER TABLE ty_tree ALTER id TYPE text, ALTER up TYPE text
+SELECT * FROM ty_tree
+DROP TABLE ty_child, ty_parent, ty_tree

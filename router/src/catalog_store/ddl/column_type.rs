@@ -4,6 +4,7 @@
 use super::alter::{generated_from, position, says_region};
 use super::draft;
 use crate::catalog_store::editor::Editor;
+use crate::compiled::rewrite::references::foreign_keys_of;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy;
 use catalog::rewrite::Assignment;
@@ -32,13 +33,27 @@ impl TypeChange<'_> {
         Some(TypeChange { column: name, ty: *ty, using_sql: using_sql.as_deref() })
     }
 
+    fn is_cast(&self, edit: &Editor<'_>) -> bool {
+        self.using_sql.is_none_or(|sql| is_plain_cast(&edit.catalog, sql, self.column, self.ty))
+    }
+
+    /// Whether every value that converts stays equal to what it was.
+    fn keeps_values(&self, edit: &Editor<'_>, old: SqlType) -> bool {
+        self.is_cast(edit)
+            && is_integer(old.id)
+            && (is_integer(self.ty.id) || self.ty == TypeId::NUMERIC.plain())
+    }
+
     /// Whether the stored rows have to be converted.
     pub fn rewrites(&self, edit: &Editor<'_>, table: &TableDescriptor) -> bool {
-        let is_cast =
-            self.using_sql.is_none_or(|sql| is_plain_cast(&edit.catalog, sql, self.column, self.ty));
+        let is_cast = self.is_cast(edit);
         position(table, self.column)
             .is_ok_and(|at| !is_cast || !keeps_rows(table.columns[at].sql_type(), self.ty))
     }
+}
+
+fn is_integer(ty: TypeId) -> bool {
+    matches!(ty, TypeId::INT2 | TypeId::INT4 | TypeId::INT8)
 }
 
 /// Whether stored values of the old type are values of the new one.
@@ -89,6 +104,11 @@ pub async fn change(
             check_generation(edit, &table, &new)?;
             new.default_sql = converted_default(&edit.catalog, &old, change.ty)?;
             assignments.push(assignment);
+            if let Some(rewrite) =
+                table.rewrite.as_mut().filter(|_| !change.keeps_values(edit, old.sql_type()))
+            {
+                rewrite.changed_column_ids.push(old.id);
+            }
         }
         table.columns[at] = new;
     }
@@ -96,7 +116,23 @@ pub async fn change(
     if !assignments.is_empty() {
         draft::add_step(edit, &mut table, before, assignments)?;
     }
-    edit.put_table(id, table).await
+    edit.put_table(id, table).await?;
+    check_foreign_keys(edit, id)
+}
+
+/// Both ends of each foreign key must stay comparable, which is not known while another job rewrites one of them.
+fn check_foreign_keys(edit: &Editor<'_>, id: u32) -> SqlResult<()> {
+    let catalog = edit.snapshot();
+    for (child, key) in catalog.table(id).iter().flat_map(|table| foreign_keys_of(catalog, table)) {
+        let Some(parent) = catalog.table(key.parent_id) else { continue };
+        let (child, parent) = (&*child.descriptor, &*parent.descriptor);
+        [child, parent]
+            .into_iter()
+            .filter(|end| !end.is_draft())
+            .try_for_each(super::index::rewrite_must_rest)?;
+        super::foreign_key::check_types(&key, child, parent)?;
+    }
+    Ok(())
 }
 
 /// The expression that gives a row's new value.
@@ -126,7 +162,7 @@ fn check_use(table: &TableDescriptor, new: &ColumnDescriptor) -> SqlResult<()> {
         let text = format!("column \"{name}\" has pseudo-type {ty}");
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
     }
-    if new.identity != 0 && !matches!(ty, TypeId::INT2 | TypeId::INT4 | TypeId::INT8) {
+    if new.identity != 0 && !is_integer(ty) {
         let text = "identity column type must be smallint, integer, or bigint";
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
     }

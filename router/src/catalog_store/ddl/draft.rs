@@ -9,6 +9,7 @@ use crate::catalog_store::editor::Editor;
 use crate::catalog_store::steps;
 use crate::compiled::rewrite::conversion::Conversion;
 use crate::compiled::rewrite::draft::{Pages, copy_rows};
+use crate::compiled::rewrite::references::endangered;
 use crate::compiled::rewrite::settings;
 use crate::error::{SqlError, SqlResult};
 use catalog::descriptor::ElementState;
@@ -56,6 +57,7 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         stage: RewriteStage::Draft as i32,
         other: old.shape(),
         steps: Vec::new(),
+        changed_column_ids: Vec::new(),
         after_jobs: old.job_ids,
         settings: settings::capture(&edit.session.eval),
     }));
@@ -200,6 +202,10 @@ async fn rewrite_now(edit: &mut Editor<'_>, table: &TableRef, conversion: &Conve
 
     let (old, new) = (conversion.old.codec.descriptor(), conversion.new.codec.descriptor());
     edit.put_table(table.id, new.clone()).await?;
+    for (child, key) in endangered(edit.snapshot(), table) {
+        super::foreign_key::revalidate(edit, child.id, key.oid).await?;
+    }
+
     for column in &old.columns {
         let Some((_, sequence)) = edit.snapshot().sequence(column.owned_sequence) else { continue };
         let mut sequence = (**sequence).clone();

@@ -62,6 +62,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         || SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", def.parent));
     let (parent_id, parent) = edit.find_table(&def.parent)?.ok_or_else(missing)?;
     check_persistence(edit, table, &parent)?;
+    [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(super::index::rewrite_must_rest)?;
 
     let column_ids = columns(table, &def.columns)?;
     let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;
@@ -228,10 +229,11 @@ fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, Arc<
     ))
 }
 
-/// Whether no job is still adding a column of the constraint, or the index that it refers to.
+/// Whether no job is still adding a column of the constraint, or the index that it refers to, or has to rewrite a table.
 fn is_complete(link: &Link) -> bool {
     let columns = &link.child.codec.descriptor().columns;
-    link.parent.is_point() && link.child.positions.iter().all(|at| columns[*at].is_public())
+    let is_rewritten = [&link.child, &link.parent].iter().any(|end| end.codec.descriptor().rewrite.is_some());
+    !is_rewritten && link.parent.is_point() && link.child.positions.iter().all(|at| columns[*at].is_public())
 }
 
 fn advise_index(edit: &mut Editor<'_>, link: &Link) {
@@ -279,6 +281,19 @@ pub async fn validate(edit: &mut Editor<'_>, table_id: u32, oid: u32, occasion: 
         edit.add_job(JobDetails::ValidateForeignKey(details)).await?;
     }
     Ok(())
+}
+
+/// Checks the stored rows again after this statement has converted those of one of the tables.
+///
+/// # Errors
+/// 23503.
+pub async fn revalidate(edit: &mut Editor<'_>, table_id: u32, oid: u32) -> SqlResult<()> {
+    let (scope, link) = prepare(edit, table_id, oid)?;
+    if !is_complete(&link) {
+        return validate(edit, table_id, oid, Occasion::Validate).await;
+    }
+    edit.txn.see_own_writes();
+    verify_table(&scope, &link).await
 }
 
 /// ALTER CONSTRAINT.

@@ -49,7 +49,7 @@ impl Links {
         Arc::new(Links { catalog, prepared: Mutex::default() })
     }
 
-    /// `None`: the constraint is gone, or a job has taken back a column that came with it.
+    /// `None`: the constraint is gone, or a job has taken back a column that came with it, or has yet to give one its type.
     ///
     /// # Errors
     /// A descriptor is malformed.
@@ -71,6 +71,9 @@ impl Links {
 
         let parent = End::new(parent, of_parent, &vec![true; of_child.len()]);
         let child_types = of_child.iter().map(|at| child.descriptor().columns[*at].sql_type());
+        if !child_types.clone().zip(&parent.types).all(|(c, p)| compare::are_comparable(c.id, p.id)) {
+            return Ok(None);
+        }
         let searchable: Vec<bool> =
             child_types.zip(&parent.types).map(|(c, p)| compare::is_reversible(c.id, p.id)).collect();
         let link = Arc::new(Link { key, child: End::new(child, of_child, &searchable), parent });

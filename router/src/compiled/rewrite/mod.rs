@@ -4,3 +4,4 @@ pub mod settings;
 pub mod conversion;
 pub mod draft;
 pub mod mirror;
+pub mod references;
