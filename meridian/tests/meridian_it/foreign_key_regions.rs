@@ -191,7 +191,13 @@ async fn rows_that_move_or_may_not_travel_keep_their_parents() {
 
     let places = "select p.meridian_region, c.meridian_region from people p, cards c";
     let swap = format!("alter policy module m replace {}", module("US", "DE"));
-    refused(&us, "update people set land = 'DE' where meridian_region = 'us-east'", "23503", "on table \"keys\"").await;
+    refused(
+        &us,
+        "update people set land = 'DE' where meridian_region = 'us-east'",
+        "23503",
+        "on table \"keys\"",
+    )
+    .await;
     refused(&us, &swap, "23503", "on table \"keys\"").await;
     assert_eq!(rows(&us, places).await, "us-east|us-east");
     run(&us, "delete from keys").await;

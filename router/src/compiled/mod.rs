@@ -15,7 +15,7 @@ pub mod stored;
 pub mod table;
 pub mod row_locks;
 mod travel;
-mod write;
+pub mod write;
 
 use crate::error::{SqlError, SqlResult};
 use crate::wire::backend::Field;

@@ -7,6 +7,7 @@ use super::generate::compute;
 use super::row_locks::{Rekeyed, read_to_update};
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
+use super::write::MovedEntries;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::RowBatch;
 use catalog::descriptor::ElementState;
@@ -107,13 +108,15 @@ struct Settled<'a> {
 pub struct Progress {
     pub count: u64,
     pub changes: Changes,
+    /// To be written after the last batch.
+    pub moved: MovedEntries,
     /// Keys that this statement has written: of arbiters (INSERT ... ON CONFLICT), or of target rows.
     seen: HashSet<Key>,
 }
 
 impl Progress {
     pub fn new(changes: Changes) -> Progress {
-        Progress { count: 0, changes, seen: HashSet::new() }
+        Progress { count: 0, changes, moved: MovedEntries::default(), seen: HashSet::new() }
     }
 }
 
@@ -235,7 +238,7 @@ impl Write {
                     compute(&self.generated, std::slice::from_mut(&mut new), env)?;
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
-                    self.codec.update(&cx.txn, &old_full, &new_full).await?;
+                    self.codec.update_among(&cx.txn, &old_full, &new_full, &mut progress.moved).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
                     progress.changes.updated(&old_full, &new_full)?;
                     self.codec.show_written(&new_full, &cx.eval);

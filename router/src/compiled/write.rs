@@ -28,6 +28,49 @@ enum Present {
     Other,
 }
 
+/// Bytes of moved entries that wait for the end of their statement.
+const MOVED_BYTES_MAX: usize = 8 << 20;
+
+/// The entries that an update puts at other keys. They are written when all old ones are out, so that a row may take a key that
+/// another gives up: rows come in the order of their keys, in which `SET n = n + 1` could never succeed otherwise.
+#[derive(Default)]
+pub struct MovedEntries {
+    entries: Vec<MovedEntry>,
+    bytes: usize,
+}
+
+struct MovedEntry {
+    key: Key,
+    value: Bytes,
+    /// The number of its index, if that is unique.
+    unique_tag: Option<u64>,
+    elsewhere: Vec<Key>,
+}
+
+impl MovedEntries {
+    fn push(&mut self, entry: MovedEntry) {
+        self.bytes +=
+            size_of::<MovedEntry>() + entry.key.len() * (1 + entry.elsewhere.len()) + entry.value.len();
+        self.entries.push(entry);
+    }
+
+    /// # Errors
+    /// As `TableCodec::insert`.
+    pub async fn write(&mut self, txn: &Transaction) -> SqlResult<()> {
+        for MovedEntry { key, value, unique_tag, elsewhere } in std::mem::take(self).entries {
+            let Some(tag) = unique_tag else {
+                txn.put(key, value).await?;
+                continue;
+            };
+            for other in elsewhere {
+                txn.require_absent(other, tag).await?;
+            }
+            txn.insert(key, value, tag).await?;
+        }
+        Ok(())
+    }
+}
+
 impl TableCodec {
     /// Adds a row, given by position in the descriptor. A conflict comes as `TxnError::ConditionFailed` whose tag is the
     /// index's number (see `unique_violation`), now or when the writes are sent. `known_unique`: numbers of indexes whose keys are
@@ -48,7 +91,9 @@ impl TableCodec {
                 txn.insert_new(key, value, tag as u64).await?;
             } else if (index.unique || index.holds_rows) && !index.is_replaced {
                 if !known_unique.contains(&tag) {
-                    self.require_unique(txn, tag, &key, row).await?;
+                    for other in self.elsewhere(tag, &key, row) {
+                        txn.require_absent(other, tag as u64).await?;
+                    }
                 }
                 txn.insert(key, value, tag as u64).await?;
             } else {
@@ -57,16 +102,14 @@ impl TableCodec {
         }
         self.write_mirror(txn, None, Some(row)).await
     }
-    /// Demands that no other region has a new key of an index.
-    async fn require_unique(&self, txn: &Transaction, tag: usize, key: &Key, row: &[Datum]) -> SqlResult<()> {
+
+    /// The keys in other regions that must be absent for a new key of an index to be unique.
+    fn elsewhere(&self, tag: usize, key: &Key, row: &[Datum]) -> Vec<Key> {
         let index = &self.indexes[tag];
         if !index.over_regions || index.codec.key_columns.iter().any(|k| row[k.position].is_null()) {
-            return Ok(());
+            return Vec::new();
         }
-        for other in index.codec.elsewhere(key) {
-            txn.require_absent(other, tag as u64).await?;
-        }
-        Ok(())
+        index.codec.elsewhere(key).collect()
     }
 
     /// Takes a row away.
@@ -111,6 +154,22 @@ impl TableCodec {
     /// # Errors
     /// As `insert`.
     pub async fn update(&self, txn: &Transaction, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
+        let mut moved = MovedEntries::default();
+        self.update_among(txn, old, new, &mut moved).await?;
+        moved.write(txn).await
+    }
+
+    /// As `update`, for one of many rows. The caller writes `moved` after the last of them.
+    ///
+    /// # Errors
+    /// As `insert`.
+    pub async fn update_among(
+        &self,
+        txn: &Transaction,
+        old: &[Datum],
+        new: &[Datum],
+        moved: &mut MovedEntries,
+    ) -> SqlResult<()> {
         let region = self.primary().region();
         if region.is_some_and(|at| old[at].label() != new[at].label()) {
             self.primary().check_region(new)?;
@@ -144,16 +203,25 @@ impl TableCodec {
                 continue;
             }
             self.take_out(txn, index, old).await?;
-            if (index.unique || index.holds_rows) && !index.is_replaced {
-                // A row that only moves takes its uniqueness with it.
-                let columns = |key| index.codec.split(key).map(|k| k.1);
-                if columns(&old_key) != columns(&new_key) {
-                    self.require_unique(txn, tag, &new_key, new).await?;
-                }
-                txn.insert(new_key, new_value, tag as u64).await?;
-            } else {
-                txn.put(new_key, new_value).await?;
-            }
+            let is_unique = (index.unique || index.holds_rows) && !index.is_replaced;
+            // A row that only moves takes its uniqueness with it.
+            let columns = |key| index.codec.split(key).map(|k| k.1);
+            let is_new = columns(&old_key) != columns(&new_key);
+            let elsewhere = if is_unique && is_new { self.elsewhere(tag, &new_key, new) } else { Vec::new() };
+            moved.push(MovedEntry {
+                key: new_key,
+                value: new_value,
+                unique_tag: is_unique.then_some(tag as u64),
+                elsewhere,
+            });
+        }
+
+        // Indexes that are being built or dropped are kept right row by row.
+        if moved.bytes >= MOVED_BYTES_MAX
+            || self.indexes.iter().any(|index| index.state != ElementState::Public)
+            || self.mirror.is_some()
+        {
+            moved.write(txn).await?;
         }
         self.write_mirror(txn, Some(old), Some(new)).await
     }

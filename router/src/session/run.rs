@@ -364,6 +364,7 @@ impl Session {
                             progress.changes.sift(scope).await?;
                         }
                     }
+                    progress.moved.write(&cx.txn).await?;
                     Ok((scope, progress, returned))
                 };
                 let (scope, progress, returned) = result.await.map_err(|e| self.name_conflict(e))?;

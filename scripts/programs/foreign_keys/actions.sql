@@ -94,3 +94,15 @@ update kind set f = 1;
 update kind set c = 'y';
 update kind set a = '{}';
 select * from thing;
+
+-- Rows take keys that others give up in the same statement, and their children follow.
+create table seat (n int primary key, class int default 0);
+create index on seat (class);
+create table ticket (seat int primary key references seat on update cascade, who text);
+insert into seat values (3), (2), (1);
+insert into ticket values (1, 'a'), (2, 'b'), (3, 'c');
+update seat set n = n + 1;
+begin; update seat set n = n + 1; commit;
+update seat set n = n + 1 where n < 5;
+select n from seat where class = 0 order by n;
+select * from ticket order by seat;

@@ -7,6 +7,7 @@ use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
 use super::rules::RowRules;
 use crate::compiled::row_locks::Rekeyed;
+use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
 use catalog::foreign_key::Action;
 use datum::Datum;
@@ -86,6 +87,7 @@ pub async fn act_in(
     let strength = if deletes { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate };
     let all = vec![true; codec.columns_len()];
 
+    let mut moved = MovedEntries::default();
     let mut children = Children::of(scope, link, domicile, Side::Parent, keys)?;
     while let Some(page) = children.next(scope).await? {
         let (rows, numbers): (Vec<Key>, Vec<usize>) = page.into_iter().unzip();
@@ -99,7 +101,7 @@ pub async fn act_in(
 
             if let Some(rules) = &rules {
                 let new = follow(scope, link, event, rules, &keys[number], &old)?;
-                codec.update(txn, &old, &new).await?;
+                codec.update_among(txn, &old, &new, &mut moved).await?;
                 rekeyed.note(codec, &old, &new)?;
                 codec.show_written(&new, &scope.eval);
                 changes.followed(link, &old, &new)?;
@@ -111,7 +113,7 @@ pub async fn act_in(
         rekeyed.lock(txn).await?;
         changes.sift(scope).await?;
     }
-    Ok(())
+    moved.write(txn).await
 }
 
 /// The row that an action makes of a child.
