@@ -86,10 +86,14 @@ gated=(
   "create table hosts (address inet)"
   "create table peers (address text check (family(address::inet) = 4))"
   "create index on parents (name text_pattern_ops)"
+  "create table initials (who name check (who[0] <> 'x'))"
+  "begin; alter table parents add column code int; create index on parents (code); commit"
+  "comment on index parents_pkey is 'by number'"
+  "grant reader to keeper with admin option"
 )
 
 start "$old"
-on router "create role reader; create table parents (id int primary key, name text, size int);
+on router "create role reader; create role keeper; create table parents (id int primary key, name text, size int);
   create table accounts (id int primary key, balance int); create table transfers (id bigserial primary key)"
 on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
 "$new" workload ledger --url "$(url cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &

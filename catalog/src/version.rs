@@ -25,10 +25,12 @@ pub enum Feature {
     ForeignKeys,
     /// Locks that are weaker than FOR UPDATE, and reads that only ask whether a row exists.
     LockStrengths,
-    /// Parts of a transaction that run in another region.
-    RemoteWork,
     AlterColumnType,
     IndexComments,
+    /// If a router of 0.1 takes the column's job back, it leaves the index without its column.
+    IndexOnNewColumn,
+    /// Functions and syntax in a stored expression, which every router that writes the table must be able to bind.
+    NewExpressions,
     NetworkTypes,
     OperatorClasses,
 }
@@ -40,11 +42,14 @@ impl Feature {
             Feature::AdminOption => (ClusterVersion::V0_2, "WITH ADMIN OPTION"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
-            Feature::RemoteWork => (ClusterVersion::V0_2, "checks in another region"),
             Feature::AlterColumnType => {
                 (ClusterVersion::V0_2, "ALTER COLUMN TYPE and other rewrites of a table")
             }
             Feature::IndexComments => (ClusterVersion::V0_2, "comments on indexes and constraints"),
+            Feature::IndexOnNewColumn => {
+                (ClusterVersion::V0_2, "an index on a column that is still being added")
+            }
+            Feature::NewExpressions => (ClusterVersion::V0_2, "this expression in a table's definition"),
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
         }
@@ -76,6 +81,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
+    }
+    if table.rewrite.is_some() {
+        used.push(Feature::AlterColumnType);
     }
     used
 }

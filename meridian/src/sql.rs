@@ -59,6 +59,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<rustls::ServerConfig>> {
 mod tests {
     mod jobs;
     mod standstill;
+    mod upgrade;
 
     use super::*;
     use crate::{demo, local};

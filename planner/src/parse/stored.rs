@@ -4,9 +4,9 @@
 use super::ast::{Expr, ExprKind};
 use super::lexer::{Tok, Token, tokenize};
 use crate::error::Result;
-use catalog::TableDescriptor;
-use datum::functions::network;
+use catalog::{Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
+use datum::{TypeId, functions::network};
 use std::collections::HashMap;
 
 /// The columns that an expression names, each once.
@@ -31,24 +31,51 @@ pub fn names_column(sql: &str, column: &str) -> Result<bool> {
     Ok(column_names(&super::parse_expr(sql)?).iter().any(|n| n == column))
 }
 
-/// Whether an expression of a table names a type or function of network addresses, which it can do without such a column.
-pub fn names_network_addresses(table: &TableDescriptor) -> bool {
-    let is_type =
-        |name: &str| matches!(name.trim_start_matches('_'), "inet" | "cidr" | "macaddr" | "macaddr8");
+/// The gated features that the defaults, checks and generated columns of a table use.
+pub fn expression_features(table: &TableDescriptor) -> Vec<Feature> {
+    let of_columns = table.columns.iter().flat_map(|c| c.default_sql.iter().chain(&c.generated_sql));
+    let texts = of_columns.chain(table.checks.iter().map(|check| &check.check_sql));
+
+    let mut used = Vec::new();
+    for expr in texts.filter_map(|sql| super::parse_expr(sql).ok()) {
+        expr.walk(&mut |e| {
+            used.extend(names_network_addresses(&e.kind).then_some(Feature::NetworkTypes));
+            used.extend(is_new_expression(&e.kind, table).then_some(Feature::NewExpressions));
+        });
+    }
+    used
+}
+
+fn names_network_addresses(kind: &ExprKind) -> bool {
+    let is_type = |name: &str| {
+        let name = name.trim_start_matches('_').trim_end_matches("_send");
+        matches!(name, "inet" | "cidr" | "macaddr" | "macaddr8")
+    };
     // `trunc` takes numbers too; an argument of another type names that type.
     let is_function = |name: &str| name != "trunc" && network::FUNCTIONS.iter().any(|f| f.name == name);
 
-    let of_columns = table.columns.iter().flat_map(|c| c.default_sql.iter().chain(&c.generated_sql));
-    let texts = of_columns.chain(table.checks.iter().map(|check| &check.check_sql));
-    let mut found = false;
-    for expr in texts.filter_map(|sql| super::parse_expr(sql).ok()) {
-        expr.walk(&mut |e| match &e.kind {
-            ExprKind::Cast { ty, .. } => found |= super::types::resolve_type(ty).is_ok() && is_type(&ty.name),
-            ExprKind::Call(call) => found |= call.name.last().is_some_and(|n| is_type(n) || is_function(n)),
-            _ => {}
-        });
+    match kind {
+        ExprKind::Cast { ty, .. } => super::types::resolve_type(ty).is_ok() && is_type(&ty.name),
+        ExprKind::Call(call) => call.name.last().is_some_and(|n| is_type(n) || is_function(n)),
+        _ => false,
     }
-    found
+}
+
+/// What else release 0.1 cannot bind: `acldefault`, and a subscript of a column or cast of type `name`.
+fn is_new_expression(kind: &ExprKind, table: &TableDescriptor) -> bool {
+    let is_name = |kind: &ExprKind| match kind {
+        ExprKind::Column(parts) => {
+            table.columns.iter().any(|c| Some(&c.name) == parts.last() && c.sql_type().id == TypeId::NAME)
+        }
+        ExprKind::Cast { ty, .. } => super::types::resolve_type(ty).is_ok_and(|ty| ty.id == TypeId::NAME),
+        _ => false,
+    };
+
+    match kind {
+        ExprKind::Call(call) => call.name.last().is_some_and(|name| name == "acldefault"),
+        ExprKind::Subscript { expr, .. } => is_name(&expr.kind),
+        _ => false,
+    }
 }
 
 /// The text with `rename` applied to the names of columns, and without the table's name in front of them, so that the table

@@ -229,15 +229,16 @@ impl<'a> Editor<'a> {
     /// # Errors
     /// 55000: it uses a feature that waits for an upgrade to be finished. Otherwise as writes of the transaction.
     pub async fn put(&mut self, id: u32, kind: DescriptorKind) -> SqlResult<()> {
+        let version = self.snapshot().cluster_version;
         // The gate has no parser to look into expressions.
-        if let (Err(refusal), DescriptorKind::Table(table)) =
-            (self.snapshot().cluster_version.require(catalog::Feature::NetworkTypes), &kind)
-            && planner::parse::stored::names_network_addresses(table)
+        if let DescriptorKind::Table(table) = &kind
+            && version < catalog::ClusterVersion::CURRENT
         {
-            return Err(refusal.into());
+            let used = planner::parse::stored::expression_features(table);
+            used.into_iter().try_for_each(|feature| version.require(feature))?;
         }
 
-        let mut descriptor = self.snapshot().cluster_version.admit(id, kind)?;
+        let mut descriptor = version.admit(id, kind)?;
         if let Some(old) = self.snapshot().entry(id) {
             descriptor.version = old.version + 1;
         }

@@ -270,6 +270,10 @@ pub async fn add(
     mut table: TableDescriptor,
     mut index: IndexDescriptor,
 ) -> SqlResult<()> {
+    if table.columns.iter().any(|column| !column.is_public() && index.holds_column(column.id)) {
+        edit.snapshot().cluster_version.require(catalog::Feature::IndexOnNewColumn)?;
+    }
+
     if is_unfilled(edit, &table, table_id).await? {
         table.indexes.push(index);
         return edit.put_table(table_id, table).await;
