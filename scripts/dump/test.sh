@@ -38,6 +38,12 @@ for target in "$(as_owner dump_parts)" "$(postgres "$copy")"; do
   same "the copy from two parts" "$target"
 done
 
+echo "a sequence outside of its table's schema is refused with a remedy that works"
+sql "$sample" -c 'create sequence stray owned by "Odd schema"."Books".author'
+! pg_dump "$sample" >/dev/null 2>"$work/refusal" || fail "a dump was written that cannot be restored"
+sql "$sample" -c "$(sed -n 's/^HINT: *\(.*\) moves it there.$/\1/p' "$work/refusal")"
+pg_dump "$sample" >/dev/null
+
 echo "a dump leaves residency out only when it is told to, and keeps the regions of rows as values"
 new_database dump_regions 'primary region "eu-west" regions "us-east"'
 regional=$(meridian dump_regions)

@@ -7,7 +7,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy;
 use crate::seam::SessionCatalog;
 use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor};
-use datum::functions::string_any::quote_literal;
+use datum::functions::string_any::{quote_ident, quote_literal};
 use std::sync::Arc;
 
 const SETTING: &str = "meridian.plain_dump";
@@ -25,6 +25,8 @@ fn is_hidden(table: &TableDescriptor, column: &ColumnDescriptor) -> bool {
 /// # Errors
 /// 55000.
 pub fn allow(catalog: &SessionCatalog, table: &TableDescriptor) -> SqlResult<()> {
+    check_sequences(catalog, table)?;
+
     let has_regions =
         catalog.snapshot.database_by_id(table.database_id).is_some_and(|d| !d.regions.is_empty());
     let traits = [
@@ -43,6 +45,22 @@ pub fn allow(catalog: &SessionCatalog, table: &TableDescriptor) -> SqlResult<()>
         .with_hint(format!(
             "Keep the output of SHOW CREATE TABLE, and dump with PGOPTIONS='-c {SETTING}=on'."
         )))
+}
+
+/// pg_dump takes a column's sequence to lie in the table's schema, and else writes a script that fails. SET SCHEMA of release 0.1
+/// left sequences behind.
+fn check_sequences(catalog: &SessionCatalog, table: &TableDescriptor) -> SqlResult<()> {
+    let mut owned =
+        table.columns.iter().filter_map(|column| catalog.snapshot.sequence(column.owned_sequence));
+    let Some((_, stray)) = owned.find(|(_, sequence)| sequence.schema_id != table.schema_id) else {
+        return Ok(());
+    };
+
+    let schema = quote_ident(&catalog.snapshot.schema_name(table.schema_id).unwrap_or_default());
+    let text = format!("sequence \"{}\" is not in the schema of its table \"{}\"", stray.name, table.name);
+    let hint =
+        format!("ALTER TABLE {schema}.{} SET SCHEMA {schema} moves it there.", quote_ident(&table.name));
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
 }
 
 /// The catalog that pg_catalog shows to the session.

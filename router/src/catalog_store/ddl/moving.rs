@@ -26,12 +26,9 @@ pub fn destination(edit: &Editor<'_>, from: u32, to: &str) -> SqlResult<u32> {
     Ok(id)
 }
 
-/// Moves a table with its indexes and the sequences of its columns.
+/// Moves a table with its indexes and the sequences of its columns. A move to its own schema fetches sequences that lie elsewhere.
 pub async fn move_table(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, to: &str) -> SqlResult<()> {
     let schema_id = destination(edit, table.schema_id, to)?;
-    if schema_id == table.schema_id {
-        return Ok(());
-    }
 
     let before = edit.catalog.clone();
     let owned = before
@@ -40,11 +37,10 @@ pub async fn move_table(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, 
         .into_iter()
         .filter_map(|id| Some((id, before.snapshot.sequence(id)?.1)));
     let sequences: Vec<_> = owned.filter(|(_, sequence)| sequence.schema_id != schema_id).collect();
-    let indexes = table.all_indexes().map(|index| &index.name);
-    let parts = indexes.chain(sequences.iter().map(|(_, s)| &s.name));
-    if let Some(name) =
-        std::iter::once(&table.name).chain(parts).find(|name| edit.name_taken(schema_id, name))
-    {
+    let own = std::iter::once(&table.name).chain(table.all_indexes().map(|index| &index.name));
+    let arriving: Vec<&String> =
+        own.filter(|_| schema_id != table.schema_id).chain(sequences.iter().map(|(_, s)| &s.name)).collect();
+    if let Some(name) = arriving.iter().find(|name| edit.name_taken(schema_id, name)) {
         let text = format!("relation \"{name}\" already exists in schema \"{to}\"");
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, text));
     }
