@@ -40,6 +40,11 @@ insert into keyless select '\x00ff', 0.1, '2026-01-02 03:04:05.678+02', 'infinit
 insert into keyless (f) values ('NaN');
 alter table keyless add later char(3) default 'x';
 
+alter table "Odd schema"."Books" add foreign key (author) references authors on delete set null deferrable initially deferred;
+create table aliases (name varchar(40) references authors (name) match full on update cascade, book bigint);
+insert into aliases values ('Mary', 10);
+alter table aliases add constraint of_book foreign key (book) references "Odd schema"."Books" not valid;
+
 create table visits (path varchar(80), client inet default '10.0.0.1', network cidr, card macaddr);
 create index by_path on visits (path varchar_pattern_ops);
 comment on index by_path is 'for LIKE';
