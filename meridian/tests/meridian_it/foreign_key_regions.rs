@@ -27,7 +27,7 @@ async fn create_plans(client: &Client, of_users: &str, of_orders: &str) {
         "create table plans (id int primary key) locality global;
          create table users (id int, plan int check (plan <> 13) references plans {of_users},
              primary key (meridian_region, id)) {BY_ROW};
-         create index on users (plan);
+         create index on users (meridian_region, plan);
          create table orders (owner int, plan int,
              foreign key (meridian_region, owner) references users {of_orders}) {BY_ROW};
          insert into plans values (1), (2), (3);
@@ -85,6 +85,17 @@ async fn parents_are_found_at_home_and_children_are_changed_in_their_region() {
     run(&us, "begin; delete from plans where id = 3; savepoint s; delete from plans").await;
     assert_eq!(rows(&us, COUNTS).await, "0|0");
     run(&us, "rollback to s; commit").await;
+    assert_eq!(rows(&us, COUNTS).await, "3|3");
+
+    // A task waits for a lock no longer than the session allows, and the transaction can go on.
+    run(&us, "begin; select id from users where meridian_region = 'us-east' for update").await;
+    for (setting, code) in [("lock_timeout", "55P03"), ("statement_timeout", "57014")] {
+        run(&eu, &format!("begin; savepoint s; set local {setting} = 1000")).await;
+        refused(&eu, "delete from plans", code, "timeout").await;
+        run(&eu, "rollback to s").await;
+        run(&eu, "commit").await;
+    }
+    run(&us, "commit").await;
     assert_eq!(rows(&us, COUNTS).await, "3|3");
 
     // An error of another region names its constraint and no value.

@@ -7,7 +7,7 @@ use crate::error::{SqlError, SqlResult};
 use crate::policy;
 use crate::snapshot::CatalogSnapshot;
 use catalog::descriptor::ElementState;
-use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, Part};
+use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, KeyColumn, Part};
 use datum::{Datum, DatumError, SqlType, TypeId};
 use kv::{DomicileId, Key, Span};
 use std::cmp::Reverse;
@@ -32,6 +32,8 @@ pub struct End {
     /// The values of a key that give the leading columns of that index; empty: all of it is read.
     leading: Vec<usize>,
     shard: Option<Shard>,
+    /// The region column, if the index begins with it and the key lacks it. Each part has one value there, and `leading` follows.
+    implied: Option<KeyColumn>,
 }
 
 /// How a key gives the shard key in front of an index's columns.
@@ -47,14 +49,20 @@ pub struct Place {
     columns: Vec<u8>,
     /// Their region, if the key names it.
     region: Option<Datum>,
+    /// As in `End`; it comes before `columns`.
+    implied: Option<KeyColumn>,
 }
 
 impl Place {
     /// What the entries begin with in a part; `None`: none can lie there.
     pub fn in_part(&self, part: &Part) -> Option<Key> {
         let is_there = self.region.as_ref().is_none_or(|region| region.label() == part.region.label());
-        let fits = part.prefix.len() + self.columns.len() <= INDEX_KEY_BYTES_MAX;
-        (is_there && fits).then(|| [&part.prefix[..], &self.columns].concat().into())
+        let mut start = part.prefix.clone();
+        if let Some(column) = &self.implied {
+            column.encode(&mut start, &part.region);
+        }
+        start.extend_from_slice(&self.columns);
+        (is_there && start.len() <= INDEX_KEY_BYTES_MAX).then(|| start.into())
     }
 }
 
@@ -71,7 +79,11 @@ impl End {
             let declared = entry.codec.declared_columns();
             let shard = Shard::of(&codec, entry.id, &value_of);
             let is_usable = shard.is_some() || declared.len() == entry.codec.key_columns.len();
-            let leading = declared.iter().map_while(|c| value_of(c.position).filter(|_| is_usable)).collect();
+            let is_implied =
+                |c: &&KeyColumn| Some(c.position) == entry.codec.region() && value_of(c.position).is_none();
+            let implied = entry.codec.key_columns.first().filter(is_implied).cloned();
+            let given = &declared[usize::from(implied.is_some())..];
+            let leading = given.iter().map_while(|c| value_of(c.position).filter(|_| is_usable)).collect();
             End {
                 codec: codec.clone(),
                 positions: positions.clone(),
@@ -79,6 +91,7 @@ impl End {
                 index,
                 leading,
                 shard,
+                implied,
             }
         };
         let public = (0..codec.indexes.len()).filter(|at| codec.indexes[*at].state == ElementState::Public);
@@ -137,10 +150,11 @@ impl End {
             if let Some(shard_keys) = &shard_keys {
                 index.key_columns[0].encode(&mut columns, shard_keys[n].as_ref()?);
             }
-            for (column, value) in index.declared_columns().iter().zip(&self.leading) {
+            let given = &index.declared_columns()[usize::from(self.implied.is_some())..];
+            for (column, value) in given.iter().zip(&self.leading) {
                 column.encode(&mut columns, &key[*value]);
             }
-            Some(Place { columns, region: region.map(|n| key[n].clone()) })
+            Some(Place { columns, region: region.map(|n| key[n].clone()), implied: self.implied.clone() })
         };
         Ok(keys.iter().enumerate().map(place).collect())
     }
