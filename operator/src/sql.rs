@@ -238,6 +238,8 @@ pub async fn make_databases(
         // Who can log in needs nothing.
         let wrong = match server.connect(&login.role, &login.password, MAINTENANCE).await {
             Ok(_) => false,
+            // The server checks CONNECT after the password, and the role need not have it on this database.
+            Err(e) if e.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE) => false,
             Err(e) if e.code().is_some_and(|c| c.code().starts_with("28")) => true,
             Err(e) => return Err(SqlProblem::NotServing(explain(&e))),
         };
