@@ -4,10 +4,15 @@
 //! be rolled back, as in PostgreSQL, at the price of one tombstone for each row.
 
 use crate::catalog_store::editor::undefined_table;
+use crate::compiled::rewrite::draft::Pages;
+use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
+use catalog::descriptor::{ElementState, privilege};
+use catalog::reserved;
+use catalog::rewrite::RewriteStage;
 use catalog::rights::{self, Dependents, Need};
-use catalog::{descriptor::privilege, reserved};
+use datum::Datum;
 use kv::DomicileId;
 use planner::parse::ddl::{Ddl, ObjectName};
 use planner::{CatalogView, Relation, TableRef};
@@ -98,7 +103,37 @@ fn with_children(
     Ok(tables)
 }
 
+/// Whether a job may yet write entries for the rows that the table has now.
+fn is_being_filled(table: &TableRef) -> bool {
+    let table = &table.descriptor;
+    table.rewrite_stage() == Some(RewriteStage::WriteOnly)
+        || table
+            .all_indexes()
+            .any(|index| index.element_state() == ElementState::WriteOnly && !index.name.is_empty())
+        || table.new_primary.as_ref().is_some_and(|new| new.element_state() == ElementState::WriteOnly)
+}
+
+/// Deletes row by row, as DELETE does. That leaves a tombstone also where a job has yet to put the row's entry.
+async fn delete_rows(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
+    let codec = TableCodec::new(table)?;
+    let all = vec![true; codec.columns_len()];
+
+    let mut pages = Pages::of_rows(codec.primary().spans());
+    while let Some(page) = pages.next(txn).await? {
+        for stored in page {
+            let mut row = vec![Datum::Null; all.len()];
+            codec.primary().decode(&stored.key, &stored.value, &all, &mut row)?;
+            codec.delete(txn, &row).await?;
+        }
+    }
+    Ok(())
+}
+
 async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
+    if is_being_filled(table) {
+        Box::pin(delete_rows(txn, table)).await?;
+    }
+
     for index in table.descriptor.all_indexes().chain(table.descriptor.other_indexes()) {
         for domicile in index.domiciles() {
             let mut span = Some(kv::key::index_span(domicile, table.id, index.id));
