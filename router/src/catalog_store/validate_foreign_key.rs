@@ -23,10 +23,7 @@ use txn::{Db, TxnOptions};
 pub async fn run(store: &Arc<KvCatalogStore>, job: &Job, details: &ValidateForeignKey) -> SqlResult<()> {
     finish_rewrites(store, details).await?;
     let Some(link) = link(store.refresh().await?, details)? else { return Ok(()) };
-    if !link.parent.is_point() {
-        let text = format!("the unique index of table \"{}\" is still being built", link.parent.name());
-        return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
-    }
+    must_be_built(&link)?;
     if details.skips_rows {
         return Ok(());
     }
@@ -41,6 +38,19 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job, details: &ValidateForei
         }
     }
     steps::last_step(store, details.table_id, job.id, mark(details.constraint_oid, Rows::Valid)).await
+}
+
+/// Asks for a later attempt while another job adds what the constraint needs. Jobs that routers have adopted run in any order.
+fn must_be_built(link: &Link) -> SqlResult<()> {
+    let columns = &link.child.codec.descriptor().columns;
+    let text = if !link.parent.is_point() {
+        format!("the unique index of table \"{}\" is still being built", link.parent.name())
+    } else if link.child.positions.iter().any(|at| !columns[*at].is_public()) {
+        format!("a column of table \"{}\" is still being added", link.child.name())
+    } else {
+        return Ok(());
+    };
+    Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text))
 }
 
 /// Waits for rewrites of the two tables: the rows that count are those of the shapes that remain.
