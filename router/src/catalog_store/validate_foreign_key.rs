@@ -5,7 +5,7 @@
 
 use super::pass::{self, PageWork, Part};
 use super::store::KvCatalogStore;
-use super::{errands, steps};
+use super::{errands, jobs, steps};
 use crate::compiled::foreign_key::{Link, Links, Scope, verify_rows};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::CatalogStore;
@@ -28,6 +28,7 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job, details: &ValidateForei
         return Ok(());
     }
 
+    end_outdated_pass(store, job, &link).await?;
     errands::everywhere(store, job, link.child.domiciles()).await?;
     let catalog = store.refresh().await?;
     for read in [&link.child.codec.table, &link.parent.codec.table] {
@@ -51,6 +52,24 @@ fn must_be_built(link: &Link) -> SqlResult<()> {
         return Ok(());
     };
     Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text))
+}
+
+/// Gives up an interrupted pass if a table has got another primary index since: that one has no rows at the time of the pass.
+async fn end_outdated_pass(store: &KvCatalogStore, job: &Job, link: &Link) -> SqlResult<()> {
+    if job.read_at.is_zero() {
+        return Ok(());
+    }
+
+    // A catalog that cannot be read any more proves nothing.
+    let past = store.at(job.read_at).await.ok();
+    let is_unchanged = [&link.child.codec.table, &link.parent.codec.table].iter().all(|now| {
+        let then = past.as_ref().and_then(|past| past.table(now.id));
+        then.is_some_and(|then| then.descriptor.primary.id == now.descriptor.primary.id)
+    });
+    if is_unchanged {
+        return Ok(());
+    }
+    jobs::end_pass(&store.db, job.id, job.read_at, None).await
 }
 
 /// Waits for rewrites of the two tables: the rows that count are those of the shapes that remain.
