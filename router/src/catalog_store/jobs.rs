@@ -93,7 +93,15 @@ pub async fn run_to_end(store: Arc<KvCatalogStore>, id: u64) -> SqlResult<()> {
     // In a task of its own: a client that goes away does not stop the job.
     let worker = store.clone();
     let working = tokio::spawn(async move {
-        work(&worker, id).await.unwrap_or_else(|error| {
+        // A job runs those on which it builds, and the claim of a new job does not tell two callers on one router apart.
+        let is_first = worker.working.lock().insert(id);
+        if !is_first {
+            return None;
+        }
+        let worked = work(&worker, id).await;
+        worker.working.lock().remove(&id);
+
+        worked.unwrap_or_else(|error| {
             tracing::warn!(job = id, error = %error.0.message, "a job could not be worked on; it will be adopted");
             None
         })

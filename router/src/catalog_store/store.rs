@@ -86,6 +86,8 @@ pub struct KvCatalogStore {
     moved: Notify,
     /// Somebody has asked this router to pause, resume or cancel a job: its worker, or one who may adopt it, looks at once.
     pub(super) wishes: Notify,
+    /// The jobs for which `jobs::run_to_end` has a worker here.
+    pub(super) working: Mutex<BTreeSet<u64>>,
     desk: Desk,
     pub(super) past: Mutex<Past>,
     me: Weak<KvCatalogStore>,
@@ -133,6 +135,7 @@ impl KvCatalogStore {
             promising: AsyncMutex::new(()),
             moved: Notify::new(),
             wishes: Notify::new(),
+            working: Mutex::default(),
             desk,
             past: Mutex::default(),
             policies: PolicyModules::default(),
