@@ -196,7 +196,10 @@ async fn set_owned_by(
                     format!("column \"{column}\" of relation \"{}\" does not exist", name.name),
                 )
             })?;
-        found.owned_sequence = id;
+        // An identity column goes on drawing from its own sequence.
+        if found.identity == 0 || found.owned_sequence == 0 {
+            found.owned_sequence = id;
+        }
         (s.owned_by_table, s.owned_by_column) = (table_id, found.id);
         edit.put_table(table_id, table).await?;
     }
