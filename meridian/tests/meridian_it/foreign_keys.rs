@@ -17,6 +17,7 @@ async fn children_keep_their_parents() {
     many_rows_take_few_requests(&here).await;
     parents_and_children_are_found_by_their_shard_keys(&here).await;
     a_foreign_key_goes_with_the_unique_constraint_that_failed(&here).await;
+    the_job_finds_an_orphan_that_the_statement_did_not_try(&here).await;
     racing_sessions_leave_no_orphan(&demo, &here).await;
 }
 
@@ -138,6 +139,21 @@ async fn a_foreign_key_goes_with_the_unique_constraint_that_failed(client: &Clie
         "0",
     )
     .await;
+}
+
+async fn the_job_finds_an_orphan_that_the_statement_did_not_try(client: &Client) {
+    run(client, "create table late (id int primary key, account int)").await;
+    run(client, "insert into late select n, 1 from generate_series(1, 1500) n union all select 9999, 77")
+        .await;
+    let add = "alter table late add constraint owed foreign key (account) references account";
+    let validated = "select convalidated from pg_constraint where conname = 'owed'";
+
+    refused(client, add, "23503", "owed").await;
+    assert_eq!(rows(client, validated).await, "");
+
+    run(client, &format!("{add} not valid")).await;
+    refused(client, "alter table late validate constraint owed", "23503", "owed").await;
+    assert_eq!(rows(client, validated).await, "f");
 }
 
 fn is_conflict(error: &tokio_postgres::Error) -> bool {

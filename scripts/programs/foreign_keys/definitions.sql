@@ -17,6 +17,8 @@ alter table house add foreign key (nothing) references far."Town";
 alter table house add constraint house_pkey foreign key (town) references far."Town";
 create temp table tent (town int references far."Town");
 alter table house add foreign key (town) references far."Town";
+begin; alter table house add note text; alter table house add foreign key (town) references far."Town"; commit;
+alter table house add born int default 9 references far."Town";
 alter table house add foreign key (town) references far."Town" not valid;
 alter table house add constraint mail foreign key (zip, state) references far."Town" (zip, state)
   on delete set null (zip) on update cascade deferrable;

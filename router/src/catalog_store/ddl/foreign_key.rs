@@ -2,7 +2,8 @@
 
 use super::keys;
 use crate::catalog_store::editor::Editor;
-use crate::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_table};
+use crate::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_rows, verify_table};
+use crate::compiled::rewrite::draft::Pages;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::descriptor::privilege;
 use catalog::foreign_key::{Action, Timing};
@@ -14,6 +15,9 @@ use std::sync::Arc;
 
 /// Columns of a foreign key at most, as in PostgreSQL.
 const COLUMNS_MAX: usize = 32;
+/// Stored rows that a statement tries before it leaves the rest to the job: by itself, and within a transaction block.
+const TRIED_ROWS_MAX: usize = 1_000;
+const TRIED_IN_BLOCK_ROWS_MAX: usize = 100_000;
 const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
 
 /// Why stored rows are checked.
@@ -264,6 +268,8 @@ pub async fn validate(edit: &mut Editor<'_>, table_id: u32, oid: u32, occasion: 
     let is_checked_now = edit.created.contains(&table_id) && is_complete(&link);
     if is_checked_now {
         verify_table(&scope, &link).await?;
+    } else if can_try_rows(edit, &link)? {
+        try_rows(edit, &scope, &link).await?;
     }
     drop(scope);
 
@@ -294,6 +300,43 @@ pub async fn revalidate(edit: &mut Editor<'_>, table_id: u32, oid: u32) -> SqlRe
     }
     edit.txn.see_own_writes();
     verify_table(&scope, &link).await
+}
+
+/// Whether the rows of both tables have their final values, and may be read from any region.
+fn can_try_rows(edit: &Editor<'_>, link: &Link) -> SqlResult<bool> {
+    let is_plain = |table: &TableDescriptor| {
+        let has_residency =
+            crate::policy::uses(table).any(|(_, used)| used.purpose == crate::policy::Purpose::Region);
+        table.rewrite.is_none() && table.filling_column().is_none() && !has_residency
+    };
+    let are_plain = is_plain(link.child.codec.descriptor()) && is_plain(link.parent.codec.descriptor());
+    Ok(are_plain && link.parent.is_point() && !edit.database()?.restricted)
+}
+
+/// Checks the first stored rows, so that an orphan among them fails the statement and with it the whole transaction. Only the
+/// job's pass is a proof, since others go on writing.
+async fn try_rows(edit: &Editor<'_>, scope: &Scope, link: &Arc<Link>) -> SqlResult<()> {
+    // A read by the transaction itself conflicts with every writer of the table, but only that one sees its own writes.
+    let has_written = [&link.child, &link.parent]
+        .iter()
+        .any(|end| end.codec.primary().spans().any(|span| edit.txn.may_have_written(&span)));
+    let scope =
+        Scope { txn: if has_written { edit.txn.clone() } else { edit.outside_reader() }, ..scope.clone() };
+
+    let mut left = if edit.session.in_block { TRIED_IN_BLOCK_ROWS_MAX } else { TRIED_ROWS_MAX };
+    for (domicile, span) in
+        link.child.domiciles().into_iter().zip(link.child.codec.primary().spans().collect::<Vec<_>>())
+    {
+        let mut pages = Pages::of_rows(std::iter::once(span));
+        while left > 0
+            && let Some(page) = pages.next(&scope.txn).await?
+        {
+            let rows: Vec<_> = page.into_iter().take(left).map(|row| (row.key, row.value)).collect();
+            left -= rows.len();
+            verify_rows(&scope, link, domicile, &rows).await?;
+        }
+    }
+    Ok(())
 }
 
 /// ALTER CONSTRAINT.

@@ -117,7 +117,11 @@ impl Changes {
                 keys.push(parent.key_of(old).chain(handed_down))?;
             }
         }
-        self.note_written(new, |link| differs(&link.child, old, new))
+
+        // A validation goes region by region, and would miss an orphan that moves meanwhile.
+        let moves =
+            |link: &Link| link.child.index().region().is_some_and(|at| old[at].label() != new[at].label());
+        self.note_written(new, |link| differs(&link.child, old, new) || link.key.not_valid && moves(link))
     }
 
     /// As `updated`, for a row that an action of `cause` has written. It needs a parent also if its key is as it was: the default
