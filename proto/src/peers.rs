@@ -33,7 +33,7 @@ impl Peers {
             wire_version: kv::WIRE_VERSION,
             cluster_id,
             store_id: store.0,
-            version: "0.2.0".to_owned(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
         };
         Arc::new(Peers {
             dialer,

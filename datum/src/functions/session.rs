@@ -13,7 +13,7 @@ use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId as T};
 pub const SERVER_VERSION: &str = "15.8";
 
 fn version() -> String {
-    format!("PostgreSQL {SERVER_VERSION} (Meridian 0.2.0)")
+    format!("PostgreSQL {SERVER_VERSION} (Meridian {})", env!("CARGO_PKG_VERSION"))
 }
 
 /// Hands the call to the session.
