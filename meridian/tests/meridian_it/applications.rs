@@ -19,6 +19,7 @@ async fn drivers_get_what_they_expect_of_postgres() {
     subnets_are_read_from_an_index(&client).await;
     binary_copy_needs_no_trailer(&client).await;
     parameters_resolve_and_are_checked(&client).await;
+    an_argument_that_draws_from_a_sequence_keeps_earlier_writes(&client).await;
     the_session_knows_its_connection(&client).await;
 }
 
@@ -71,6 +72,17 @@ async fn parameters_resolve_and_are_checked(client: &Client) {
 
     let error = client.query("select $1::text", &[&InTextFormat("a\0b")]).await.expect_err("a NUL");
     assert_eq!(error.code(), Some(&SqlState::CHARACTER_NOT_IN_REPERTOIRE));
+}
+
+async fn an_argument_that_draws_from_a_sequence_keeps_earlier_writes(client: &Client) {
+    run(client, "create table drawn (n bigint primary key)").await;
+    run(client, "create sequence draws").await;
+    run(client, "prepare draw (bigint) as insert into drawn values ($1)").await;
+
+    for statement in ["begin", "insert into drawn values (0)", "execute draw (nextval('draws'))", "commit"] {
+        run(client, statement).await;
+    }
+    assert_eq!(rows(client, "select count(*) from drawn").await, "2");
 }
 
 async fn the_session_knows_its_connection(client: &Client) {

@@ -190,6 +190,15 @@ impl Session {
         }
     }
 
+    /// Marks the point to which another attempt returns. What the transaction has read and written before it stays.
+    fn begin_statement(&mut self) {
+        let Some(txn) = &self.txn.txn else { return };
+        if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint()) {
+            txn.release(earlier);
+        }
+        txn.begin_statement();
+    }
+
     /// Takes back what an attempt wrote that ended for want of something outside of the database.
     fn take_back_statement(&mut self) -> SqlResult<()> {
         if let (Some(txn), Some(savepoint)) = (&self.txn.txn, self.txn.statement_start) {
@@ -253,9 +262,7 @@ impl Session {
             return Err(failed_block());
         }
         // From here on a restart forgets what was read since: that must not be what earlier statements have read.
-        if let Some(txn) = &self.txn.txn {
-            txn.begin_statement();
-        }
+        self.begin_statement();
         let time = self.time_of(&bound.prepared)?;
         let (catalog, compiled, was_planned) = self.planned(&bound.prepared, time).await?;
         let ctx = self.eval_context();
@@ -400,10 +407,7 @@ impl Session {
         if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
             txn.allow_weak_locks();
         }
-        if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint()) {
-            txn.release(earlier);
-        }
-        txn.begin_statement();
+        self.begin_statement();
         let query = QueryContext {
             params: bound.params.clone(),
             eval: ctx.clone(),
