@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim test-root test-upgrade test-apps accept e2e generate bench bench-policies fmt lint clean
+.PHONY: help demo bin/meridian test sim test-root test-upgrade test-apps accept e2e generate bench bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -50,7 +50,6 @@ bench-policies: ## what a shard key by a policy module costs, against the same t
 	@$(CARGO) build --release --workspace --bin meridian
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-policies.sh $(ARGS)
 
-.PHONY: bench-foreign-keys
 bench-foreign-keys: ## what foreign keys cost an insert, and a cascade over 100,000 children; release build
 	@$(CARGO) build --release --workspace --bin meridian
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-foreign-keys.sh $(ARGS)
