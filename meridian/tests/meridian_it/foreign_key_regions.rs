@@ -2,11 +2,13 @@
 
 use super::demo::Demo;
 use super::sql::{refused, rows, run};
+use std::time::Duration;
 use tokio_postgres::Client;
 use workload::postgres::connect;
 
-/// A replica of a GLOBAL table that lags, as on a busy machine, sends its readers to the leaseholder.
+/// Readers of a GLOBAL table go to the leaseholder until their region has got its replica, and while that one lags.
 const ATTEMPTS_MAX: usize = 300;
+const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(200);
 const BY_ROW: &str = "locality regional by row";
 const COUNTS: &str = "select (select count(*) from users), (select count(*) from orders)";
 
@@ -53,6 +55,7 @@ async fn stays_at_home(client: &Client, sql: &str) {
         if matches!(&regions[..], [only] if only.ends_with("local")) {
             return;
         }
+        tokio::time::sleep(BETWEEN_ATTEMPTS).await;
     }
     panic!("{sql} asks {regions:?}");
 }
