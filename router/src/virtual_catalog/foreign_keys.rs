@@ -2,7 +2,7 @@
 
 use super::definition::{Rows, attnum, count, int2s, oids, row};
 use super::relations::{PG_CLASS, PG_CONSTRAINT};
-use super::{information_schema, names, relations};
+use super::{information_schema, names, plain_dump, relations};
 use crate::seam::SessionCatalog;
 use catalog::foreign_key::{Action, Timing};
 use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
@@ -39,7 +39,9 @@ fn references(catalog: &SessionCatalog) -> impl Iterator<Item = Reference<'_>> {
 
 /// `pg_get_constraintdef`.
 pub fn definition_by_oid(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    relations::tables(catalog).find_map(|(_, child)| definition(catalog, child, child.foreign_key(oid)?))
+    relations::tables(catalog).find_map(|(_, child)| {
+        definition(catalog, child, &plain_dump::foreign_key(catalog, child.foreign_key(oid)?))
+    })
 }
 
 pub fn definition(catalog: &SessionCatalog, child: &TableDescriptor, key: &ForeignKey) -> Option<String> {

@@ -6,7 +6,7 @@
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy;
 use crate::seam::SessionCatalog;
-use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor};
+use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, ForeignKey, TableDescriptor};
 use datum::functions::string_any::{quote_ident, quote_literal};
 use std::sync::Arc;
 
@@ -80,6 +80,26 @@ pub fn shown(catalog: &Arc<SessionCatalog>) -> Arc<SessionCatalog> {
         ));
     }
     Arc::new(SessionCatalog { snapshot: Arc::new(snapshot), ..(**catalog).clone() })
+}
+
+/// A foreign key as the session's dump writes it. Only a REGIONAL BY ROW table can be referenced by its region beside a unique key,
+/// so that pair of columns is left out.
+pub fn foreign_key(catalog: &SessionCatalog, key: &ForeignKey) -> ForeignKey {
+    let mut plain = key.clone();
+    let Some(parent) = catalog.snapshot.table(key.parent_id).map(|table| table.descriptor) else {
+        return plain;
+    };
+
+    let ids = &key.parent_column_ids;
+    if let Some(at) = ids.iter().position(|id| *id == parent.primary.region_column_id)
+        && parent.key_indexes(ids).all(|index| index.columns.len() < ids.len())
+        && is_on(catalog)
+    {
+        plain.parent_column_ids.remove(at);
+        let own = plain.column_ids.remove(at);
+        plain.delete_set_column_ids.retain(|id| *id != own);
+    }
+    plain
 }
 
 fn plain_column(
