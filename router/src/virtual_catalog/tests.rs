@@ -341,7 +341,12 @@ async fn the_standard_views_tell_types_and_constraints() {
 /// Every function that datum hands to the session is either answered here or known to be the session's own.
 #[test]
 fn functions_over_the_catalog_are_answered() {
-    const OTHERS: [&str; 12] = [
+    const OTHERS: [&str; 17] = [
+        "inet_client_addr",
+        "inet_client_port",
+        "inet_server_addr",
+        "inet_server_port",
+        "next_identity",
         "current_query",
         "pg_cancel_backend",
         "pg_conf_load_time",
