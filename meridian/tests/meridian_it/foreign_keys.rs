@@ -18,6 +18,7 @@ async fn children_keep_their_parents() {
     parents_and_children_are_found_by_their_shard_keys(&here).await;
     a_foreign_key_goes_with_the_unique_constraint_that_failed(&here).await;
     the_job_finds_an_orphan_that_the_statement_did_not_try(&here).await;
+    a_dump_is_restored_in_one_transaction(&here).await;
     racing_sessions_leave_no_orphan(&demo, &here).await;
 }
 
@@ -154,6 +155,22 @@ async fn the_job_finds_an_orphan_that_the_statement_did_not_try(client: &Client)
     run(client, &format!("{add} not valid")).await;
     refused(client, "alter table late validate constraint owed", "23503", "owed").await;
     assert_eq!(rows(client, validated).await, "f");
+}
+
+async fn a_dump_is_restored_in_one_transaction(client: &Client) {
+    let dump = "begin;
+        create table restored (id int not null, code int, boss int);
+        insert into restored values (1, 10, null), (2, 20, 1);
+        alter table restored add primary key (id);
+        alter table restored add unique (code);
+        create index on restored (boss);
+        alter table restored add foreign key (boss) references restored;
+        commit";
+    run(client, dump).await;
+
+    assert_eq!(rows(client, "select code from restored where boss = 1").await, "20");
+    refused(client, "insert into restored values (2, 30, 1)", "23505", "restored_pkey").await;
+    refused(client, "delete from restored where code = 10", "23503", "restored_boss_fkey").await;
 }
 
 fn is_conflict(error: &tokio_postgres::Error) -> bool {

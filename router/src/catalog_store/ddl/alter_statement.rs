@@ -135,6 +135,15 @@ async fn needs_rewrite(
             position(table, name).is_ok_and(|at| keys().any(|key| key.holds_column(table.columns[at].id)))
         }
         AlterTable::AddConstraint(TableConstraint::UsingIndex { primary, .. }) => *primary,
+        // A job would keep the transaction that made and filled the table from adding indexes to it.
+        AlterTable::AddConstraint(TableConstraint::PrimaryKey { columns, .. })
+            if edit.created.contains(&id)
+                && table.primary.partitions.is_empty()
+                && edit.snapshot().cluster_version.allows(Feature::AlterColumnType) =>
+        {
+            let has_rows = !index::is_unfilled(edit, table, id).await?;
+            has_rows || columns.iter().any(is_new_column)
+        }
         // Until an upgrade is finished, the check gets a job of its own after that of its column.
         AlterTable::AddConstraint(TableConstraint::Check { .. })
             if !edit.snapshot().cluster_version.allows(Feature::AlterColumnType) =>
