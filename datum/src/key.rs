@@ -20,8 +20,8 @@
 //! pins them.
 
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
+use core::net::IpAddr;
 use num_bigint::{BigInt, BigUint, Sign};
-use std::net::IpAddr;
 use std::sync::Arc;
 
 const VALUE: u8 = 0x01;

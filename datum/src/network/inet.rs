@@ -3,8 +3,8 @@
 //! Both inet and cidr hold an `Inet`. A cidr has no bit set to the right of its mask.
 
 use crate::{DatumError, TypeId};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::cmp::Ordering;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The numbers of the address families in PostgreSQL's binary format.
 const WIRE_IPV4: u8 = 2;

@@ -2,8 +2,8 @@
 
 use super::Inet;
 use crate::DatumError;
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 pub(crate) fn parse_inet(text: &str) -> Result<Inet, DatumError> {
     parse(text, ipv4_host).ok_or_else(|| DatumError::invalid_text("inet", text))

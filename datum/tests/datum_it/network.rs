@@ -1,8 +1,8 @@
 //! Network addresses as bytes: keys, stored values, and what a client may send.
 
+use core::net::IpAddr;
 use datum::{Datum, EvalContext, Inet, TypeId, binary_format, compare, key, text_format, value_format};
 use proptest::prelude::*;
-use std::net::IpAddr;
 
 fn key_of(value: &Datum) -> Vec<u8> {
     let mut out = Vec::new();
