@@ -17,6 +17,7 @@ async fn sessions_of_another_router_follow() {
     let here = connect(&demo.urls[0]).await.expect("a connection");
     let there = connect(&demo.urls[1]).await.expect("a connection to another router");
     a_table_is_made_anew(&here, &there).await;
+    a_block_builds_on_what_was_just_made_elsewhere(&here, &there).await;
     a_prepared_statement_keeps_its_columns(&here, &there).await;
     a_long_reader_meets_a_new_index(&here, &there).await;
     a_block_that_only_reads_outlives_a_schema_change(&here, &there).await;
@@ -37,6 +38,15 @@ async fn a_table_is_made_anew(here: &Client, there: &Client) {
         1,
         "nothing went into the table that is gone"
     );
+}
+
+async fn a_block_builds_on_what_was_just_made_elsewhere(here: &Client, there: &Client) {
+    for n in 0..5 {
+        run(here, &format!("create policy module fresh{n} from builtin 'hash-buckets'")).await;
+        let made = format!("create table spread{n} (id int primary key) shard by fresh{n}(id)");
+        run(there, &format!("{made}; insert into spread{n} values (1)")).await;
+        assert_eq!(number(there, &format!("select count(*) from spread{n} where id = 1")).await, 1);
+    }
 }
 
 async fn a_prepared_statement_keeps_its_columns(here: &Client, there: &Client) {

@@ -383,11 +383,17 @@ impl CatalogStore for KvCatalogStore {
         txn: &Transaction,
         base: &Arc<CatalogSnapshot>,
     ) -> SqlResult<Arc<CatalogSnapshot>> {
-        let ids =
-            self.state.lock().touched.get(&txn.id()).map(|t| t.edits.touched.clone()).unwrap_or_default();
+        let edits =
+            self.state.lock().touched.get(&txn.id()).map(|t| (t.edits.touched.clone(), t.edits.version));
+        let (ids, version) = edits.unwrap_or_default();
         if ids.is_empty() {
             return Ok(base.clone());
         }
+
+        // The edits build on the newest catalog, and may name what another router has made a moment ago.
+        let base =
+            &if base.version + 1 < version { self.refresh_to(version - 1).await? } else { base.clone() };
+
         // What the statement before has written becomes visible with the next one.
         txn.begin_statement();
         let snapshot = editor::overlay(txn, base, ids).await?;
