@@ -110,6 +110,14 @@ async fn parents_are_found_at_home_and_children_are_changed_in_their_region() {
         ("23514", Some("users_plan_check"), None)
     );
 
+    // A task prints dates as its session does.
+    let dated = r#"create table stamps (plan int references plans on update cascade, day date, check (day::text = '02.01.2020'))
+        locality regional by table in "us-east""#;
+    run(&eu, &format!("set datestyle = german; {dated}")).await;
+    run(&eu, "insert into plans values (50); insert into stamps values (50, '2020-01-02')").await;
+    run(&eu, "update plans set id = 51 where id = 50").await;
+    assert_eq!(rows(&eu, "delete from stamps returning plan").await, "51");
+
     // A task goes by the catalog of its transaction.
     let made = r#"begin;
         create table notes (plan int references plans on delete set null) locality regional by table in "us-east";

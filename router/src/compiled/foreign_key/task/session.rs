@@ -1,6 +1,8 @@
 //! What a task knows of the client's session, for the defaults and checks of the rows that it updates.
 
+use crate::compiled::rewrite::settings;
 use catalog::TableDescriptor;
+use catalog::rewrite::StepSettings;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError, EnumTypes, EvalContext};
 use std::collections::BTreeMap;
@@ -8,12 +10,8 @@ use std::sync::Arc;
 
 #[derive(Clone, prost::Message)]
 pub struct TaskSession {
-    #[prost(string, tag = "1")]
-    time_zone: String,
-    #[prost(int64, tag = "2")]
-    transaction_micros: i64,
-    #[prost(int64, tag = "3")]
-    statement_micros: i64,
+    #[prost(message, required, tag = "1")]
+    context: StepSettings,
     #[prost(int64, tag = "4")]
     clock_micros: i64,
     #[prost(string, tag = "5")]
@@ -35,13 +33,8 @@ pub struct TaskSession {
 
 impl TaskSession {
     pub fn of(ctx: &EvalContext, table: &TableDescriptor) -> TaskSession {
-        let times = TaskSession {
-            time_zone: ctx.time_zone.to_string(),
-            transaction_micros: ctx.transaction_micros,
-            statement_micros: ctx.statement_micros,
-            ..Default::default()
-        };
-        let Some(session) = &ctx.session else { return times };
+        let bare = TaskSession { context: settings::capture(ctx), ..Default::default() };
+        let Some(session) = &ctx.session else { return bare };
 
         let defaults = table.columns.iter().filter_map(|column| column.default_sql.as_ref());
         let pieces =
@@ -55,19 +48,13 @@ impl TaskSession {
             gateway_region: session.gateway_region(),
             backend_pid: session.backend_pid(),
             settings: pieces.filter_map(|name| Some((name.to_owned(), session.setting(name)?))).collect(),
-            ..times
+            ..bare
         }
     }
 
     pub fn into_context(self, enums: EnumTypes) -> EvalContext {
-        EvalContext {
-            time_zone: self.time_zone.as_str().into(),
-            transaction_micros: self.transaction_micros,
-            statement_micros: self.statement_micros,
-            enums,
-            session: Some(Arc::new(self)),
-            ..EvalContext::default()
-        }
+        let restored = settings::restore(&self.context, enums);
+        EvalContext { session: Some(Arc::new(self)), entropy: None, ..restored }
     }
 }
 
