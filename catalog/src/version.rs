@@ -106,8 +106,9 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
 impl ClusterVersion {
     pub const V0_1: ClusterVersion = ClusterVersion { major: 0, minor: 1 };
     pub const V0_2: ClusterVersion = ClusterVersion { major: 0, minor: 2 };
+    pub const V0_3: ClusterVersion = ClusterVersion { major: 0, minor: 3 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_2;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_3;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {

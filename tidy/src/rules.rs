@@ -10,6 +10,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("proto", &["kv"]),
     ("txn", &["kv", "proto"]),
     ("cell", &["kv", "proto", "txn"]),
+    ("control", &["kv", "catalog", "proto", "txn", "cell"]),
     ("wasm-policies/host", &[]),
     ("wasm-policies/sdk", &[]),
     ("wasm-policies/policies", &["wasm-policies/sdk"]),
@@ -28,6 +29,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "proto",
             "txn",
             "cell",
+            "control",
             "wasm-policies/host",
             "router",
             "crds",
@@ -36,13 +38,13 @@ pub const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("workload", &[]),
-    ("sim", &["kv", "proto", "txn", "cell", "workload"]),
+    ("sim", &["kv", "proto", "txn", "cell", "control", "workload"]),
     ("e2e-kind", &["crds", "workload"]),
     ("tidy", &[]),
 ];
 
 /// These build without what is heavy, so that an edit there is checked in seconds.
-pub const LIGHT: &[&str] = &["kv", "txn", "cell", "sim", "planner", "datum", "catalog"];
+pub const LIGHT: &[&str] = &["kv", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
 /// What a light crate must not pull in, by the start of the package's name.
 pub const HEAVY: &[&str] = &["datafusion", "arrow", "kube", "wasmtime", "pgwire"];
 

@@ -1,0 +1,1 @@
+//! The control plane: which cells belong to the cluster, and where its ranges lie.
