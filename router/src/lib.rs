@@ -21,6 +21,7 @@ pub mod copy;
 pub mod error;
 pub mod metrics;
 pub mod policy;
+pub mod rights;
 pub mod seam;
 pub mod sequence;
 pub mod server;

@@ -11,6 +11,7 @@
 //! ```
 
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::rights::{Allowed, SequenceId};
 use catalog::{SequenceDescriptor, reserved};
 use datum::DatumError;
 use kv::{Bytes, Key, Timestamp};
@@ -81,7 +82,8 @@ pub struct Sequences {
 impl Sequences {
     /// # Errors
     /// `SequenceEmpty`: `fetch` first.
-    pub fn nextval(&mut self, id: u32) -> Result<i64, DatumError> {
+    pub fn nextval(&mut self, sequence: Allowed<SequenceId>) -> Result<i64, DatumError> {
+        let id = sequence.id;
         let blocks = self.blocks.get_mut(&id).ok_or(DatumError::SequenceEmpty(id))?;
         while blocks.front().is_some_and(|b| b.left == 0) {
             blocks.pop_front();
@@ -104,7 +106,8 @@ impl Sequences {
     }
     /// # Errors
     /// 55000 before the first `nextval`.
-    pub fn currval(&self, id: u32, name: &str) -> Result<i64, DatumError> {
+    pub fn currval(&self, sequence: Allowed<SequenceId>, name: &str) -> Result<i64, DatumError> {
+        let id = sequence.id;
         self.current.get(&id).copied().ok_or_else(|| {
             DatumError::ObjectNotInPrerequisiteState(format!(
                 "currval of sequence \"{name}\" is not yet defined in this session"
@@ -128,7 +131,13 @@ impl Sequences {
     ///
     /// # Errors
     /// `SequenceEmpty`: `fetch`, then evaluate again.
-    pub fn setval(&mut self, id: u32, value: i64, called: bool) -> Result<i64, DatumError> {
+    pub fn setval(
+        &mut self,
+        sequence: Allowed<SequenceId>,
+        value: i64,
+        called: bool,
+    ) -> Result<i64, DatumError> {
+        let id = sequence.id;
         if !self.set.contains(&(id, value, called)) {
             self.to_set = Some((id, value, called));
             return Err(DatumError::SequenceEmpty(id));
@@ -277,34 +286,38 @@ pub async fn fetch(
 mod tests {
     use super::*;
 
+    fn seven() -> Allowed<SequenceId> {
+        Allowed::for_test(SequenceId { id: 7 })
+    }
+
     #[test]
     fn a_statement_that_is_tried_again_gets_its_values_back() {
         let mut s = Sequences::default();
-        assert_eq!(s.nextval(7), Err(DatumError::SequenceEmpty(7)));
+        assert_eq!(s.nextval(seven()), Err(DatumError::SequenceEmpty(7)));
         s.blocks.entry(7).or_default().push_back(Block { next: 1, left: 2, increment: 1 });
-        assert_eq!(s.nextval(7), Ok(1));
-        assert_eq!(s.nextval(7), Ok(2));
-        assert!(s.nextval(7).is_err());
+        assert_eq!(s.nextval(seven()), Ok(1));
+        assert_eq!(s.nextval(seven()), Ok(2));
+        assert!(s.nextval(seven()).is_err());
         s.blocks.entry(7).or_default().push_back(Block { next: 3, left: 4, increment: 1 });
         s.give_back();
-        assert_eq!((1..=5).map(|_| s.nextval(7).unwrap()).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
+        assert_eq!((1..=5).map(|_| s.nextval(seven()).unwrap()).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
         assert_eq!(s.lastval(), Ok(5));
         s.end_statement();
         s.give_back();
-        assert_eq!(s.nextval(7), Ok(6));
+        assert_eq!(s.nextval(seven()), Ok(6));
     }
 
     #[test]
     fn setval_is_asked_for_and_then_done() {
         let mut s = Sequences::default();
-        assert!(s.setval(7, 42, true).is_err());
+        assert!(s.setval(seven(), 42, true).is_err());
         assert_eq!(s.to_set, Some((7, 42, true)));
         s.set.insert((7, 42, true));
-        assert_eq!(s.setval(7, 42, true), Ok(42));
-        assert_eq!(s.currval(7, "s"), Ok(42));
-        assert_eq!(s.setval(7, 42, true), Ok(42), "evaluated again in the same statement");
+        assert_eq!(s.setval(seven(), 42, true), Ok(42));
+        assert_eq!(s.currval(seven(), "s"), Ok(42));
+        assert_eq!(s.setval(seven(), 42, true), Ok(42), "evaluated again in the same statement");
         s.end_statement();
-        assert!(s.setval(7, 42, true).is_err(), "the next statement sets anew");
+        assert!(s.setval(seven(), 42, true).is_err(), "the next statement sets anew");
     }
 
     #[test]

@@ -202,12 +202,12 @@ pub(super) fn begins_anew() -> SqlError {
 
 /// A job while it goes on with its pass over what rows were at `read_at`: not if it is taken back, unless rows go back, or has begun anew.
 pub(super) async fn in_pass(db: &Db, id: u64, read_at: Timestamp) -> SqlResult<Option<Job>> {
-    let goes_on = |job: &Job| match (state_of(job), &job.details) {
-        (JobState::Running, _) => true,
-        (
-            JobState::CancelRequested | JobState::Reverting,
-            Some(JobDetails::PlaceRows(_) | JobDetails::ReplaceModule(_) | JobDetails::ChangeRegion(_)),
-        ) => true,
+    let goes_on = |job: &Job| match state_of(job) {
+        JobState::Running => true,
+        JobState::CancelRequested | JobState::Reverting => matches!(
+            job.details,
+            Some(JobDetails::PlaceRows(_) | JobDetails::ReplaceModule(_) | JobDetails::ChangeRegion(_))
+        ),
         _ => false,
     };
     Ok(read(db, id).await?.filter(|job| job.read_at == read_at && goes_on(job)))

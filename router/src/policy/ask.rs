@@ -259,7 +259,7 @@ fn verdicts(
     module: &PolicyModule,
     rows: &[&[Datum]],
 ) -> Result<Vec<Datum>, DatumError> {
-    let text = |region: Result<Datum, String>| region.unwrap_or_else(|why| Datum::text(&format!("!{why}")));
+    let text = |region: Result<Datum, String>| region.unwrap_or_else(|why| Datum::text(format!("!{why}")));
     Ok(place(catalog, module, rows)?.into_iter().map(text).collect())
 }
 

@@ -327,10 +327,7 @@ impl Session {
             }
         };
         let catalog = self.shared.catalog();
-        // FETCH can read the portal of a query, so Bind asks as DECLARE does.
-        if matches!(compiled.plan.kind, PlanKind::Query(_)) {
-            self.check_access(&compiled.plan, &catalog)?;
-        }
+        let compiled = catalog.allow(compiled)?;
 
         let types = &compiled.plan.parameters;
         if bind.params_len() != types.len() {
@@ -445,7 +442,7 @@ impl Session {
         let inner = match command.as_ref() {
             Command::Execute { name, .. } => self.find_prepared(name)?,
             Command::Fetch { name, is_move: false, .. } => match self.portals.get(name) {
-                Some(cursor) => return Ok(cursor.compiled.clone()),
+                Some(cursor) => return Ok(Arc::clone(&*cursor.compiled)),
                 None => return Ok(compiled.clone()),
             },
             _ => return Ok(compiled.clone()),

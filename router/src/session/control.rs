@@ -7,6 +7,7 @@ use super::transaction::Block;
 use super::{Session, identity, planning};
 use crate::compiled::Compiled;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::rights::Allowed;
 use crate::seam::SessionCatalog;
 use crate::virtual_catalog::create_statements;
 use crate::wire::Wire;
@@ -87,7 +88,7 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         command: &Command,
         bound: &Bound,
-        compiled: &Arc<Compiled>,
+        compiled: &Allowed<Arc<Compiled>>,
         mode: Mode,
     ) -> SqlResult<Option<String>> {
         match command {

@@ -9,6 +9,7 @@ use crate::compiled::table::TableCodec;
 use crate::compiled::{Compiled, CompiledKind, Reader};
 use crate::copy::{Decoder, Encoder, Record};
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
+use crate::rights::Allowed;
 use crate::seam::SessionCatalog;
 use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, backend};
 use bytes::Bytes;
@@ -34,7 +35,7 @@ impl Session {
     pub(super) async fn copy_from(
         &mut self,
         wire: &mut Wire,
-        compiled: &Arc<Compiled>,
+        compiled: &Allowed<Arc<Compiled>>,
         catalog: &Arc<SessionCatalog>,
         ctx: &EvalContext,
         mode: Mode,
@@ -111,7 +112,7 @@ impl Session {
     pub(super) async fn copy_to(
         &mut self,
         wire: &mut Wire,
-        compiled: &Arc<Compiled>,
+        compiled: &Allowed<Arc<Compiled>>,
         reader: &Reader,
         bound: &Bound,
         catalog: &Arc<SessionCatalog>,

@@ -55,7 +55,7 @@ impl Session {
     ) -> SqlResult<String> {
         let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
         let plan = planning::plan(&create.query, &declared, catalog)?;
-        self.check_access(&plan, catalog)?;
+        catalog.may_run(&plan)?;
         if create.column_names.len() > plan.columns.len() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified"));
         }

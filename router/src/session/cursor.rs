@@ -76,7 +76,7 @@ impl Session {
         // What is wrong with the query is said now.
         let prepared = Prepared::new(Arc::new(query.clone()), declared);
         let (compiled, _) = prepared.plan(self.plan_key(catalog), catalog)?;
-        self.check_access(&compiled.plan, catalog)?;
+        let compiled = catalog.allow(compiled)?;
         self.use_catalog(&catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
         self.transaction();

@@ -3,6 +3,7 @@
 use super::source::Source;
 use crate::compiled::Compiled;
 use crate::error::{SqlError, SqlResult};
+use crate::rights::Allowed;
 use crate::seam::SessionCatalog;
 use crate::wire::backend::Field;
 use crate::wire::row::RowWriter;
@@ -122,7 +123,7 @@ pub struct Portal {
     pub prepared: Arc<Prepared>,
     /// The role and search path of DECLARE or Bind, and the plan that was made with them.
     pub catalog: Arc<SessionCatalog>,
-    pub compiled: Arc<Compiled>,
+    pub compiled: Allowed<Arc<Compiled>>,
     pub params: Arc<[Datum]>,
     pub formats: Vec<i16>,
     pub state: PortalState,
@@ -149,7 +150,7 @@ impl Portal {
         if compiled.fields != self.compiled.fields {
             return Err(SqlError::unsupported("cached plan must not change result type"));
         }
-        self.compiled = compiled;
+        self.compiled = self.catalog.allow(compiled)?;
         Ok(())
     }
 
@@ -174,7 +175,7 @@ pub enum PortalState {
 /// The rest of a portal's rows.
 pub struct Suspended {
     /// The plan that produces the rows.
-    pub compiled: Arc<Compiled>,
+    pub compiled: Allowed<Arc<Compiled>>,
     pub source: Source,
     pub writer: RowWriter,
     /// Rows of the last batch that were not wanted yet, in reverse.

@@ -9,6 +9,7 @@ use crate::compiled::modify::{Progress, WriteContext};
 use crate::compiled::pipeline::Cursor;
 use crate::compiled::{Compiled, CompiledKind, Reader};
 use crate::error::{Retry, Severity, SqlError, SqlResult, SqlState};
+use crate::rights::Allowed;
 use crate::seam::{QueryContext, RowBatch, SessionCatalog};
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, WireError, backend};
@@ -273,7 +274,7 @@ impl Session {
             metrics.plan_cache_misses.inc()
         }
         metrics.statements.with_label_values(&[kind(&compiled.plan), road(&compiled)]).inc();
-        self.check_access(&compiled.plan, &catalog)?;
+        let compiled = catalog.allow(compiled)?;
         if let StatementKind::ExplainResidency(explained) = &bound.prepared.statement.kind {
             self.warn_of_key(&catalog, &explained.table);
         }
@@ -393,7 +394,7 @@ impl Session {
     /// Opens the rows of a query or of a write's source: begins the statement in the transaction, evaluates slots.
     pub(super) async fn open(
         &mut self,
-        compiled: &Arc<Compiled>,
+        compiled: &Allowed<Arc<Compiled>>,
         rel: &Rel,
         reader: &Reader,
         bound: &Bound,
@@ -401,7 +402,6 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> SqlResult<Source> {
-        self.check_access(&compiled.plan, catalog)?;
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.transaction();
         if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
@@ -436,7 +436,7 @@ impl Session {
     async fn give_rows(
         &mut self,
         wire: &mut Wire,
-        compiled: &Arc<Compiled>,
+        compiled: &Allowed<Arc<Compiled>>,
         bound: &Bound,
         mode: Mode,
         ctx: &EvalContext,
@@ -548,16 +548,6 @@ impl Session {
             Some(rel) => Ok(self.services.runner.explain(plan, rel)),
             None => Ok(planner::explain(plan)),
         }
-    }
-
-    /// # Errors
-    /// 42501.
-    pub(super) fn check_access(&self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
-        use planner::plan::AccessObject;
-        plan.access.iter().try_for_each(|access| {
-            let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
-            catalog.need(id, access.privileges)
-        })
     }
 
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {

@@ -6,12 +6,12 @@ use super::identity;
 use super::settings::Settings;
 use crate::compiled::modify::RowIds;
 use crate::error::{SqlResult, SqlState};
+use crate::rights::{Allowed, SequenceId};
 use crate::seam::SessionCatalog;
 use crate::sequence::Sequences;
 use crate::server::{Endpoints, Services};
-use catalog::SequenceDescriptor;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
-use catalog::rights::{self, Need};
+use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use parking_lot::Mutex;
@@ -106,29 +106,22 @@ impl SessionShared {
         }
     }
 
-    /// A sequence of this database on which the role has any of `privileges`. Each call asks, since an argument may be computed.
-    fn sequence(&self, id: u32, privileges: u32) -> Result<Arc<SequenceDescriptor>, DatumError> {
+    /// Allows a function to move a sequence. A read-only transaction may move only temporary sequences.
+    fn may_move(
+        &self,
+        function: &'static str,
+        id: u32,
+        privileges: u32,
+    ) -> Result<Allowed<SequenceId>, DatumError> {
         let catalog = self.catalog();
-        let found = catalog.snapshot.sequence(id).filter(|(_, s)| s.database_id == catalog.database_id);
-        let Some((_, sequence)) = found else {
-            return Err(match self.reg_out(datum::TypeId::REGCLASS.0, id) {
-                Some(name) => DatumError::WrongObjectType(format!("\"{name}\" is not a sequence")),
-                None => DatumError::UndefinedTable(id.to_string()),
-            });
-        };
+        let sequence = catalog.allow_sequence(id, privileges)?;
 
-        catalog.may(Need::Any(rights::Object::sequence(sequence), privileges))?;
-        Ok(sequence.clone())
-    }
-
-    /// As `sequence`, for a function that moves it. A read-only transaction may move only temporary sequences.
-    fn may_move(&self, function: &'static str, id: u32, privileges: u32) -> Result<(), DatumError> {
-        let sequence = self.sequence(id, privileges)?;
-        if self.read_only.load(Ordering::Relaxed) && !self.catalog().snapshot.is_temporary(sequence.schema_id)
-        {
+        let snapshot = &catalog.snapshot;
+        let is_temporary = || snapshot.sequence(id).is_some_and(|(_, s)| snapshot.is_temporary(s.schema_id));
+        if self.read_only.load(Ordering::Relaxed) && !is_temporary() {
             return Err(DatumError::ReadOnlyTransaction(function));
         }
-        Ok(())
+        Ok(sequence)
     }
 
     fn setval(&self, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -136,8 +129,8 @@ impl SessionShared {
             return Ok(Datum::Null);
         };
         let called = args.get(2).and_then(Datum::as_bool).unwrap_or(true);
-        self.may_move("setval", *id, UPDATE)?;
-        self.sequences.lock().setval(*id, value, called).map(Datum::Int8)
+        let sequence = self.may_move("setval", *id, UPDATE)?;
+        self.sequences.lock().setval(sequence, value, called).map(Datum::Int8)
     }
 }
 
@@ -161,17 +154,19 @@ impl SessionInfo for SessionShared {
         self.pid
     }
     fn nextval(&self, sequence: u32) -> Result<i64, DatumError> {
-        self.may_move("nextval", sequence, USAGE | UPDATE)?;
+        let sequence = self.may_move("nextval", sequence, USAGE | UPDATE)?;
         self.sequences.lock().nextval(sequence)
     }
     fn currval(&self, sequence: u32) -> Result<i64, DatumError> {
-        let descriptor = self.sequence(sequence, USAGE | SELECT)?;
-        self.sequences.lock().currval(sequence, &descriptor.name)
+        let catalog = self.catalog();
+        let sequence = catalog.allow_sequence(sequence, USAGE | SELECT)?;
+        let name = catalog.snapshot.sequence(sequence.id).map_or("", |(_, s)| s.name.as_str());
+        self.sequences.lock().currval(sequence, name)
     }
     fn lastval(&self) -> Result<i64, DatumError> {
         let last = self.sequences.lock().last_used();
         if let Some(sequence) = last {
-            self.sequence(sequence, USAGE | SELECT)?;
+            self.catalog().allow_sequence(sequence, USAGE | SELECT)?;
         }
         self.sequences.lock().lastval()
     }
@@ -193,7 +188,9 @@ impl SessionInfo for SessionShared {
         match name {
             "setval" => self.setval(args),
             "next_identity" => match args {
-                [Datum::Oid(id)] => self.sequences.lock().nextval(*id).map(Datum::Int8),
+                [Datum::Oid(id)] => {
+                    self.sequences.lock().nextval(Allowed::of_identity_column(*id)).map(Datum::Int8)
+                }
                 _ => Ok(Datum::Null),
             },
             "pg_sleep" => {

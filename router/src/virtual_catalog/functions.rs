@@ -39,7 +39,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
             let shown = print::expression(arg_text(args, 0), arg_bool(args, 2));
-            Datum::text(catalog.name_types(&shown))
+            Datum::text(catalog.name_types(shown))
         }
         "pg_get_indexdef" => index_definition(catalog, args),
         "pg_get_constraintdef" => text(constraint_definition(catalog, first, arg_bool(args, 1))),

@@ -182,7 +182,6 @@ fn snapshot() -> CatalogSnapshot {
                     grants: to_public(privilege::USAGE),
                     database_id: 100,
                     owner: 10,
-                    ..Default::default()
                 }),
             ),
             Descriptor::new(102, DescriptorKind::Table(account)),
