@@ -15,6 +15,7 @@
 //! route                from spans to ranges and leaseholders, over a CellTransport
 //! recover, deadlock    what whoever meets a lock does
 //! remote               the CellTransport over streams and function calls
+//! watch                tasks that died and waits that last, for the whole process
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
 //! Time is `tokio::time` and the [`Clock`]; randomness is [`Entropy`]; the network is [`CellTransport`].
@@ -44,6 +45,7 @@ pub mod spans;
 mod state;
 mod task;
 mod transaction;
+pub mod watch;
 mod write;
 
 pub use clock::{Clock, PhysicalClock, SystemClock};

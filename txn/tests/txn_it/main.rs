@@ -14,6 +14,7 @@ mod statements;
 mod strengths;
 mod tasks;
 mod travel;
+mod watch;
 
 use faults::Faults;
 use kv::{DomicileId, Key, key};

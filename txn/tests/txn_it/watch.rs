@@ -1,0 +1,41 @@
+//! Watched tasks and waits.
+
+use kv::RangeId;
+use txn::watch::{self, Kind, Stall, Subject, Waits};
+
+fn has_died(task: &str) -> bool {
+    watch::deaths().iter().any(|death| death.task == task)
+}
+
+#[tokio::test]
+async fn only_a_panic_is_a_death() {
+    watch::spawn("returns", async {}).await.unwrap();
+    let aborted = watch::spawn("aborted", std::future::pending::<()>());
+    aborted.abort();
+    assert!(aborted.await.unwrap_err().is_cancelled());
+    assert!(!has_died("returns") && !has_died("aborted"));
+
+    assert!(watch::spawn("task", async { panic!("planted") }).await.is_err_and(|e| e.is_panic()));
+    assert!(watch::thread("thread", || panic!("planted")).unwrap().join().is_err());
+    assert!(has_died("task") && has_died("thread"));
+}
+
+#[test]
+fn overdue_waits_for_one_thing_are_one_stall_until_they_end() {
+    let (waits, kind, subject) = (Waits::default(), Kind::Lease, Subject::Range(RangeId(7)));
+    let first = waits.begin(kind, subject);
+    assert_eq!(waits.look(), []);
+    let second = waits.begin(kind, Subject::Range(RangeId(8)));
+    (1..kind.patience_s()).for_each(|_| assert_eq!(waits.look(), []));
+
+    let stall = Stall { kind, subject, waiters: 1, new_waiters: 1, seconds: kind.patience_s() };
+    assert_eq!(waits.look(), [stall]);
+    second.now_for(subject);
+    assert_eq!(waits.look(), [Stall { waiters: 2, seconds: stall.seconds + 1, ..stall }]);
+
+    drop((first, second));
+    let _in_a_used_slot = waits.begin(kind, subject);
+    assert_eq!(waits.look(), []);
+    assert_eq!(waits.latencies(kind).count, 2);
+    assert_eq!(waits.latencies(Kind::Latch).count, 0);
+}
