@@ -1,6 +1,8 @@
 //! The server half: stores and logs, versions and locks, evaluation, Raft, replicas.
 
+mod panics;
 pub mod seam;
+mod blocking;
 pub mod transport;
 pub mod store;
 pub mod log;

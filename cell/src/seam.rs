@@ -1,5 +1,6 @@
 //! The seams of a cell: state store and log store. The product wires fjall and raft-engine; the simulator wires stores
-//! in memory that lose what was not synced. The state store's seam is synchronous: point reads call it in place.
+//! in memory that lose what was not synced. The state store's seam is synchronous: reads call it in place.
+//! Everything else of it may wait for the disk, and is called through `blocking`.
 
 use bytes::Bytes;
 use kv::{
@@ -61,6 +62,10 @@ pub trait StateStore: StateReader {
     fn used_bytes(&self) -> u64;
     /// What the file system has left; the log store writes to the same one.
     fn room(&self) -> Result<Room, StoreError>;
+    /// What the store is behind with, if it is about to make writers wait.
+    fn backlog(&self) -> Option<String> {
+        None
+    }
 }
 
 /// A log entry: opaque bytes at an index. `cell::raft` puts openraft's log id inside.
@@ -93,8 +98,12 @@ pub type LogDone = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 /// Logs and votes of all groups of one cell, in one place with one sync for many groups.
 pub trait LogStore: Send + Sync {
     /// Queues a change, whole or not at all. Entries and values are readable when `submit` returns; `done` runs when they
-    /// are synced. Waits if far too much is queued.
+    /// are synced. It never waits: callers hold back by `queued_bytes`.
     fn submit(&self, group: RangeId, changes: Vec<LogChange>, done: LogDone);
+    /// Bytes that were submitted and wait for their turn to be written.
+    fn queued_bytes(&self) -> usize {
+        0
+    }
     /// Entries with `start <= index < end` (fewer if they are not there), at most about `bytes_max` bytes but at least one.
     fn read(
         &self,

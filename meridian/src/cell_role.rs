@@ -88,8 +88,9 @@ pub struct Options {
     #[arg(long, default_value_t = 10)]
     drain_timeout: u64,
     /// Room that must be left on the disk: below it writes are refused, and an alarm comes at twice as much
-    #[arg(long, value_name = "MIB", default_value_t = cell::node::DISK_RESERVE_BYTES >> 20)]
-    disk_reserve: u64,
+    /// [default: 512, or a quarter of a disk below 2 GiB]
+    #[arg(long, value_name = "MIB")]
+    disk_reserve: Option<u64>,
     /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows; 0: no such bound
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
@@ -139,11 +140,12 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         Some(listener) => listener.local_addr()?.to_string(),
         None => String::new(),
     };
-    std::fs::create_dir_all(&options.store)
+    cell::store::make_private_directory(&options.store)
         .with_context(|| format!("cannot make --store {}", options.store.display()))?;
     router::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
-    let stores =
-        Stores::open(&options.store, &StoreOptions::within(options.memory / 2), LogOptions::default())?;
+    let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
+    let sizes = StoreOptions::within(options.memory / 2).on_disk_of(disk_bytes);
+    let stores = Stores::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes))?;
     let node = Node::new(
         NodeOptions {
             address: address.clone(),
@@ -152,7 +154,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
             zone: options.zone.clone(),
             join: options.join.clone(),
             max_offset_ms: options.max_offset_ms,
-            disk_reserve_bytes: options.disk_reserve << 20,
+            disk_reserve_bytes: options
+                .disk_reserve
+                .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
             collect_after: Duration::from_secs(options.collect_after),
             split_bytes: options.split_bytes,
         },

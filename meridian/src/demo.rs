@@ -70,7 +70,7 @@ struct Remembered {
 /// # Errors
 /// The directory is in use or damaged, an address is taken, the cluster does not start.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
-    std::fs::create_dir_all(&options.data_dir)
+    cell::store::make_private_directory(&options.data_dir)
         .with_context(|| format!("cannot make the data directory {}", options.data_dir.display()))?;
     let _lock = lock(&options.data_dir)?;
     // Addresses first: a taken port is found before anything is made.

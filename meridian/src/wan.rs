@@ -5,6 +5,7 @@ use parking_lot::Mutex;
 use proto::traffic::{Crossing, Tap, Traffic};
 use std::fs::File;
 use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub fn apply(traffic: &Traffic, round_trip_ms: u64, tap_file: Option<&Path>) -> 
 
 /// Appends each message behind a line `from to class bytes`.
 fn tap(path: &Path) -> anyhow::Result<Tap> {
-    let open = File::options().create(true).append(true).open(path);
+    let open = File::options().create(true).append(true).mode(0o600).open(path);
     let file = Mutex::new(open.with_context(|| format!("cannot write --tap-file {}", path.display()))?);
     Ok(Arc::new(move |c: &Crossing<'_>| {
         let mut record = format!("{} {} {} {}\n", c.from, c.to, c.class.name(), c.bytes.len()).into_bytes();

@@ -271,6 +271,9 @@ impl Cluster {
         if let Some(failure) = self.failure.lock().clone() {
             return Some(failure);
         }
+        if let Some(cause) = self.serving().iter().find_map(|(_, cell)| cell.last_restart_cause()) {
+            return Some(format!("a replica stopped and was started again: {cause}"));
+        }
         let ranges =
             self.serving().into_iter().flat_map(|(s, cell)| cell.ranges().into_iter().map(move |r| (s, r)));
         ranges

@@ -55,6 +55,19 @@ pub(super) fn record_at(reader: &dyn StateReader, record_key: &Key) -> Result<Op
     TxnRecord::decode(value).map(Some).map_err(Evaluator::bad_row)
 }
 
+/// # Panics
+/// If a decision is taken back or a push is forgotten: others have acted on both.
+fn assert_follows(before: &TxnRecord, after: &TxnRecord) {
+    let (from, to) = (before.write_ts, after.write_ts);
+    assert!(to >= from, "a transaction's record goes back from {from} to {to}");
+    if matches!(before.status(), TxnStatus::Committed | TxnStatus::Aborted) {
+        assert_eq!(before.status(), after.status(), "a transaction is decided twice");
+    }
+    if before.status() == TxnStatus::Committed {
+        assert_eq!(from, to, "a commit timestamp changes");
+    }
+}
+
 /// Records in `span` that were last heard of before `before`; at most `rows_max` are looked at. For the pass that finishes and
 /// removes them.
 ///
@@ -91,6 +104,9 @@ impl Evaluator<'_> {
         record_at(&self.workspace, record_key)
     }
     pub(super) fn write_record(&mut self, record_key: &Key, record: &TxnRecord) {
+        if let Ok(Some(before)) = self.read_record(record_key) {
+            assert_follows(&before, record);
+        }
         let at = mvcc::version_key(record_key, Timestamp::ZERO);
         self.workspace.put(Keyspace::Versions, &at, &mvcc::encode_version(Some(&record.encode_to_vec())));
     }

@@ -12,6 +12,7 @@
 pub mod faults;
 pub mod replica;
 pub mod validate;
+mod invariants;
 mod wait;
 mod skipped;
 
@@ -516,6 +517,15 @@ impl Executor {
             Err(KvError::StoreFull(_)) if !adds_data => {}
             other => other?,
         }
+        if adds_data {
+            self.replica.admit_rows()?;
+        }
+
+        let rows_at =
+            (Self::writes_rows(&passage.batch) && !self.faults.write_below_closed()).then_some(write_ts);
+        invariants::above_closed(&*self.replica, &lease, rows_at)
+            .map_err(|why| self.replica.assertion_failed(why))?;
+
         // A task of its own: the latches are held until the fate is known, whatever becomes of the caller.
         let (replica, concurrency) = (self.replica.clone(), self.concurrency.clone());
         let txn = passage.txn.clone();
@@ -524,6 +534,9 @@ impl Executor {
             let fate = replica.propose(&under, Proposal { writes, bytes_delta, collect_below }).await;
             if fate.is_ok() {
                 apply_locks(concurrency.locks(), &locks, txn.as_ref());
+                if let Err(why) = invariants::above_closed(&*replica, &under, rows_at) {
+                    replica.assertion_failed(why);
+                }
             }
             drop(tracked);
             drop(guard);
@@ -543,7 +556,12 @@ impl Executor {
         match fate {
             Ok(Ok(_)) => Ok(Ok(self.reply(passage, replies, write_ts, Some(&lease)))),
             Ok(Err(e)) => Err(e.into()),
-            Err(e) => Err(KvError::Ambiguous(Message::new(format!("the proposal's task ended: {e}")))),
+            Err(e) => {
+                if e.is_panic() {
+                    self.replica.assertion_failed(e.to_string());
+                }
+                Err(KvError::Ambiguous(Message::new(format!("the proposal's task ended: {e}"))))
+            }
         }
     }
 

@@ -88,6 +88,17 @@ pub trait RangeReplica: Send + Sync {
     /// # Errors
     /// `StoreFull` at the disk reserve, `Overloaded` when too many proposals are in flight.
     fn admit_write(&self) -> Result<(), KvError>;
+    /// Whether a write that adds rows is admitted now. Ends of transactions, deletions and the system domicile always are.
+    ///
+    /// # Errors
+    /// `Overloaded` while the disk is behind. The sender backs off and tries again.
+    fn admit_rows(&self) -> Result<(), KvError> {
+        Ok(())
+    }
+    /// Stops the replica by name, and returns the error for the request.
+    fn assertion_failed(&self, what: String) -> KvError {
+        KvError::bug(what)
+    }
     /// Replicates the effect of an evaluation under the lease it was evaluated under, and returns when its fate is known.
     /// The caller holds the latches until then and does not cancel the call.
     async fn propose(&self, lease: &Lease, proposal: Proposal) -> Result<Applied, ProposeError>;

@@ -18,9 +18,11 @@
 
 pub(crate) mod bounds;
 mod group;
+mod fetch;
 mod writer;
 
 use crate::{
+    panics,
     seam::{LogChange, LogDone, LogEntry, LogStore, StoreError},
     store::directory::Directory,
 };
@@ -40,12 +42,11 @@ use std::{
     thread::JoinHandle,
     time::Duration,
 };
+use txn::watch;
 use writer::Item;
 
 /// Format of the directory, of the entries and of the values' names.
 pub const LOG_FORMAT: u32 = 1;
-/// `submit` waits while this much is queued.
-const QUEUE_BYTES_MAX: usize = 64 << 20;
 /// Files that hold nothing of use are looked for after this time.
 const PURGE_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -78,6 +79,14 @@ impl Default for LogOptions {
 }
 
 impl LogOptions {
+    /// Sizes for a disk of `total_bytes`. No file goes before the log has `purge_bytes`, so that must be a small part of the disk.
+    pub fn on_disk_of(total_bytes: u64) -> Self {
+        let large = LogOptions::default();
+        let purge_bytes = (total_bytes / 16).clamp(16 << 20, large.purge_bytes);
+        let file_bytes = (purge_bytes / 4).min(large.file_bytes);
+        LogOptions { purge_bytes, file_bytes, recycle_files: file_bytes == large.file_bytes, ..large }
+    }
+
     /// For several cells in one process that together stay small.
     pub fn small() -> Self {
         LogOptions {
@@ -114,19 +123,19 @@ fn log_error(e: raft_engine::Error) -> StoreError {
 #[derive(Default)]
 struct Queue {
     items: VecDeque<Item>,
-    bytes: usize,
     closing: bool,
 }
 
 struct Inner {
     engine: Engine,
+    id: fetch::EngineId,
     options: LogOptions,
     groups: RwLock<BTreeMap<RangeId, Arc<Mutex<Group>>>>,
     queue: Mutex<Queue>,
     /// Something is queued, or the log closes.
     filled: Condvar,
-    /// The queue was drained.
-    drained: Condvar,
+    /// Bytes of the items in the queue.
+    queued_bytes: AtomicUsize,
     /// Wakes the purging thread when the log closes.
     purge: (Mutex<bool>, Condvar),
     poisoned: Mutex<Option<String>>,
@@ -161,9 +170,6 @@ impl RaftEngineLog {
             enable_log_recycle: options.recycle_files,
             ..Config::default()
         };
-        if !directory.was_clean() {
-            sync_files(&directory.data())?;
-        }
         let engine = Engine::open(config).map_err(log_error)?;
         let mut groups = BTreeMap::new();
         for id in engine.raft_groups() {
@@ -174,19 +180,20 @@ impl RaftEngineLog {
         }
         let inner = Arc::new(Inner {
             engine,
+            id: fetch::EngineId::unused(),
             options,
             groups: RwLock::new(groups),
             queue: Mutex::default(),
             filled: Condvar::new(),
-            drained: Condvar::new(),
+            queued_bytes: AtomicUsize::new(0),
             purge: (Mutex::new(false), Condvar::new()),
             poisoned: Mutex::new(None),
             next_submission: AtomicU64::new(1),
             cached_bytes: AtomicUsize::new(0),
         });
-        let spawn = |name: &str, run: fn(&Inner)| {
+        let spawn = |name: &'static str, run: fn(&Inner)| {
             let inner = inner.clone();
-            let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || run(&inner));
+            let thread = watch::thread(name, move || run(&inner));
             thread.map_err(|e| StoreError::Io(format!("cannot start thread {name}: {e}")))
         };
         let threads = vec![spawn("log-writer", writer::run)?, spawn("log-purge", purge)?];
@@ -197,20 +204,6 @@ impl RaftEngineLog {
     pub fn cached_bytes(&self) -> usize {
         self.inner.cached_bytes.load(Ordering::Relaxed)
     }
-}
-
-/// What an earlier process wrote and did not sync is read back from the kernel's memory: it must be on the disk before
-/// anything is built on it.
-fn sync_files(data: &Path) -> Result<(), StoreError> {
-    let failed =
-        |e: std::io::Error| StoreError::Io(format!("cannot sync the files of {}: {e}", data.display()));
-    for entry in std::fs::read_dir(data).map_err(failed)? {
-        let path = entry.map_err(failed)?.path();
-        if path.is_file() {
-            std::fs::File::open(&path).and_then(|f| f.sync_all()).map_err(failed)?;
-        }
-    }
-    Ok(())
 }
 
 /// Looks now and then for files that hold nothing of use.
@@ -225,13 +218,31 @@ fn purge(inner: &Inner) {
                 return;
             }
         }
-        if let Err(e) = inner.engine.purge_expired_files() {
-            tracing::warn!(error = %e, "cannot purge old log files");
-        }
+        inner.purge_by(Engine::purge_expired_files);
     }
 }
 
 impl Inner {
+    /// raft-engine panics when a sync fails. That ends the log, as it does in the writer.
+    fn purge_by(&self, purge: impl FnOnce(&Engine) -> raft_engine::Result<Vec<u64>>) {
+        if self.poisoned.lock().is_some() {
+            return;
+        }
+        match panics::catch(|| purge(&self.engine)) {
+            Ok(Ok(_)) => {}
+            Ok(Err(e)) => tracing::warn!(error = %e, "cannot purge old log files"),
+            Err(why) => self.poison("log-purge", format!("purge of the log: {why}")),
+        }
+    }
+
+    /// The log takes nothing more.
+    fn poison(&self, thread: &'static str, why: String) {
+        self.poisoned.lock().get_or_insert_with(|| {
+            watch::died(thread, &why);
+            why
+        });
+    }
+
     fn group(&self, id: RangeId) -> Option<Arc<Mutex<Group>>> {
         self.groups.read().get(&id).cloned()
     }
@@ -240,7 +251,7 @@ impl Inner {
     }
     fn push(&self, item: Item) {
         let mut queue = self.queue.lock();
-        queue.bytes += item.bytes;
+        self.queued_bytes.fetch_add(item.bytes, Ordering::Relaxed);
         queue.items.push_back(item);
         self.filled.notify_one();
     }
@@ -249,13 +260,6 @@ impl Inner {
 impl LogStore for RaftEngineLog {
     fn submit(&self, group: RangeId, changes: Vec<LogChange>, done: LogDone) {
         let inner = &*self.inner;
-        {
-            // Waits without the group's lock, which the writer needs.
-            let mut queue = inner.queue.lock();
-            while queue.bytes > QUEUE_BYTES_MAX {
-                inner.drained.wait(&mut queue);
-            }
-        }
         let submission = inner.next_submission.fetch_add(1, Ordering::Relaxed);
         let handle = inner.group_or_new(group);
         let mut state = handle.lock(); // held until the item is queued: keeps the order of the group's changes
@@ -264,6 +268,10 @@ impl LogStore for RaftEngineLog {
             Err(e) => (Vec::new(), Err(e)),
         };
         inner.push(Item::new(group, submission, operations, result, done));
+    }
+
+    fn queued_bytes(&self) -> usize {
+        self.inner.queued_bytes.load(Ordering::Relaxed)
     }
 
     fn read(
@@ -285,21 +293,7 @@ impl LogStore for RaftEngineLog {
         let cached_from = state.cached_from().unwrap_or(last + 1);
         if start < cached_from {
             let stop = end.min(cached_from);
-            let mut stored: Vec<Entry> = Vec::new();
-            let fetched = self.inner.engine.fetch_entries_to::<Message>(
-                group.0,
-                start,
-                stop,
-                Some(bytes_max),
-                &mut stored,
-            );
-            let at = |e: StoreError| match e {
-                StoreError::Corrupt(text) => {
-                    StoreError::Corrupt(format!("{group}, entries {start} to {stop}: {text}"))
-                }
-                other => other,
-            };
-            fetched.map_err(log_error).map_err(at)?;
+            let stored = fetch::entries::<Message>(&self.inner, group, start..stop, bytes_max)?;
             for (entry, index) in stored.into_iter().zip(start..) {
                 if entry.index != index {
                     let text = format!("log of {group}: entry {} where {index} should be", entry.index);

@@ -181,3 +181,86 @@ async fn a_page_lost_below_the_last_round_is_corruption() {
         }
     }
 }
+
+async fn append(log: &RaftEngineLog, group: u64, index: u64, data: Vec<u8>) {
+    let entry = LogEntry { index, data: data.into() };
+    submit(log, RangeId(group), vec![LogChange::Append(vec![entry])]).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn a_read_finds_entries_that_a_purge_moves_meanwhile() {
+    static TO_PURGE: Mutex<Option<Arc<Inner>>> = Mutex::new(None);
+
+    /// raft-engine asks for the index of each entry as it reads it: the purge runs after the first.
+    struct Racing;
+    impl MessageExt for Racing {
+        type Entry = Entry;
+        fn index(entry: &Entry) -> u64 {
+            if let Some(log) = TO_PURGE.lock().take() {
+                std::thread::spawn(move || log.engine.purge_expired_files().unwrap()).join().unwrap();
+            }
+            entry.index
+        }
+    }
+
+    let dir = tempfile::tempdir().unwrap();
+    let options = LogOptions { file_bytes: 1_000, purge_bytes: 1_000, ..LogOptions::small() };
+    let log = RaftEngineLog::open(dir.path(), options).unwrap();
+    for index in 1..=10 {
+        append(&log, 1, index, vec![7; 2_000]).await;
+    }
+
+    *TO_PURGE.lock() = Some(log.inner.clone());
+    let found = fetch::entries::<Racing>(&log.inner, RangeId(1), 1..11, usize::MAX).unwrap();
+    assert!(found.iter().map(|entry| entry.index).eq(1..=10));
+    assert!(!dir.path().join("data/0000000000000003.raftlog").exists(), "the purge removed files");
+}
+
+#[tokio::test]
+async fn two_logs_of_one_process_never_read_each_others_entries() {
+    for byte in [1, 2] {
+        let dir = tempfile::tempdir().unwrap();
+        append(&open(dir.path()), 1, 1, vec![byte; 100]).await;
+        assert_eq!(open(dir.path()).read(RangeId(1), 1, 2, usize::MAX).unwrap()[0].data, vec![byte; 100]);
+    }
+}
+
+#[tokio::test]
+async fn a_purge_that_panics_ends_the_log_by_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(dir.path());
+    log.inner.purge_by(|_| panic!("the sync failed"));
+
+    let error = submit(&log, RangeId(1), vec![]).await.unwrap().unwrap_err();
+    assert!(error.to_string().contains("purge of the log: the sync failed"), "{error}");
+    assert!(watch::deaths().iter().any(|death| death.task == "log-purge"));
+}
+
+#[tokio::test]
+async fn a_submission_does_not_wait_for_a_writer_that_hangs() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(dir.path());
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    log.submit(RangeId(1), vec![], Box::new(move |_| released.recv().unwrap_or_default()));
+
+    let data = Bytes::from(vec![0; 8 << 20]);
+    for index in 1..=12 {
+        drop(submit(&log, RangeId(1), vec![LogChange::Append(vec![LogEntry { index, data: data.clone() }])]));
+    }
+    assert!(log.queued_bytes() > 80 << 20);
+
+    // The disk is spared the rest.
+    *log.inner.poisoned.lock() = Some("the test is over".into());
+    drop(release);
+}
+
+#[test]
+fn log_journals_and_reserve_leave_half_of_any_disk_for_rows() {
+    for disk in [1u64 << 30, 3 << 29, 2 << 30, 3 << 30, 4 << 30, 10 << 30, 1 << 40] {
+        // raft-engine keeps half as many files again for reuse.
+        let log = LogOptions::on_disk_of(disk).purge_bytes * 3 / 2;
+        let state = crate::store::StoreOptions::default().on_disk_of(disk);
+        let reserve = crate::node::reserve::on_disk_of(disk);
+        assert!(log + 2 * state.journal_bytes_max + reserve <= disk / 2, "{disk}");
+    }
+}

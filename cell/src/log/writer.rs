@@ -1,14 +1,14 @@
 //! The thread that writes: everything queued goes into one batch with one sync.
 
 use super::{Inner, group::Operation};
-use crate::seam::{LogDone, StoreError};
+use crate::{
+    panics,
+    seam::{LogDone, StoreError},
+};
 use kv::RangeId;
 use raft_engine::LogBatch;
-use std::{
-    collections::VecDeque,
-    panic::{AssertUnwindSafe, catch_unwind},
-    sync::atomic::Ordering,
-};
+use std::{collections::VecDeque, sync::atomic::Ordering};
+use txn::watch::{self, Kind};
 
 /// Most bytes of one batch (it may pass it by one submission).
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -45,8 +45,7 @@ pub(super) fn run(inner: &Inner) {
     while let Some(mut items) = next(inner) {
         let written = write(inner, &mut items);
         if let Err(e) = &written {
-            tracing::error!(error = %e, "the log cannot be written; it takes nothing more");
-            inner.poisoned.lock().get_or_insert_with(|| e.to_string());
+            inner.poison("log-writer", e.to_string());
         }
         for item in items {
             if item.bytes > 0 {
@@ -86,8 +85,7 @@ fn next(inner: &Inner) -> Option<Vec<Item>> {
         bytes += item.bytes;
         items.push(item);
     }
-    queue.bytes -= bytes;
-    inner.drained.notify_all();
+    inner.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
     Some(items)
 }
 
@@ -104,13 +102,11 @@ fn write(inner: &Inner, items: &mut [Item]) -> Result<(), StoreError> {
     if batch.is_empty() {
         return Ok(());
     }
+
+    let _wait = watch::begin(Kind::LogSync, "Raft log");
     // raft-engine panics when a sync fails: that is this log's end, and not the process's before it has said so.
-    match catch_unwind(AssertUnwindSafe(|| inner.engine.write(&mut batch, inner.options.sync))) {
+    match panics::catch(|| inner.engine.write(&mut batch, inner.options.sync)) {
         Ok(written) => written.map(|_| ()).map_err(super::log_error),
-        Err(panic) => {
-            let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("panic");
-            Err(StoreError::Io(format!("log: {text}")))
-        }
+        Err(why) => Err(StoreError::Io(format!("log: {why}"))),
     }
 }

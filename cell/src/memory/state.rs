@@ -30,6 +30,7 @@ struct State {
     skip_sync: bool,
     /// What `room` says is left; `None`: no end.
     free_bytes: Option<u64>,
+    backlog: Option<String>,
     poisoned: Option<String>,
 }
 
@@ -73,6 +74,10 @@ impl MemoryStore {
     /// What the disk is said to have left.
     pub fn set_free_bytes(&self, free: u64) {
         self.state.lock().free_bytes = Some(free);
+    }
+    /// What the store says that it is behind with.
+    pub fn set_backlog(&self, backlog: Option<&str>) {
+        self.state.lock().backlog = backlog.map(str::to_owned);
     }
     /// Planted fault: every later write and persist fails.
     pub fn poison(&self, why: &str) {
@@ -183,6 +188,9 @@ impl StateStore for MemoryStore {
             key.len() + versions.iter().map(|(_, v)| v.as_ref().map_or(0, Bytes::len)).sum::<usize>()
         };
         state.keyspaces.iter().flatten().map(row).sum::<usize>() as u64
+    }
+    fn backlog(&self) -> Option<String> {
+        self.state.lock().backlog.clone()
     }
     fn room(&self) -> Result<Room, StoreError> {
         let free_bytes = self.state.lock().free_bytes.unwrap_or(u64::MAX);

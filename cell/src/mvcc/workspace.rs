@@ -36,7 +36,7 @@ impl<'a> Workspace<'a> {
     }
     /// Adds a checked block of `len` versions, which later requests of the batch do not read.
     pub fn put_versions(&mut self, flat: &[u8], len: usize) {
-        debug_assert!(self.overlay.is_none(), "a block is alone in its batch");
+        assert!(self.overlay.is_none(), "a block is alone in its batch");
         self.batch.append_flat(flat, len);
         self.bytes_delta += flat.len() as i64;
     }

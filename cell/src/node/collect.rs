@@ -88,7 +88,7 @@ impl Inner {
                 let header =
                     Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
                 let batch = BatchRequest::new(header, [Request::Collect(Collect { span, below })]);
-                slot.evaluator.evaluate(batch).await?;
+                slot.evaluate(batch).await?;
                 removed += found.deletes.len();
                 tokio::time::sleep(BREATH).await;
             }

@@ -1,7 +1,8 @@
 //! What every replica needs now and then: its lease extended, its leadership moved to the lease, its size looked at.
 
 use super::{Inner, Slot};
-use crate::replica::Host;
+use crate::replica::{Host, Replica};
+use futures::FutureExt;
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -16,6 +17,8 @@ const EVERY: Duration = Duration::from_millis(250);
 const SIZES_EVERY: u32 = 8;
 /// Looks between two searches for replicas that nobody speaks to.
 const FORGOTTEN_EVERY: u32 = 20;
+/// Looks between two signs of life of a group.
+const PROBE_EVERY: u64 = 20;
 /// After a split, or a range that could not be split, it is left alone for this long.
 const SPLIT_PAUSE: Duration = Duration::from_secs(10);
 
@@ -38,15 +41,9 @@ pub(super) async fn run(cell: Weak<Inner>) {
                 Host::publish(&*inner, range);
             }
         }
-        for slot in inner.slots() {
-            tokio::spawn(async move {
-                slot.replica.elect_if_silent().await;
-                slot.replica.extend_if_due().await;
-                slot.replica.follow_lease().await;
-                slot.replica.settle_members().await;
-            });
+        for Slot { replica, .. } in inner.slots() {
+            inner.look_after(replica, looks);
         }
-        inner.look_at_disk();
         if looks.is_multiple_of(FORGOTTEN_EVERY) {
             let inner = inner.clone();
             tokio::spawn(async move { inner.retire_forgotten().await });
@@ -59,7 +56,39 @@ pub(super) async fn run(cell: Weak<Inner>) {
     }
 }
 
+/// Runs `chore` in place, and gives it a task only if it has to wait. Most looks find nothing to do.
+fn begin(chore: impl Future<Output = ()> + Send + 'static) {
+    let mut chore = Box::pin(chore);
+    if (&mut chore).now_or_never().is_none() {
+        tokio::spawn(chore);
+    }
+}
+
+/// Looks after election, lease and members. Each part returns at once while its last round goes on, so a group that hangs
+/// collects no tasks.
+async fn tend(replica: &Replica) {
+    if let Ok(_one) = replica.tending.try_lock() {
+        replica.elect_if_silent().await;
+        replica.extend_if_due().await;
+        replica.follow_lease().await;
+    }
+    replica.settle_members().await;
+}
+
 impl Inner {
+    fn look_after(self: &Arc<Self>, replica: Arc<Replica>, look: u32) {
+        if replica.fault().is_some() {
+            return begin(self.clone().restart_if_due(replica));
+        }
+
+        // The groups take turns.
+        if u64::from(look) % PROBE_EVERY == replica.range_id().0 % PROBE_EVERY {
+            let replica = replica.clone();
+            tokio::spawn(async move { replica.probe_group().await });
+        }
+        begin(async move { drop(replica.guarded(tend(&replica)).await) });
+    }
+
     fn split_if_large(
         self: Arc<Self>,
         slot: Slot,

@@ -1,12 +1,13 @@
 //! The cell: all replicas of one store, and what keeps them going.
 //!
 //! ```text
-//! KvHandler::handle ---> replica's executor              maintain: leases, leadership, splits, disk reserve
+//! KvHandler::handle ---> replica's executor              maintain: leases, leadership, splits, signs of life
 //! RaftHandler::handle -> replica's group                 persist:  durable index, log truncation
 //!                        (held 50 ms for one not born)   publish:  meta rows as hints
 //!                                                        closing:  closed timestamps where nobody writes
 //!                                                        collect:  old versions, and what dead coordinators have left
-//!                                                        reserve:  room on the disk
+//!                                                        reserve:  room on the disk, and its backlog
+//!                                                        restart:  replicas that an assertion has stopped
 //! range not named       -> outsiders                     arrivals: snapshots that come in
 //!                                                        retire:   replicas that are no members any more
 //!                                                        stop:     leases given away, then the end
@@ -21,9 +22,12 @@ mod outsiders;
 pub mod persist;
 pub mod publish;
 pub mod reserve;
+mod restart;
 mod retire;
 mod stop;
 mod travel;
+
+pub use crate::blocking::Blocking;
 
 use crate::{
     concurrency::{Concurrency, Pusher, SenderPusher},
@@ -119,28 +123,6 @@ impl Sender for LateSender {
     }
 }
 
-/// Where long work of the stores runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Blocking {
-    /// On a thread of tokio's blocking pool: the product.
-    Threads,
-    /// In place: the simulator, which has one thread.
-    Inline,
-}
-
-impl Blocking {
-    /// Runs `work` and waits for it.
-    pub async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        match self {
-            Blocking::Inline => work(),
-            Blocking::Threads => match tokio::task::spawn_blocking(work).await {
-                Ok(value) => value,
-                Err(e) => std::panic::resume_unwind(e.into_panic()),
-            },
-        }
-    }
-}
-
 /// What a cell is made of.
 #[derive(Clone)]
 pub struct CellConfig {
@@ -159,7 +141,7 @@ pub struct CellConfig {
     pub split_bytes: u64,
     /// How often the state is made durable and the log truncated.
     pub persist_every: Duration,
-    /// Entries that a purge must free at least.
+    /// Entries that a purge must free at least, unless they are large or a disk is short of room.
     pub purge_entries_min: u64,
     /// What must be left on the disk: below it writes are refused. 0: no reserve.
     pub disk_reserve_bytes: u64,
@@ -240,6 +222,21 @@ pub(crate) struct Slot {
     pub evaluator: Arc<dyn Evaluate>,
 }
 
+impl Slot {
+    /// Evaluates a batch. A panic stops the replica.
+    async fn evaluate(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        self.replica.guarded(self.evaluator.evaluate(batch)).await?
+    }
+
+    /// Evaluates a batch that may split the range.
+    async fn administer(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if let Some(Request::AdminSplit(split)) = batch.requests.first().and_then(|r| r.request.as_ref()) {
+            self.replica.prepare_split(&split.key).await?;
+        }
+        self.evaluate(batch).await
+    }
+}
+
 /// One range as `Cell::ranges` shows it.
 #[derive(Clone, Debug)]
 pub struct RangeStatus {
@@ -256,7 +253,7 @@ pub struct RangeStatus {
     /// Everything at or below it is gone from the log.
     pub purged_index: u64,
     pub closed: Timestamp,
-    /// Why the replica has stopped for good.
+    /// Why the replica has stopped.
     pub fault: Option<String>,
 }
 
@@ -281,6 +278,8 @@ pub(crate) struct Inner {
     homes: travel::Homes,
     disk_level: Mutex<DiskLevel>,
     disk_free_bytes: AtomicU64,
+    disk_used_bytes: AtomicU64,
+    last_restart_cause: Mutex<Option<String>>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -303,7 +302,8 @@ impl Cell {
             config.clock.clone(),
             config.peers.clone(),
             config.seed,
-        );
+            config.blocking,
+        )?;
         let inner = Arc::new(Inner {
             shared,
             slots: RwLock::default(),
@@ -321,6 +321,8 @@ impl Cell {
             homes: travel::Homes::default(),
             disk_level: Mutex::default(),
             disk_free_bytes: AtomicU64::new(u64::MAX),
+            disk_used_bytes: AtomicU64::new(0),
+            last_restart_cause: Mutex::default(),
             tasks: Mutex::default(),
             config,
         });
@@ -343,6 +345,7 @@ impl Cell {
             tokio::spawn(collect::run(Arc::downgrade(&inner))),
             tokio::spawn(closing::run(Arc::downgrade(&inner))),
         ];
+        inner.tasks.lock().push(txn::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
         inner.tasks.lock().extend(tasks);
         Ok(Cell { inner })
     }
@@ -481,7 +484,8 @@ impl Inner {
         let local = LocalState::new(descriptor, leader, LeaseState::default(), Timestamp::ZERO, 0);
         let mut rows = WriteBatch::default();
         local.put(&mut rows);
-        self.config.state.write(&[&rows])?;
+        let state = self.config.state.clone();
+        self.config.blocking.run(move || state.write(&[&rows])).await?;
         Host::persist(self).await?;
         let replica = self.begin(local, Concurrency::new(), false).await?;
         if leads {
@@ -533,7 +537,7 @@ impl Inner {
         if !batch.iter().any(Request::is_admin) {
             self.check_travel(&batch).await?;
             let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
-            let reply = slot.evaluator.evaluate(batch).await;
+            let reply = slot.evaluate(batch).await;
             return match reply.and_then(|reply| self.trim(reply, columns.as_ref())) {
                 Err(KvError::Corrupt(m)) => {
                     // What does not read back here may do so elsewhere: this replica ends, and the others go on.
@@ -547,7 +551,7 @@ impl Inner {
         let task = tokio::spawn(async move {
             self.fill_range_ids().await?;
             self.cut_meta_first(&slot, &batch).await?;
-            slot.evaluator.evaluate(batch).await
+            slot.administer(batch).await
         });
         let stopped =
             |_| Err(KvError::Ambiguous(Message::new("the cell stopped with the request in flight")));
@@ -588,10 +592,7 @@ impl Inner {
     pub(crate) async fn split(&self, slot: &Slot, key: kv::Key) -> Result<(), KvError> {
         let range = slot.replica.descriptor();
         let header = Header { range_id: range.range_id, range_generation: range.generation, ..self.header() };
-        slot.evaluator
-            .evaluate(BatchRequest::new(header, [Request::AdminSplit(AdminSplit { key })]))
-            .await
-            .map(drop)
+        slot.administer(BatchRequest::new(header, [Request::AdminSplit(AdminSplit { key })])).await.map(drop)
     }
     pub(crate) fn header(&self) -> Header {
         Header {
@@ -680,6 +681,9 @@ fn deliver(
     }
     match (request.kind, replica.raft()) {
         (kind::PURGE, _) => Box::pin(std::future::ready(replica.control(request.kind, &request.payload))),
+        _ if replica.is_group_silent() => {
+            Box::pin(async { Err(TransportError::Refused("the replica waits for its disk".to_owned())) })
+        }
         (_, Some(raft)) => network::receive(raft.clone(), request.kind, request.payload),
         (_, None) => Box::pin(async { Err(TransportError::Refused("the replica is starting".to_owned())) }),
     }

@@ -23,6 +23,8 @@ use std::{
 const KEPT_FOR_SILENT: Duration = Duration::from_secs(60);
 /// How long the leader waits for a follower to take a message about the log.
 const TELL_WAIT: Duration = Duration::from_millis(500);
+/// How long a round waits for a group that does not take the order to purge.
+const PURGE_WAIT: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(cell: Weak<Inner>) {
     loop {
@@ -50,16 +52,19 @@ pub(super) async fn once(inner: &Arc<Inner>) -> Result<(), StoreError> {
             result.map_err(|e| StoreError::Io(e.to_string()))?;
         }
     }
-    for slot in inner.slots() {
-        let (replica, entries_min) = (slot.replica, inner.config.purge_entries_min);
-        replica.learn_matched(entries_min).await;
-        replica.purge_matched(entries_min).await;
-    }
+
+    // All ranges at once: a cell or a group that hangs costs one wait, not one for each range.
+    let entries_min = if inner.is_short_of_room() { 1 } else { inner.config.purge_entries_min };
+    let purges = inner.slots().into_iter().map(|slot| async move {
+        slot.replica.learn_matched(entries_min).await;
+        let _ = tokio::time::timeout(PURGE_WAIT, slot.replica.purge_matched()).await;
+    });
+    futures::future::join_all(purges).await;
     Ok(())
 }
 
 impl Replica {
-    /// As leader: learns what all replicas have, and tells the others.
+    /// As leader: learns what all replicas have, and tells the others if a purge up to there frees enough.
     async fn learn_matched(&self, entries_min: u64) {
         let Some(raft) = self.raft().filter(|r| r.is_leader()) else { return };
         let matched = {
@@ -80,27 +85,29 @@ impl Replica {
                 .min()
                 .unwrap_or(0)
         };
-        if matched < self.matched_everywhere.load(Ordering::Relaxed) + entries_min {
+
+        let told = self.matched_everywhere.load(Ordering::Relaxed);
+        let entries_min = if told < self.log().heavy_through() { 1 } else { entries_min };
+        if matched < told + entries_min {
             return;
         }
         self.matched_everywhere.fetch_max(matched, Ordering::Relaxed);
-        for r in self.descriptor().replicas.iter().filter(|r| r.replica() != self.replica_id()) {
-            let payload = Bytes::copy_from_slice(&matched.to_be_bytes());
-            // One that does not hear it hears the next.
-            drop(
-                tokio::time::timeout(
-                    TELL_WAIT,
-                    self.network().call(r.store(), r.replica(), kind::PURGE, payload),
-                )
-                .await,
-            );
-        }
+
+        let payload = Bytes::copy_from_slice(&matched.to_be_bytes());
+        let range = self.descriptor();
+        let others = range.replicas.iter().filter(|r| r.replica() != self.replica_id());
+        let calls: Vec<_> = others
+            .map(|r| self.network().call(r.store(), r.replica(), kind::PURGE, payload.clone()))
+            .collect();
+        // One that does not hear it hears the next.
+        drop(tokio::time::timeout(TELL_WAIT, futures::future::join_all(calls)).await);
     }
-    /// Purges the log up to what all replicas have, but not above what is durable here, if that frees enough.
-    async fn purge_matched(&self, entries_min: u64) {
+
+    /// Purges the log up to what all replicas have, but not above what is durable here.
+    async fn purge_matched(&self) {
         let through = self.matched_everywhere.load(Ordering::Relaxed).min(self.log().durable_index());
         let Some(raft) = self.raft() else { return };
-        if through < self.log().purged().map_or(0, |p| p.index) + entries_min {
+        if through <= self.log().purged().map_or(0, |p| p.index) {
             return;
         }
         // openraft purges only below a snapshot; ours is metadata (DEPENDENCIES 1.4).

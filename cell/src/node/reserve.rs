@@ -3,11 +3,22 @@
 //! The log is kept until every replica has it, and a store whose disk is full is lost for good, so it must never come to
 //! that. What is left below the reserve is for what goes on: reads and their leases, the ends of transactions, deletions,
 //! and the system domicile.
+//!
+//! A task of its own asks the stores, off the runtime: their answers wait for a sync. Everybody else reads its last look.
 
-use super::Inner;
+use super::{DISK_RESERVE_BYTES, Inner};
+use crate::seam::{Room, StoreError};
 use kv::StoreId;
-use std::{collections::BTreeMap, sync::atomic::Ordering};
+use std::{
+    collections::BTreeMap,
+    sync::{Weak, atomic::Ordering},
+    time::Duration,
+};
 
+/// Time between two looks at free room and backlog.
+const EVERY: Duration = Duration::from_millis(250);
+/// Looks between two counts of the bytes in use.
+const USED_EVERY: u32 = 20;
 /// The alarm comes at this many times the reserve.
 const ALARM_TIMES: u64 = 2;
 /// Writes come back when there is this part more than the reserve, so that they do not come and go.
@@ -43,10 +54,39 @@ fn level(before: DiskLevel, free: u64, reserve: u64) -> DiskLevel {
     }
 }
 
+/// The reserve for a disk of `total_bytes`, if nobody chose one.
+pub fn on_disk_of(total_bytes: u64) -> u64 {
+    DISK_RESERVE_BYTES.min(total_bytes / 4)
+}
+
+pub(super) async fn run(cell: Weak<Inner>) {
+    for look in (0..USED_EVERY).cycle() {
+        let Some(inner) = cell.upgrade() else { return };
+        let (state, blocking) = (inner.config.state.clone(), inner.config.blocking);
+        let (room, backlog) = blocking.run(move || (state.room(), state.backlog())).await;
+        inner.note_room(room);
+        *inner.shared.backlog.write() = backlog;
+
+        if look == 0 {
+            let (state, log) = (inner.config.state.clone(), inner.config.log.clone());
+            let used = blocking.run(move || state.used_bytes() + log.used_bytes()).await;
+            inner.disk_used_bytes.store(used, Ordering::Relaxed);
+        }
+
+        drop(inner);
+        tokio::time::sleep(EVERY).await;
+    }
+}
+
 impl Inner {
-    pub(super) fn look_at_disk(&self) {
+    /// Whether this store has raised its alarm, or any store refuses writes.
+    pub(super) fn is_short_of_room(&self) -> bool {
+        self.disk().level != DiskLevel::Plenty || !self.shared.full.read().is_empty()
+    }
+
+    fn note_room(&self, room: Result<Room, StoreError>) {
         let (store, reserve) = (self.config.store_id, self.config.disk_reserve_bytes);
-        let free = match self.config.state.room() {
+        let free = match room {
             Ok(room) => room.free_bytes,
             Err(e) => {
                 tracing::warn!(%store, "the room on the disk is not known: {e}");
@@ -78,7 +118,7 @@ impl Inner {
         DiskStatus {
             level: *self.disk_level.lock(),
             free_bytes: self.disk_free_bytes.load(Ordering::Relaxed),
-            used_bytes: self.config.state.used_bytes() + self.config.log.used_bytes(),
+            used_bytes: self.disk_used_bytes.load(Ordering::Relaxed),
         }
     }
     /// Takes over which other stores refuse writes.

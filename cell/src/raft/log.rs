@@ -6,7 +6,11 @@
 //! Invariant: nothing is purged above the durable index of the state, for the log is what a lost state is rebuilt from.
 
 use super::{Entry, LogId, Types, Vote, codec};
-use crate::seam::{LogChange, LogEntry, LogStore, StateStore, StoreError};
+use crate::{
+    blocking::Blocking,
+    seam::{LogChange, LogEntry, LogStore, StateStore, StoreError},
+};
+use futures::{Stream, stream};
 use kv::RangeId;
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
@@ -18,7 +22,7 @@ use std::{
     collections::VecDeque,
     fmt::Debug,
     io,
-    ops::{Bound, RangeBounds},
+    ops::{Bound, Range, RangeBounds},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -36,6 +40,10 @@ const RECENT_ENTRIES_MAX: usize = 512;
 const RECENT_BYTES_MAX: usize = 2 << 20;
 /// Bytes of one answer to `limited_get_log_entries`, and of one read of the store.
 const READ_BYTES_MAX: usize = 1 << 20;
+/// With so many bytes queued in the log store, a group waits for each append before it makes the next.
+pub const QUEUED_BYTES_MAX: usize = 64 << 20;
+/// So many bytes are worth a purge, however few entries hold them.
+const PURGE_BYTES_MIN: u64 = 4 << 20;
 
 /// How long an append waits for the snapshot before it: longer than any installation.
 const GAP_WAIT: std::time::Duration = std::time::Duration::from_secs(150);
@@ -47,7 +55,7 @@ fn corrupt(e: codec::CodecError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, e)
 }
 
-fn entry_bytes(e: &Entry) -> usize {
+pub(super) fn entry_bytes(e: &Entry) -> usize {
     64 + match &e.payload {
         openraft::EntryPayload::Normal(d) => d.0.len(),
         _ => 0,
@@ -115,6 +123,10 @@ struct Shared {
     durable_index: AtomicU64,
     /// Told when it grows.
     durable: tokio::sync::Notify,
+    /// Bytes appended since the group started.
+    appended_bytes: AtomicU64,
+    /// The entry with which they last passed a multiple of `PURGE_BYTES_MIN`.
+    heavy_through: AtomicU64,
 }
 
 /// The log of one group. Clones share everything.
@@ -123,6 +135,7 @@ pub struct GroupLog {
     group: RangeId,
     store: Arc<dyn LogStore>,
     state: Arc<dyn StateStore>,
+    blocking: Blocking,
     shared: Arc<Shared>,
 }
 
@@ -135,6 +148,7 @@ impl GroupLog {
         group: RangeId,
         store: Arc<dyn LogStore>,
         state: Arc<dyn StateStore>,
+        blocking: Blocking,
     ) -> Result<GroupLog, StoreError> {
         let bad = |e: codec::CodecError| StoreError::Corrupt(format!("log of range {group}: {e}"));
         let vote = store.get(group, VOTE)?.map(|b| codec::decode_vote(&b)).transpose().map_err(bad)?;
@@ -147,8 +161,10 @@ impl GroupLog {
             purged: Mutex::new(purged),
             durable_index: AtomicU64::new(durable.map_or(0, |d| d.index)),
             durable: tokio::sync::Notify::new(),
+            appended_bytes: AtomicU64::new(0),
+            heavy_through: AtomicU64::new(0),
         };
-        Ok(GroupLog { group, store, state, shared: Arc::new(shared) })
+        Ok(GroupLog { group, store, state, blocking, shared: Arc::new(shared) })
     }
     pub fn vote(&self) -> Option<Vote> {
         *self.shared.vote.lock()
@@ -159,6 +175,12 @@ impl GroupLog {
     pub fn durable_index(&self) -> u64 {
         self.shared.durable_index.load(Ordering::Acquire)
     }
+
+    /// The index up to which a purge frees many bytes; 0: there is none.
+    pub fn heavy_through(&self) -> u64 {
+        self.shared.heavy_through.load(Ordering::Relaxed)
+    }
+
     /// The log id of the last entry, or of the purged one if there is none.
     ///
     /// # Errors
@@ -245,6 +267,40 @@ impl GroupLog {
         Ok(())
     }
 
+    fn weigh(&self, appended: &[LogEntry]) {
+        let Some(last) = appended.last() else { return };
+        let bytes: u64 = appended.iter().map(|entry| entry.data.len() as u64).sum();
+        let before = self.shared.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
+        if before % PURGE_BYTES_MIN + bytes >= PURGE_BYTES_MIN {
+            self.shared.heavy_through.store(last.index, Ordering::Relaxed);
+        }
+    }
+
+    /// The error with which a failed assertion on terms and indexes stops the group.
+    fn violation(&self, what: std::fmt::Arguments<'_>) -> io::Error {
+        io::Error::other(format!("log of range {}: assertion failed: {what}", self.group))
+    }
+
+    fn indexes(&self, range: &impl RangeBounds<u64>) -> Range<u64> {
+        let start = match range.start_bound() {
+            Bound::Included(s) => *s,
+            Bound::Excluded(s) => s + 1,
+            Bound::Unbounded => self.store.first_index(self.group).unwrap_or(0),
+        };
+        let end = match range.end_bound() {
+            Bound::Included(e) => e.saturating_add(1),
+            Bound::Excluded(e) => *e,
+            Bound::Unbounded => self.store.last_index(self.group).map_or(0, |last| last + 1),
+        };
+        start..end
+    }
+
+    /// Like `read`, but nothing if the entry at `start` is purged: later entries must not take its place.
+    fn read_from(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        let found = self.read(start, end, READ_BYTES_MAX)?;
+        Ok(if found.first().is_some_and(|first| first.index() == start) { found } else { Vec::new() })
+    }
+
     fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         if start >= end {
             return Ok(Vec::new());
@@ -297,23 +353,31 @@ impl RaftLogReader<Types> for GroupLog {
         &mut self,
         range: RB,
     ) -> io::Result<Vec<Entry>> {
-        let start = match range.start_bound() {
-            Bound::Included(s) => *s,
-            Bound::Excluded(s) => s + 1,
-            Bound::Unbounded => self.store.first_index(self.group).unwrap_or(0),
-        };
-        let end = match range.end_bound() {
-            Bound::Included(e) => e.saturating_add(1),
-            Bound::Excluded(e) => *e,
-            Bound::Unbounded => u64::MAX,
-        };
+        let Range { start, end } = self.indexes(&range);
         self.read_all(start, end)
     }
+
+    /// Reads committed entries part by part as apply takes them. After a loss of power they can be many.
+    async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
+    where
+        RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
+    {
+        let Range { start, end } = self.indexes(&range);
+        let mut part = Vec::new().into_iter();
+        stream::iter((start..end).map(move |index| {
+            if part.as_slice().is_empty() {
+                part = self.read_from(index, end)?.into_iter();
+            }
+            part.next().ok_or_else(|| self.violation(format_args!("committed entry {index} is missing")))
+        }))
+    }
+
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
         Ok(self.vote())
     }
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.read(start, end, READ_BYTES_MAX)
+        // openraft sends a heartbeat for an empty answer.
+        self.read_from(start, end)
     }
 }
 
@@ -327,6 +391,10 @@ impl RaftLogStorage<Types> for GroupLog {
         self.clone()
     }
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        if let Some(saved) = self.vote().filter(|saved| vote.leader_id < saved.leader_id) {
+            return Err(self.violation(format_args!("the vote goes back from {saved} to {vote}")));
+        }
+
         self.write(vec![LogChange::Put { name: VOTE, value: codec::encode_vote(vote) }]).await?;
         *self.shared.vote.lock() = Some(*vote);
         Ok(())
@@ -337,6 +405,12 @@ impl RaftLogStorage<Types> for GroupLog {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
+        if let (Some(last), Some(vote)) = (entries.last().map(RaftEntry::log_id), self.vote())
+            && last.committed_leader_id().term > vote.leader_id.term
+        {
+            return Err(self.violation(format_args!("entry {last} is of a later term than the vote {vote}")));
+        }
+
         let mut changes: Vec<LogChange> = match entries.first() {
             Some(first) => self.close_gap(first.index()).await?.into_iter().collect(),
             None => Vec::new(),
@@ -349,21 +423,33 @@ impl RaftLogStorage<Types> for GroupLog {
                 recent.push(e);
             }
         }
+        self.weigh(&changed);
+        changes.push(LogChange::Append(changed));
+
+        if self.store.queued_bytes() >= QUEUED_BYTES_MAX {
+            callback.io_completed(self.write(changes).await);
+            return Ok(());
+        }
         let done =
             Box::new(move |result: Result<(), StoreError>| callback.io_completed(result.map_err(io_error)));
-        changes.push(LogChange::Append(changed));
         self.store.submit(self.group, changes, done);
         Ok(())
     }
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let last = last.map_or(0, |l| l.index);
+        let durable = self.durable_index();
+        if last < durable {
+            return Err(self.violation(format_args!("it is cut after {last}, and {durable} is applied")));
+        }
+
         self.shared.recent.lock().truncate_after(last);
         self.write(vec![LogChange::TruncateAfter { last }]).await
     }
     async fn purge(&mut self, through: LogId) -> io::Result<()> {
         if through.index > self.durable_index() {
             // Only at a start whose log ends below the applied state: make that state durable first.
-            self.state.persist().map_err(io_error)?;
+            let state = self.state.clone();
+            self.blocking.run(move || state.persist()).await.map_err(io_error)?;
             self.record_durable(through).await?;
         }
         self.write(vec![
@@ -375,3 +461,6 @@ impl RaftLogStorage<Types> for GroupLog {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,6 @@
 //! The state machine that openraft drives: hands runs of committed entries to the replica.
 
-use super::{Entry, LogId, StoredMembership, Types};
+use super::{Entry, LogId, StoredMembership, Types, log::entry_bytes};
 use futures::{Stream, StreamExt, future::BoxFuture};
 use openraft::{
     OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
@@ -39,6 +39,8 @@ pub async fn wait_until_gone(alive: Alive) {
 
 /// Entries in one run.
 const RUN_ENTRIES_MAX: usize = 256;
+/// Bytes at which a run takes no further entry.
+const RUN_BYTES_MAX: usize = 1 << 20;
 
 /// openraft's view of a replica.
 pub struct Machine {
@@ -80,9 +82,11 @@ impl RaftStateMachine<Types> for Machine {
         loop {
             let mut run = Vec::new();
             let mut responders = Vec::new();
-            while run.len() < RUN_ENTRIES_MAX {
+            let mut bytes = 0;
+            while run.len() < RUN_ENTRIES_MAX && bytes < RUN_BYTES_MAX {
                 let Some(item) = entries.next().await else { break };
                 let (entry, responder) = item?;
+                bytes += entry_bytes(&entry);
                 run.push(entry);
                 responders.extend(responder);
             }

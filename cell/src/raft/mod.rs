@@ -87,6 +87,7 @@ pub type Entry = alias::EntryOf<Types>;
 pub type Membership = openraft::Membership<u64, Member>;
 pub type StoredMembership = alias::StoredMembershipOf<Types>;
 pub type Config = openraft::Config;
+pub type Fatal = openraft::error::Fatal<Types>;
 pub type Metrics = openraft::RaftMetrics<Types>;
 
 /// The members of a group, as it says itself: replica ids, and the stores that they are on.
@@ -138,6 +139,9 @@ pub const ELECTION_MIN_MS: u64 = 1_200;
 pub const ELECTION_MAX_MS: u64 = 2_000;
 /// Entries in one append message.
 const PAYLOAD_ENTRIES_MAX: u64 = 128;
+/// A group's task writes to its own channel of notifications, and hangs for ever if that is full. A timer adds ten a second
+/// while the task waits for the disk, so this outlasts a sync of 110 minutes. Unused places take no memory.
+const NOTIFICATIONS_MAX: u64 = 65_536;
 
 /// The configuration of every group.
 pub fn config() -> Arc<Config> {
@@ -151,7 +155,7 @@ pub fn config() -> Arc<Config> {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         api_channel_size: Some(1024),
-        notification_channel_size: Some(1024),
+        notification_channel_size: Some(NOTIFICATIONS_MAX),
         state_machine_channel_size: Some(256),
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),

@@ -238,12 +238,29 @@ fn refused(e: impl std::fmt::Display) -> TransportError {
     TransportError::Refused(e.to_string())
 }
 
+/// Refuses what a replication stream can send after its leader was deposed or its log was purged. openraft would take it, and
+/// then apply an entry that was overwritten, or keep a log with a gap.
+pub(super) fn check_append(append: &AppendEntriesRequest<Types>) -> Result<(), TransportError> {
+    let sender = &append.vote.leader_id;
+    let mut named = append.leader_commit.iter().chain(append.entries.last().map(|entry| &entry.log_id));
+    if let Some(later) = named.find(|id| id.committed_leader_id() > sender) {
+        return Err(refused(format_args!("leader {sender} names entry {later} of a later leader")));
+    }
+
+    let first = append.prev_log_id.map_or(0, |previous| previous.index + 1);
+    match append.entries.iter().zip(first..).find(|(entry, index)| entry.log_id.index != *index) {
+        Some((_, index)) => Err(refused(format_args!("an append leaves out entry {index}"))),
+        None => Ok(()),
+    }
+}
+
 /// Gives a message to its group. Queued in the group when this returns.
 pub fn receive(raft: Raft, kind: u8, payload: Bytes) -> BoxFuture<'static, Result<Bytes, TransportError>> {
     let answer = tokio::task::unconstrained(async move {
         match kind {
             kind::APPEND => {
                 let r = codec::decode_append(payload).map_err(refused)?;
+                check_append(&r)?;
                 raft.append_entries(r).await.map(|a| codec::encode_append_reply(&a)).map_err(refused)
             }
             kind::VOTE => {

@@ -6,6 +6,7 @@
 //! Pure but for its caller: [`Run`] decides, `Replica` writes and tells.
 
 use super::{
+    invariants::{self, Violation},
     proposals::{Fate, Place},
     state::{self, AppliedState, LeaseState, LocalState},
 };
@@ -29,6 +30,8 @@ pub enum ApplyError {
     OtherRange { index: u64, got: u64 },
     #[error("command at {index} writes to the keyspace {keyspace:?}, which only apply may")]
     Keyspace { index: u64, keyspace: Keyspace },
+    #[error("entry {index}: {why}")]
+    Violation { index: u64, why: Violation },
 }
 
 /// Whether a lease may follow `current`. The one rule by which leases change; see `kv::lease`.
@@ -119,9 +122,11 @@ impl Applying {
         if c.range_id != self.descriptor.range_id {
             return Err(ApplyError::OtherRange { index, got: c.range_id });
         }
+        let broken = |why| ApplyError::Violation { index, why };
         let current = c.lease_sequence == self.lease.lease.sequence;
         if let Some(Change::Lease(change)) = c.change {
             if current && may_follow(&self.lease.lease, &self.descriptor, &change) {
+                invariants::lease_change(&change, &self.lease.lease).map_err(broken)?;
                 self.lease_change(change, run);
             }
             return Ok(());
@@ -132,6 +137,8 @@ impl Applying {
             return Ok(());
         }
         let batch = decode_writes(index, &c.writes)?;
+        invariants::command(&c, &self.descriptor).map_err(broken)?;
+
         self.applied.lease_index = c.lease_index;
         self.applied.closed.forward(c.closed);
         self.applied.bytes = self.applied.bytes.saturating_add_signed(c.bytes_delta);
@@ -235,7 +242,7 @@ mod tests {
     }
     fn command(lease_sequence: u64, lease_index: u64, change: Option<Change>) -> Command {
         let mut writes = WriteBatch::default();
-        writes.put(Keyspace::Versions, b"k", b"v");
+        writes.put(Keyspace::Versions, &kv::mvcc::version_key(b"k", t(15)), b"v");
         Command {
             version: COMMAND_VERSION,
             range_id: 7,

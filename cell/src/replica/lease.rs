@@ -15,7 +15,6 @@ use kv::{
     command::{COMMAND_VERSION, Change, Command, LeaseChange},
     error::Message,
 };
-use prost::Message as _;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -192,9 +191,10 @@ impl Replica {
             change: Some(Change::Lease(change)),
             ..Default::default()
         };
-        let taken = match self.hand_over(command.encode_to_vec().into()).await {
+        let taken = match self.hand_over(&command).await {
             Ok(taken) => taken,
             Err(Refused::NotLeader) => return Ok(false),
+            Err(Refused::Broken(error)) => return Err(error),
             Err(Refused::Stopped) => {
                 let text = format!("range {} has stopped on {}", self.range_id, self.shared.store_id);
                 return Err(KvError::NotServing(Message::new(text)));
@@ -341,7 +341,7 @@ impl Replica {
         let range = self.descriptor();
         let voters = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter) && among.contains(&r.store()));
         let ready = voters.filter(|r| is_heard(&metrics, r) && self.is_close(&metrics, r));
-        ready.map(|r| r.store()).next()
+        ready.map(|r| r.store()).find(|heir| self.has_stand_in(&metrics, *heir))
     }
     /// The voter that was heard lately and has most of the log.
     pub(super) fn successor(&self) -> Option<ReplicaDescriptor> {

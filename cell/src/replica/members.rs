@@ -17,8 +17,8 @@ use crate::{
     },
 };
 use kv::{
-    Bytes, KvError, Lease, RangeDescriptor, ReplicaDescriptor, ReplicaKind, Timestamp, command::Change,
-    request::AdminChangeReplicas,
+    Bytes, KvError, Lease, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId, Timestamp,
+    command::Change, request::AdminChangeReplicas,
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::{Instant, timeout};
@@ -32,6 +32,12 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WAIT: Duration = Duration::from_millis(500);
 /// A learner that lacks no more of the log than this may vote.
 const BEHIND_ENTRIES: u64 = 64;
+
+fn has_applied_own_entry(metrics: &Metrics) -> bool {
+    let leader = &metrics.vote.leader_id;
+    leader.node_id == metrics.id
+        && metrics.last_applied.is_some_and(|entry| entry.committed_leader_id() == leader)
+}
 
 impl Replica {
     /// See `RangeReplica::change_replicas`.
@@ -88,11 +94,15 @@ impl Replica {
             *asked = Some(Instant::now());
             self.find_absent(raft).await;
         }
-        let range = self.descriptor();
-        if !range.is_changing() || self.get_lease(Timestamp::ZERO).await.is_err() {
+        if !self.descriptor().is_changing() || self.get_lease(Timestamp::ZERO).await.is_err() {
             return; // whoever holds the lease leads soon, or there is none for now
         }
-        if let Err(e) = self.settle(raft, &range).await {
+
+        // The order may have changed during the wait for the lease.
+        let range = self.descriptor();
+        if range.is_changing()
+            && let Err(e) = self.settle(raft, &range).await
+        {
             tracing::info!(range = %self.range_id, "the change of replicas goes on: {e}");
         }
     }
@@ -102,6 +112,7 @@ impl Replica {
         let group = Group::of(raft);
         let stay = || range.replicas.iter().filter(|r| !r.goes());
         for new in stay().filter(|r| !group.nodes.contains_key(&r.replica_id)) {
+            self.may_change_group(raft, range)?;
             let added = raft.add_learner(new.replica_id, Member { store_id: new.store_id }, false);
             timeout(STEP_WAIT, added).await.map_err(late)?.map_err(|e| refused(&e))?;
         }
@@ -116,6 +127,7 @@ impl Replica {
         }
         let wanted: BTreeSet<u64> = stay().filter(|r| r.will_vote()).map(|r| r.replica_id).collect();
         if group.voters != [wanted.clone()] {
+            self.may_change_group(raft, range)?;
             // Who votes no more goes on as a learner: it may be a non-voter from now on.
             let changed = raft.change_membership(wanted.clone(), true);
             timeout(STEP_WAIT, changed).await.map_err(late)?.map_err(|e| refused(&e))?;
@@ -127,6 +139,7 @@ impl Replica {
         let members: BTreeSet<u64> = stay().map(|r| r.replica_id).collect();
         let others: BTreeSet<u64> = group.nodes.into_keys().filter(|id| !members.contains(id)).collect();
         if !others.is_empty() {
+            self.may_change_group(raft, range)?;
             let removed = raft.change_membership(ChangeMembers::RemoveNodes(others), false);
             timeout(STEP_WAIT, removed).await.map_err(late)?.map_err(|e| refused(&e))?;
         }
@@ -141,6 +154,40 @@ impl Replica {
         tracing::info!(range = %self.range_id, voters = ?wanted, ?members, "the change of replicas is complete");
         Ok(())
     }
+
+    /// Checks that `range` is still what is wanted, and that this leader has committed an entry of its own. Before that, a former
+    /// leader may hold other voters in its log and win with them: openraft 0.10.0-alpha.37 does not wait by itself.
+    fn may_change_group(&self, raft: &Raft, range: &RangeDescriptor) -> Result<(), KvError> {
+        if !has_applied_own_entry(&raft.metrics().borrow_watched()) {
+            return Err(KvError::unavailable("the leader has committed nothing yet"));
+        }
+        if self.descriptor().generation != range.generation {
+            return Err(KvError::unavailable(format!("range {} has changed meanwhile", range.id())));
+        }
+        self.look_at_lease(Timestamp::ZERO).map(drop)
+    }
+
+    /// Whether a third voter could win an election at once, should `heir` die during a handover. The old leader of a handover
+    /// never stands again. A group without a third voter has nothing to wait for.
+    pub(super) fn has_stand_in(&self, metrics: &Metrics, heir: StoreId) -> bool {
+        let range = self.descriptor();
+        let is_third =
+            |r: &&ReplicaDescriptor| r.votes() && r.store() != heir && r.replica() != self.replica_id;
+        let mut thirds = range.replicas.iter().filter(is_third).peekable();
+        thirds.peek().is_none() || thirds.any(|r| self.is_close(metrics, r))
+    }
+
+    /// Refuses a handover that can wait while it has no stand-in. A replica that goes or a cell that stops does not ask.
+    pub(super) fn check_stand_in(&self, heir: StoreId) -> Result<(), KvError> {
+        let Some(raft) = self.raft().filter(|raft| raft.is_leader()) else { return Ok(()) };
+        if heir == self.shared.store_id || self.has_stand_in(&raft.metrics().borrow_watched(), heir) {
+            return Ok(());
+        }
+        let text =
+            format!("the lease of range {} stays until a voter besides {heir} has caught up", self.range_id);
+        Err(KvError::unavailable(text))
+    }
+
     fn is_up_to_date(&self, raft: &Raft, group: &Group, replica: &ReplicaDescriptor) -> bool {
         let counts = replica.is(ReplicaKind::Voter) && group.voters().contains(&replica.replica_id);
         if counts || replica.is(ReplicaKind::NonVoter) || replica.is(ReplicaKind::Demoted) {
@@ -179,5 +226,22 @@ impl Replica {
                 drop(raft.trigger().reset_backoff([member.replica_id]).await);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::{log_id, vote};
+
+    #[test]
+    fn a_leader_changes_voters_only_after_it_has_applied_an_entry_of_its_own() {
+        let may = |vote, applied| {
+            has_applied_own_entry(&Metrics { vote, last_applied: Some(applied), ..Metrics::new_initial(2) })
+        };
+        assert!(may(vote(5, 2), log_id(5, 2, 40)));
+        assert!(!may(vote(5, 2), log_id(5, 1, 40)), "another leader of the same term");
+        assert!(!may(vote(5, 2), log_id(3, 2, 40)), "an earlier term of its own");
+        assert!(!may(vote(6, 1), log_id(6, 1, 40)), "it was deposed");
     }
 }

@@ -11,7 +11,9 @@
 pub mod apply;
 mod closed;
 pub mod control;
+mod fault;
 pub mod install;
+pub mod invariants;
 pub mod lease;
 pub mod members;
 pub mod proposals;
@@ -23,7 +25,9 @@ pub mod state;
 
 use crate::raft::{RaftEntry, WatchReceiver};
 use crate::{
+    blocking::{Blocking, StateWriter},
     concurrency::Concurrency,
+    panics,
     raft::{
         self, Entry, LogId, Raft, StoredMembership,
         log::{GroupLog, io_error},
@@ -33,12 +37,13 @@ use crate::{
     seam::{LogStore, StateStore, StoreError},
     transport::PeerTransport,
 };
-use apply::{Applying, Effect, Run};
+use apply::{ApplyError, Applying, Effect, Run};
 use closed::Announced;
+use fault::{Fault, Suspect};
 use futures::future::BoxFuture;
 use kv::{
     KvError, Lease, RangeDescriptor, RangeId, ReplicaId, Span, StoreId, Timestamp,
-    command::{Split, WriteBatch},
+    command::Split,
     error::{Message, NotLeaseholder},
 };
 use parking_lot::{Mutex, RwLock};
@@ -72,6 +77,8 @@ pub struct Shared {
     pub process_start: Timestamp,
     /// Stores whose disk reserve is met, with what to say: ranges that lie on them take no data.
     pub full: RwLock<BTreeMap<StoreId, String>>,
+    /// What the state store is behind with, as of the last look: leaseholders here take no new rows meanwhile.
+    pub backlog: RwLock<Option<String>>,
     /// The cell gives its leases away and takes none.
     pub leaving: AtomicBool,
     /// Set when the cell stops.
@@ -80,6 +87,11 @@ pub struct Shared {
     pub sending: tokio::sync::Mutex<()>,
     pub host: OnceLock<std::sync::Weak<dyn Host>>,
     seeds: AtomicU64,
+    blocking: Blocking,
+    /// Writes runs of entries that change rows.
+    row_writer: StateWriter,
+    /// Writes the other runs, so that a range that is only read keeps its lease while the store holds rows back.
+    lease_writer: StateWriter,
 }
 
 /// Counts for metrics, all since the process began.
@@ -101,6 +113,12 @@ pub struct Counters {
     /// Reads that were sent on to the leaseholder, because not enough was closed or an intent lay in the way.
     pub follower_reads_missed: AtomicU64,
     pub persists: AtomicU64,
+    /// Writes that were sent back because the disk was behind.
+    pub writes_shed: AtomicU64,
+    /// Failed assertions and panics in evaluation and apply.
+    pub assertions_failed: AtomicU64,
+    /// Stopped replicas that were started again from their stores.
+    pub replicas_restarted: AtomicU64,
 }
 
 /// The cell, as its replicas see it.
@@ -126,6 +144,8 @@ pub trait Host: Send + Sync {
 }
 
 impl Shared {
+    /// # Errors
+    /// The threads that write cannot be started.
     pub fn new(
         store_id: StoreId,
         state: Arc<dyn StateStore>,
@@ -133,9 +153,13 @@ impl Shared {
         clock: Arc<txn::Clock>,
         transport: Arc<dyn PeerTransport>,
         seed: u64,
-    ) -> Arc<Shared> {
+        blocking: Blocking,
+    ) -> Result<Arc<Shared>, StoreError> {
         let process_start = clock.now().to_timestamp().add_ns(clock.max_offset_ns());
-        Arc::new(Shared {
+        Ok(Arc::new(Shared {
+            blocking,
+            row_writer: StateWriter::start("row-writer", state.clone(), blocking)?,
+            lease_writer: StateWriter::start("lease-writer", state.clone(), blocking)?,
             store_id,
             state,
             log,
@@ -146,12 +170,13 @@ impl Shared {
             counters: Counters::default(),
             process_start,
             full: RwLock::default(),
+            backlog: RwLock::default(),
             leaving: AtomicBool::new(false),
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
             host: OnceLock::new(),
             seeds: AtomicU64::new(seed),
-        })
+        }))
     }
     /// The next number of the cell's seed: randomness for one group.
     pub fn next_seed(&self) -> u64 {
@@ -218,7 +243,13 @@ pub struct Replica {
     alive: Mutex<Option<Alive>>,
     /// `stop` was called: its group ends, which is no fault.
     ended: AtomicBool,
-    fault: RwLock<Option<String>>,
+    fault: RwLock<Option<Fault>>,
+    /// Since when the group's task owes a sign of life.
+    probed: Mutex<Option<tokio::time::Instant>>,
+    /// Held while the maintenance looks after election and lease.
+    pub(crate) tending: tokio::sync::Mutex<()>,
+    /// The size of the right half of a split that is about to take its latches.
+    measured: Mutex<Option<split::Measured>>,
 }
 
 impl Replica {
@@ -235,7 +266,7 @@ impl Replica {
         let replica_id = local.replica_on(shared.store_id).ok_or_else(|| {
             StoreError::Corrupt(format!("range {range_id} names no replica on {}", shared.store_id))
         })?;
-        let log = GroupLog::open(range_id, shared.log.clone(), shared.state.clone())?;
+        let log = GroupLog::open(range_id, shared.log.clone(), shared.state.clone(), shared.blocking)?;
         let (applied, durable) = (local.applied.log_id().index, log.durable_index());
         if applied < durable {
             // The log may be purged up to there: it cannot bring this back.
@@ -287,6 +318,9 @@ impl Replica {
             alive: Mutex::new(Some(Alive::default())),
             ended: AtomicBool::new(false),
             fault: RwLock::new(None),
+            probed: Mutex::default(),
+            tending: tokio::sync::Mutex::default(),
+            measured: Mutex::default(),
             shared,
         }))
     }
@@ -364,33 +398,6 @@ impl Replica {
         let leader = self.raft.get()?.server_metrics().borrow_watched().current_leader?;
         self.descriptor().replicas.iter().find(|r| r.replica_id == leader).map(|r| r.store())
     }
-    /// Why this replica has stopped for good, if it has.
-    pub fn fault(&self) -> Option<String> {
-        if let Some(fault) = self.fault.read().clone() {
-            return Some(fault);
-        }
-        let stopped = self.raft.get()?.metrics().borrow_watched().running_state.clone().err()?;
-        if *self.shared.stopping.borrow() || self.ended.load(Ordering::Acquire) {
-            return None;
-        }
-        let text = format!("Raft group of range {} stopped: {stopped}", self.range_id);
-        self.set_fault(text.clone());
-        Some(text)
-    }
-    pub(crate) fn set_fault(&self, text: String) {
-        let mut fault = self.fault.write();
-        if fault.is_none() {
-            tracing::error!(range = %self.range_id, store = %self.shared.store_id, "replica stops: {text}");
-            *fault = Some(text);
-            drop(fault);
-            self.granted.store(0, Ordering::Release);
-            self.proposals.abandon();
-            if let Some(raft) = self.raft.get().cloned() {
-                // A leader that serves nothing would keep the others from electing one.
-                tokio::spawn(async move { drop(raft.shutdown().await) });
-            }
-        }
-    }
     /// A message of the group's leader has come.
     pub(crate) fn hear_leader(&self) {
         let now = tokio::time::Instant::now();
@@ -422,7 +429,7 @@ impl Replica {
         };
         KvError::NotLeaseholder(NotLeaseholder { lease, range: Some((*descriptor).clone()) })
     }
-    /// The answer of a replica that has stopped for good: the others may serve.
+    /// The answer of a replica that has stopped: the others may serve.
     pub(crate) fn stopped(&self, fault: String) -> KvError {
         KvError::NotServing(Message::new(fault))
     }
@@ -441,27 +448,20 @@ impl Replica {
     async fn apply_run(&self, entries: Vec<Entry>) -> io::Result<()> {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
-        let (mut next, mut run) = (self.applying.lock().clone(), Run::default());
-        for entry in &entries {
-            if entry.index() <= next.applied.log_id().index {
-                continue; // openraft asked again for what a former run has written
-            }
-            if let Err(e) = next.entry(entry, &mut run) {
-                self.set_fault(format!("range {}: {e}", self.range_id));
-                return Err(io::Error::new(io::ErrorKind::InvalidData, e));
-            }
-        }
+        let (next, run) = self.judge(&entries).map_err(|e| self.apply_failed(e))?;
+
         // Before anything is gone: who reads without latches looks at it after taking a snapshot.
         self.shown.write().applied.collected_below.forward(next.applied.collected_below);
         let splits = run.effects.iter().any(|e| matches!(e, Effect::Split(_)));
+        let writer = if run.batches.is_empty() { &self.shared.lease_writer } else { &self.shared.row_writer };
         let (batches, effects) = next.finish(run);
-        let batches: Vec<&WriteBatch> = batches.iter().collect();
-        self.shared.state.write(&batches).map_err(|e| self.store_failed(e))?;
+        writer.write(batches).await.map_err(io_error)?;
         if splits {
             // The right half's rows must be durable before its log says anything (DESIGN 4).
             let host = self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))?;
-            host.persist().await.map_err(|e| self.store_failed(e))?;
+            host.persist().await.map_err(io_error)?;
         }
+
         *self.applying.lock() = next.clone();
         for effect in effects {
             self.carry_out(effect, &next).await?;
@@ -474,10 +474,34 @@ impl Replica {
         self.shared.counters.runs_applied.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
-    fn store_failed(&self, e: StoreError) -> io::Error {
-        self.set_fault(format!("range {}: {e}", self.range_id));
-        io_error(e)
+
+    /// Decides what a run of entries does, without changing anything yet.
+    fn judge(&self, entries: &[Entry]) -> Result<(Applying, Run), ApplyError> {
+        let before = self.applying.lock();
+        let (mut next, mut run) = (before.clone(), Run::default());
+
+        // openraft may ask again for what a former run has written.
+        for entry in entries.iter().skip_while(|entry| entry.index() <= before.applied.log_id().index) {
+            let broken = |why| ApplyError::Violation { index: entry.index(), why };
+            invariants::entry_follows(&entry.log_id, &next.applied.log_id()).map_err(broken)?;
+            next.entry(entry, &mut run)?;
+        }
+
+        let index = next.applied.log_id().index;
+        invariants::advances(&before, &next).map_err(|why| ApplyError::Violation { index, why })?;
+        Ok((next, run))
     }
+
+    fn apply_failed(&self, why: impl std::fmt::Display) -> io::Error {
+        io::Error::other(self.fail_assertion(Suspect::Stores, why))
+    }
+
+    /// Runs a step of the state machine. openraft would not notice its panic before the next entry.
+    async fn apply_guarded(&self, step: impl Future<Output = io::Result<()>>) -> io::Result<()> {
+        let outcome = panics::catch_async(step).await.map_err(|why| self.apply_failed(why))?;
+        outcome.inspect_err(|e| self.set_fault(format!("range {}: {e}", self.range_id)))
+    }
+
     async fn carry_out(&self, effect: Effect, now: &Applying) -> io::Result<()> {
         match effect {
             Effect::Decided(place, fate) => {
@@ -576,9 +600,9 @@ impl Apply for Replica {
         (Some(applying.applied.log_id()), applying.membership.clone())
     }
     fn apply(&self, entries: Vec<Entry>) -> BoxFuture<'_, io::Result<()>> {
-        Box::pin(self.apply_run(entries))
+        Box::pin(self.apply_guarded(self.apply_run(entries)))
     }
     fn install(&self, at: Option<LogId>) -> BoxFuture<'_, io::Result<()>> {
-        Box::pin(self.install_staged(at))
+        Box::pin(self.apply_guarded(self.install_staged(at)))
     }
 }

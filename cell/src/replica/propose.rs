@@ -3,20 +3,21 @@
 //! A proposal that the group refuses at its door (no leader here, or no quorum heard yet) was certainly not appended and
 //! may be handed over again at a new lease index. Once appended, only apply decides; see `proposals`.
 
-use super::{Replica, proposals::Fate};
+use super::{Replica, fault::Suspect, invariants, proposals::Fate};
 use crate::raft::{ClientWriteError, ClientWriteResult, ProgressResponder};
 use crate::{
     execute::{Applied, Proposal, ProposeError},
     raft::{Data, Types},
 };
 use kv::{
-    Bytes, KvError, Lease, Timestamp,
+    KvError, Lease, Timestamp,
     command::{COMMAND_VERSION, Change, Command},
     error::Message,
 };
 use prost::Message as _;
 use std::{sync::atomic::Ordering, time::Duration};
 use tokio::{sync::oneshot, time::Instant};
+use txn::watch::{self, Kind};
 
 /// How long a proposal waits for its replica to become leader (again) before the sender is sent elsewhere.
 const LEADERSHIP_WAIT: Duration = Duration::from_millis(1_500);
@@ -32,6 +33,8 @@ pub(super) enum Refused {
     /// Not the leader, or a leader that no quorum has answered yet.
     NotLeader,
     Stopped,
+    /// It failed an assertion, which has stopped the replica.
+    Broken(KvError),
 }
 
 /// What the group says of a command that it took.
@@ -47,12 +50,15 @@ impl Replica {
     /// Hands one command to the group.
     pub(super) async fn hand_over(
         &self,
-        bytes: Bytes,
+        command: &Command,
     ) -> Result<impl Future<Output = Taken> + Send + use<>, Refused> {
         let raft = self.raft().ok_or(Refused::Stopped)?;
         if !raft.is_leader() {
             return Err(Refused::NotLeader);
         }
+        self.check_proposal(command).map_err(Refused::Broken)?;
+
+        let bytes = command.encode_to_vec().into();
         let (responder, done) = ProgressResponder::<Types, ClientWriteResult<Types>>::complete_only();
         raft.write(Data(bytes)).responder(responder).await.map_err(|_| Refused::Stopped)?;
         Ok(async move {
@@ -62,6 +68,15 @@ impl Replica {
                 Ok(Err(_)) | Err(_) => Taken::Forgotten,
             }
         })
+    }
+
+    fn check_proposal(&self, command: &Command) -> Result<(), KvError> {
+        let (range, lease, applied) = {
+            let shown = self.shown.read();
+            (shown.descriptor.clone(), shown.lease.clone(), shown.applied)
+        };
+        invariants::before_propose(command, &range, &lease, &applied)
+            .map_err(|why| KvError::bug(self.fail_assertion(Suspect::Memory, why)))
     }
 
     /// Replicates a command of the range's data order; see `RangeReplica::propose`.
@@ -83,6 +98,7 @@ impl Replica {
             bytes_delta,
             collect_below,
         };
+        let _wait = watch::begin(Kind::Proposal, self.range_id);
         let _in_flight = self.proposals.begin(command.writes.len());
         self.shared.counters.proposals.fetch_add(1, Ordering::Relaxed);
         let until = Instant::now() + LEADERSHIP_WAIT;
@@ -117,13 +133,14 @@ impl Replica {
         command.closed = self.closed_for(&self.lease());
         let place = (command.lease_sequence, command.lease_index);
         let mut fate = self.proposals.wait(place);
-        let taken = match self.hand_over(command.encode_to_vec().into()).await {
+        let taken = match self.hand_over(command).await {
             Ok(taken) => taken,
             Err(refused) => {
                 drop(order);
                 self.proposals.forget(place);
                 return match refused {
                     Refused::NotLeader => Ok(None),
+                    Refused::Broken(error) => Err(ProposeError::NotApplied(error)),
                     Refused::Stopped => Err(ProposeError::NotApplied(KvError::NotServing(Message::new(
                         format!("range {} has stopped on {}", self.range_id, self.shared.store_id),
                     )))),

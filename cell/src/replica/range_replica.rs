@@ -1,8 +1,9 @@
 //! The replica as the executor sees it.
 
-use super::Replica;
+use super::{Replica, fault::Suspect};
 use crate::{
     execute::{Applied, Proposal, ProposeError, RangeReplica},
+    raft::log::QUEUED_BYTES_MAX,
     seam::StateReader,
 };
 use async_trait::async_trait;
@@ -10,7 +11,10 @@ use kv::{
     DomicileId, KvError, Lease, RangeDescriptor, StoreId, Timestamp, error::Message, reply::RangeInfoReply,
     request::AdminChangeReplicas,
 };
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
+
+/// With so many bytes queued in the log store, new rows are refused: well before groups have to wait.
+const SHED_AT_QUEUED_BYTES: usize = QUEUED_BYTES_MAX / 2;
 
 #[async_trait]
 impl RangeReplica for Replica {
@@ -64,6 +68,28 @@ impl RangeReplica for Replica {
         }
         Ok(())
     }
+
+    fn admit_rows(&self) -> Result<(), KvError> {
+        let queued = self.shared.log.queued_bytes();
+        let backlog = if queued >= SHED_AT_QUEUED_BYTES {
+            Some(format!("{} MiB wait for the log (limit {})", queued >> 20, SHED_AT_QUEUED_BYTES >> 20))
+        } else {
+            self.shared.backlog.read().clone()
+        };
+        let Some(backlog) = backlog.filter(|_| Replica::descriptor(self).domicile() != DomicileId::SYSTEM)
+        else {
+            return Ok(());
+        };
+
+        self.shared.counters.writes_shed.fetch_add(1, Ordering::Relaxed);
+        let text = format!("the disk of {} is behind: {backlog}; write more slowly", self.shared.store_id);
+        Err(KvError::Overloaded(Message::new(text)))
+    }
+
+    fn assertion_failed(&self, what: String) -> KvError {
+        KvError::bug(self.fail_assertion(Suspect::Memory, what))
+    }
+
     async fn propose(&self, lease: &Lease, proposal: Proposal) -> Result<Applied, ProposeError> {
         self.propose_command(lease, proposal, None).await
     }
@@ -71,6 +97,7 @@ impl RangeReplica for Replica {
         self.split_at(lease, key).await
     }
     async fn transfer_lease(&self, target: StoreId) -> Result<(), KvError> {
+        self.check_stand_in(target)?;
         self.give_lease(target).await
     }
     async fn change_replicas(&self, lease: &Lease, order: &AdminChangeReplicas) -> Result<(), KvError> {

@@ -112,15 +112,14 @@ impl Replica {
         let host = self.shared.host().ok_or_else(|| io::Error::other("the cell is gone"))?;
         self.end_reads();
         let before = self.descriptor().span.clone();
-        let local = host.install(self.range_id, before).await.map_err(|e| {
-            self.set_fault(format!("range {}: {e}", self.range_id));
-            io_error(e)
-        })?;
+        let local = host.install(self.range_id, before).await.map_err(io_error)?;
         if Some(local.applied.log_id()) != at {
             return Err(io::Error::other("another snapshot was staged than the group was told of"));
         }
         self.log.record_durable(local.applied.log_id()).await?;
         let applying = super::apply::Applying::of(&local);
+        super::invariants::advances(&self.applying.lock(), &applying)
+            .map_err(|why| self.apply_failed(why))?;
         {
             let mut shown = self.shown.write();
             shown.descriptor = applying.descriptor.clone();

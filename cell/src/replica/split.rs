@@ -67,6 +67,27 @@ pub async fn measure(
     }
 }
 
+/// The size of a right half, counted while writers went on.
+pub(super) struct Measured {
+    right: Span,
+    right_bytes: u64,
+    /// Of the whole range at that time.
+    range_bytes: u64,
+}
+
+impl Measured {
+    /// The right half's share of a range that has `range_bytes` by now.
+    fn share_of(&self, range_bytes: u64) -> u64 {
+        let share =
+            u128::from(range_bytes) * u128::from(self.right_bytes) / u128::from(self.range_bytes.max(1));
+        u64::try_from(share).unwrap_or(range_bytes)
+    }
+}
+
+fn corrupt(e: StoreError) -> KvError {
+    KvError::Corrupt(kv::error::Message::new(e.to_string()))
+}
+
 impl Replica {
     /// A key in the middle of the range's bytes at which it may be cut, if there is one.
     ///
@@ -82,6 +103,30 @@ impl Replica {
         let (_, middle) = measure(&*snapshot, &range.span, half).await?;
         Ok(middle.filter(|k| refuse(&range, k).is_none()))
     }
+
+    /// Does the slow parts of a split before it takes its latches: counts the right half, and syncs the store, so that the
+    /// sync in the split's apply finds little to do.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub(crate) async fn prepare_split(&self, at: &kv::Key) -> Result<(), KvError> {
+        let range = self.descriptor();
+        let Some(host) = self.shared.host() else { return Ok(()) };
+        if !self.is_raft_leader() || range.is_changing() || refuse(&range, at).is_some() {
+            return Ok(());
+        }
+
+        let measured = self.measure_right(Span::new(at.clone(), range.span.end.clone())).await?;
+        *self.measured.lock() = Some(measured);
+        host.persist().await.map_err(|e| self.stopped(e.to_string()))
+    }
+
+    async fn measure_right(&self, right: Span) -> Result<Measured, KvError> {
+        let (snapshot, range_bytes) = (self.shared.state.snapshot(), self.applied().bytes);
+        let (right_bytes, _) = measure(&*snapshot, &right, u64::MAX).await.map_err(corrupt)?;
+        Ok(Measured { right, right_bytes, range_bytes })
+    }
+
     /// See `RangeReplica::admin_split`.
     pub(super) async fn split_at(&self, lease: &Lease, at: &[u8]) -> Result<(), KvError> {
         let range = self.descriptor();
@@ -104,12 +149,15 @@ impl Replica {
         }
         let host = self.shared.host().ok_or_else(|| KvError::unavailable("the cell is stopping"))?;
         let right_id = host.range_id().await?;
-        let snapshot = self.shared.state.snapshot();
         let right_span = Span::new(kv::Bytes::copy_from_slice(at), range.span.end.clone());
-        let (right_bytes, _) = measure(&*snapshot, &right_span, u64::MAX)
-            .await
-            .map_err(|e| KvError::Corrupt(kv::error::Message::new(e.to_string())))?;
-        drop(snapshot);
+        let prepared = self.measured.lock().take_if(|measured| measured.right == right_span);
+        let measured = match prepared {
+            Some(measured) => measured,
+            // Another split or an election came in between.
+            None => self.measure_right(right_span.clone()).await?,
+        };
+        let right_bytes = measured.share_of(self.applied().bytes);
+
         let mut left = (*range).clone();
         left.generation += 1;
         left.span.end = right_span.start.clone();

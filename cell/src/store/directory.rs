@@ -6,13 +6,18 @@
 //! DIR/CLEAN    there only between a clean stop and the next open
 //! DIR/data/    the engine's own files
 //! ```
+//! Only the owner may enter DIR: the engines make their files readable for everybody.
 
 use crate::seam::{Room, StoreError};
 use std::{
-    fs::{self, File, OpenOptions, TryLockError},
+    fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError},
     io::{Read, Seek, Write},
+    os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::{Path, PathBuf},
 };
+
+/// The rights of group and others in a mode.
+const NOT_OWNER: u32 = 0o077;
 
 /// An open directory; the lock goes with it.
 pub(crate) struct Directory {
@@ -30,15 +35,70 @@ pub(crate) fn sync_directory(path: &Path) -> Result<(), StoreError> {
     File::open(path).and_then(|d| d.sync_all()).map_err(|e| io("cannot sync directory", path, &e))
 }
 
+/// Makes `path` and its missing parents, durably and for the owner alone. A directory that exists stays as it is.
+///
+/// # Errors
+/// `Io` names the directory.
+pub fn make_private_directory(path: &Path) -> Result<(), StoreError> {
+    let failed = |e| io("cannot make directory", path, &e);
+    let absolute = std::path::absolute(path).map_err(failed)?;
+    let missing = absolute.ancestors().take_while(|dir| !dir.exists()).count();
+
+    DirBuilder::new().recursive(true).mode(0o700).create(&absolute).map_err(failed)?;
+    absolute.ancestors().skip(1).take(missing).try_for_each(sync_directory)
+}
+
+/// What the file system of `path` has left for a process without privileges.
+///
+/// # Errors
+/// `Io` names the directory.
+pub fn room_at(path: &Path) -> Result<Room, StoreError> {
+    let found = rustix::fs::statvfs(path).map_err(|e| io("cannot look at", path, &e.into()))?;
+    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+    Ok(Room { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
+}
+
+/// Takes away the rights that an earlier release or Kubernetes' `fsGroup` gave to others. A directory of another owner, or on a
+/// file system without modes, is used all the same.
+fn tighten(path: &Path) {
+    let tightened = fs::metadata(path).and_then(|found| match found.permissions().mode() {
+        mode if mode & NOT_OWNER == 0 => Ok(()),
+        mode => fs::set_permissions(path, Permissions::from_mode(mode & !NOT_OWNER)),
+    });
+    if let Err(error) = tightened {
+        let dir = path.display();
+        tracing::warn!(%dir, %error, "other users may read the rows here; give the directory to this user with mode 0700");
+    }
+}
+
+/// Makes reads of the logs and journals in `data` return what the disk holds.
+///
+/// A killed process leaves pages that were never synced, so the files are synced first. After a failed sync Linux marks pages
+/// clean that the disk lacks, and the next sync succeeds, so the cached pages are dropped as well.
+fn settle_files(data: &Path) -> std::io::Result<()> {
+    for entry in fs::read_dir(data)? {
+        let path = entry?.path();
+        if path.is_file() {
+            let file = File::open(&path)?;
+            file.sync_all()?;
+            #[cfg(target_os = "linux")]
+            rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?;
+        }
+    }
+    File::open(data)?.sync_all()
+}
+
 impl Directory {
     /// Opens `path` (made if it is missing) for the store named `what` in format `format`.
     ///
     /// # Errors
     /// `Refused` if another process holds it, or it is of another kind or format.
     pub(crate) fn open(path: &Path, what: &str, format: u32) -> Result<Directory, StoreError> {
-        fs::create_dir_all(path).map_err(|e| io("cannot make directory", path, &e))?;
+        make_private_directory(path)?;
         let lock = Self::lock(path)?;
         Self::check_format(path, what, format)?;
+        tighten(path);
+
         let marker = path.join("CLEAN");
         let was_clean = match fs::remove_file(&marker) {
             Ok(()) => true,
@@ -47,7 +107,10 @@ impl Directory {
         };
         let directory = Directory { path: path.to_owned(), _lock: lock, was_clean };
         let data = directory.data();
-        fs::create_dir_all(&data).map_err(|e| io("cannot make directory", &data, &e))?;
+        make_private_directory(&data)?;
+        if !was_clean {
+            settle_files(&data).map_err(|e| io("cannot sync the files of", &data, &e))?;
+        }
         sync_directory(path)?;
         Ok(directory)
     }
@@ -121,10 +184,7 @@ impl Directory {
     }
     /// What its file system has left for a process without privileges.
     pub(crate) fn room(&self) -> Result<Room, StoreError> {
-        let found =
-            rustix::fs::statvfs(&self.path).map_err(|e| io("cannot look at", &self.path, &e.into()))?;
-        let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-        Ok(Room { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
+        room_at(&self.path)
     }
     /// Whether the last process closed it after it had made everything durable.
     pub(crate) fn was_clean(&self) -> bool {
@@ -167,6 +227,23 @@ mod tests {
         let text = refusal(Directory::open(dir.path(), "state", 1));
         assert!(text.contains("store format 7, this build reads 1"), "{text}");
         assert!(refusal(Directory::open(dir.path(), "log", 7)).contains("not a log store"));
+    }
+
+    #[test]
+    fn only_the_owner_enters_a_new_or_an_old_directory() {
+        let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
+        let volume = tempfile::tempdir().unwrap();
+        fs::set_permissions(volume.path(), Permissions::from_mode(0o775)).unwrap();
+        let state = volume.path().join("store/state");
+
+        drop(Directory::open(&state, "state", 1).unwrap());
+        assert_eq!([mode(volume.path()), mode(state.parent().unwrap()), mode(&state)], [0o775, 0o700, 0o700]);
+
+        for given in [0o755, 0o2770] {
+            fs::set_permissions(&state, Permissions::from_mode(given)).unwrap();
+            drop(Directory::open(&state, "state", 1).unwrap());
+            assert_eq!(mode(&state), 0o700);
+        }
     }
 
     #[test]

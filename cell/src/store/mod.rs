@@ -2,12 +2,15 @@
 //! across them, never synced on the commit path.
 //!
 //! The Raft log is the write-ahead log of this store: what is lost by power is applied again, so only [`persist`] syncs.
-//! fjall's own back-pressure sleeps in the calling thread: `write` is for apply's own threads, never for a task.
+//! fjall's own back-pressure sleeps in the calling thread: tasks reach `write` and `persist` only through `blocking`.
 //!
 //! [`persist`]: crate::seam::StateStore::persist
 
 pub(crate) mod directory;
 mod journal;
+mod backlog;
+
+pub use directory::{make_private_directory, room_at};
 
 use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use bytes::Bytes;
@@ -16,6 +19,7 @@ use fjall::{Database, KeyspaceCreateOptions, PersistMode, Readable, Slice, confi
 use kv::command::{Keyspace, WriteBatch};
 use parking_lot::Mutex;
 use std::{ops::Bound, path::Path, time::Duration};
+use txn::watch::{self, Kind};
 
 /// Format of the directory and of what is in the keyspaces.
 pub const STATE_FORMAT: u32 = 1;
@@ -62,6 +66,16 @@ impl StoreOptions {
         let cache_bytes = bytes.saturating_sub(3 * memtable_bytes).max(LEAST);
         StoreOptions { cache_bytes, memtable_bytes, ..Self::default() }
     }
+
+    /// These sizes, lowered so that journals and flushes fit a disk of `total_bytes`.
+    pub fn on_disk_of(self, total_bytes: u64) -> Self {
+        StoreOptions {
+            memtable_bytes: self.memtable_bytes.min((total_bytes / 64).max(4 << 20)),
+            journal_bytes_max: self.journal_bytes_max.min((total_bytes / 16).max(64 << 20)),
+            ..self
+        }
+    }
+
     /// For several cells in one process that together stay small.
     pub fn small() -> Self {
         StoreOptions {
@@ -82,6 +96,7 @@ pub struct FjallStore {
     poisoned: Mutex<Option<String>>,
     directory: Directory,
     torn_bytes: u64,
+    journal_bytes_max: u64,
 }
 
 fn name(keyspace: Keyspace) -> &'static str {
@@ -180,6 +195,7 @@ impl FjallStore {
             poisoned: Mutex::new(None),
             directory,
             torn_bytes,
+            journal_bytes_max: options.journal_bytes_max,
         })
     }
 
@@ -209,6 +225,12 @@ impl FjallStore {
         self.torn_bytes
     }
 
+    fn sync(&self) -> Result<(), StoreError> {
+        self.check()?;
+        let _wait = watch::begin(Kind::StoreSync, "state store");
+        self.database().persist(PersistMode::SyncAll).map_err(|e| self.poison(store_error(e)))
+    }
+
     fn database(&self) -> &Database {
         self.database.as_ref().expect("it is taken only by drop")
     }
@@ -219,7 +241,10 @@ impl FjallStore {
         self.poisoned.lock().as_ref().map_or(Ok(()), |why| Err(StoreError::Poisoned(why.clone())))
     }
     fn poison(&self, e: StoreError) -> StoreError {
-        self.poisoned.lock().get_or_insert_with(|| e.to_string());
+        self.poisoned.lock().get_or_insert_with(|| {
+            watch::died("state-store", &e);
+            e.to_string()
+        });
         e
     }
 }
@@ -255,6 +280,7 @@ impl StateStore for FjallStore {
     }
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         self.check()?;
+        let _wait = watch::begin(Kind::StoreWrite, "state store");
         let mut batch = self.database().batch().durability(None);
         for write in batches.iter().flat_map(|b| b.iter()) {
             let write = write.map_err(|e| self.poison(StoreError::Corrupt(format!("write batch: {e}"))))?;
@@ -267,8 +293,11 @@ impl StateStore for FjallStore {
         batch.commit().map_err(|e| self.poison(store_error(e)))
     }
     fn persist(&self) -> Result<(), StoreError> {
-        self.check()?;
-        self.database().persist(PersistMode::SyncAll).map_err(|e| self.poison(store_error(e)))
+        self.sync()?;
+        self.bound_journals().map_err(|e| self.poison(e))
+    }
+    fn backlog(&self) -> Option<String> {
+        self.find_backlog()
     }
     fn used_bytes(&self) -> u64 {
         self.database().disk_space().unwrap_or(0)
@@ -280,7 +309,7 @@ impl StateStore for FjallStore {
 
 impl Drop for FjallStore {
     fn drop(&mut self) {
-        let clean = self.persist();
+        let clean = self.sync();
         self.database = None;
         if let Err(e) = clean.and_then(|()| self.directory.mark_clean()) {
             tracing::warn!(error = %e, "state store was not closed cleanly");

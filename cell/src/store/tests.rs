@@ -185,3 +185,57 @@ fn nine_small_cells_together_take_little_memory() {
     drop(cells);
     println!("closed in {:?}", started.elapsed());
 }
+
+fn put(store: &FjallStore, keyspace: Keyspace, key: &[u8], value: &[u8]) {
+    let mut batch = WriteBatch::default();
+    batch.put(keyspace, key, value);
+    store.write(&[&batch]).unwrap();
+}
+
+#[test]
+fn an_emptied_keyspace_does_not_keep_journals_for_ever() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path());
+    let flush = |keyspace| store.keyspace(keyspace).rotate_memtable_and_wait().unwrap();
+    put(&store, Keyspace::Locks, b"lock", b"intent");
+    store.keyspace(Keyspace::Locks).remove(b"lock").unwrap();
+    put(&store, Keyspace::Local, b"row", b"kept");
+
+    // fjall begins a second journal after 64 MB.
+    let mut noise = vec![0u8; 1 << 20];
+    SmallRng::seed_from_u64(1).fill(&mut noise[..]);
+    (0..64).for_each(|_| put(&store, Keyspace::Versions, b"load", &noise));
+    flush(Keyspace::Versions);
+    flush(Keyspace::Locks);
+    put(&store, Keyspace::Versions, b"load", b"last");
+    flush(Keyspace::Versions);
+    store.keyspace(Keyspace::Locks).major_compact().unwrap();
+    flush(Keyspace::Local);
+    assert_eq!(store.keyspace(Keyspace::Locks).table_count(), 0);
+    assert_eq!(store.database().journal_count(), 2, "everything is flushed, and the first journal stays");
+
+    store.flush_all().unwrap();
+    let start = std::time::Instant::now();
+    while store.database().journal_count() > 1 {
+        assert!(start.elapsed() < Duration::from_secs(120), "the first journal never goes");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    assert_eq!(store.range(Keyspace::Locks, &[], &[], false).count(), 0);
+    assert_eq!(store.get(Keyspace::Local, b"row").unwrap().unwrap(), "kept");
+}
+
+#[test]
+fn the_store_tells_its_backlog_before_it_halts_writers() {
+    use fjall::AbstractTree;
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path());
+
+    for _ in 0..3 {
+        assert_eq!(store.backlog(), None);
+        put(&store, Keyspace::Versions, b"key", b"value");
+        // Sealed behind fjall's back, so no flush comes.
+        store.keyspace(Keyspace::Versions).tree.rotate_memtable().unwrap();
+    }
+    assert!(store.backlog().unwrap().starts_with("3 memtables of versions"));
+    put(&store, Keyspace::Versions, b"key", b"is still taken");
+}

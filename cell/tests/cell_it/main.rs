@@ -2,7 +2,9 @@
 
 mod raft_cluster;
 mod raft_evaluator;
+mod hooked_store;
 
+mod assertions;
 mod collect;
 mod placement;
 mod past_reads;
@@ -13,3 +15,4 @@ mod raft_members;
 mod raft_restart;
 mod raft_splits;
 mod raft_stops;
+mod slow_disks;

@@ -47,6 +47,8 @@ pub struct Cluster {
     pub avoid: Mutex<Option<u64>>,
     /// With the plain evaluator and a router without a cache; otherwise with executors and the product's router.
     pub plain: bool,
+    /// Has the last word on the configuration of each cell.
+    configure: Box<dyn Fn(&mut CellConfig) + Send + Sync>,
 }
 
 pub fn key(n: u64) -> Bytes {
@@ -66,11 +68,15 @@ impl Cluster {
             purge_entries_min: 2_000,
             avoid: Mutex::new(None),
             plain: true,
+            configure: Box::new(|_| {}),
         }
     }
     /// Three cells with one range: the whole system domicile.
     pub async fn started() -> Arc<Cluster> {
-        let cluster = Arc::new(Cluster::new());
+        Cluster::started_with(|_| {}).await
+    }
+    pub async fn started_with(configure: impl Fn(&mut CellConfig) + Send + Sync + 'static) -> Arc<Cluster> {
+        let cluster = Arc::new(Cluster { configure: Box::new(configure), ..Cluster::new() });
         cluster.begin().await;
         cluster
     }
@@ -101,6 +107,7 @@ impl Cluster {
         // Only where a test asks for it.
         config.collect_after = Duration::from_secs(10);
         config.collect_every = Duration::from_secs(100_000);
+        (self.configure)(&mut config);
         let cell = Cell::start(config).await.unwrap();
         let sender: Arc<dyn Sender> =
             if self.plain { Arc::new(Route(Arc::downgrade(self))) } else { self.distributor(store) };

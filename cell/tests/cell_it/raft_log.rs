@@ -53,3 +53,21 @@ async fn the_log_is_kept_until_every_replica_has_it() {
         0
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn few_entries_are_purged_if_they_are_large_or_the_disk_is_short_of_room() {
+    let c = Cluster::started().await;
+    let purged_above = |index| c.statuses(FIRST).values().all(|s| s.purged_index > index);
+    for n in 0..10 {
+        c.put(n, &"x".repeat(500_000)).await.unwrap();
+    }
+    until("large entries are purged", 60, || purged_above(20)).await;
+
+    for n in 0..30 {
+        c.put(n, "y").await.unwrap();
+    }
+    tokio::time::sleep(std::time::Duration::from_secs(30)).await;
+    assert!(!purged_above(50));
+    c.disks.values().for_each(|disk| disk.state.set_free_bytes(700 << 20));
+    until("small entries are purged", 60, || purged_above(50)).await;
+}

@@ -3,6 +3,7 @@
 use crate::raft_cluster::{Cluster, FIRST, first_range, key, until};
 use crate::raft_executor::{Client, cluster};
 use cell::{
+    execute::RangeReplica,
     node::reserve::DiskLevel,
     seam::{StateReader, StateStore},
 };
@@ -12,7 +13,7 @@ use kv::{
     key as keys, mvcc,
     request::{Get, Put},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 #[tokio::test(start_paused = true)]
@@ -80,8 +81,8 @@ async fn put_row(c: &Cluster, store: u64) -> Result<(), KvError> {
     c.cell(store).handle_batch(kv::BatchRequest::new(header, [Request::Get(get)])).await.map(drop)
 }
 
-#[tokio::test(start_paused = true)]
-async fn at_the_disk_reserve_rows_are_refused_until_there_is_room() {
+/// With a second range for rows, whose lease is on the first cell.
+async fn cluster_with_rows() -> (Arc<Cluster>, Client) {
     let (c, client): (_, Client) = cluster().await;
     let range = RangeDescriptor {
         range_id: 2,
@@ -94,6 +95,28 @@ async fn at_the_disk_reserve_rows_are_refused_until_there_is_room() {
     }
     until("the first replica leads", 5, || c.cell(1).ranges()[1].raft_leader).await;
     put_row(&c, 1).await.unwrap();
+    (c, client)
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_are_sent_back_while_the_store_is_behind() {
+    let (c, client) = cluster_with_rows().await;
+    let replica = c.cell(1).replica(kv::RangeId(2)).unwrap();
+
+    c.disks.values().for_each(|disk| disk.state.set_backlog(Some("3 memtables wait")));
+    until("the backlog is seen", 2, || replica.admit_rows().is_err()).await;
+    let refused = put_row(&c, 1).await;
+    assert!(matches!(&refused, Err(KvError::Overloaded(m)) if m.text.contains("3 memtables")), "{refused:?}");
+    client.put(1, "the system domicile goes on").await.unwrap();
+
+    c.disks[&1].state.set_backlog(None);
+    until("the backlog is gone", 2, || replica.admit_rows().is_ok()).await;
+    put_row(&c, 1).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn at_the_disk_reserve_rows_are_refused_until_there_is_room() {
+    let (c, client) = cluster_with_rows().await;
 
     c.disks[&1].state.set_free_bytes(700 << 20);
     until("the alarm", 2, || c.cell(1).disk().level == DiskLevel::Alarm).await;

@@ -447,3 +447,14 @@ fn a_command_holds_only_the_last_intent_of_a_key() {
     let (writes, _) = workspace.into_writes();
     assert_eq!(writes.iter().map(|write| write.unwrap().value).collect::<Vec<_>>(), [Some(&b"later"[..])]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_write_below_what_followers_serve_fails_an_assertion_and_is_not_proposed() {
+    let range = Range::new();
+    // The tracker does not know of it, so it does not move the write.
+    *range.replica.closed.lock() = Timestamp::MAX;
+
+    let refused = range.one(header(), put("a", "1", 0)).await;
+    assert!(matches!(&refused, Err(KvError::Bug(m)) if m.text.contains("is closed")), "{refused:?}");
+    assert_eq!(range.replica.proposals.load(Ordering::Relaxed), 0);
+}

@@ -1,0 +1,167 @@
+//! Disks that are slow or hang: the runtime goes on, nothing piles up, and the replica comes back.
+
+use crate::{
+    hooked_store::{Call, hook},
+    raft_cluster::{Cluster, FIRST, key, until},
+};
+use cell::{
+    execute::RangeReplica,
+    node::{Blocking, Evaluate},
+    transport::Verdict,
+};
+use futures::future::BoxFuture;
+use kv::{
+    BatchReply, BatchRequest, KvError, Request, StoreId,
+    request::{AdminSplit, Put},
+};
+use parking_lot::Mutex;
+use std::{sync::Arc, time::Duration};
+use tokio::{runtime::Handle, sync::RwLock, time::Instant};
+
+/// Sends until it succeeds: by the real clock, a busy machine may lose a lease at any time.
+async fn insist(c: &Arc<Cluster>, request: Request) {
+    for _ in 0..10 {
+        if c.send(request.clone()).await.is_ok() {
+            return;
+        }
+    }
+    panic!("{request:?} never succeeds");
+}
+
+fn put(n: u64) -> Request {
+    Request::Put(Put { key: key(n), value: "x".into(), sequence: 0 })
+}
+
+fn split(n: u64) -> Request {
+    Request::AdminSplit(AdminSplit { key: key(n) })
+}
+
+/// All cells share the test's one thread, so a single call that waited on it would stop them all.
+#[tokio::test]
+async fn the_runtime_goes_on_while_a_store_blocks() {
+    let runtime = std::thread::current().id();
+    let (gate, on_runtime) = (Arc::new(RwLock::new(())), Arc::new(Mutex::new(Vec::new())));
+    let shared = (gate.clone(), on_runtime.clone());
+    let c = Cluster::started_with(move |config| {
+        let (store, (gate, on_runtime)) = (config.store_id, shared.clone());
+        config.blocking = Blocking::Threads;
+        hook(config, move |call| match call {
+            Call::Snapshot => {}
+            _ if std::thread::current().id() == runtime => on_runtime.lock().push(call),
+            _ if store == StoreId(3) => drop(gate.blocking_read()),
+            _ => {}
+        });
+    })
+    .await;
+    // The cell whose store blocks only follows.
+    c.cell(3).replica(FIRST).unwrap().raft().unwrap().runtime_config().elect(false);
+    c.cell(3).leave().await;
+
+    let blocked = gate.write().await;
+    for n in 0..20 {
+        insist(&c, put(n)).await;
+    }
+    insist(&c, split(10)).await;
+    insist(&c, put(15)).await;
+    c.cell(1).persist().await.unwrap();
+    assert!(c.cell(3).disk().free_bytes > 0);
+    assert_eq!(c.cell(3).ranges().len(), 1, "it has applied no split");
+
+    drop(blocked);
+    until("it catches up", 120, || c.cell(3).ranges().len() == 3).await;
+    assert_eq!(*on_runtime.lock(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_comes_back_after_a_sync_of_minutes() {
+    let c = Cluster::started().await;
+    c.put(1, "x").await.unwrap();
+    let holder = c.leaseholder(FIRST).unwrap();
+    let (heir, slow) = (holder % 3 + 1, (holder + 1) % 3 + 1);
+    let replica = c.cell(slow).replica(FIRST).unwrap();
+
+    // Its task waits for the sync of its vote for the heir.
+    c.disks[&slow].log.set_sync_delay(Some(Arc::new(|| Duration::from_secs(400))));
+    c.cell(holder).replica(FIRST).unwrap().transfer_lease(StoreId(heir)).await.unwrap();
+    until("its silence is noticed", 30, || replica.is_group_silent()).await;
+    c.disks[&slow].log.set_sync_delay(None);
+
+    let tasks = || Handle::current().metrics().num_alive_tasks();
+    let before = tasks();
+    tokio::time::sleep(Duration::from_secs(350)).await;
+    assert!(replica.is_group_silent());
+    assert!(tasks() < before + 20, "{before} tasks have become {}", tasks());
+
+    c.put(2, "y").await.unwrap();
+    let applied = c.statuses(FIRST)[&heir].applied_index;
+    until("it catches up", 60, || c.statuses(FIRST)[&slow].applied_index >= applied).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handover_that_can_wait_needs_a_third_voter_that_has_the_log() {
+    let c = Cluster::started().await;
+    c.put(0, "x").await.unwrap();
+    let holder = c.leaseholder(FIRST).unwrap();
+    let (heir, third) = (StoreId(holder % 3 + 1), (holder + 1) % 3 + 1);
+    let replica = c.cell(holder).replica(FIRST).unwrap();
+    assert_eq!(replica.heir(&[heir]), Some(heir));
+
+    c.crash(third).await;
+    for n in 0..100 {
+        c.put(n, "y").await.unwrap();
+    }
+    assert_eq!(replica.heir(&[heir]), None);
+    assert!(matches!(replica.transfer_lease(heir).await, Err(KvError::Unavailable(_))));
+
+    c.cell(holder).leave().await;
+    until("a cell that stops hands over all the same", 1, || c.leaseholder(FIRST) == Some(heir.0)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cell_that_hangs_costs_a_round_of_purges_one_wait() {
+    let c = Cluster::started_with(|config| config.purge_entries_min = 1).await;
+    for n in 1..=10 {
+        insist(&c, split(n)).await;
+        insist(&c, put(n)).await;
+    }
+    let holder = c.leaseholder(FIRST).unwrap();
+    let hangs = StoreId(holder % 3 + 1);
+    c.peers.set_hook(Some(Arc::new(move |_, to| {
+        if to == hangs { Verdict::Delay(Duration::from_secs(60)) } else { Verdict::Deliver }
+    })));
+
+    let start = Instant::now();
+    c.cell(holder).persist().await.unwrap();
+    assert!((500..1_000).contains(&start.elapsed().as_millis()), "{:?}", start.elapsed());
+}
+
+tokio::task_local! {
+    static EVALUATING: ();
+}
+
+/// Marks the time in which an evaluator may hold latches.
+struct Marked(Arc<dyn Evaluate>);
+
+impl Evaluate for Marked {
+    fn evaluate(&self, batch: BatchRequest) -> BoxFuture<'_, Result<BatchReply, KvError>> {
+        Box::pin(EVALUATING.scope((), self.0.evaluate(batch)))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_split_counts_its_right_half_before_it_takes_latches() {
+    let c = Cluster::started_with(|config| {
+        let make = config.evaluator.clone();
+        config.evaluator = Arc::new(move |replica, concurrency| Arc::new(Marked(make(replica, concurrency))));
+        hook(config, |call| assert!(EVALUATING.try_with(|()| ()).is_err(), "{call:?} under latches"));
+    })
+    .await;
+    for n in 0..100 {
+        c.put(n, &"x".repeat(1_000)).await.unwrap();
+    }
+
+    c.send(split(75)).await.unwrap();
+    let ranges = c.cell(c.leaseholder(FIRST).unwrap()).ranges();
+    let right = ranges.iter().find(|r| r.descriptor.contains(&key(75))).unwrap();
+    assert!((25_000..27_000).contains(&right.bytes), "{}", right.bytes);
+}
