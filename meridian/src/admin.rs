@@ -108,7 +108,7 @@ impl Node {
         stores: Stores,
         stop: CancellationToken,
     ) -> Arc<Node> {
-        let clock = Clock::new(Arc::new(SystemClock), options.max_offset_ms * 1_000_000);
+        let clock = Clock::guarded(Arc::new(SystemClock), options.max_offset_ms * 1_000_000);
         let peers = Peers::new(dialer, StoreId(0), Bytes::new());
         let local = LocalPeers::new(&options.region, peers.dialer().traffic().clone());
         let transport: Arc<dyn CellTransport> =

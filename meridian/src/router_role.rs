@@ -89,7 +89,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     }
     let Some(status) = wait_for_cells(&dialer, &options.join, &stop).await? else { return Ok(()) };
 
-    let clock = Clock::new(Arc::new(SystemClock), status.max_offset_ms * 1_000_000);
+    let clock = Clock::guarded(Arc::new(SystemClock), status.max_offset_ms * 1_000_000);
     let peers = Peers::new(dialer, StoreId(0), status.cluster_id);
     let freshen = tokio::spawn(peers.clone().keep_fresh(options.join.clone(), FRESHEN_EVERY));
     let transport: Arc<dyn CellTransport> = Arc::new(RemoteCells::new(peers.clone(), None, clock.clone()));

@@ -79,8 +79,16 @@ impl Coordinator {
     /// The header of a batch of this transaction.
     ///
     /// # Errors
-    /// The statement's deadline has passed.
+    /// The statement's deadline has passed, or the transaction may have begun at a wrong time.
     pub fn header(&self, state: &State, sequence: u32, wait: WaitPolicy) -> Result<Header, TxnError> {
+        if !state.tasks.is_leaf() && self.services.clock.has_revoked(self.start_ts) {
+            let reason = "this node's clock was corrected after the transaction began".to_owned();
+            return Err(KvError::TxnAborted(kv::error::TxnAborted {
+                txn_id: self.id.0.to_vec().into(),
+                reason,
+            })
+            .into());
+        }
         let timeout_ms = state.timeout_ms()?;
         Ok(Header { timeout_ms, ..self.header_without_deadline(state, sequence, wait) })
     }

@@ -52,13 +52,17 @@ impl CellTransport for RemoteCells {
             // The batch was carried out; what came of it cannot be read.
             KvError::Ambiguous(Text { text: format!("answer of store {store} does not decode: {e}") })
         };
+        let asks_for_time = crate::clock::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
         match self.peers.call(store, Class::Kv, traffic, batch.encode_to_vec().into()).await {
             Ok(Reply::Ok(payload)) => BatchReply::decode(payload).map_err(corrupt),
             Ok(Reply::Error(payload)) => {
                 let reply = ErrorReply::decode(payload).map_err(corrupt)?;
+                if asks_for_time && matches!(reply.error, Some(KvError::RangeNotFound(_))) {
+                    return Ok(BatchReply { now: reply.now, ..Default::default() }); // a cell before 0.3
+                }
                 if let Err(e) = self.clock.update(reply.now) {
-                    tracing::warn!(%store, error = %e, "clock reading of a cell was not taken over");
+                    tracing::debug!(%store, error = %e, "clock reading of a cell was not taken over");
                 }
                 let unknown = || {
                     KvError::Ambiguous(Text { text: format!("store {store} sent an error of unknown kind") })

@@ -75,6 +75,7 @@ impl Inner {
         (has_changed || last.has_more_later) && last.at.elapsed() >= self.config.collect_after / 8
     }
     pub(super) async fn collect_versions(&self, slot: &Slot) -> Result<(), KvError> {
+        self.config.clock.check()?;
         let now = self.config.clock.now().to_timestamp();
         let after = u64::try_from(self.config.collect_after.as_nanos()).unwrap_or(u64::MAX);
         let below = now.saturating_sub_ns(after);
@@ -104,6 +105,7 @@ impl Inner {
         Ok(())
     }
     async fn collect(&self, slot: &Slot) -> Result<(), KvError> {
+        self.config.clock.check()?;
         let replica: &dyn RangeReplica = &*slot.replica;
         let range = replica.descriptor();
         let now = self.config.clock.now().to_timestamp();

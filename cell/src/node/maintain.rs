@@ -44,6 +44,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         for Slot { replica, .. } in inner.slots() {
             inner.look_after(replica, looks);
         }
+        inner.look_at_clock();
         if looks.is_multiple_of(FORGOTTEN_EVERY) {
             let inner = inner.clone();
             tokio::spawn(async move { inner.retire_forgotten().await });

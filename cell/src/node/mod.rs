@@ -12,11 +12,13 @@
 //!                                                        retire:   replicas that are no members any more
 //!                                                        stop:     leases given away, then the end
 //! reads from elsewhere  -> travel, before the executor
+//! a wrong clock         -> fence
 //! ```
 
 mod arrivals;
 mod closing;
 pub mod collect;
+mod fence;
 pub mod maintain;
 mod outsiders;
 pub mod persist;
@@ -338,6 +340,7 @@ impl Cell {
                 inner.broken.lock().insert(range, e.to_string());
             }
         }
+        inner.look_at_clock();
         let tasks = [
             tokio::spawn(maintain::run(Arc::downgrade(&inner))),
             tokio::spawn(persist::run(Arc::downgrade(&inner))),
@@ -520,6 +523,10 @@ impl Inner {
         if self.is_stopping() {
             return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
         }
+        if txn::clock::asks_for_time(&batch) {
+            return Ok(self.config.clock.tell_time());
+        }
+        self.check_clock(&batch)?;
         if batch.header.range_id == 0 {
             return self.serve_outsider(batch).await;
         }

@@ -62,6 +62,7 @@ fn is_heard(metrics: &raft::Metrics, replica: &ReplicaDescriptor) -> bool {
 impl Replica {
     /// See `RangeReplica::check_lease`.
     pub(super) fn look_at_lease(&self, at: Timestamp) -> Result<Arc<Lease>, KvError> {
+        self.shared.clock.check()?;
         let granted = self.granted.load(Ordering::Acquire);
         if granted > 0 && self.giving.load(Ordering::Acquire) != granted {
             let lease = self.lease();
@@ -127,6 +128,7 @@ impl Replica {
         }
     }
     async fn lease_step(&self, at: Timestamp) -> Result<Step, KvError> {
+        self.shared.clock.check()?;
         if let Ok(lease) = self.look_at_lease(at) {
             return Ok(Step::Held(lease));
         }
@@ -246,6 +248,7 @@ impl Replica {
         if self.giving.load(Ordering::Acquire) == lease.sequence
             || !self.is_raft_leader()
             || self.is_leaving()
+            || self.shared.clock.check().is_err()
         {
             return;
         }
@@ -276,6 +279,9 @@ impl Replica {
         // One that cannot use it would hold up the range until it expires.
         if !self.raft().is_some_and(|raft| is_heard(&raft.metrics().borrow_watched(), &to)) {
             return Err(KvError::unavailable(format!("{target} does not answer range {}", self.range_id)));
+        }
+        if !self.has_sound_clock(&to) {
+            return Err(KvError::unavailable(format!("the clock of {target} is out of bounds")));
         }
         self.pass_lease(Some(&to)).await?;
         if let Some(raft) = self.raft() {
@@ -317,6 +323,30 @@ impl Replica {
         self.shared.counters.leases_transferred.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
+
+    /// Whether a lease has certainly begun after this process did.
+    pub(super) fn is_of_this_process(&self, lease: &Lease) -> bool {
+        let clock = &self.shared.clock;
+        clock
+            .time_of(self.shared.process_start)
+            .is_some_and(|at| lease.start > at.add_ns(clock.max_offset_ns()))
+    }
+
+    fn has_sound_clock(&self, replica: &ReplicaDescriptor) -> bool {
+        !self.shared.clock.is_wrong_at(replica.store())
+    }
+
+    /// Lets another voter lead, once the lease of this process has ended: until then nobody else could take one.
+    pub(crate) async fn yield_leadership(&self) {
+        let is_running = self.shared.clock.now().to_timestamp() < self.lease().expiration;
+        if is_running && self.granted.load(Ordering::Acquire) > 0 {
+            return;
+        }
+        if let (Some(raft), Some(successor)) = (self.raft(), self.successor()) {
+            drop(raft.trigger().transfer_leader(successor.replica_id).await);
+        }
+    }
+
     pub(super) fn is_leaving(&self) -> bool {
         self.shared.leaving.load(Ordering::Acquire)
     }
@@ -341,6 +371,7 @@ impl Replica {
         let range = self.descriptor();
         let voters = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter) && among.contains(&r.store()));
         let ready = voters.filter(|r| is_heard(&metrics, r) && self.is_close(&metrics, r));
+        let ready = ready.filter(|r| self.has_sound_clock(r));
         ready.map(|r| r.store()).find(|heir| self.has_stand_in(&metrics, *heir))
     }
     /// The voter that was heard lately and has most of the log.
@@ -350,7 +381,7 @@ impl Replica {
         let matched = metrics.replication.as_ref()?;
         let range = self.descriptor();
         let heirs = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter) && is_heard(&metrics, r));
-        let heirs = heirs.filter(|r| r.replica_id != self.replica_id.0);
+        let heirs = heirs.filter(|r| r.replica_id != self.replica_id.0 && self.has_sound_clock(r));
         heirs.max_by_key(|r| matched.get(&r.replica_id).copied().flatten().map(|l| l.index)).cloned()
     }
     /// Gives the group's leadership to the holder of a lease that runs, if that one answers: a group that waits for a dead
@@ -362,7 +393,7 @@ impl Replica {
         let Some(raft) = self.raft().filter(|r| elsewhere && r.is_leader()) else { return };
         let range = self.descriptor();
         let holder = range.replicas.iter().find(|r| r.replica_id == lease.replica_id);
-        if holder.is_some_and(|r| is_heard(&raft.metrics().borrow_watched(), r)) {
+        if holder.is_some_and(|r| self.has_sound_clock(r) && is_heard(&raft.metrics().borrow_watched(), r)) {
             drop(raft.trigger().transfer_leader(lease.replica_id).await);
         }
     }

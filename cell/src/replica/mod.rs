@@ -73,8 +73,8 @@ pub struct Shared {
     pub raft_config: Arc<raft::Config>,
     pub network_counters: Arc<NetworkCounters>,
     pub counters: Counters,
-    /// Leases that start at or below it may be from before this process: they are not used.
-    pub process_start: Timestamp,
+    /// Leases that start up to the greatest clock offset after it may be from before this process: they are not used.
+    pub process_start: txn::clock::Moment,
     /// Stores whose disk reserve is met, with what to say: ranges that lie on them take no data.
     pub full: RwLock<BTreeMap<StoreId, String>>,
     /// What the state store is behind with, as of the last look: leaseholders here take no new rows meanwhile.
@@ -155,7 +155,7 @@ impl Shared {
         seed: u64,
         blocking: Blocking,
     ) -> Result<Arc<Shared>, StoreError> {
-        let process_start = clock.now().to_timestamp().add_ns(clock.max_offset_ns());
+        let process_start = clock.moment();
         Ok(Arc::new(Shared {
             blocking,
             row_writer: StateWriter::start("row-writer", state.clone(), blocking)?,
@@ -543,7 +543,7 @@ impl Replica {
             found
         };
         // A lease given by another may be from before a restart, with reads that this process has forgotten.
-        let granted = mine && (asked || lease.start > self.shared.process_start);
+        let granted = mine && (asked || self.is_of_this_process(&lease));
         let held = self.granted.swap(0, Ordering::AcqRel) > 0;
         if granted {
             let summary = (!read_summary.is_zero()).then_some(read_summary);
@@ -583,6 +583,7 @@ impl Replica {
         let (lease, now) = (self.lease(), self.shared.clock.now().to_timestamp());
         lease.sequence > 0
             && self.granted.load(Ordering::Acquire) == lease.sequence
+            && self.shared.clock.check().is_ok()
             && lease.covers(now, self.shared.clock.max_offset_ns())
     }
     /// The inherited lease of a right half may be used here: the left half's was.

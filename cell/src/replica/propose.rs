@@ -125,7 +125,9 @@ impl Replica {
             return Err(ProposeError::NotApplied(self.stopped(fault)));
         }
         let mut order = self.order.lock().await;
-        if self.granted.load(Ordering::Acquire) != lease.sequence {
+        // The successor's read summary is final, and may lack the reads that this command has proved.
+        let is_given_over = self.giving.load(Ordering::Acquire) == lease.sequence;
+        if is_given_over || self.granted.load(Ordering::Acquire) != lease.sequence {
             return Err(ProposeError::NotApplied(self.not_leaseholder()));
         }
         *order = (*order).max(self.order_floor.load(Ordering::Acquire));

@@ -133,3 +133,21 @@ async fn a_holder_that_is_cut_off_serves_no_longer_than_its_lease() {
         Err(_) => assert_eq!(c.get(3).await, None),
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_proposed_under_a_lease_that_is_being_given_over() {
+    let c = Cluster::started().await;
+    c.put(1, "x").await.unwrap();
+    let from = c.leaseholder(FIRST).unwrap();
+    let replica = c.cell(from).replica(FIRST).unwrap();
+    let lease = replica.check_lease(Timestamp::ZERO).unwrap();
+
+    // The read summary is taken, and the group has not seen the transfer yet.
+    let mut giving = replica.transfer_lease(StoreId(from % 3 + 1));
+    assert!(futures::poll!(&mut giving).is_pending());
+    assert!(replica.check_lease(Timestamp::ZERO).is_err());
+
+    let refused = futures::poll!(replica.propose(&lease, Default::default()));
+    assert!(matches!(refused, std::task::Poll::Ready(Err(cell::execute::ProposeError::NotApplied(_)))));
+    giving.await.unwrap();
+}

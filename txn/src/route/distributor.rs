@@ -17,7 +17,7 @@ use super::{
     retry::Call,
     split::{self, Gathered, Piece},
 };
-use crate::{CellTransport, Clock, Cost, Entropy, Sender};
+use crate::{CellTransport, Clock, Cost, Entropy, Sender, clock::ClockFault};
 use async_trait::async_trait;
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use kv::{
@@ -95,6 +95,7 @@ impl Distributor {
         entropy: Arc<dyn Entropy>,
         options: RouteOptions,
     ) -> Arc<Distributor> {
+        clock.start_comparing(&transport);
         let favourite = usize::try_from(entropy.below(1 << 16)).unwrap_or_default();
         Arc::new(Distributor {
             favourite,
@@ -460,6 +461,12 @@ impl Distributor {
             Ok(reply) => {
                 if let Err(e) = self.clock.update(reply.now) {
                     tracing::warn!(%store, error = %e, "a cell's clock is out of bounds; this clock was not moved");
+                    // If this clock is the wrong one, the read has missed commits. A write has happened either way.
+                    if pieces.iter().all(|piece| !piece.request.is_write() && !piece.request.is_admin())
+                        && split::resend_is_safe(in_txn, pieces)
+                    {
+                        return Next::Elsewhere(KvError::unavailable(format!("{store}: {e}")));
+                    }
                 }
                 return Next::Done(reply);
             }
@@ -537,7 +544,29 @@ impl Sender for Distributor {
 }
 
 impl Distributor {
+    /// Waits while the cells are asked about this node's clock.
+    ///
+    /// # Errors
+    /// The clock is wrong, or was when the batch was made. Nothing has been sent.
+    async fn await_clock(&self, call: &Call, header: &Header) -> Result<(), KvError> {
+        let mut made = None;
+        while let Err(fault) = self.clock.check_for(header) {
+            if matches!(fault, ClockFault::OutOfBounds { .. } | ClockFault::SetBack { .. }) {
+                return Err(KvError::unavailable(fault.to_string()));
+            }
+            made.get_or_insert_with(|| self.clock.now().to_timestamp());
+            call.backoff(&*self.entropy, &fault.into()).await?;
+        }
+
+        if made.is_some_and(|at| self.clock.has_revoked(at)) {
+            return Err(KvError::unavailable("this node's clock was corrected meanwhile; try again"));
+        }
+        call.reset();
+        Ok(())
+    }
+
     async fn distribute(&self, call: Call, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        self.await_clock(&call, &batch.header).await?;
         let header = batch.header;
         let requests = batch
             .requests

@@ -1,6 +1,7 @@
 //! The client half against a reference server in memory, with faults between them.
 
 mod cells;
+mod clocks;
 mod commit;
 mod concurrency;
 mod copies;

@@ -1,0 +1,171 @@
+//! Compares this node's wall clock with those of the cells, and tells the guard what the majority says.
+//!
+//! A cell reads its clock at some moment between question and answer, so an answer gives an interval for the offset. A cell
+//! disagrees only if the whole interval lies outside of the bound: a slow answer cannot fence a node, nor can a missing one.
+//!
+//! Source: Cristian, "Probabilistic clock synchronization", 1989.
+
+use super::{
+    Clock, ClockFault, Role,
+    guard::NS_PER_MS,
+    physical::{PRECISION_NS, Setting, difference},
+};
+use crate::CellTransport;
+use futures::{StreamExt, stream::FuturesUnordered};
+use kv::{BatchRequest, DomicileId, Header, Request, StoreId, WIRE_VERSION, key, request::RangeInfo};
+use std::{
+    collections::BTreeMap,
+    mem::discriminant,
+    sync::{Arc, Weak},
+};
+use tokio::time::{Duration, sleep, timeout};
+
+/// The pause between two rounds while the clock is trusted.
+const TRUSTED_PAUSE: Duration = Duration::from_secs(2);
+/// The least pause between two rounds.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+const ANSWER_WAIT: Duration = Duration::from_secs(2);
+/// Cells that a round asks while all agree.
+const SAMPLE_CELLS: usize = 3;
+/// An answer clears a suspected clock only if it excludes an offset of more than the bound and this: a way over an ocean.
+const CLEARS_WITHIN_NS: u64 = 250_000_000;
+/// A batch to this range asks for the time. Cells before 0.3 answer that they lack the range, with their clock as in any error.
+const NO_RANGE: u64 = u64::MAX;
+
+/// Whether a batch asks for nothing but the cell's wall clock.
+pub fn asks_for_time(batch: &BatchRequest) -> bool {
+    batch.header.range_id == NO_RANGE
+}
+
+/// How far this clock is ahead of a cell's.
+#[derive(Clone, Copy)]
+struct Offset {
+    min_ns: i64,
+    max_ns: i64,
+}
+
+impl Offset {
+    fn closest_ns(self) -> i64 {
+        0.clamp(self.min_ns, self.max_ns.max(self.min_ns))
+    }
+
+    fn furthest_ns(self) -> u64 {
+        self.min_ns.unsigned_abs().max(self.max_ns.unsigned_abs())
+    }
+}
+
+/// The answers of other cells.
+#[derive(Default)]
+struct Votes {
+    agreeing: usize,
+    /// With how far this clock is ahead at least.
+    disagreeing: BTreeMap<StoreId, i64>,
+}
+
+/// Runs until the transport is dropped.
+pub(super) async fn run(clock: Arc<Clock>, transport: Weak<dyn CellTransport>) {
+    let mut logged = Some(ClockFault::Unchecked);
+    for turn in 0.. {
+        let Some(transport) = transport.upgrade() else { return };
+        log_change(&mut logged, clock.check().err());
+        if let Some(setting) = Setting::measure(&*clock.physical) {
+            Round { clock: &clock, transport: &*transport, setting, fault: logged }.run(turn).await;
+        }
+        log_change(&mut logged, clock.check().err());
+        drop(transport);
+
+        sleep(PAUSE_MIN).await;
+        if clock.check().is_ok() {
+            // Whichever comes first.
+            let _ = timeout(TRUSTED_PAUSE, clock.suspicion.notified()).await;
+        }
+    }
+}
+
+fn log_change(logged: &mut Option<ClockFault>, fault: Option<ClockFault>) {
+    match (std::mem::replace(logged, fault), fault) {
+        (Some(before), Some(now)) if discriminant(&before) == discriminant(&now) => {}
+        (_, Some(fault)) => tracing::error!("this node serves nothing: {fault}"),
+        (None | Some(ClockFault::Unchecked), None) => {}
+        (Some(_), None) => tracing::info!("the clock is within bounds: this node serves again"),
+    }
+}
+
+/// One vote on one setting of the wall clock.
+struct Round<'a> {
+    clock: &'a Clock,
+    transport: &'a dyn CellTransport,
+    setting: Setting,
+    fault: Option<ClockFault>,
+}
+
+impl Round<'_> {
+    async fn run(&self, turn: usize) {
+        let role = *self.clock.role.lock();
+        let cells = self.transport.cells().into_iter().map(|cell| StoreId(cell.store_id));
+        let mut others: Vec<StoreId> = cells.filter(|store| Some(*store) != role.store()).collect();
+
+        let is_calm = self.fault.is_none() && self.clock.wrong_cells.lock().is_empty();
+        if is_calm && others.len() > SAMPLE_CELLS {
+            let first = turn * SAMPLE_CELLS % others.len();
+            others.rotate_left(first);
+            if self.collect(&others[..SAMPLE_CELLS]).await.disagreeing.is_empty() {
+                return;
+            }
+        }
+        self.decide(&self.collect(&others).await, role);
+    }
+
+    async fn collect(&self, cells: &[StoreId]) -> Votes {
+        let bound_ns = self.clock.max_offset_ns.saturating_add(2 * PRECISION_NS);
+        let is_suspected = self.fault.is_some_and(|fault| fault != ClockFault::Unchecked);
+        let mut answers: FuturesUnordered<_> = cells.iter().map(|store| self.ask(*store)).collect();
+
+        let mut votes = Votes::default();
+        while let Some(answer) = answers.next().await {
+            let Some((store, offset)) = answer else { continue };
+            if offset.closest_ns().unsigned_abs() > bound_ns {
+                votes.disagreeing.insert(store, offset.closest_ns());
+            } else if !is_suspected || offset.furthest_ns() <= bound_ns.saturating_add(CLEARS_WITHIN_NS) {
+                votes.agreeing += 1;
+            }
+
+            // Clients wait, and the other answers cannot change the outcome.
+            if self.fault.is_some() && 2 * votes.agreeing >= cells.len() {
+                break;
+            }
+        }
+        votes
+    }
+
+    async fn ask(&self, store: StoreId) -> Option<(StoreId, Offset)> {
+        let header = Header { version: WIRE_VERSION, range_id: NO_RANGE, ..Default::default() };
+        let request = Request::RangeInfo(RangeInfo { key: key::domicile_span(DomicileId::SYSTEM).start });
+        let wall = || self.setting.wall_at(self.clock.physical.steady_ns());
+
+        let asked = wall();
+        let answer = timeout(ANSWER_WAIT, self.transport.send(store, BatchRequest::new(header, [request])));
+        let theirs = answer.await.ok()?.ok()?.now.wall_ns;
+        Some((store, Offset { min_ns: difference(asked, theirs), max_ns: difference(wall(), theirs) }))
+    }
+
+    /// This node's own clock has a vote, too. A tie changes nothing, so one wrong clock cannot fence a right one.
+    fn decide(&self, votes: &Votes, role: Role) {
+        let (pro, contra) = (votes.agreeing + 1, votes.disagreeing.len());
+        let wrong_cells = votes.disagreeing.keys().copied().filter(|_| pro >= contra && self.fault.is_none());
+        *self.clock.wrong_cells.lock() = wrong_cells.collect();
+
+        let state = &mut *self.clock.state.lock();
+        let steady_ns = self.clock.physical.steady_ns();
+        let Some(guard) = &mut state.guard else { return };
+        if contra > pro {
+            let mut offsets: Vec<i64> = votes.disagreeing.values().copied().collect();
+            offsets.sort_unstable();
+            let by_ms = offsets[contra / 2] / NS_PER_MS;
+            let bound_ms = self.clock.max_offset_ns / NS_PER_MS.unsigned_abs();
+            guard.distrust(ClockFault::OutOfBounds { by_ms, bound_ms }, guard.setting.wall_at(steady_ns));
+        } else if pro > contra && (votes.agreeing > 0 || matches!(role, Role::SoleVoter(_))) {
+            guard.confirm(self.setting, steady_ns, &mut state.last);
+        }
+    }
+}

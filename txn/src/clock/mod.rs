@@ -1,0 +1,226 @@
+//! The hybrid logical clock, over a physical clock that the simulator can replace.
+//!
+//! A process of a cluster has a *guarded* clock: it serves nothing unless the cells agree with its wall clock.
+
+mod physical;
+mod guard;
+mod compare;
+
+use crate::CellTransport;
+pub use compare::asks_for_time;
+pub use guard::ClockFault;
+use guard::Guard;
+use kv::{BatchReply, ClockTimestamp, Header, StoreId, Timestamp};
+use parking_lot::Mutex;
+pub use physical::{PhysicalClock, SystemClock};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Once},
+};
+use tokio::{
+    sync::Notify,
+    time::{Duration, Instant, sleep},
+};
+
+/// No timestamp lies further in the future than a lease is long.
+const FUTURE_MAX: Duration = Duration::from_secs(5);
+
+/// A hybrid logical clock: never goes back behind a trusted reading, and goes past every clock reading it has seen.
+///
+/// Source: Kulkarni et al., "Logical Physical Clocks", 2014.
+pub struct Clock {
+    physical: Arc<dyn PhysicalClock>,
+    state: Mutex<State>,
+    max_offset_ns: u64,
+    role: Mutex<Role>,
+    /// The minority whose clocks disagreed with this one at the last comparison.
+    wrong_cells: Mutex<BTreeSet<StoreId>>,
+    /// Brings the next comparison forward.
+    suspicion: Notify,
+    comparing: Once,
+}
+
+struct State {
+    last: ClockTimestamp,
+    guard: Option<Guard>,
+}
+
+/// What a process is among the cells that it compares its clock with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Client,
+    Cell(StoreId),
+    /// A cell that is the only voter of a range. It must be able to serve although no other cell answers.
+    SoleVoter(StoreId),
+}
+
+impl Role {
+    fn store(self) -> Option<StoreId> {
+        match self {
+            Role::Client => None,
+            Role::Cell(store) | Role::SoleVoter(store) => Some(store),
+        }
+    }
+}
+
+/// A moment whose time can be asked for later, when the clock may have been corrected.
+#[derive(Clone, Copy, Debug)]
+pub struct Moment {
+    reading: Timestamp,
+    steady_ns: u64,
+}
+
+/// A reading that would move this clock further ahead of the wall than the cluster's bound allows.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "clock reading {remote} is {ahead_ns} ns ahead of this node's, more than the cluster's bound of {bound_ns} ns"
+)]
+pub struct ClockOffsetExceeded {
+    pub remote: ClockTimestamp,
+    pub ahead_ns: u64,
+    pub bound_ns: u64,
+}
+
+impl Clock {
+    /// A clock that believes the wall: for a cluster within one process.
+    ///
+    /// `max_offset_ns`: the cluster-wide bound between any two clocks (250 ms unless set; 0 where one kernel clock serves all).
+    pub fn new(physical: Arc<dyn PhysicalClock>, max_offset_ns: u64) -> Arc<Clock> {
+        Arc::new(Clock {
+            physical,
+            state: Mutex::new(State { last: ClockTimestamp::ZERO, guard: None }),
+            max_offset_ns,
+            role: Mutex::new(Role::Client),
+            wrong_cells: Mutex::default(),
+            suspicion: Notify::new(),
+            comparing: Once::new(),
+        })
+    }
+
+    /// A clock that is trusted only while the cells agree with it. The first `Distributor` that gets it starts the comparisons.
+    pub fn guarded(physical: Arc<dyn PhysicalClock>, max_offset_ns: u64) -> Arc<Clock> {
+        let clock = Clock::new(physical, max_offset_ns);
+        clock.state.lock().guard = Some(Guard::new(&*clock.physical, max_offset_ns));
+        clock
+    }
+
+    pub fn max_offset_ns(&self) -> u64 {
+        self.max_offset_ns
+    }
+    /// A reading above every earlier one.
+    pub fn now(&self) -> ClockTimestamp {
+        let state = &mut *self.state.lock();
+        let (wall, last) = (self.wall_ns(state), &mut state.last);
+        *last = if wall > last.wall_ns {
+            ClockTimestamp::new(wall, 0)
+        } else {
+            let t = last.to_timestamp().next();
+            ClockTimestamp::new(t.wall_ns, t.logical)
+        };
+        *last
+    }
+    /// Moves the clock past a reading of another node's.
+    ///
+    /// # Errors
+    /// The reading is too far ahead: refuse the message and log it; this clock has not moved.
+    pub fn update(&self, remote: ClockTimestamp) -> Result<(), ClockOffsetExceeded> {
+        let state = &mut *self.state.lock();
+        let ahead_ns = remote.wall_ns.saturating_sub(self.wall_ns(state));
+        // With a configured offset of 0 (one kernel clock) readings can still race by scheduling; allow a little.
+        let bound_ns = self.max_offset_ns.max(1_000_000);
+        if ahead_ns > bound_ns {
+            self.suspicion.notify_one();
+            return Err(ClockOffsetExceeded { remote, ahead_ns, bound_ns });
+        }
+        state.last = state.last.max(remote);
+        Ok(())
+    }
+    /// Waits until this clock has reached `at`, which lies in the near future.
+    pub async fn reach(&self, at: Timestamp) {
+        let until = Instant::now() + FUTURE_MAX;
+        loop {
+            let now = self.now().to_timestamp();
+            if now >= at || Instant::now() >= until {
+                return;
+            }
+            sleep(Duration::from_nanos((at.wall_ns - now.wall_ns).max(1)).min(FUTURE_MAX)).await;
+        }
+    }
+    /// Where the uncertainty of a transaction that begins at `start` ends.
+    pub fn uncertainty_limit(&self, start: ClockTimestamp) -> Timestamp {
+        start.to_timestamp().add_ns(self.max_offset_ns)
+    }
+
+    /// Whether this node may serve. Ask before taking a reading that is to be stored: later readings are sound even if the wall
+    /// clock steps in between.
+    ///
+    /// # Errors
+    /// Why it may not.
+    pub fn check(&self) -> Result<(), ClockFault> {
+        let Some(guard) = &mut self.state.lock().guard else { return Ok(()) };
+        guard.read(&*self.physical);
+        let Some(fault) = guard.fault else { return Ok(()) };
+        self.suspicion.notify_one();
+        Err(fault)
+    }
+
+    /// As `check`, for a batch. A cell that has started while all others are down still reads its own copies of the past.
+    ///
+    /// # Errors
+    /// Why the batch may be neither sent nor served.
+    pub fn check_for(&self, header: &Header) -> Result<(), ClockFault> {
+        match self.check() {
+            Err(ClockFault::Unchecked) if header.follower_read => Ok(()),
+            checked => checked,
+        }
+    }
+
+    /// Whether a correction has shown that an earlier reading may have been wrong.
+    pub fn has_revoked(&self, reading: Timestamp) -> bool {
+        let state = self.state.lock();
+        let corrected_ns = state.guard.as_ref().map_or(0, |guard| guard.corrected_ns);
+        corrected_ns > 0 && !(corrected_ns..=state.last.wall_ns).contains(&reading.wall_ns)
+    }
+
+    pub fn moment(&self) -> Moment {
+        Moment { reading: self.now().to_timestamp(), steady_ns: self.physical.steady_ns() }
+    }
+
+    /// When `moment` was; `None` while the clock is not trusted. A suspension of the machine makes it later, never earlier.
+    pub fn time_of(&self, moment: Moment) -> Option<Timestamp> {
+        match &self.state.lock().guard {
+            None => Some(moment.reading),
+            Some(guard) if guard.fault.is_some() => None,
+            Some(guard) => Some(Timestamp::new(guard.setting.wall_at(moment.steady_ns), 0)),
+        }
+    }
+
+    /// Whether the clock of another cell was out of bounds when it last answered: that cell could not use a lease.
+    pub fn is_wrong_at(&self, store: StoreId) -> bool {
+        self.wrong_cells.lock().contains(&store)
+    }
+
+    pub fn set_role(&self, role: Role) {
+        *self.role.lock() = role;
+    }
+
+    /// The answer to a batch that [`asks_for_time`]. It gives the wall clock, trusted or not, so that cells can confirm a step
+    /// that all of them have made.
+    pub fn tell_time(&self) -> BatchReply {
+        BatchReply { now: ClockTimestamp::new(self.physical.wall_ns(), 0), ..Default::default() }
+    }
+
+    pub(crate) fn start_comparing(self: &Arc<Self>, transport: &Arc<dyn CellTransport>) {
+        if self.state.lock().guard.is_some() {
+            let comparisons = compare::run(self.clone(), Arc::downgrade(transport));
+            self.comparing.call_once(|| drop(crate::watch::spawn("clock comparison", comparisons)));
+        }
+    }
+
+    fn wall_ns(&self, state: &mut State) -> u64 {
+        match &mut state.guard {
+            Some(guard) => guard.read(&*self.physical),
+            None => self.physical.wall_ns(),
+        }
+    }
+}
