@@ -93,7 +93,7 @@ impl SimClient {
             client: self,
         }
     }
-    fn die(&mut self) {
+    pub(crate) fn die(&mut self) {
         self.process.life.end();
         self.process = (self.make)();
     }

@@ -1,9 +1,11 @@
 //! Virtual time, and a node's wall clock: virtual time with the node's own skew, which may jump.
 
+use parking_lot::Mutex;
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicI64, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -52,16 +54,45 @@ impl Skew {
 struct SkewedClock {
     time: Time,
     skew: Skew,
+    error_ms: Arc<AtomicI64>,
 }
 
 impl txn::PhysicalClock for SkewedClock {
     fn wall_ns(&self) -> u64 {
-        let skew_ns = self.skew.0.load(Ordering::Relaxed) * 1_000_000;
+        let skew_ns =
+            (self.skew.0.load(Ordering::Relaxed) + self.error_ms.load(Ordering::Relaxed)) * 1_000_000;
         (EPOCH_NS + self.time.elapsed_ns()).saturating_add_signed(skew_ns)
+    }
+
+    fn steady_ns(&self) -> u64 {
+        self.time.elapsed_ns()
     }
 }
 
-/// The clock of a node that is off by `skew`.
-pub fn skewed(time: Time, skew: Skew) -> Arc<txn::Clock> {
-    txn::Clock::new(Arc::new(SkewedClock { time, skew }), MAX_OFFSET_NS)
+/// Makes the clocks of processes, and sets those of a node wrong beyond the bound.
+#[derive(Default)]
+pub struct Clocks {
+    errors_ms: Mutex<BTreeMap<u64, Arc<AtomicI64>>>,
+    is_unguarded: AtomicBool,
+}
+
+impl Clocks {
+    /// The clock of a new process on `node`, off by `skew`.
+    pub fn make(&self, node: u64, time: Time, skew: Skew) -> Arc<txn::Clock> {
+        let error_ms = self.errors_ms.lock().entry(node).or_default().clone();
+        let physical = Arc::new(SkewedClock { time, skew, error_ms });
+        match self.is_unguarded.load(Ordering::Relaxed) {
+            true => txn::Clock::new(physical, MAX_OFFSET_NS),
+            false => txn::Clock::guarded(physical, MAX_OFFSET_NS),
+        }
+    }
+
+    pub fn set_error_ms(&self, node: u64, ms: i64) {
+        self.errors_ms.lock().entry(node).or_default().store(ms, Ordering::Relaxed);
+    }
+
+    /// Planted fault: processes believe their wall clocks.
+    pub fn leave_unguarded(&self) {
+        self.is_unguarded.store(true, Ordering::Relaxed);
+    }
 }

@@ -1,9 +1,11 @@
 //! Cells and client processes, whatever the network between them is: made, looked at, crashed and started again.
 
 use crate::{
-    clock::{self, SKEW_MAX_MS, Skew, Time},
+    clock::{Clocks, SKEW_MAX_MS, Skew, Time},
     disk::{Access, Disk, Life, LogOfLife, StateOfLife},
+    lossy::Losses,
     steps::{Coverage, Crash},
+    tally::Tally,
     trace::Trace,
     wires::{FIRST_CLIENT, Wires},
 };
@@ -63,6 +65,9 @@ struct Machine {
 pub struct Cluster {
     pub trace: Trace,
     pub faults: Arc<Faults>,
+    pub clocks: Clocks,
+    pub losses: Losses,
+    pub tally: Tally,
     /// Clocks are off, and jump.
     pub skewed: bool,
     time: Time,
@@ -94,6 +99,9 @@ impl Cluster {
         let cluster = Cluster {
             trace,
             faults: Arc::default(),
+            clocks: Clocks::default(),
+            losses: Losses::default(),
+            tally: Tally::default(),
             skewed,
             time,
             machines,
@@ -240,7 +248,7 @@ impl Cluster {
     }
     /// The clock of a cell.
     pub fn clock_of(&self, store: StoreId) -> Arc<Clock> {
-        clock::skewed(self.time.clone(), self.machines.lock()[&store].skew.clone())
+        self.clocks.make(store.0, self.time.clone(), self.machines.lock()[&store].skew.clone())
     }
     /// Ends a cell's life, if one lasts, and does to its disk what the crash does.
     pub fn crash(&self, store: StoreId, how: Crash) {
@@ -348,8 +356,9 @@ impl Cluster {
     pub fn process(&self, wires: &dyn Wires, number: u64, region: &'static str) -> Process {
         let (life, skew) = (Life::default(), Skew::default());
         self.draw_skew(&skew);
-        let clock = clock::skewed(self.time.clone(), skew);
+        let clock = self.clocks.make(FIRST_CLIENT + number, self.time.clone(), skew);
         let transport = wires.cells(FIRST_CLIENT + number, &life, &clock);
+        let transport = self.losses.wrap(transport, &self.tally, self.draw(|r| r.random()));
         let entropy = Arc::new(SeededEntropy::new(self.draw(|r| r.random())));
         let distributor = Distributor::new(transport, clock.clone(), entropy.clone(), route_options(region));
         let options = DbOptions { gateway_region: region.to_owned() };

@@ -36,6 +36,8 @@ pub enum Phase {
     Peace,
     /// The run is over.
     End,
+    /// In place of `Faults`: clients work, and the conductor only starts what is down.
+    Calm,
 }
 
 impl Act {
@@ -47,7 +49,8 @@ impl Act {
             0 => Phase::Boot,
             1 => Phase::Faults,
             2 => Phase::Peace,
-            _ => Phase::End,
+            3 => Phase::End,
+            _ => Phase::Calm,
         }
     }
 }
@@ -123,6 +126,9 @@ impl Conductor {
                 let pause = if phase == Phase::Peace { 100 } else { self.rng.random_range(20..2_000) };
                 self.back.insert(store, now + Duration::from_millis(pause));
             }
+        }
+        if phase == Phase::Calm {
+            self.cluster.stores().into_iter().for_each(|store| self.cluster.disk(store).traps.clear());
         }
         if phase == Phase::Faults && !std::mem::replace(&mut self.harmed, true) {
             self.trap_cut_tails();

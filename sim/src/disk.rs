@@ -1,7 +1,10 @@
 //! A cell's disk, and the handles of one life of the cell: after a crash the old handles reach nothing any more, so that
 //! tasks that outlive the cell cannot write to the disk of the next life.
 
-use crate::steps::{Crash, Moment, Point, Step, Traps};
+use crate::{
+    clock::Time,
+    steps::{Crash, Moment, Point, Step, Traps},
+};
 use bytes::Bytes;
 use cell::{
     memory::{MemoryLog, MemoryStore},
@@ -16,7 +19,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -32,6 +35,9 @@ pub struct Disk {
     pub log: MemoryLog,
     pub traps: Traps,
     sync_us_max: Arc<AtomicU64>,
+    /// No sync of the log ends before this time.
+    hangs_until: Arc<Mutex<Option<(Time, Duration)>>>,
+    entry_bytes_max: Arc<AtomicUsize>,
 }
 
 impl Disk {
@@ -42,11 +48,15 @@ impl Disk {
             log: MemoryLog::default(),
             traps: Traps::default(),
             sync_us_max: sync_us_max.clone(),
+            hangs_until: Arc::default(),
+            entry_bytes_max: Arc::default(),
         };
         let syncs = Mutex::new(StdRng::seed_from_u64(seed));
+        let hangs_until = disk.hangs_until.clone();
         disk.log.set_sync_delay(Some(Arc::new(move || {
             let max = sync_us_max.load(Ordering::Relaxed);
-            Duration::from_micros(syncs.lock().random_range(max / 80..=max))
+            let hang = hangs_until.lock().as_ref().map(|(time, until)| until.saturating_sub(time.elapsed()));
+            hang.unwrap_or_default() + Duration::from_micros(syncs.lock().random_range(max / 80..=max))
         })));
         disk
     }
@@ -54,6 +64,24 @@ impl Disk {
     pub fn set_sync_us_max(&self, us: u64) {
         self.sync_us_max.store(us, Ordering::Relaxed);
     }
+
+    /// Syncs of the log that begin from now on end only after `duration`.
+    pub fn hang(&self, time: &Time, duration: Duration) {
+        *self.hangs_until.lock() = Some((time.clone(), time.elapsed() + duration));
+    }
+
+    /// The size of the largest entry that the log was given.
+    pub fn entry_bytes_max(&self) -> usize {
+        self.entry_bytes_max.load(Ordering::Relaxed)
+    }
+
+    fn measure(&self, change: &LogChange) {
+        if let LogChange::Append(entries) = change {
+            let largest = entries.iter().map(|entry| entry.data.len()).max();
+            self.entry_bytes_max.fetch_max(largest.unwrap_or_default(), Ordering::Relaxed);
+        }
+    }
+
     pub fn crash(&self, how: Crash) {
         match how {
             Crash::Power { writes, submissions } => {
@@ -179,6 +207,7 @@ impl LogStore for LogOfLife {
         if self.0.pass((step, Moment::Before)).is_err() {
             return;
         }
+        changes.iter().for_each(|change| self.0.disk.measure(change));
         let access = self.0.clone();
         let synced: LogDone = Box::new(move |result| {
             if access.pass((step, Moment::Synced)).is_ok() {

@@ -6,19 +6,26 @@
 //! calls      network of function calls: `network`'s links             steps      traps between two steps on a disk
 //! streams    network of turmoil, with the product's streams           clock      virtual time with skews that jump
 //! places     where ranges lie, by the placement driver's advice
-//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`
+//! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `sessions`
+//! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
+//! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! trace      what happened, as a hash
 //! ```
 //! The code of `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
 //! Everything runs on one thread in virtual time, so a run of a minute takes seconds and the same seed takes the same steps.
 
 pub mod clock;
+pub mod tally;
 pub mod steps;
 pub mod disk;
 pub mod trace;
 pub mod wires;
 pub mod network;
+pub mod lossy;
 pub mod cluster;
+pub mod planted;
+pub mod strain;
+pub mod recovery;
 pub mod places;
 pub mod conductor;
 pub mod client;
@@ -26,6 +33,7 @@ pub mod ledger;
 pub mod past;
 pub mod family;
 pub mod orphans;
+pub mod sessions;
 pub mod load;
 pub mod story;
 pub mod calls;

@@ -7,6 +7,8 @@ use crate::{
     ledger::{self, Ledger},
     orphans::Orphans,
     past,
+    planted::Planted,
+    sessions::{Mix, Row, Sessions},
 };
 use kv::{
     Key, ReplicaChange, ReplicaKind, Reply, Request, StoreId,
@@ -34,13 +36,15 @@ use workload::{
 /// How long a split or the transfer of a lease is waited for, milliseconds.
 const ADMIN_MS: u64 = 3_000;
 
-/// What clients do besides writing the ledger and moving ranges.
+/// What clients do besides moving ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Work {
-    /// Bank, registers, lists and tokens.
+    /// Bank, registers, lists, tokens and the ledger.
     Mixed,
-    /// Tables with foreign keys.
+    /// Tables with foreign keys, and the ledger.
     Families,
+    /// Random statements that are cut off.
+    Sessions(Mix),
 }
 
 /// The workloads of one run.
@@ -48,6 +52,7 @@ pub struct Load {
     cluster: Arc<Cluster>,
     work: Work,
     pub orphans: Orphans,
+    sessions: Sessions,
     bank: Bank,
     tokens: Tokens,
     lists: Lists,
@@ -89,8 +94,9 @@ async fn voter(client: &SimClient, rng: &mut StdRng, key: &Key) -> Option<(Store
 }
 
 impl Load {
-    pub fn new(cluster: Arc<Cluster>, work: Work) -> Arc<Load> {
+    pub fn new(cluster: Arc<Cluster>, work: Work, planted: Planted) -> Arc<Load> {
         Arc::new(Load {
+            sessions: Sessions::new(cluster.clone(), planted),
             cluster,
             work,
             orphans: Orphans::default(),
@@ -123,6 +129,9 @@ impl Load {
     /// # Errors
     /// A fatal error of the client, as text.
     pub async fn fill(&self, client: &mut SimClient) -> Result<(), String> {
+        if matches!(self.work, Work::Sessions(_)) {
+            return retry(async || self.sessions.fill(&client.process.db).await).await;
+        }
         retry(async || self.bank.load(client).await).await?;
         retry(async || self.tokens.load(client).await).await
     }
@@ -139,6 +148,13 @@ impl Load {
         let number = self.numbers.fetch_add(1, Ordering::Relaxed);
         let turn = rng.random_range(0..40);
         self.cluster.trace.event(format_args!("client {id} turn {turn} number {number}"));
+        if let Work::Sessions(mix) = self.work {
+            // Seldom, because a new leaseholder grants no lock for a second.
+            if turn == 0 && rng.random_ratio(1, 3) {
+                self.administer(client, rng).await;
+            }
+            return self.sessions.step(mix, client, rng, number.cast_unsigned()).await;
+        }
         match turn {
             0..33 if self.work == Work::Families => self.orphans.step(client, rng, &self.cluster.trace).await,
             0..9 => {
@@ -213,6 +229,7 @@ impl Load {
         let key = match self.work {
             Work::Mixed => cell_key(table, rng.random_range(0..6) * far),
             Work::Families => Family::draw(rng).draw_key(rng),
+            Work::Sessions(_) => Row::draw(rng).key(),
         };
         let mut stores = self.cluster.stores();
         stores.retain(|s| !self.cluster.is_lost(*s));
@@ -245,6 +262,9 @@ impl Load {
     /// # Errors
     /// What was wrong.
     pub async fn judge(&self, client: &mut SimClient) -> Result<(), String> {
+        if matches!(self.work, Work::Sessions(_)) {
+            return retry(async || self.sessions.judge(&client.process.db).await).await;
+        }
         retry(async || self.bank.audit(client).await)
             .await?
             .map_err(|w| format!("the last audit saw {} instead of {}", w.seen, w.expected))?;

@@ -1,8 +1,8 @@
 //! Runs a seed on the network that its options name.
 
-pub use crate::load::Work;
-pub use crate::story::{Failure, Options, Planted, Report, Wiring};
+pub use crate::story::{Breakage, Failure, Options, Report, Wiring};
 use crate::{calls, streams};
+pub use crate::{load::Work, planted::Planted, sessions::Mix, strain::Strain};
 
 /// Runs one seed.
 ///

@@ -5,6 +5,7 @@
 //! ```
 
 use crate::{
+    load::Work,
     scenario::run,
     steps::Coverage,
     story::{Options, Report, Wiring},
@@ -34,19 +35,31 @@ pub fn asked(count: u64) -> Range<u64> {
 /// # Errors
 /// The seeds that failed; what was wrong has been printed.
 pub fn run_all(seeds: Range<u64>, options: &Options, threads: usize) -> Result<Coverage, Vec<u64>> {
+    run_each(seeds, &|_| *options, threads)
+}
+
+/// As [`run_all`], with options that depend on the seed.
+///
+/// # Errors
+/// The seeds that failed.
+pub fn run_each(
+    seeds: Range<u64>,
+    options_of: &(dyn Fn(u64) -> Options + Sync),
+    threads: usize,
+) -> Result<Coverage, Vec<u64>> {
     let (next, outcome) = (AtomicU64::new(seeds.start), Mutex::new((Coverage::default(), Vec::new())));
     let work = || loop {
         let seed = next.fetch_add(1, Ordering::Relaxed);
         if seed >= seeds.end {
             return;
         }
-        let began = Instant::now();
+        let (began, options) = (Instant::now(), &options_of(seed));
         let result = run(seed, options);
         let (coverage, failed) = &mut *outcome.lock();
         match result {
             Ok(report) => {
                 coverage.add(&report.coverage);
-                println!("seed {seed}: {:.1?} {}", began.elapsed(), line(&report));
+                println!("seed {seed}: {:.1?} {}", began.elapsed(), line(&report, options));
             }
             Err(e) => {
                 let test = match options.wiring {
@@ -63,10 +76,21 @@ pub fn run_all(seeds: Range<u64>, options: &Options, threads: usize) -> Result<C
     };
     std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
     let (coverage, failed) = outcome.into_inner();
+    println!("slowest recovery: {} ms; {:?}", coverage.recovery_ms_max, coverage.counts);
     if failed.is_empty() { Ok(coverage) } else { Err(failed) }
 }
 
-fn line(r: &Report) -> String {
+fn line(r: &Report, options: &Options) -> String {
+    let done = match options.work {
+        Work::Sessions(mix) => {
+            format!("{} events, {} ms virtual, {mix:?}, {:?}", r.trace.len(), r.virtual_ms, r.coverage.counts)
+        }
+        Work::Mixed | Work::Families => workloads(r),
+    };
+    format!("strain {:?}, recovered in {} ms, {done}", options.strain, r.coverage.recovery_ms_max)
+}
+
+fn workloads(r: &Report) -> String {
     format!(
         "{} events, {} ms virtual, {:?}, {} at traps; {} splits, {} lease transfers, {} replicas moved ({} ranges), {} versions collected, {} follower reads; {} transfers, {} audits, {} retries, {} unknown; {} moves, {} register operations, {} list transactions; ledger {:?}; families {:?}",
         r.trace.len(),

@@ -131,6 +131,9 @@ pub struct Coverage {
     pub follower_reads: u64,
     /// Whole regions that went for a while.
     pub regions_lost: u32,
+    pub counts: crate::tally::Counts,
+    /// The longest time from the end of the faults until everything answered.
+    pub recovery_ms_max: u64,
 }
 
 impl Coverage {
@@ -139,6 +142,8 @@ impl Coverage {
         self.while_starting += other.while_starting;
         self.collected += other.collected;
         self.follower_reads += other.follower_reads;
+        self.recovery_ms_max = self.recovery_ms_max.max(other.recovery_ms_max);
+        other.counts.iter().for_each(|(kind, count)| *self.counts.entry(kind).or_default() += count);
         self.regions_lost += other.regions_lost;
     }
     pub fn hits(&self) -> u32 {

@@ -5,15 +5,20 @@
 
 use crate::{
     client::{SimClient, cell_key},
-    cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, OPEN, put},
+    cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, OPEN, Process, put},
     conductor::{Act, Harm, Phase},
     load::{Load, Work},
     orphans::Checked,
     places::REGIONS,
+    planted::Planted,
+    recovery::Recovery,
+    sessions::Mix,
     steps::Coverage,
+    strain::Strain,
     wires::Wires,
 };
 use kv::{DomicileId, key};
+use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -28,21 +33,18 @@ pub const CLIENTS: u64 = 5;
 /// Virtual time that may pass until a healthy cluster answers.
 const HEALTHY: Duration = Duration::from_secs(60);
 /// Load after the healing.
-const PEACE: Duration = Duration::from_secs(8);
+const PEACE: Duration = Duration::from_secs(3);
 /// A table that no workload has.
 const TABLE: key::TableId = 200;
 /// How often something that no event tells is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// What is done wrongly on purpose.
+/// What the conductor does until the healing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Planted {
-    Nothing,
-    SkippedSync,
-    ReadWithoutLease,
-    WriteBelowTimestampCache,
-    WriteBelowClosed,
-    DeleteBelowPresence,
+pub enum Breakage {
+    None,
+    /// Crashes, partitions, bad weather and slow disks.
+    Random,
 }
 
 /// How nodes reach each other.
@@ -60,6 +62,8 @@ pub struct Options {
     pub wiring: Wiring,
     pub work: Work,
     pub planted: Planted,
+    pub breakage: Breakage,
+    pub strain: Strain,
     /// Virtual time of the faults.
     pub faults_for: Duration,
 }
@@ -67,7 +71,45 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         let faults_for = Duration::from_secs(15);
-        Options { wiring: Wiring::Calls, work: Work::Mixed, planted: Planted::Nothing, faults_for }
+        Options {
+            wiring: Wiring::Calls,
+            work: Work::Mixed,
+            planted: Planted::Nothing,
+            breakage: Breakage::Random,
+            strain: Strain::None,
+            faults_for,
+        }
+    }
+}
+
+impl Options {
+    /// The mixed workloads; of five seeds one has wrong clocks besides the breakage, and one overload.
+    pub fn of_mixed(seed: u64) -> Options {
+        let strain = match seed % 5 {
+            2 => Strain::WrongClocks,
+            4 => Strain::Overload,
+            _ => Strain::None,
+        };
+        Options { strain, ..Options::default() }
+    }
+
+    pub fn sessions(mix: Mix, strain: Strain, breakage: Breakage) -> Options {
+        Options {
+            work: Work::Sessions(mix),
+            strain,
+            breakage,
+            faults_for: Duration::from_secs(10),
+            ..Options::default()
+        }
+    }
+
+    /// Twenty seeds in a row pair every mix with every strain.
+    pub fn of_sessions(seed: u64) -> Options {
+        let strains = [Strain::None, Strain::WrongClocks, Strain::Overload, Strain::HungDisks];
+        let (mix, strain) = (Mix::ALL[(seed % 5) as usize], strains[(seed / 5 % 4) as usize]);
+        // A crash would restart the replicas that a hung disk has left stuck.
+        let breaks = seed.is_multiple_of(3) && strain != Strain::HungDisks;
+        Options::sessions(mix, strain, if breaks { Breakage::Random } else { Breakage::None })
     }
 }
 
@@ -113,20 +155,32 @@ pub struct Play {
     pub load: Arc<Load>,
     pub act: Act,
     pub options: Options,
+    recovery: Arc<Recovery>,
 }
 
 impl Play {
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Play {
-        Play { load: Load::new(cluster.clone(), options.work), cluster, act: Act::default(), options }
+        options.planted.prepare(&cluster);
+        let load = Load::new(cluster.clone(), options.work, options.planted);
+        Play { load, cluster, recovery: Arc::default(), act: Act::default(), options }
     }
     /// One seed in four has perfect clocks: there more is promised.
     pub fn is_skewed(seed: u64) -> bool {
         !seed.is_multiple_of(4)
     }
-    fn client(&self, wires: &Arc<dyn Wires>, number: u64, region: &'static str, seed: u64) -> SimClient {
+    /// A client, and where its present process can be found.
+    fn client(
+        &self,
+        wires: &Arc<dyn Wires>,
+        number: u64,
+        region: &'static str,
+        seed: u64,
+    ) -> (SimClient, Arc<Mutex<Option<Process>>>) {
         let (cluster, wires) = (self.cluster.clone(), wires.clone());
-        let make = move || cluster.process(&*wires, number, region);
-        SimClient::new(Box::new(make), seed, number < CLIENTS)
+        let present = Arc::new(Mutex::new(None));
+        let shown = present.clone();
+        let make = move || shown.lock().insert(cluster.process(&*wires, number, region)).clone();
+        (SimClient::new(Box::new(make), seed, number < CLIENTS), present)
     }
     /// The life of a client with work.
     pub async fn work(self, wires: Arc<dyn Wires>, number: u64, seed: u64) {
@@ -135,8 +189,12 @@ impl Play {
         }
         // Replicas are near to clients at home: these read from any of them where they may.
         let region = if number < CLIENTS / 2 { HOME } else { AWAY };
-        let client = self.client(&wires, number, region, seed);
-        self.load.work(number, client, StdRng::seed_from_u64(seed ^ 1)).await;
+        let (client, process) = self.client(&wires, number, region, seed);
+        let recovering = async {
+            self.until(|| self.act.phase() == Phase::Peace).await;
+            self.recovery.serve_client(&process).await;
+        };
+        tokio::join!(self.load.work(number, client, StdRng::seed_from_u64(seed ^ 1)), recovering);
     }
     /// The administrator's life.
     ///
@@ -145,33 +203,18 @@ impl Play {
     pub async fn tell(&self, wires: Arc<dyn Wires>, seed: u64) -> Result<(), Failure> {
         let (cluster, load) = (&self.cluster, &self.load);
         let mut rng = StdRng::seed_from_u64(seed);
-        let mut admin = self.client(&wires, CLIENTS, HOME, rng.random());
+        let (mut admin, _) = self.client(&wires, CLIENTS, HOME, rng.random());
         let db = admin.process.db.clone();
         self.within("the cluster does not come up", cluster.boot(&*wires, &db)).await?;
         self.within("the workloads cannot begin", load.fill(&mut admin)).await?.map_err(Failure::Wrong)?;
 
-        self.act.set(Phase::Faults);
-        self.plant(true);
-        tokio::time::sleep(self.options.faults_for).await;
-        self.plant(false);
-        self.act.set(Phase::Peace);
-
-        // A while of peace under load: it must serve again.
-        let serving = self.until(|| cluster.all_serve());
-        self.within("a cell does not start after the healing", serving).await?;
-        // In half of the runs a disk is lost for good, in others a whole region for a while. Clients go on.
-        let loss = rng.random_range(0..4);
-        if loss == 0 {
-            self.lose_region(&*wires, &db, &mut rng).await?;
-        } else if loss < 3 {
-            let whole = self.until(|| cluster.is_whole());
-            self.within("a replica is missing after the healing", whole).await?;
-            let stores = cluster.stores();
-            cluster.lose(stores[rng.random_range(0..stores.len())]);
-            self.within("the replicas of a lost disk are not made anew", cluster.replace_lost(&db)).await?;
+        self.suffer(&mut rng).await;
+        let recovered = self.recovery.measure(cluster, &db, CLIENTS).await;
+        recovered.map_err(|what| cluster.failure().map_or_else(|| self.stuck(&what), Failure::Wrong))?;
+        if !matches!(self.options.work, Work::Sessions(_)) {
+            self.lose_and_go_on(&*wires, &db, &mut rng).await?;
         }
-        let before = load.acknowledged();
-        tokio::time::sleep(PEACE).await;
+
         load.stop.store(true, Ordering::Relaxed);
         let ended = self.until(|| load.ended.lock().len() as u64 == CLIENTS);
         self.within("a client hangs after the healing", ended).await?;
@@ -181,13 +224,47 @@ impl Play {
         if let Some(failure) = cluster.failure() {
             return Err(Failure::Wrong(failure));
         }
-        if load.acknowledged() <= before {
-            return Err(self.stuck("nothing was written in the peace after the healing"));
-        }
         let judged = load.judge(&mut admin);
         self.within("the last readers get no answer", judged).await?.map_err(Failure::Wrong)?;
         check_caches(&clients)
     }
+
+    /// The time of the faults, up to the healing.
+    async fn suffer(&self, rng: &mut StdRng) {
+        let (cluster, options) = (&self.cluster, self.options);
+        self.act.set(if options.breakage == Breakage::Random { Phase::Faults } else { Phase::Calm });
+        if let Work::Sessions(mix) = options.work {
+            cluster.losses.set_percent(mix.lost_answers_percent());
+        }
+        options.planted.switch(cluster, true);
+
+        options.strain.apply(cluster, CLIENTS, options.faults_for, rng).await;
+
+        options.planted.switch(cluster, false);
+        cluster.losses.set_percent(0);
+        self.act.set(Phase::Peace);
+    }
+
+    /// In half of the runs a disk is lost for good, in others a whole region for a while. Clients go on.
+    async fn lose_and_go_on(&self, wires: &dyn Wires, db: &Db, rng: &mut StdRng) -> Result<(), Failure> {
+        let (cluster, load) = (&self.cluster, &self.load);
+        let loss = rng.random_range(0..4);
+        if loss == 0 {
+            self.lose_region(wires, db, rng).await?;
+        } else if loss < 3 {
+            let whole = self.until(|| cluster.is_whole());
+            self.within("a replica is missing after the healing", whole).await?;
+            let stores = cluster.stores();
+            cluster.lose(stores[rng.random_range(0..stores.len())]);
+            self.within("the replicas of a lost disk are not made anew", cluster.replace_lost(db)).await?;
+        }
+
+        let before = load.acknowledged();
+        tokio::time::sleep(PEACE).await;
+        let written = self.until(|| load.acknowledged() > before || !load.ended.lock().is_empty());
+        self.within("nothing was written in the peace after the healing", written).await
+    }
+
     /// What is to survive the loss of a region is written without it.
     async fn lose_region(&self, wires: &dyn Wires, db: &Db, rng: &mut StdRng) -> Result<(), Failure> {
         let (cluster, load) = (&self.cluster, &self.load);
@@ -230,25 +307,12 @@ impl Play {
     fn stuck(&self, what: &str) -> Failure {
         Failure::Stuck(format!("{what}{}", self.cluster.describe()))
     }
-    fn plant(&self, on: bool) {
-        let cluster = &self.cluster;
-        match self.options.planted {
-            Planted::Nothing => {}
-            Planted::SkippedSync => {
-                cluster.stores().into_iter().for_each(|s| cluster.disk(s).set_skip_sync(on));
-            }
-            Planted::ReadWithoutLease => cluster.faults.set_read_without_lease(on),
-            Planted::WriteBelowTimestampCache => cluster.faults.set_write_below_timestamp_cache(on),
-            Planted::WriteBelowClosed => cluster.faults.set_write_below_closed(on),
-            Planted::DeleteBelowPresence => cluster.faults.set_delete_below_presence(on),
-        }
-    }
     /// What the run did, if all that clients saw is possible.
     ///
     /// # Errors
     /// What is not.
     pub fn report(self, harm: Harm) -> Result<Report, Failure> {
-        let Play { cluster, load, .. } = self;
+        let Play { cluster, load, recovery, .. } = self;
         let (registers, lists) = (load.history.len(), load.transactions.len());
         load.judge_histories(!cluster.skewed).map_err(Failure::Wrong)?;
         cluster.trace.event(format_args!("end"));
@@ -261,6 +325,8 @@ impl Play {
                 collected: cluster.collected(),
                 follower_reads: cluster.follower_reads(),
                 regions_lost: load.regions_lost.load(Ordering::Relaxed),
+                counts: cluster.tally.counts(),
+                recovery_ms_max: recovery.took_ms(),
                 ..cluster.coverage()
             },
             splits: load.splits.load(Ordering::Relaxed),

@@ -24,6 +24,7 @@ use crate::{
         lock_table::{Asker, LockTable, Want},
         waits::Waits,
     },
+    faults::Faults,
     mvcc::{
         Conflict, MvccError, ReadAt, TxnView, Workspace, resolve::RESOLVED_MAX, scan::Limits, write::KeyState,
     },
@@ -64,6 +65,7 @@ pub struct Input<'a> {
     pub locks: &'a LockTable,
     pub asker: Asker,
     pub waits: &'a Waits,
+    pub faults: &'a Faults,
     pub info: &'a dyn Fn() -> RangeInfoReply,
 }
 
@@ -192,7 +194,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
     };
     let mut evaluator = Evaluator {
         input,
-        workspace: Workspace::new(input.reader, several),
+        workspace: Workspace::new(input.reader, several).with_faults(input.faults),
         limits: Limits::new(input.header.keys_max, input.header.bytes_max),
         write_ts: input.write_ts,
         out: Evaluation::default(),

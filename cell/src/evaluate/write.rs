@@ -32,7 +32,7 @@ impl Evaluator<'_> {
             return Ok(None);
         }
         let written = state.written_by(self.input.txn, sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
-        if written.is_some() {
+        if written.is_some() && !self.input.faults.repeat_without_timestamp() {
             // The answer that said where the intent lies may be lost, and the commit must not lie below it.
             self.write_ts.forward(state.intent_ts());
         }

@@ -9,13 +9,13 @@
 //! ```
 //! Reads enter the timestamp cache before their latches go; writes are moved above it before they are evaluated.
 
-pub mod faults;
 pub mod replica;
 pub mod validate;
 mod invariants;
 mod wait;
 mod skipped;
 
+pub use crate::faults::Faults;
 use crate::{
     concurrency::{
         Concurrency, Pusher,
@@ -30,7 +30,6 @@ use crate::{
     mvcc::{Holder, TxnView},
     seam::StateReader,
 };
-pub use faults::Faults;
 use kv::{
     BatchReply, BatchRequest, KvError, Lease, Reply, Request, StoreId, Timestamp, TxnId,
     error::{BelowCollection, Message},
@@ -352,6 +351,11 @@ impl Executor {
                     Request::Increment(r) => &r.key,
                     _ => continue,
                 };
+                if self.faults.write_below_own_read()
+                    && passage.asker.txn.is_some_and(|id| timestamps.lookup(key).txn == Some(id))
+                {
+                    continue;
+                }
                 at = timestamps.forward_write(key, at, passage.asker.txn);
             }
         }
@@ -422,6 +426,7 @@ impl Executor {
             locks: self.concurrency.locks(),
             asker: passage.asker,
             waits: self.concurrency.waits(),
+            faults: &self.faults,
             info: &|| self.replica.range_info(),
         })
     }

@@ -19,7 +19,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(500);
 impl Executor {
     /// Starts a round of questions about those holders of `skipped` that are old enough to have expired.
     pub(super) fn free_abandoned(&self, skipped: &[Conflict]) {
-        if skipped.is_empty() {
+        if skipped.is_empty() || self.faults.skip_without_asking() {
             return;
         }
         let Ok(round) = self.asking_skipped.clone().try_lock_owned() else { return };

@@ -1,6 +1,9 @@
 //! The state as an evaluation sees it: the store, and what the earlier requests of the batch have written over it.
 
-use crate::seam::{Pair, Pairs, StateReader, StoreError};
+use crate::{
+    faults::Faults,
+    seam::{Pair, Pairs, StateReader, StoreError},
+};
 use bytes::Bytes;
 use kv::command::{Keyspace, WriteBatch};
 use std::{collections::BTreeMap, iter::Peekable, ops::Bound};
@@ -12,6 +15,7 @@ pub struct Workspace<'a> {
     overlay: Option<[BTreeMap<Bytes, Option<Bytes>>; Keyspace::ALL.len()]>,
     batch: WriteBatch,
     bytes_delta: i64,
+    faults: Option<&'a Faults>,
 }
 
 impl<'a> Workspace<'a> {
@@ -22,8 +26,14 @@ impl<'a> Workspace<'a> {
             overlay: read_own.then(Default::default),
             batch: WriteBatch::default(),
             bytes_delta: 0,
+            faults: None,
         }
     }
+
+    pub(crate) fn with_faults(self, faults: &'a Faults) -> Self {
+        Workspace { faults: Some(faults), ..self }
+    }
+
     pub fn put(&mut self, keyspace: Keyspace, key: &[u8], value: &[u8]) {
         if !self.defers(keyspace) {
             self.batch.put(keyspace, key, value);
@@ -76,7 +86,9 @@ impl<'a> Workspace<'a> {
     /// Whether only the last write of each key goes into the command. An intent holds its history, so n writes of one key
     /// would cost n * n / 2 values.
     fn defers(&self, keyspace: Keyspace) -> bool {
-        keyspace == Keyspace::Locks && self.overlay.is_some()
+        keyspace == Keyspace::Locks
+            && self.overlay.is_some()
+            && !self.faults.is_some_and(Faults::propose_every_intent)
     }
 
     fn own(&self, keyspace: Keyspace) -> Option<&BTreeMap<Bytes, Option<Bytes>>> {

@@ -1,5 +1,7 @@
 //! Seeds of the simulator on the fast network. See `sim::seeds` for how to run others.
 
+mod sessions;
+
 use sim::{
     scenario::{Failure, Options, Planted, Work, run},
     seeds,
@@ -19,7 +21,7 @@ const THREADS: usize = 2;
 fn seeds() {
     let seeds = seeds::asked(SEEDS);
     let count = seeds.end - seeds.start;
-    let coverage = seeds::run_all(seeds, &Options::default(), THREADS);
+    let coverage = seeds::run_each(seeds, &Options::of_mixed, THREADS);
     let coverage = coverage.unwrap_or_else(|failed| panic!("failed seeds: {failed:?}"));
     println!("crashes between steps: {} while starting, {:?}", coverage.while_starting, coverage.points);
     if count >= SEEDS {

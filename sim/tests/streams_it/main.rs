@@ -14,6 +14,10 @@ fn seeds() {
     if std::env::var_os("SEED").is_none() {
         seeds::assert_repeats(1, &options).unwrap();
     }
-    let failed = seeds::run_all(seeds::asked(SEEDS), &options, 1).err();
+    let options_of = |seed: u64| {
+        let drawn = if seed.is_multiple_of(5) { Options::of_sessions(seed) } else { Options::of_mixed(seed) };
+        Options { wiring: Wiring::Streams, ..drawn }
+    };
+    let failed = seeds::run_each(seeds::asked(SEEDS), &options_of, 1).err();
     assert_eq!(failed, None, "failed seeds");
 }

@@ -1,0 +1,84 @@
+//! Faults that the simulator plants, to see that it finds them. Set at run time, and out of reach of any command line.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// What to do wrongly.
+#[derive(Debug, Default)]
+pub struct Faults {
+    read_without_lease: AtomicBool,
+    write_below_timestamp_cache: AtomicBool,
+    write_below_closed: AtomicBool,
+    delete_below_presence: AtomicBool,
+    write_below_own_read: AtomicBool,
+    repeat_without_timestamp: AtomicBool,
+    skip_without_asking: AtomicBool,
+    propose_every_intent: AtomicBool,
+}
+
+impl Faults {
+    /// Reads are served whoever holds the lease.
+    pub fn set_read_without_lease(&self, on: bool) {
+        self.read_without_lease.store(on, Ordering::Relaxed);
+    }
+    /// Writes do not look at what has been read.
+    pub fn set_write_below_timestamp_cache(&self, on: bool) {
+        self.write_below_timestamp_cache.store(on, Ordering::Relaxed);
+    }
+    /// Writes do not look at what is closed, where followers serve reads already.
+    pub fn set_write_below_closed(&self, on: bool) {
+        self.write_below_closed.store(on, Ordering::Relaxed);
+    }
+    /// Deletions do not look at when their key was found present.
+    pub fn set_delete_below_presence(&self, on: bool) {
+        self.delete_below_presence.store(on, Ordering::Relaxed);
+    }
+
+    /// A write is not moved if the newest read of its key is of its own transaction.
+    pub fn set_write_below_own_read(&self, on: bool) {
+        self.write_below_own_read.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn write_below_own_read(&self) -> bool {
+        self.write_below_own_read.load(Ordering::Relaxed)
+    }
+
+    /// The answer to a repeated write does not say where its intent lies.
+    pub fn set_repeat_without_timestamp(&self, on: bool) {
+        self.repeat_without_timestamp.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn repeat_without_timestamp(&self) -> bool {
+        self.repeat_without_timestamp.load(Ordering::Relaxed)
+    }
+
+    /// SKIP LOCKED never asks whether the holder of a lock lives.
+    pub fn set_skip_without_asking(&self, on: bool) {
+        self.skip_without_asking.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn skip_without_asking(&self) -> bool {
+        self.skip_without_asking.load(Ordering::Relaxed)
+    }
+
+    /// A command carries each state of an intent that its batch has passed through.
+    pub fn set_propose_every_intent(&self, on: bool) {
+        self.propose_every_intent.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn propose_every_intent(&self) -> bool {
+        self.propose_every_intent.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn delete_below_presence(&self) -> bool {
+        self.delete_below_presence.load(Ordering::Relaxed)
+    }
+    pub(crate) fn write_below_closed(&self) -> bool {
+        self.write_below_closed.load(Ordering::Relaxed)
+    }
+    pub(crate) fn read_without_lease(&self) -> bool {
+        self.read_without_lease.load(Ordering::Relaxed)
+    }
+    pub(crate) fn write_below_timestamp_cache(&self) -> bool {
+        self.write_below_timestamp_cache.load(Ordering::Relaxed)
+    }
+}

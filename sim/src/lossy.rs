@@ -1,0 +1,65 @@
+//! What goes wrong with a client's calls while its connections live: an answer is lost, or the news of a cancellation.
+
+use crate::tally::Tally;
+use async_trait::async_trait;
+use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId, error::Message};
+use parking_lot::Mutex;
+use rand::{RngExt, SeedableRng, rngs::StdRng};
+use std::sync::{
+    Arc,
+    atomic::{AtomicU32, Ordering},
+};
+use txn::CellTransport;
+
+/// How many of a hundred answers to clients are lost. Clones share it.
+#[derive(Clone, Default)]
+pub struct Losses(Arc<AtomicU32>);
+
+impl Losses {
+    pub fn set_percent(&self, percent: u32) {
+        self.0.store(percent, Ordering::Relaxed);
+    }
+
+    pub fn wrap(&self, cells: Arc<dyn CellTransport>, tally: &Tally, seed: u64) -> Arc<dyn CellTransport> {
+        let rng = Mutex::new(StdRng::seed_from_u64(seed));
+        Arc::new(Lossy { cells, losses: self.clone(), tally: tally.clone(), rng })
+    }
+}
+
+struct Lossy {
+    cells: Arc<dyn CellTransport>,
+    losses: Losses,
+    tally: Tally,
+    rng: Mutex<StdRng>,
+}
+
+#[async_trait]
+impl CellTransport for Lossy {
+    async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        let percent = self.losses.0.load(Ordering::Relaxed);
+        let is_lost = self.rng.lock().random_ratio(percent, 100);
+        let outlives_caller = percent > 0 && self.rng.lock().random();
+        let lost = || Err(KvError::Ambiguous(Message::new("the answer was lost")));
+
+        let answer = if outlives_caller {
+            let cells = self.cells.clone();
+            tokio::spawn(async move { cells.send(store, batch).await }).await.unwrap_or_else(|_| lost())
+        } else {
+            self.cells.send(store, batch).await
+        };
+
+        if is_lost {
+            self.tally.count("lost answers");
+            return lost();
+        }
+        answer
+    }
+
+    fn cells(&self) -> Vec<CellDescriptor> {
+        self.cells.cells()
+    }
+
+    fn root_range(&self) -> Option<RangeDescriptor> {
+        self.cells.root_range()
+    }
+}

@@ -1,0 +1,54 @@
+//! Faults that a run puts in on purpose, one at a time, to show that the simulator finds them.
+
+use crate::cluster::Cluster;
+
+/// What is done wrongly. `cell::faults` describes those that lie in a cell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Planted {
+    Nothing,
+    SkippedSync,
+    ReadWithoutLease,
+    WriteBelowTimestampCache,
+    WriteBelowClosed,
+    DeleteBelowPresence,
+    ProposeEveryIntent,
+    WriteBelowOwnRead,
+    RepeatWithoutTimestamp,
+    SkipWithoutAsking,
+    /// A session drops a commit and tells its client that it was cancelled.
+    CancelWithoutSettling,
+    /// A cursor reads each page as the statement does that runs then.
+    CursorWithoutView,
+    /// Every process believes its wall clock.
+    UnguardedClocks,
+}
+
+impl Planted {
+    /// Puts in the faults that last for the whole run, before any process starts.
+    pub fn prepare(self, cluster: &Cluster) {
+        let faults = &cluster.faults;
+        match self {
+            Planted::ProposeEveryIntent => faults.set_propose_every_intent(true),
+            Planted::WriteBelowOwnRead => faults.set_write_below_own_read(true),
+            Planted::RepeatWithoutTimestamp => faults.set_repeat_without_timestamp(true),
+            Planted::SkipWithoutAsking => faults.set_skip_without_asking(true),
+            Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
+            _ => {}
+        }
+    }
+
+    /// Switches the faults that last only until the healing.
+    pub fn switch(self, cluster: &Cluster, on: bool) {
+        let faults = &cluster.faults;
+        match self {
+            Planted::SkippedSync => {
+                cluster.stores().into_iter().for_each(|s| cluster.disk(s).set_skip_sync(on))
+            }
+            Planted::ReadWithoutLease => faults.set_read_without_lease(on),
+            Planted::WriteBelowTimestampCache => faults.set_write_below_timestamp_cache(on),
+            Planted::WriteBelowClosed => faults.set_write_below_closed(on),
+            Planted::DeleteBelowPresence => faults.set_delete_below_presence(on),
+            _ => {}
+        }
+    }
+}

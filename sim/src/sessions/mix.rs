@@ -1,0 +1,88 @@
+//! The statements of sessions, and how often a run draws each.
+//!
+//! A run that does everything seldom gets deep into anything, and some statements hide the faults of others: any reader frees
+//! the lock that SKIP LOCKED would pass for ever. So most mixes leave most kinds out.
+//!
+//! Source: Groce et al., "Swarm Testing", 2012.
+
+use rand::{RngExt, rngs::StdRng};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Statement {
+    Get,
+    Scan,
+    /// Reads a row under a lock of any strength, waiting or not.
+    Lock,
+    /// Takes the first row that nobody has locked, and updates it.
+    Claim,
+    Put,
+    Insert,
+    Delete,
+    /// Updates one row many times, with a savepoint before each.
+    Rewrite,
+    Savepoint,
+    RollbackTo,
+    /// Reads the next row of the cursor, which it opens if there is none.
+    Fetch,
+}
+
+impl Statement {
+    pub fn name(self) -> &'static str {
+        match self {
+            Statement::Get | Statement::Scan => "reads",
+            Statement::Lock => "locking reads",
+            Statement::Claim => "reads with SKIP LOCKED",
+            Statement::Put | Statement::Insert | Statement::Delete => "writes",
+            Statement::Rewrite => "rewrites",
+            Statement::Savepoint => "savepoints",
+            Statement::RollbackTo => "rollbacks to savepoints",
+            Statement::Fetch => "fetches",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mix {
+    Everything,
+    /// Transactions read much and write little, so that refreshes fail.
+    Conflicts,
+    /// Rows come and go, and nobody reads.
+    Churn,
+    Cursors,
+    /// Workers take rows with SKIP LOCKED, and die often.
+    Queue,
+}
+
+impl Mix {
+    pub const ALL: [Mix; 5] = [Mix::Everything, Mix::Conflicts, Mix::Churn, Mix::Cursors, Mix::Queue];
+
+    /// The statements of one transaction.
+    pub(super) fn draw(self, rng: &mut StdRng) -> Vec<Statement> {
+        use Statement::*;
+        let mut some = |among: &[Statement], count_max: usize| -> Vec<Statement> {
+            (0..rng.random_range(1..=count_max)).map(|_| among[rng.random_range(0..among.len())]).collect()
+        };
+        match self {
+            Mix::Everything => {
+                some(&[Get, Scan, Lock, Claim, Put, Insert, Delete, Rewrite, Savepoint, RollbackTo, Fetch], 6)
+            }
+            Mix::Conflicts => [some(&[Get, Scan, Scan], 3), some(&[Lock], 2), some(&[Put], 1)].concat(),
+            Mix::Churn => some(&[Insert, Delete], 1),
+            Mix::Cursors => some(&[Fetch, Fetch, Fetch, Fetch, Put, Put, Delete, Savepoint, RollbackTo], 9),
+            Mix::Queue => some(&[Claim], 2),
+        }
+    }
+
+    /// Of a thousand transactions. Each death holds its rows up for five seconds.
+    pub(super) fn deaths_per_mille(self) -> u32 {
+        match self {
+            Mix::Everything => 10,
+            Mix::Queue => 40,
+            Mix::Conflicts | Mix::Churn | Mix::Cursors => 0,
+        }
+    }
+
+    pub fn lost_answers_percent(self) -> u32 {
+        if self == Mix::Churn { 25 } else { 3 }
+    }
+}

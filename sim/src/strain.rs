@@ -1,0 +1,96 @@
+//! Faults that break nothing and then pass: a wrong clock, tasks that run late, disks that hang.
+
+use crate::{clock::Time, cluster::Cluster, disk::SYNC_US_MAX, steps::Crash, wires::FIRST_CLIENT};
+use rand::{RngExt, rngs::StdRng, seq::SliceRandom};
+use std::{ops::Range, time::Duration};
+use tokio::time::{Instant, advance, sleep};
+
+/// By how much a clock is wrong, either way.
+const CLOCK_ERRORS_MS: [i64; 3] = [3_000, 60_000, 3_600_000];
+/// How late a round of the scheduler may end in a spell of overload.
+const LATENESS_MS_MAX: [u64; 4] = [5, 50, 400, 6_000];
+/// How long disks hang: more than a thousand ticks of a Raft group.
+const HANG_S: Range<u64> = 110..200;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Strain {
+    None,
+    /// One clock after the other, of a cell or a client, is far out of bounds for some seconds.
+    WrongClocks,
+    /// All tasks of all processes run late, as on a starved machine, and disks are slow.
+    Overload,
+    /// The logs of several cells finish no sync for minutes.
+    HungDisks,
+}
+
+impl Strain {
+    /// Strains the cluster for at least `time`, and leaves everything sound.
+    pub async fn apply(self, cluster: &Cluster, clients: u64, time: Duration, rng: &mut StdRng) {
+        let until = Instant::now() + time;
+        while Instant::now() < until {
+            sleep(Duration::from_millis(rng.random_range(100..1_500))).await;
+            match self {
+                Strain::None => tokio::time::sleep_until(until).await,
+                Strain::WrongClocks => set_clock_wrong(cluster, clients, rng).await,
+                Strain::Overload => overload(cluster, rng).await,
+                Strain::HungDisks => hang_disks(cluster, rng).await,
+            }
+        }
+    }
+}
+
+async fn set_clock_wrong(cluster: &Cluster, clients: u64, rng: &mut StdRng) {
+    let stores = cluster.stores();
+    let store = rng.random_ratio(2, 3).then(|| stores[rng.random_range(0..stores.len())]);
+    let node = store.map_or_else(|| FIRST_CLIENT + rng.random_range(0..clients), |store| store.0);
+    let sign = if rng.random() { 1 } else { -1 };
+    let error_ms = sign * CLOCK_ERRORS_MS[rng.random_range(0..CLOCK_ERRORS_MS.len())];
+
+    cluster.trace.event(format_args!("clock of {node} is wrong by {error_ms} ms"));
+    cluster.tally.count("wrong clocks");
+    cluster.clocks.set_error_ms(node, error_ms);
+    if let Some(store) = store.filter(|_| rng.random_ratio(1, 3)) {
+        // It starts again with the wrong time, so it sees no step.
+        cluster.crash(store, Crash::Process);
+    }
+
+    sleep(Duration::from_millis(rng.random_range(50..5_000))).await;
+    cluster.trace.event(format_args!("clock of {node} is right"));
+    cluster.clocks.set_error_ms(node, 0);
+}
+
+async fn overload(cluster: &Cluster, rng: &mut StdRng) {
+    let late_ms_max = LATENESS_MS_MAX[rng.random_range(0..LATENESS_MS_MAX.len())];
+    let until =
+        Instant::now() + Duration::from_millis(rng.random_range(1_000..3_000 + 25 * late_ms_max.min(1_000)));
+    cluster.trace.event(format_args!("tasks run up to {late_ms_max} ms late"));
+    cluster.tally.count("overloads");
+
+    let set_syncs =
+        |us| cluster.stores().into_iter().for_each(|store| cluster.disk(store).set_sync_us_max(us));
+    set_syncs(SYNC_US_MAX + late_ms_max.min(1_000) * 1_000);
+    while Instant::now() < until {
+        let late = Duration::from_millis(rng.random_range(1..=late_ms_max));
+        match cluster.time() {
+            // Time passes although tasks are ready: timers fire before the work that they bound has had its turn.
+            Time::OneRuntime(_) => advance(late).await,
+            // turmoil owns the time of its hosts, so only the disks are slow.
+            Time::Hosts(_) => sleep(late).await,
+        }
+    }
+    set_syncs(SYNC_US_MAX);
+}
+
+async fn hang_disks(cluster: &Cluster, rng: &mut StdRng) {
+    let mut stores = cluster.stores();
+    stores.shuffle(rng);
+    stores.truncate(rng.random_range(stores.len() / 2..=stores.len()));
+    let time = Duration::from_secs(rng.random_range(HANG_S));
+
+    cluster.trace.event(format_args!("syncs of {stores:?} hang for {time:?}"));
+    for store in stores {
+        cluster.tally.count("hung disks");
+        cluster.disk(store).hang(cluster.time(), time);
+    }
+    sleep(time).await;
+}

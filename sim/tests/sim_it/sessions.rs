@@ -1,0 +1,93 @@
+//! Sessions that are cut off at random, and the faults that they must find.
+
+use sim::{
+    scenario::{Breakage, Mix, Options, Planted, Strain, run},
+    seeds,
+};
+
+/// Every mix meets every strain.
+const SEEDS: u64 = 20;
+/// Seeds within which a planted fault must be found. Most seeds find it, so changes that shift the traces do no harm.
+const FOUND_WITHIN: u64 = 12;
+
+#[test]
+fn seeds_of_sessions_keep_every_promise() {
+    let seeds = seeds::asked(SEEDS);
+    let count = seeds.end - seeds.start;
+    let coverage = seeds::run_each(seeds, &Options::of_sessions, crate::THREADS).expect("these seeds failed");
+
+    let kinds = [
+        "commits",
+        "cancelled commits",
+        "cancelled statements",
+        "time-outs",
+        "vanished clients",
+        "dead processes",
+        "lost answers",
+        "rollbacks to savepoints",
+        "rollbacks after restart errors",
+        "fetches",
+        "locking reads",
+        "reads with SKIP LOCKED",
+        "wrong clocks",
+        "overloads",
+        "hung disks",
+    ];
+    let never: Vec<_> = kinds.into_iter().filter(|kind| !coverage.counts.contains_key(kind)).collect();
+    assert!(count < SEEDS || never.is_empty(), "never happened: {never:?}");
+}
+
+#[test]
+fn sessions_repeat_their_trace_under_overload() {
+    seeds::assert_repeats(1, &Options::sessions(Mix::Everything, Strain::Overload, Breakage::None)).unwrap();
+}
+
+/// Searches for a seed whose failure has one of the `symptoms`. With SEEDS=N it counts all that do.
+fn assert_found(planted: Planted, mix: Mix, strain: Strain, symptoms: &[&str]) {
+    let options = Options { planted, ..Options::sessions(mix, strain, Breakage::None) };
+    let finds = |seed: &u64| {
+        let failure = run(*seed, &options).err().map(|failure| failure.to_string()).unwrap_or_default();
+        println!("{planted:?}, seed {seed}: {}", failure.lines().next().unwrap_or("not found"));
+        symptoms.iter().any(|symptom| failure.contains(symptom))
+    };
+
+    let wanted = if std::env::var_os("SEEDS").is_some() { usize::MAX } else { 1 };
+    let found: Vec<u64> = seeds::asked(FOUND_WITHIN).filter(finds).take(wanted).collect();
+    println!("{planted:?} was found by {found:?}");
+    assert!(!found.is_empty());
+}
+
+#[test]
+fn finds_commands_that_grow_with_the_square_of_the_updates() {
+    assert_found(Planted::ProposeEveryIntent, Mix::Everything, Strain::None, &["a command of"]);
+}
+
+#[test]
+fn finds_write_skew_after_a_rollback_to_a_savepoint() {
+    assert_found(Planted::WriteBelowOwnRead, Mix::Conflicts, Strain::None, &["not serializable"]);
+}
+
+#[test]
+fn finds_an_insert_that_a_lost_answer_has_lost() {
+    assert_found(Planted::RepeatWithoutTimestamp, Mix::Churn, Strain::None, &["not serializable"]);
+}
+
+#[test]
+fn finds_the_damage_of_a_wrong_clock() {
+    assert_found(
+        Planted::UnguardedClocks,
+        Mix::Conflicts,
+        Strain::WrongClocks,
+        &["no recovery", "a stale read"],
+    );
+}
+
+#[test]
+fn finds_a_row_that_is_skipped_for_ever() {
+    assert_found(Planted::SkipWithoutAsking, Mix::Queue, Strain::None, &["is still skipped"]);
+}
+
+#[test]
+fn finds_a_cursor_that_sees_later_writes() {
+    assert_found(Planted::CursorWithoutView, Mix::Cursors, Strain::None, &["a cursor shows"]);
+}
