@@ -4,7 +4,7 @@
 
 use super::{Inner, Slot};
 use kv::{BatchRequest, KvError, error::Message};
-use txn::clock::{ClockFault, Role};
+use txn::clock::Role;
 
 impl Inner {
     /// # Errors
@@ -14,7 +14,7 @@ impl Inner {
         self.config.clock.check_for(&batch.header).map_err(refusal)
     }
 
-    /// For the start and the maintenance of the cell.
+    /// Tells the clock whether this cell needs others. For the start and the maintenance of the cell.
     pub(super) fn look_at_clock(&self) {
         let (clock, store, slots) = (&self.config.clock, self.config.store_id, self.slots());
         let votes_alone = |slot: &Slot| {
@@ -29,12 +29,5 @@ impl Inner {
         } else {
             Role::Cell(store)
         });
-
-        // Only a leader can take a lease. A cell that has not heard the others yet keeps its groups: all cells start so.
-        if clock.check().is_err_and(|fault| fault != ClockFault::Unchecked) {
-            for slot in slots.into_iter().filter(|slot| slot.replica.is_raft_leader()) {
-                tokio::spawn(async move { slot.replica.yield_leadership().await });
-            }
-        }
     }
 }

@@ -20,6 +20,7 @@ use std::{
     time::Duration,
 };
 use tokio::time::Instant;
+use txn::clock::ClockFault;
 
 /// How long a request waits for a lease: an old one may have to expire, a leader may have to be elected.
 const ACQUIRE_WAIT: Duration = Duration::from_millis(5_000);
@@ -336,8 +337,15 @@ impl Replica {
         !self.shared.clock.is_wrong_at(replica.store())
     }
 
-    /// Lets another voter lead, once the lease of this process has ended: until then nobody else could take one.
-    pub(crate) async fn yield_leadership(&self) {
+    /// Lets another voter lead while this cell's clock is suspected, because only a leader can take a lease.
+    pub(crate) async fn yield_if_fenced(&self) {
+        // All cells start unchecked.
+        if !self.is_raft_leader() || matches!(self.shared.clock.check(), Ok(()) | Err(ClockFault::Unchecked))
+        {
+            return;
+        }
+
+        // Leadership would come back to a lease that runs.
         let is_running = self.shared.clock.now().to_timestamp() < self.lease().expiration;
         if is_running && self.granted.load(Ordering::Acquire) > 0 {
             return;

@@ -213,7 +213,7 @@ impl Clock {
     pub(crate) fn start_comparing(self: &Arc<Self>, transport: &Arc<dyn CellTransport>) {
         if self.state.lock().guard.is_some() {
             let comparisons = compare::run(self.clone(), Arc::downgrade(transport));
-            self.comparing.call_once(|| drop(tokio::spawn(comparisons)));
+            self.comparing.call_once(|| drop(crate::watch::spawn("clock comparison", comparisons)));
         }
     }
 
