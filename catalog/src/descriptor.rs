@@ -511,6 +511,12 @@ pub struct SequenceDescriptor {
     pub type_oid: u32,
     #[prost(bool, tag = "16")]
     pub dropped: bool,
+    /// Changes whenever sessions must give up the values that they hold. An older release may reset it, which only leaves a gap.
+    #[prost(fixed64, tag = "85")]
+    pub generation: u64,
+    /// The value of the last restart. While it is the next one, the sequence counts as not called.
+    #[prost(sint64, optional, tag = "86")]
+    pub restarted_at: Option<i64>,
 }
 
 /// A router's promise to use no catalog older than `version` after `expiration`, and to commit below it.

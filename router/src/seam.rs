@@ -3,6 +3,7 @@
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::session::activity::ActivityRow;
+use crate::session::shared::SessionShared;
 use crate::snapshot::CatalogSnapshot;
 use crate::virtual_catalog::defaults;
 use async_trait::async_trait;
@@ -17,7 +18,7 @@ use planner::plan::{Plan, Rel};
 use planner::view::{CatalogView, VirtualTable};
 use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tokio_util::sync::CancellationToken;
 use txn::{Transaction, TxnError};
 
@@ -240,6 +241,8 @@ pub struct SessionCatalog {
     pub search_path: Arc<[String]>,
     /// Of the session's temporary tables, once it has had one.
     pub temporary_schema: Option<Arc<str>>,
+    /// For views and schema changes that concern the state of the session.
+    pub session: Weak<SessionShared>,
     pub virtuals: Arc<dyn VirtualCatalog>,
     /// Settings of the session at this moment, for pg_settings: (name, value).
     pub settings: Arc<dyn Fn() -> Vec<SettingRow> + Send + Sync>,
@@ -281,20 +284,24 @@ impl SessionCatalog {
     /// The schemas of the search path that exist and that the role may use; with pg_catalog in front unless the path names it.
     pub fn schemas(&self, implicit: bool) -> Vec<String> {
         let mut out: Vec<String> = Vec::with_capacity(self.search_path.len() + 2);
-        if let Some(temporary) =
-            self.temporary_schema.as_deref().filter(|s| implicit && self.schema_exists(s))
-        {
+        if let Some(temporary) = self.implicit_temporary().filter(|s| implicit && self.schema_exists(s)) {
             out.push(temporary.to_owned());
         }
         if implicit && !self.search_path.iter().any(|s| s == "pg_catalog") {
             out.push("pg_catalog".to_owned());
         }
-        for name in self.search_path.iter() {
-            if self.schema_exists(name) && self.use_schema(name).is_ok() && !out.contains(name) {
-                out.push(name.clone());
+        for name in self.search_path.iter().map(|name| self.real_schema(name)) {
+            if self.schema_exists(name) && self.use_schema(name).is_ok() && !out.iter().any(|s| s == name) {
+                out.push(name.to_owned());
             }
         }
         out
+    }
+
+    /// The temporary schema if it is searched first, which it is unless the search path names it.
+    pub fn implicit_temporary(&self) -> Option<&str> {
+        let is_named = |own: &str| self.search_path.iter().any(|name| self.real_schema(name) == own);
+        self.temporary_schema.as_deref().filter(|own| !is_named(own))
     }
 
     /// Checks USAGE on the schema of a qualified name.

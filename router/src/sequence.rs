@@ -10,6 +10,8 @@
 //! RESTART WITH v            c = v - increment
 //! ```
 
+pub mod alter;
+
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::rights::{Allowed, SequenceId};
 use catalog::{SequenceDescriptor, reserved};
@@ -33,7 +35,7 @@ pub fn counter_row(sequence: &SequenceDescriptor, next: i64) -> Bytes {
 pub fn next_of_row(sequence: &SequenceDescriptor, row: Option<&[u8]>) -> i64 {
     match row.and_then(|r| r.try_into().ok()).map(i64::from_be_bytes) {
         Some(last) => last.wrapping_add(sequence.increment),
-        None => sequence.start,
+        None => sequence.restarted_at.unwrap_or(sequence.start),
     }
 }
 
@@ -42,7 +44,9 @@ pub fn position(sequence: &SequenceDescriptor, row: Option<&[u8]>) -> (i64, bool
     let next = next_of_row(sequence, row);
     let last = next.wrapping_sub(sequence.increment);
     let bounds = sequence.min..=sequence.max;
-    if next == sequence.start || (bounds.contains(&next) && !bounds.contains(&last)) {
+    if next == sequence.restarted_at.unwrap_or(sequence.start)
+        || (bounds.contains(&next) && !bounds.contains(&last))
+    {
         return (next, false);
     }
     // A block may have taken the counter beyond the end.
@@ -65,6 +69,10 @@ pub struct Sequences {
     fetched_at: HashMap<u32, Timestamp>,
     /// What DISCARD has set aside of those blocks, for `resume`.
     discarded: HashMap<u32, (Block, Timestamp)>,
+    /// The generation of each sequence from which its blocks were taken.
+    generations: HashMap<u32, u64>,
+    /// The counters that this transaction has restarted, by sequence and generation.
+    restarted: HashMap<(u32, u64), alter::Restarted>,
     current: HashMap<u32, i64>,
     last: Option<u32>,
     /// What the running statement took, in order: it comes back if the statement is tried again.
@@ -150,12 +158,13 @@ impl Sequences {
     }
     /// DISCARD SEQUENCES.
     pub fn clear(&mut self) {
-        let Sequences { blocks, fetched_at, mut discarded, .. } = std::mem::take(self);
+        let Sequences { blocks, fetched_at, mut discarded, generations, restarted, .. } =
+            std::mem::take(self);
         for (id, mut blocks) in blocks {
             let rest = blocks.pop_back().filter(|block| block.left > 0).zip(fetched_at.get(&id).copied());
             discarded.extend(rest.map(|rest| (id, rest)));
         }
-        self.discarded = discarded;
+        (self.discarded, self.generations, self.restarted) = (discarded, generations, restarted);
     }
     /// The statement is tried again: what it took went to nobody.
     pub fn give_back(&mut self) {
@@ -214,6 +223,9 @@ pub async fn fetch(
     id: u32,
     sequence: &SequenceDescriptor,
 ) -> SqlResult<()> {
+    let counter = alter::Counter { db, sequences, id, sequence };
+    sequences.lock().generations.insert(id, sequence.generation);
+
     let pending = sequences.lock().to_set.take();
     if let Some((_, value, called)) = pending.filter(|p| p.0 == id) {
         if value < sequence.min || value > sequence.max {
@@ -226,14 +238,14 @@ pub async fn fetch(
             ));
         }
         let next = if called { value.wrapping_add(sequence.increment) } else { value };
-        db.put(key(id, sequence), counter_row(sequence, next)).await?;
+        counter.set_next(next).await?;
         let mut s = sequences.lock();
         s.blocks.remove(&id);
         s.set.insert((id, value, called));
-        s.used.insert(id);
+        s.discarded.remove(&id);
         return Ok(());
     }
-    if resume(db, sequences, id, sequence).await {
+    if !counter.is_private() && resume(db, sequences, id, sequence).await {
         return Ok(());
     }
     let count = {
@@ -243,9 +255,9 @@ pub async fn fetch(
         *wanted = count.saturating_mul(4);
         count
     };
-    if !sequences.lock().used.contains(&id) {
+    if !counter.is_private() && !sequences.lock().used.contains(&id) {
         if db.get(key(id, sequence)).await?.is_none() {
-            match db.cput(key(id, sequence), counter_row(sequence, sequence.start), None).await {
+            match db.cput(key(id, sequence), counter_row(sequence, next_of_row(sequence, None)), None).await {
                 // Another session was first; or this was, and the answer was lost.
                 Ok(()) | Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => {}
                 Err(e) => return Err(e.into()),
@@ -255,7 +267,7 @@ pub async fn fetch(
     }
     for _ in 0..3 {
         let step = count.saturating_mul(sequence.increment);
-        let new = match db.increment(key(id, sequence), step).await {
+        let new = match counter.add(step).await {
             // A gap is harmless.
             Err(TxnError::Ambiguous { .. }) => continue,
             Err(TxnError::CounterOverflow { .. }) => return Err(limit_reached(sequence)),
@@ -274,10 +286,10 @@ pub async fn fetch(
         let from = if sequence.increment > 0 { sequence.min } else { sequence.max };
         // Beyond the end: go back to the other one, or stay there.
         if !sequence.cycle {
-            let _ = db.increment(key(id, sequence), -step).await;
+            let _ = counter.add(-step).await;
             return Err(limit_reached(sequence));
         }
-        db.put(key(id, sequence), counter_row(sequence, from)).await?;
+        counter.set_next(from).await?;
     }
     Err(SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the sequence's counter did not answer"))
 }

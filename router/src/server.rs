@@ -9,6 +9,7 @@ use crate::seam::{CatalogStore, QueryRunner, VirtualCatalog};
 use crate::session::Session;
 use crate::session::activity::ActivityRow;
 use crate::session::shared::SessionShared;
+use crate::session::statistics::Statistics;
 use crate::wire::startup::{self, Opening};
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -18,6 +19,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
 use txn::Db;
 
 /// How a router is set up.
@@ -59,6 +61,7 @@ pub struct Services {
     pub virtuals: Arc<dyn VirtualCatalog>,
     pub metrics: Arc<Metrics>,
     pub monitor: Monitor,
+    pub statistics: Statistics,
     pub row_ids: Arc<RowIds>,
     pub options: RouterOptions,
     /// Microseconds since 2000-01-01.
@@ -98,15 +101,19 @@ pub struct SessionHandle {
     secret: Vec<u8>,
     endpoints: Option<Endpoints>,
     cancel: Notify,
-    terminate: Notify,
+    terminate: CancellationToken,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
 }
 
 impl SessionHandle {
-    /// Ends when a cancel request comes while it is awaited; earlier ones are forgotten, as in PostgreSQL.
+    /// Ends when a cancel request comes while it is awaited; earlier ones are forgotten, as in PostgreSQL. A termination is never
+    /// forgotten.
     pub async fn cancelled(&self) {
-        self.cancel.notified().await;
+        let request = self.cancel.notified();
+        if !self.is_terminated() {
+            request.await;
+        }
     }
     pub(crate) fn secret(&self) -> &[u8] {
         &self.secret
@@ -117,7 +124,11 @@ impl SessionHandle {
         let _ = self.shared.set(Arc::downgrade(shared));
     }
     pub async fn terminated(&self) {
-        self.terminate.notified().await;
+        self.terminate.cancelled().await;
+    }
+
+    pub fn is_terminated(&self) -> bool {
+        self.terminate.is_cancelled()
     }
 }
 
@@ -169,7 +180,7 @@ impl Services {
             secret,
             endpoints,
             cancel: Notify::new(),
-            terminate: Notify::new(),
+            terminate: CancellationToken::new(),
             shared: OnceLock::new(),
         });
         sessions.insert(pid, handle.clone());
@@ -204,6 +215,14 @@ impl Services {
         rows
     }
 
+    /// The sessions of this router, by process id.
+    pub fn sessions(&self) -> Vec<Arc<SessionShared>> {
+        let mut all: Vec<_> =
+            self.sessions.lock().values().filter_map(|h| h.shared.get()?.upgrade()).collect();
+        all.sort_by_key(|session| session.pid);
+        all
+    }
+
     /// The connection of a session of this router.
     pub fn endpoints_of(&self, pid: i32) -> Option<Endpoints> {
         self.sessions.lock().get(&pid)?.endpoints
@@ -216,10 +235,10 @@ impl Services {
     /// `pg_cancel_backend`, `pg_terminate_backend`: for whoever may.
     pub fn signal(&self, pid: i32, terminate: bool) -> bool {
         let Some(handle) = self.sessions.lock().get(&pid).cloned() else { return false };
-        handle.cancel.notify_waiters();
         if terminate {
-            handle.terminate.notify_one();
+            handle.terminate.cancel();
         }
+        handle.cancel.notify_waiters();
         true
     }
     /// Ends when a session in this state must end.
@@ -264,6 +283,7 @@ impl Router {
                 virtuals,
                 metrics,
                 monitor,
+                statistics: Statistics::default(),
                 row_ids,
                 options,
                 started_micros,

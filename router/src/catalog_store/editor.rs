@@ -165,6 +165,7 @@ impl<'a> Editor<'a> {
             session_user: s.session_user.clone(),
             search_path: s.search_path.clone(),
             temporary_schema: s.temporary_schema.clone(),
+            session: s.session.clone(),
             virtuals: s.virtuals.clone(),
             settings: s.settings.clone(),
             activity: s.activity.clone(),
@@ -424,9 +425,9 @@ impl<'a> Editor<'a> {
             None => self.path().find_map(look),
         })
     }
-    /// Where names without a schema are searched: temporary tables come first.
+    /// Where names without a schema are searched: temporary tables come first unless the path gives them a place.
     fn path(&self) -> impl Iterator<Item = &str> {
-        self.catalog.temporary_schema.as_deref().into_iter().chain(self.usable_path())
+        self.catalog.implicit_temporary().into_iter().chain(self.usable_path())
     }
 
     /// The search path without the schemas that the role may not use.

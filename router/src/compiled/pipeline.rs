@@ -5,7 +5,7 @@ use super::eval::{Env, eval, is_compilable, passes};
 use super::span;
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::seam::RowBatch;
 use catalog::row::IndexCodec;
 use datum::{Datum, EvalContext};
@@ -188,6 +188,8 @@ pub struct Cursor {
     limits: Vec<(u64, u64)>,
     /// Rows that the scan itself may still yield.
     scan_left: u64,
+    /// The error that follows the rows which were given out last.
+    failure: Option<SqlError>,
 }
 
 enum State {
@@ -220,6 +222,7 @@ impl Cursor {
             state: State::Start,
             limits: Vec::new(),
             scan_left: u64::MAX,
+            failure: None,
         }
     }
 
@@ -241,12 +244,19 @@ impl Cursor {
         }
         loop {
             if matches!(self.state, State::Done) {
-                return Ok(None);
+                return self.failure.take().map_or(Ok(None), Err);
             }
-            let batch = match &pipeline.source {
-                Source::Values(rows) => self.values(&pipeline, rows)?,
-                Source::Scan(op) => self.page(&pipeline, op).await?,
+            let mut batch = RowBatch::new();
+            let read = match &pipeline.source {
+                Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
+                Source::Scan(op) => self.page(&pipeline, op, &mut batch).await,
             };
+            match read {
+                Err(error) if error.retry() == Retry::Never => {
+                    (self.state, self.failure) = (State::Done, Some(error))
+                }
+                other => other?,
+            }
             if !batch.is_empty() {
                 return Ok(Some(batch));
             }
@@ -292,18 +302,18 @@ impl Cursor {
         Ok(())
     }
 
-    fn values(&mut self, pipeline: &Pipeline, rows: &[Vec<Scalar>]) -> SqlResult<RowBatch> {
+    fn values(&mut self, pipeline: &Pipeline, rows: &[Vec<Scalar>], out: &mut RowBatch) -> SqlResult<()> {
         self.state = State::Done;
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
-        let mut out = Vec::with_capacity(rows.len());
+        out.reserve(rows.len());
         for exprs in rows {
             let row = exprs.iter().map(|e| eval(e, &[], env)).collect::<Result<Vec<_>, _>>()?;
-            if let Flow::Stop = self.apply(pipeline, row, env, &mut out)? {
+            if let Flow::Stop = self.apply(pipeline, row, env, out)? {
                 break;
             }
         }
-        Ok(out)
+        Ok(())
     }
 
     /// Takes one row through the stages.
@@ -343,8 +353,8 @@ impl Cursor {
     }
 
     /// Reads one page of the scan.
-    async fn page(&mut self, pipeline: &Pipeline, op: &ScanOp) -> SqlResult<RowBatch> {
-        let State::Reading(Some(entries)) = &mut self.state else { return Ok(Vec::new()) };
+    async fn page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+        let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
         let index = &op.codec.indexes[op.index].codec;
         let lock = op.lock.filter(|_| op.index == 0);
         let options = PageOptions {
@@ -355,13 +365,13 @@ impl Cursor {
         let of_rows = entries.values_of(&op.row_columns);
         let Some(page) = entries.next(&self.txn, options).await? else {
             self.state = State::Done;
-            return Ok(Vec::new());
+            return Ok(());
         };
         // Whether rows were read with their lock already.
         let mut locked = page.locked;
         let rows = page.entries;
         if rows.is_empty() {
-            return Ok(Vec::new());
+            return Ok(());
         }
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
@@ -402,7 +412,7 @@ impl Cursor {
             }
             primary_rows = granted;
         }
-        let mut out = Vec::with_capacity(primary_rows.len().min(1024));
+        out.reserve(primary_rows.len().min(1024));
         for (key, value) in &primary_rows {
             codec.decode(key, value, &op.wanted, &mut full)?;
             // The last use of a column takes it, earlier ones copy.
@@ -416,13 +426,13 @@ impl Cursor {
                 op.output.iter().map(|p| fetched[*p].clone()).collect()
             };
             self.scan_left -= 1;
-            let flow = self.apply(pipeline, row, env, &mut out)?;
+            let flow = self.apply(pipeline, row, env, out)?;
             if matches!(flow, Flow::Stop) || self.scan_left == 0 {
                 self.state = State::Done;
                 break;
             }
         }
-        Ok(out)
+        Ok(())
     }
 }
 

@@ -10,10 +10,11 @@
 //! statement, which may need one phase only and may be tried again.
 
 use super::Session;
+use super::listing::{CursorRow, StatementRow};
 use super::prepared::{Portal, PortalState, Prepared};
-use super::run::{Bound, Mode, ends_block, failed_block, pause_before, until};
+use super::run::{Bound, Mode, ends_block, failed_block, pause_before, timed_out, until};
 use super::transaction::Block;
-use super::{identity, planning};
+use super::{cancelled, identity, planning};
 use crate::compiled::Compiled;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::wire::backend::{self, TxnState};
@@ -40,17 +41,20 @@ enum Next {
 impl Session {
     /// Serves the client until it goes, or until the server must stop. The start-up messages are in `wire.out` already.
     pub async fn serve(mut self, mut wire: Wire) {
+        self.shared.encryption.get_or_init(|| wire.encryption());
         backend::ready(&mut wire.out, TxnState::Idle);
         let mut skipping = false;
         let mut at = Idle { since: Instant::now(), flushed: false };
         loop {
             let message = match self.receive(&mut wire, &mut at).await {
                 Ok(m) => m,
-                Err(error) => {
-                    if let Some(error) = error {
-                        backend::error(&mut wire.out, &error);
-                        let _ = tokio::time::timeout(LAST_WORDS, wire.flush()).await;
-                    }
+                Err(Some(error)) => {
+                    self.report(&mut wire, &error);
+                    let _ = tokio::time::timeout(LAST_WORDS, wire.flush()).await;
+                    break;
+                }
+                Err(None) => {
+                    self.counters.abandoned.add(1);
                     break;
                 }
             };
@@ -63,7 +67,14 @@ impl Session {
             match result {
                 Ok(Next::Go) => {}
                 Ok(Next::Close) => break,
-                Err(error) if error.0.context.as_deref() == Some(GONE) => break,
+                Err(error) if error.0.context.as_deref() == Some(GONE) => {
+                    self.counters.abandoned.add(1);
+                    break;
+                }
+                // `receive` reports the termination. A client must still learn that the outcome of its commit is unknown.
+                Err(error)
+                    if self.handle.is_terminated()
+                        && error.code() != SqlState::STATEMENT_COMPLETION_UNKNOWN => {}
                 Err(error) => {
                     // Any error fails the block, one of the text or the protocol too.
                     if !self.txn.failed {
@@ -83,6 +94,7 @@ impl Session {
             }
         }
         self.rollback().await;
+        self.counters.session_micros.add(self.now_micros().abs_diff(self.shared.started_micros));
         wire.shutdown().await;
         self.end_temporary().await;
     }
@@ -92,11 +104,17 @@ impl Session {
     /// # Errors
     /// The connection ends: with a last message, or without.
     async fn receive(&mut self, wire: &mut Wire, at: &mut Idle) -> Result<Frontend, Option<SqlError>> {
+        if self.handle.is_terminated() {
+            return Err(Some(terminated()));
+        }
         if wire.has_message() {
             return wire.next().await.map_err(broken);
         }
-        if self.flush_at_ready(wire).await.is_err() {
-            return Err(None);
+        // Output waits for Sync, Flush or a full buffer; what is there when the client falls silent was asked for.
+        tokio::select! {
+            biased;
+            sent = wire.flush() => sent.map_err(|_| None)?,
+            () = self.handle.terminated() => return Err(Some(terminated())),
         }
         at.flushed = true;
         let state = self.txn.state();
@@ -123,26 +141,16 @@ impl Session {
         let idle = state == TxnState::Idle;
         tokio::select! {
             biased;
-            () = services.stopping(idle) => Err(Some(SqlError::fatal(
-                SqlState::ADMIN_SHUTDOWN,
-                "terminating connection due to administrator command",
-            ))),
-            () = self.handle.terminated() => Err(Some(SqlError::fatal(
-                SqlState::ADMIN_SHUTDOWN,
-                "terminating connection due to administrator command",
-            ))),
+            () = services.stopping(idle) => Err(Some(terminated())),
+            () = self.handle.terminated() => Err(Some(terminated())),
             () = until(deadline) => Err(Some(timeout_error)),
             message = wire.next() => message.map_err(broken),
         }
     }
 
-    /// Output waits for Sync, Flush or a full buffer; what is there when the client falls silent was asked for.
-    async fn flush_at_ready(&mut self, wire: &mut Wire) -> Result<(), WireError> {
-        wire.flush().await
-    }
-
     fn report(&mut self, wire: &mut Wire, error: &SqlError) {
         self.services.metrics.errors.with_label_values(&[error.code().0]).inc();
+        self.counters.count_error(error);
         self.take_notices(wire);
         let catalog = self.shared.catalog();
         let mut named = error.clone();
@@ -163,16 +171,45 @@ impl Session {
         backend::ready(&mut wire.out, self.txn.state());
     }
 
+    /// When the statement times out whose first message has come.
+    fn message_deadline(&self) -> Option<Instant> {
+        Some(self.first_message? + self.shared.settings.lock().derived().statement_timeout?)
+    }
+
+    /// Runs `statement_timeout` from the first message of a statement to the end of its Execute, or to Sync.
+    fn time_message(&mut self, message: &Frontend) -> SqlResult<()> {
+        match message {
+            Frontend::Parse { .. }
+            | Frontend::Bind(_)
+            | Frontend::Describe { .. }
+            | Frontend::Execute { .. } => {
+                let Some(timeout) = self.shared.settings.lock().derived().statement_timeout else {
+                    return Ok(());
+                };
+                if self.first_message.get_or_insert_with(Instant::now).elapsed() >= timeout {
+                    return Err(timed_out());
+                }
+            }
+            Frontend::Sync | Frontend::Query(_) => self.first_message = None,
+            _ => {}
+        }
+        Ok(())
+    }
+
     async fn handle(&mut self, wire: &mut Wire, message: Frontend, skipping: &mut bool) -> SqlResult<Next> {
+        self.time_message(&message)?;
         match message {
             Frontend::Query(text) => {
                 self.simple_query(wire, &text?).await?;
                 self.ready(wire);
             }
-            Frontend::Parse { name, query, type_oids } => self.parse(wire, name, &query?, &type_oids)?,
+            Frontend::Parse { name, query, type_oids } => self.parse(wire, name, &query?, &type_oids).await?,
             Frontend::Bind(bind) => self.bind(wire, bind).await?,
             Frontend::Describe { portal, name } => self.describe(wire, portal, &name).await?,
-            Frontend::Execute { portal, rows_max } => self.execute(wire, &portal, rows_max).await?,
+            Frontend::Execute { portal, rows_max } => {
+                self.execute(wire, &portal, rows_max).await?;
+                self.first_message = None;
+            }
             Frontend::Close { portal: true, name } => {
                 self.portals.remove(&name);
                 backend::close_complete(&mut wire.out);
@@ -269,8 +306,16 @@ impl Session {
         self.end_implicit().await
     }
 
-    fn parse(&mut self, wire: &mut Wire, name: String, query: &str, type_oids: &[u32]) -> SqlResult<()> {
-        if !name.is_empty() && self.prepared.contains_key(&name) {
+    async fn parse(
+        &mut self,
+        wire: &mut Wire,
+        name: String,
+        query: &str,
+        type_oids: &[u32],
+    ) -> SqlResult<()> {
+        if name.is_empty() {
+            self.prepared.remove("");
+        } else if self.prepared.contains_key(&name) {
             return Err(SqlError::new(
                 SqlState::DUPLICATE_PREPARED_STATEMENT,
                 format!("prepared statement \"{name}\" already exists"),
@@ -300,9 +345,26 @@ impl Session {
                 prepared
             }
         };
-        self.keep_prepared(name, prepared)?;
+
+        let parameters = self.check_at_parse(&prepared).await?;
+        let statement = prepared.statement.text.clone();
+        self.keep_prepared(StatementRow { name, statement, parameters, ..Default::default() }, prepared)?;
         backend::parse_complete(&mut wire.out);
         Ok(())
+    }
+
+    /// Reports what is wrong with a query or a write, and gives the types of its parameters. As in PostgreSQL, other statements may
+    /// name what does not exist yet.
+    async fn check_at_parse(&mut self, prepared: &Arc<Prepared>) -> SqlResult<Vec<SqlType>> {
+        match &prepared.statement.kind {
+            StatementKind::Empty => Ok(Vec::new()),
+            StatementKind::Ddl(_) | StatementKind::Session(_) | StatementKind::Copy(_)
+                if !self.txn.failed =>
+            {
+                Ok(prepared.declared.iter().flatten().copied().collect())
+            }
+            _ => Ok(self.plan(prepared).await?.plan.parameters.clone()),
+        }
     }
 
     async fn bind(&mut self, wire: &mut Wire, bind: Bind) -> SqlResult<()> {
@@ -364,6 +426,16 @@ impl Session {
                 return Err(e);
             }
         };
+
+        self.count_execution(&bind.statement);
+        let listed = (!bind.portal.is_empty()).then(|| {
+            self.shared.cursors.add(CursorRow {
+                name: bind.portal.clone(),
+                statement: prepared.statement.text.clone(),
+                created_micros: self.now_micros(),
+                ..Default::default()
+            })
+        });
         let portal = Portal {
             prepared,
             catalog,
@@ -372,6 +444,8 @@ impl Session {
             formats: bind.result_formats,
             state: PortalState::Ready,
             hold: false,
+            savepoints: Some(self.savepoints_len()),
+            _listed: listed,
         };
         self.portals.insert(bind.portal, portal);
         backend::bind_complete(&mut wire.out);
@@ -401,7 +475,14 @@ impl Session {
             return Err(failed_block());
         }
         let time = self.time_of(prepared)?;
-        Ok(self.planned(prepared, time).await?.1)
+
+        let (handle, deadline) = (self.handle.clone(), self.message_deadline());
+        tokio::select! {
+            biased;
+            planned = self.planned(prepared, time) => Ok(planned?.1),
+            () = handle.cancelled() => Err(cancelled()),
+            () = until(deadline) => Err(timed_out()),
+        }
     }
 
     async fn describe(&mut self, wire: &mut Wire, portal: bool, name: &str) -> SqlResult<()> {
@@ -451,19 +532,23 @@ impl Session {
     }
 
     async fn execute(&mut self, wire: &mut Wire, name: &str, rows_max: usize) -> SqlResult<()> {
-        let mut portal = match self.portals.remove(name) {
-            Some(portal) => portal,
-            // It went with the statement that failed.
-            None if self.txn.failed => return Err(failed_block()),
-            None => return Err(no_portal(name)),
-        };
+        let found = self.portals.get(name);
+        if self.txn.failed && !found.is_some_and(|portal| ends_block(&portal.prepared)) {
+            return Err(failed_block());
+        }
+        found.map_or(Ok(()), |portal| portal.check_runnable(name))?;
+
+        let mut portal = self.portals.remove(name).ok_or_else(|| no_portal(name))?;
         match &portal.state {
             PortalState::Suspended(_) => {
                 let result = self.resume(wire, &mut portal, rows_max).await;
-                self.portals.insert(name.to_owned(), portal);
+                // An error outside of an explicit block has ended the transaction, and the portal with it.
+                if result.is_ok() || self.in_block() {
+                    self.portals.insert(name.to_owned(), portal);
+                }
                 return result;
             }
-            PortalState::Done => {
+            PortalState::Done | PortalState::Failed => {
                 // As PostgreSQL: nothing more comes.
                 backend::command_complete(&mut wire.out, "SELECT 0");
                 self.portals.insert(name.to_owned(), portal);
@@ -507,6 +592,10 @@ struct Idle {
 
 /// How long a client may take to read why it is sent away.
 const LAST_WORDS: std::time::Duration = std::time::Duration::from_secs(1);
+
+fn terminated() -> SqlError {
+    SqlError::fatal(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+}
 
 fn broken(e: WireError) -> Option<SqlError> {
     match e {

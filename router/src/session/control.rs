@@ -1,5 +1,6 @@
 //! Statements that the session carries out itself: transaction control, settings, prepared statements.
 
+use super::listing::{CursorRow, StatementRow};
 use super::parameter;
 use super::prepared::{Named, Prepared, Verb};
 use super::run::{Bound, Mode, failed_block};
@@ -197,7 +198,14 @@ impl Session {
                 }
                 let prepared = Prepared::new(Arc::new((**statement).clone()), types.clone());
                 let (planned, _) = prepared.plan(self.plan_key(catalog), catalog)?;
-                self.keep_prepared(name.clone(), prepared)?;
+                let row = StatementRow {
+                    name: name.clone(),
+                    statement: bound.prepared.statement.text.clone(),
+                    parameters: planned.plan.parameters.clone(),
+                    from_sql: true,
+                    ..Default::default()
+                };
+                self.keep_prepared(row, prepared)?;
                 self.keep_shape(name, &planned.fields)?;
                 tag("PREPARE")
             }
@@ -206,6 +214,7 @@ impl Session {
                 let ctx = self.eval_context();
                 let (inner, _) = prepared.plan(self.plan_key(catalog), catalog)?;
                 self.keep_shape(name, &inner.fields)?;
+                self.count_execution(name);
                 let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?;
                 let bound = Bound { prepared, params: params.into(), formats: bound.formats.clone() };
                 // The inner statement's own attempts are within this one's.
@@ -221,12 +230,19 @@ impl Session {
                 self.prepared.clear();
                 tag("DEALLOCATE ALL")
             }
-            Command::DeclareCursor { name, scroll, hold, query, .. } => {
+            Command::DeclareCursor { name, binary, scroll, hold, query } => {
                 if *scroll {
                     return Err(SqlError::unsupported("DECLARE SCROLL CURSOR is not supported"));
                 }
                 let types = &compiled.plan.parameters;
-                self.declare(catalog, (name, *hold, query), bound, types, mode).await?;
+                let row = CursorRow {
+                    name: name.clone(),
+                    statement: bound.prepared.statement.text.clone(),
+                    is_holdable: *hold,
+                    is_binary: *binary,
+                    created_micros: self.now_micros(),
+                };
+                self.declare(catalog, (row, query), bound, types, mode).await?;
                 tag("DECLARE CURSOR")
             }
             Command::Fetch { name, count, is_move } => {
@@ -440,16 +456,27 @@ impl Session {
         Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[vec![Datum::text(value)]], "SHOW")))
     }
 
-    pub(super) fn keep_prepared(&mut self, name: String, prepared: Arc<Prepared>) -> SqlResult<()> {
+    pub(super) fn keep_prepared(&mut self, row: StatementRow, prepared: Arc<Prepared>) -> SqlResult<()> {
+        let name = row.name.clone();
         if self.prepared.len() >= PREPARED_MAX && !self.prepared.contains_key(&name) {
             return Err(SqlError::new(
                 SqlState::OUT_OF_MEMORY,
                 format!("more than {PREPARED_MAX} prepared statements in this session"),
             ));
         }
-        self.prepared.insert(name, Named::new(prepared));
+
+        let list = || self.shared.statements.add(StatementRow { created_micros: self.now_micros(), ..row });
+        let listed = (!name.is_empty()).then(list);
+        self.prepared.insert(name, Named::new(prepared, listed));
         Ok(())
     }
+
+    pub(super) fn count_execution(&self, name: &str) {
+        if let Some(named) = self.prepared.get(name) {
+            named.count_execution();
+        }
+    }
+
     pub(super) fn find_prepared(&self, name: &str) -> SqlResult<Arc<Prepared>> {
         self.prepared.get(name).map(|n| n.prepared.clone()).ok_or_else(|| no_prepared(name))
     }

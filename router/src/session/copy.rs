@@ -102,6 +102,7 @@ impl Session {
             }
         };
         self.services.metrics.copied_rows.inc_by(rows);
+        self.counters.inserted.add(rows);
         Ok(format!("COPY {rows}"))
     }
 

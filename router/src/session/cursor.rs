@@ -2,6 +2,7 @@
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
 use super::Session;
+use super::listing::CursorRow;
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
@@ -55,18 +56,19 @@ impl Session {
     pub(super) async fn declare(
         &mut self,
         catalog: &Arc<SessionCatalog>,
-        (name, hold, query): (&str, bool, &Statement),
+        (row, query): (CursorRow, &Statement),
         bound: &Bound,
         types: &[SqlType],
         mode: Mode,
     ) -> SqlResult<()> {
+        let (name, hold) = (row.name.clone(), row.is_holdable);
         if !hold && mode.autocommit {
             return Err(SqlError::new(
                 SqlState::NO_ACTIVE_SQL_TRANSACTION,
                 "DECLARE CURSOR can only be used in transaction blocks",
             ));
         }
-        if self.portals.contains_key(name) {
+        if self.portals.contains_key(&name) {
             return Err(SqlError::new(
                 SqlState::DUPLICATE_CURSOR,
                 format!("cursor \"{name}\" already exists"),
@@ -85,11 +87,13 @@ impl Session {
             catalog: catalog.clone(),
             compiled,
             params: bound.params.clone(),
-            formats: Vec::new(),
+            formats: vec![i16::from(row.is_binary)],
             state: PortalState::Ready,
             hold,
+            savepoints: Some(self.savepoints_len()),
+            _listed: Some(self.shared.cursors.add(row)),
         };
-        self.portals.insert(name.to_owned(), portal);
+        self.portals.insert(name, portal);
         if mode.autocommit {
             self.commit().await?;
         }
@@ -109,11 +113,13 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<String> {
         let rows_max = forward(count)?;
+        self.portals.get(name).map_or(Ok(()), |portal| portal.check_runnable(name))?;
         let mut portal = self.portals.remove(name).ok_or_else(|| no_cursor(name))?;
         let was_ready = matches!(portal.state, PortalState::Ready);
         let result = self.fetch_from(wire, catalog, &mut portal, rows_max, is_move, formats, mode).await;
-        if result.is_err() && was_ready {
-            portal.state = PortalState::Ready;
+        if let Err(error) = &result {
+            let starts_over = was_ready && error.retry() != Retry::Never && !wire.sent_since_mark();
+            portal.state = if starts_over { PortalState::Ready } else { PortalState::Failed };
         }
         self.portals.insert(name.to_owned(), portal);
         let count = result.map_err(|e| if was_ready { e } else { e.with_retry(Retry::Never) })?;
@@ -131,6 +137,8 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<u64> {
         let compiled = portal.compiled.clone();
+        // A simple query names no formats, so DECLARE BINARY decides.
+        let formats = if mode.describe { &portal.formats[..] } else { formats };
         let writer = RowWriter::new(&compiled.fields, formats);
         if mode.describe && !is_move {
             backend::row_description(&mut wire.out, &compiled.fields, |at| writer.format(at));

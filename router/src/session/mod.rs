@@ -11,7 +11,9 @@
 //! create_as    CREATE TABLE AS
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
+//! listing      what pg_cursors and pg_prepared_statements show
 //! long_read    the snapshot of pg_dump, LOCK TABLE
+//! statistics   what pg_stat_database shows
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! ```
@@ -26,6 +28,7 @@ mod copy;
 mod create_as;
 mod cursor;
 pub mod identity;
+pub mod listing;
 mod long_read;
 pub mod parameter;
 mod planning;
@@ -36,6 +39,7 @@ pub mod settings;
 pub mod shared;
 mod slots;
 mod source;
+pub mod statistics;
 mod temporary;
 mod transaction;
 
@@ -73,6 +77,9 @@ pub struct Session {
     prepared: HashMap<String, Named>,
     portals: HashMap<String, Portal>,
     plans: PlanCache,
+    /// When the first message of a statement came that is not executed yet. Kept only under a `statement_timeout`.
+    first_message: Option<tokio::time::Instant>,
+    counters: Arc<statistics::DatabaseCounters>,
     /// The foreign keys of the catalog by which the last write with some went.
     links: Option<Arc<Links>>,
     /// The catalog as this session sees it, while nothing changes.
@@ -104,6 +111,7 @@ pub struct LogIn {
 impl Session {
     pub fn new(services: Arc<Services>, handle: Arc<SessionHandle>, log_in: LogIn) -> Session {
         let LogIn { user_id, user, database_id, database, settings, snapshot } = log_in;
+        let counters = services.statistics.open(database_id, &snapshot);
         let catalog = Arc::new(SessionCatalog {
             snapshot,
             database_id,
@@ -113,6 +121,7 @@ impl Session {
             session_user: user.clone(),
             search_path: Arc::from(Vec::new()),
             temporary_schema: None,
+            session: Default::default(),
             virtuals: services.virtuals.clone(),
             settings: Arc::new(Vec::new),
             activity: Arc::new(Vec::new),
@@ -128,6 +137,9 @@ impl Session {
             read_only: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),
+            cursors: Default::default(),
+            statements: Default::default(),
+            encryption: Default::default(),
             catalog: parking_lot::Mutex::new(catalog),
             clock,
             row_ids: services.row_ids.clone(),
@@ -147,6 +159,8 @@ impl Session {
             prepared: HashMap::new(),
             portals: HashMap::new(),
             plans: PlanCache::default(),
+            first_message: None,
+            counters,
             links: None,
             catalog: None,
             names_version: 0,
@@ -222,6 +236,9 @@ impl Session {
                 format!("database \"{}\" does not exist any more", self.database),
             ));
         }
+        if past.is_none() {
+            self.shared.sequences.lock().follow(&snapshot);
+        }
         let (_, session_user) = identity::session_user(&self.shared.settings.lock(), &snapshot);
         (self.user_id, self.user) = identity::current_user(&self.shared.settings.lock(), &snapshot);
         let path = self.shared.settings.lock().search_path();
@@ -238,6 +255,7 @@ impl Session {
             session_user,
             search_path: path.into(),
             temporary_schema: self.temporary_schema.clone(),
+            session: shared.clone(),
             virtuals: self.services.virtuals.clone(),
             settings: Arc::new(move || {
                 shared.upgrade().map(|s| s.settings.lock().rows()).unwrap_or_default()

@@ -1,8 +1,9 @@
 //! Prepared statements, portals and the session's plans.
 
+use super::listing::{CursorRow, Listed, StatementRow};
 use super::source::Source;
 use crate::compiled::Compiled;
-use crate::error::{SqlError, SqlResult};
+use crate::error::{SqlError, SqlResult, SqlState};
 use crate::rights::Allowed;
 use crate::seam::SessionCatalog;
 use crate::wire::backend::Field;
@@ -10,6 +11,7 @@ use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
 use parking_lot::Mutex;
 use planner::parse::Statement;
+use planner::parse::ast::StatementKind;
 use planner::plan::{Column, PlanKind};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -72,17 +74,30 @@ pub struct Named {
     pub prepared: Arc<Prepared>,
     /// The columns that it had first: the client may read rows by them for as long as the name stands.
     shape: Option<Vec<(String, SqlType)>>,
+    /// The unnamed statement is not listed.
+    listed: Option<Listed<StatementRow>>,
 }
 
 impl Named {
-    pub fn new(prepared: Arc<Prepared>) -> Named {
-        Named { prepared, shape: None }
+    pub fn new(prepared: Arc<Prepared>, listed: Option<Listed<StatementRow>>) -> Named {
+        Named { prepared, shape: None, listed }
     }
+
+    pub fn count_execution(&self) {
+        if let Some(listed) = &self.listed {
+            listed.update(|row| row.executions += 1);
+        }
+    }
+
     /// Takes note of the columns that the client is told of, or will get.
     ///
     /// # Errors
     /// `FeatureNotSupported` where a schema change has made others of them: the client prepares anew.
     pub fn keep_shape(&mut self, fields: &[Field]) -> SqlResult<()> {
+        // FETCH and EXECUTE have the columns of whatever has the name when they run.
+        if matches!(self.prepared.statement.kind, StatementKind::Session(_)) {
+            return Ok(());
+        }
         let Some(shape) = &self.shape else {
             self.shape = Some(fields.iter().map(|f| (f.name.clone(), f.ty)).collect());
             return Ok(());
@@ -129,6 +144,10 @@ pub struct Portal {
     pub state: PortalState,
     /// A cursor WITH HOLD: it stays when its transaction commits.
     pub hold: bool,
+    /// How many of the transaction's savepoints are older than the portal; `None` once it has outlived its transaction.
+    pub savepoints: Option<usize>,
+    /// The unnamed portal is not listed.
+    pub _listed: Option<Listed<CursorRow>>,
 }
 
 impl Portal {
@@ -154,13 +173,23 @@ impl Portal {
         Ok(())
     }
 
+    /// # Errors
+    /// 55000: an error has ended its rows.
+    pub fn check_runnable(&self, name: &str) -> SqlResult<()> {
+        if matches!(self.state, PortalState::Failed) {
+            let text = format!("portal \"{name}\" cannot be run");
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+        }
+        Ok(())
+    }
+
     /// Whether it needs no transaction any more.
     pub fn is_held(&self) -> bool {
         self.hold
             && match &self.state {
                 PortalState::Ready => false,
                 PortalState::Suspended(rest) => matches!(rest.source, Source::Held(_)),
-                PortalState::Done => true,
+                PortalState::Done | PortalState::Failed => true,
             }
     }
 }
@@ -170,6 +199,8 @@ pub enum PortalState {
     /// Some rows were given out.
     Suspended(Box<Suspended>),
     Done,
+    /// An error has ended its rows. It can only be closed.
+    Failed,
 }
 
 /// The rest of a portal's rows.

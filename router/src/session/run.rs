@@ -76,8 +76,8 @@ pub(super) struct Bound {
 }
 
 impl Session {
-    /// Runs a statement to its end (or to `rows_max`), and writes its results. On error nothing of it is left in the
-    /// output that was not sent, and the transaction knows that it failed.
+    /// Runs a statement to its end (or to `rows_max`), and writes its results. On error the rows before it stay in the output,
+    /// unless it is a conflict, and the transaction knows that it failed.
     ///
     /// # Errors
     /// For the client.
@@ -90,10 +90,12 @@ impl Session {
         let started = Instant::now();
         let block_start = self.in_block().then_some(self.txn.start_micros);
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.now_micros(), block_start);
-        let result = self.run_attempts(wire, bound, mode, started).await;
+        let timed_from = self.first_message.take().unwrap_or(started);
+        let result = self.run_attempts(wire, bound, mode, timed_from).await;
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
         self.services.metrics.statement_seconds.observe(started.elapsed().as_secs_f64());
+        self.counters.active_micros.add(started.elapsed().as_micros() as u64);
         match result {
             Ok(suspended) => {
                 if self.txn.txn.is_some() {
@@ -105,7 +107,6 @@ impl Session {
                 Ok(suspended)
             }
             Err(e) => {
-                wire.reset_to_mark();
                 self.fail().await;
                 Err(e)
             }
@@ -147,7 +148,7 @@ impl Session {
                 }
                 Err(e) => e,
             };
-            if wire.sent_since_mark() {
+            if wire.sent_since_mark() || error.retry() == Retry::Never {
                 return Err(error);
             }
             // Another attempt, if the error allows: the client has seen nothing.
@@ -378,6 +379,7 @@ impl Session {
                 let (scope, progress, returned) = result.await.map_err(|e| self.name_conflict(e))?;
                 let tag = write.tag(progress.count);
                 self.end_write(scope, progress.changes, mode).await?;
+                self.counters.count_write(&compiled.plan.kind, progress.count);
                 if write.returns_rows() {
                     let source = Source::Rows(Some(returned));
                     let given =
@@ -500,7 +502,7 @@ impl Session {
                 Ok(())
             }
             Err(e) => {
-                wire.reset_to_mark();
+                portal.state = PortalState::Failed;
                 self.fail().await;
                 Err(e)
             }

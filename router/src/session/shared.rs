@@ -3,6 +3,7 @@
 
 use super::activity::{Activity, ActivityRow, Sleeps};
 use super::identity;
+use super::listing::{CursorRow, Listing, StatementRow};
 use super::settings::Settings;
 use crate::compiled::modify::RowIds;
 use crate::error::{SqlResult, SqlState};
@@ -10,6 +11,7 @@ use crate::rights::{Allowed, SequenceId};
 use crate::seam::SessionCatalog;
 use crate::sequence::Sequences;
 use crate::server::{Endpoints, Services};
+use crate::wire::encryption::Encryption;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use catalog::rights::Need;
 use datum::context::SessionInfo;
@@ -17,7 +19,7 @@ use datum::{Datum, DatumError};
 use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// Microseconds from the Unix epoch to PostgreSQL's (2000-01-01).
 pub const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -32,6 +34,10 @@ pub struct SessionShared {
     pub sleeps: Mutex<Sleeps>,
     pub settings: Mutex<Settings>,
     pub sequences: Mutex<Sequences>,
+    pub cursors: Listing<CursorRow>,
+    pub statements: Listing<StatementRow>,
+    /// Set when the session gets its connection.
+    pub encryption: OnceLock<Option<Encryption>>,
     /// Of the statement that runs.
     pub catalog: Mutex<Arc<SessionCatalog>>,
     /// Whether the statement that runs is in a read-only transaction.
@@ -102,6 +108,11 @@ impl SessionShared {
                 "must be a member of the role whose {} or member of pg_signal_backend",
                 if terminate { "process is being terminated" } else { "query is being canceled" }
             ))),
+            // The statement must not get as far as its commit. The connection reports the termination in place of this error.
+            _ if terminate && pid == self.pid => {
+                services.signal(pid, terminate);
+                Err(DatumError::ObjectNotInPrerequisiteState("the session is terminated".to_owned()))
+            }
             _ => Ok(Datum::Bool(services.signal(pid, terminate))),
         }
     }

@@ -23,6 +23,13 @@ pub enum Block {
     Explicit,
 }
 
+/// What SAVEPOINT notes.
+struct NamedSavepoint {
+    name: String,
+    writes: Savepoint,
+    read_only: bool,
+}
+
 /// See the module.
 #[derive(Default)]
 pub struct TxnContext {
@@ -30,7 +37,7 @@ pub struct TxnContext {
     /// Begun with the first statement that needs it.
     pub txn: Option<Transaction>,
     pub failed: bool,
-    savepoints: Vec<(String, Savepoint)>,
+    savepoints: Vec<NamedSavepoint>,
     /// Before the first write of the statement that runs.
     pub statement_start: Option<Savepoint>,
     /// The catalog with this transaction's own changes.
@@ -61,6 +68,10 @@ pub struct TxnContext {
 }
 
 impl TxnContext {
+    fn has_begun(&self) -> bool {
+        self.txn.is_some() || self.block != Block::None
+    }
+
     pub fn state(&self) -> TxnState {
         match (self.failed, self.block) {
             (true, _) => TxnState::Failed,
@@ -144,6 +155,13 @@ impl Session {
             self.rollback().await;
             return Err(e.with_retry(Retry::Never));
         }
+        if self.txn.catalog_changed
+            && let Err(e) = Box::pin(self.publish_restarts()).await
+        {
+            let retry = if self.txn.block == Block::Explicit { Retry::Never } else { e.retry() };
+            self.rollback().await;
+            return Err(e.with_retry(retry));
+        }
         if !self.txn.drop_at_commit.is_empty() {
             let names = std::mem::take(&mut self.txn.drop_at_commit);
             if let Err(e) = Box::pin(self.drop_at_commit(names)).await {
@@ -153,6 +171,7 @@ impl Session {
         }
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
+        let has_begun = context.has_begun();
         let TxnContext { block, txn, jobs, catalog_changed, used, .. } = context;
         let result = match &txn {
             Some(txn) => {
@@ -164,6 +183,12 @@ impl Session {
         // The pins go first: a schema change's jobs wait until nobody is at an older version.
         drop(used);
         self.shared.settings.lock().end_transaction(result.is_ok());
+        let ended = if result.is_ok() { &self.counters.commits } else { &self.counters.rollbacks };
+        ended.add(u64::from(has_begun));
+        if result.is_ok() {
+            self.portals.values_mut().for_each(|p| p.savepoints = None);
+        }
+        self.portals.retain(|_, p| p.savepoints.is_none());
         if let Err(e) = result {
             let error = self.name_conflict(e.into());
             return Err(if block == Block::Explicit { error.with_retry(Retry::Never) } else { error });
@@ -181,6 +206,17 @@ impl Session {
         }
         Ok(())
     }
+
+    /// Writes the counters of the sequences that the transaction has restarted.
+    async fn publish_restarts(&mut self) -> SqlResult<()> {
+        if !self.shared.sequences.lock().has_restarts() {
+            return Ok(());
+        }
+        let (catalog, txn) = (self.load_catalog(None).await?, self.transaction());
+        txn.begin_statement();
+        crate::sequence::alter::publish(&txn, &self.shared.sequences, &catalog.snapshot).await
+    }
+
     /// The commit must lie below the expiration of each catalog lease that was used. One that was taken back before it was
     /// pinned leaves no time at all: the commit is refused, and the transaction is run again by a newer catalog.
     fn bound_by_leases(&self, txn: &Transaction, used: &[(u64, Option<CatalogPin>)]) {
@@ -199,11 +235,13 @@ impl Session {
     /// Rolls back, and leaves no transaction.
     pub(super) async fn rollback(&mut self) {
         let context = std::mem::take(&mut self.txn);
-        self.portals.retain(|_, p| p.is_held());
+        self.portals.retain(|_, p| p.savepoints.is_none());
+        self.counters.rollbacks.add(u64::from(context.has_begun()));
         if let Some(txn) = context.txn {
             txn.rollback().await;
         }
         if context.catalog_changed {
+            self.shared.sequences.lock().forget_restarts();
             self.catalog = None;
         }
         self.shared.settings.lock().end_transaction(false);
@@ -238,14 +276,22 @@ impl Session {
         !self.txn.savepoints.is_empty()
     }
 
+    pub(super) fn savepoints_len(&self) -> usize {
+        self.txn.savepoints.len()
+    }
+
     pub(super) fn savepoint(&mut self, name: String) {
         let txn = self.transaction();
-        self.txn.savepoints.push((name, txn.savepoint()));
+        self.txn.savepoints.push(NamedSavepoint {
+            name,
+            writes: txn.savepoint(),
+            read_only: self.txn.read_only,
+        });
         self.txn.deferred.push_savepoint();
         self.shared.settings.lock().push_savepoint();
     }
     fn find_savepoint(&self, name: &str) -> SqlResult<usize> {
-        self.txn.savepoints.iter().rposition(|s| s.0 == name).ok_or_else(|| {
+        self.txn.savepoints.iter().rposition(|s| s.name == name).ok_or_else(|| {
             SqlError::new(SqlState::SAVEPOINT_EXCEPTION, format!("savepoint \"{name}\" does not exist"))
         })
     }
@@ -253,28 +299,36 @@ impl Session {
     /// 3B001.
     pub(super) fn release_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let at = self.find_savepoint(name)?;
+        self.portals.values_mut().for_each(|p| p.savepoints = p.savepoints.min(Some(at)));
+        let read_only = self.txn.savepoints[at].read_only;
         self.txn.savepoints.truncate(at);
         self.txn.deferred.release_savepoints(at);
         self.shared.settings.lock().release_savepoints(at);
+
+        // Unlike other settings, READ ONLY ends with the savepoint under which it was set.
+        if std::mem::replace(&mut self.txn.read_only, read_only) != read_only {
+            self.shared.settings.lock().set("transaction_read_only", Some(&[read_only.to_string()]), true)?;
+        }
         Ok(())
     }
     /// # Errors
     /// 3B001; 40001 if the transaction was aborted.
     pub(super) fn rollback_to_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let at = self.find_savepoint(name)?;
-        let savepoint = self.txn.savepoints[at].1;
+        let NamedSavepoint { writes: savepoint, read_only, .. } = self.txn.savepoints[at];
         self.transaction().rollback_to(savepoint)?;
         self.txn.savepoints.truncate(at + 1);
         self.txn.deferred.rollback_to_savepoint(at);
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
+        self.txn.read_only = read_only;
         if self.txn.catalog_changed {
             self.txn.copied_drafts.clear();
             // Which of the changes remain is in the transaction: read it again.
             self.txn.overlay = None;
             self.catalog = None;
         }
-        self.portals.retain(|_, p| p.is_held());
+        self.portals.retain(|_, p| p.savepoints <= Some(at));
         Ok(())
     }
 

@@ -13,6 +13,8 @@
 //! names               reg* types, visibility
 //! defaults            the sequences that stored defaults name
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
+//! sequences           where they stand
+//! sessions            cursors, prepared statements, TLS, counters of databases
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
 //! privileges          has_*_privilege
@@ -41,6 +43,8 @@ mod regions;
 mod relations;
 mod roles;
 mod routines;
+mod sequences;
+mod sessions;
 mod types;
 
 #[cfg(test)]
@@ -50,7 +54,6 @@ pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 
 use crate::seam::{QueryError, SessionCatalog, VirtualCatalog};
-use crate::sequence;
 use async_trait::async_trait;
 use datum::{Datum, DatumError};
 use definition::Rows;
@@ -66,16 +69,6 @@ impl Virtuals {
     pub fn new(cluster: Arc<dyn ClusterInfo>) -> Virtuals {
         Virtuals { cluster }
     }
-
-    /// The row of a sequence that is read as a table. As in PostgreSQL, it is of the present and not of the transaction's snapshot.
-    async fn sequence_row(&self, catalog: &SessionCatalog, id: &str) -> Result<Vec<Datum>, QueryError> {
-        let found = id.parse().ok().and_then(|id| Some((id, catalog.snapshot.sequence(id)?.1)));
-        let (id, descriptor) = found.ok_or_else(|| QueryError::Internal(format!("no sequence {id}")))?;
-
-        let counter = self.cluster.counter(sequence::key(id, descriptor)).await?;
-        let (last_value, is_called) = sequence::position(descriptor, counter.as_deref());
-        Ok(vec![Datum::Int8(last_value), Datum::Int8(0), Datum::Bool(is_called)])
-    }
 }
 
 #[async_trait]
@@ -90,13 +83,16 @@ impl VirtualCatalog for Virtuals {
         catalog: &Arc<SessionCatalog>,
     ) -> Result<Vec<Vec<Datum>>, QueryError> {
         if schema == VirtualTable::SEQUENCES {
-            return Ok(vec![self.sequence_row(catalog, name).await?]);
+            return Ok(vec![sequences::as_table(&*self.cluster, catalog, name).await?]);
         }
         let Some(definition) = definition::find(schema, name) else {
             return Err(QueryError::Internal(format!("no computed table {schema}.{name}")));
         };
         let mut rows = Rows::new(definition);
         match schema {
+            "pg_catalog" if name == "pg_sequences" => {
+                sequences::pg_sequences(&mut rows, &*self.cluster, catalog).await?
+            }
             "pg_catalog" => pg_catalog(&mut rows, name, &plain_dump::shown(catalog)),
             "information_schema" => {
                 standard(&mut rows, name, catalog);
@@ -150,7 +146,6 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         }
         "pg_attrdef" => relations::pg_attrdef(rows, catalog),
         "pg_sequence" => relations::pg_sequence(rows, catalog),
-        "pg_sequences" => relations::pg_sequences(rows, catalog),
         "pg_depend" => {
             relations::pg_depend(rows, catalog);
             foreign_keys::pg_depend(rows, catalog);
@@ -179,6 +174,10 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_settings" => roles::pg_settings(rows, catalog),
         "pg_stat_activity" => roles::pg_stat_activity(rows, catalog),
         "pg_type" => types::pg_type(rows, catalog),
+        "pg_cursors" => sessions::pg_cursors(rows, catalog),
+        "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),
+        "pg_stat_ssl" => sessions::pg_stat_ssl(rows, catalog),
+        "pg_stat_database" => sessions::pg_stat_database(rows, catalog),
         "pg_enum" => types::pg_enum(rows, catalog),
         "pg_proc" => types::pg_proc(rows),
         "pg_operator" => types::pg_operator(rows),

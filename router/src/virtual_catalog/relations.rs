@@ -372,16 +372,6 @@ pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-pub fn pg_sequences(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (_, s) in sequences(catalog) {
-        row!(rows, {
-            schemaname: catalog.snapshot.schema_name(s.schema_id), sequencename: &s.name,
-            sequenceowner: owner(catalog, s.owner), data_type: sequence_type(s), start_value: s.start,
-            min_value: s.min, max_value: s.max, increment_by: s.increment, cycle: s.cycle, cache_size: s.cache,
-        });
-    }
-}
-
 /// The statistics views of user tables: names only, nothing is counted.
 pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {

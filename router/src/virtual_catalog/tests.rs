@@ -150,6 +150,7 @@ fn catalog() -> Arc<SessionCatalog> {
         session_user: "root".into(),
         search_path: Arc::from(vec!["public".to_owned()]),
         temporary_schema: None,
+        session: Default::default(),
         virtuals: Arc::new(Virtuals::new(Arc::new(NoCluster))),
         settings: Arc::new(Vec::new),
         activity: Arc::new(Vec::new),

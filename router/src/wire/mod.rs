@@ -3,6 +3,7 @@
 //! the connection's buffers (pgwire's decoders of them panic on a truncated message, and allocate for each field).
 
 pub mod backend;
+pub mod encryption;
 pub mod frontend;
 pub mod row;
 pub mod scram;

@@ -3,6 +3,7 @@
 //! Invariant: `out` always holds whole messages behind what was already sent, also when a future that was flushing is
 //! dropped (a cancel), because `write_buf` moves the buffer on only by what the socket took.
 
+use super::encryption::Encryption;
 use super::{Frontend, MESSAGE_BYTES_MAX, OUTPUT_BYTES_FLUSH};
 use bytes::{Buf, Bytes, BytesMut};
 use std::pin::Pin;
@@ -240,6 +241,15 @@ impl Wire {
         }
         unseen
     }
+
+    /// `None` for a connection without TLS.
+    pub fn encryption(&self) -> Option<Encryption> {
+        match &self.socket {
+            Socket::Plain(_) => None,
+            Socket::Tls(stream) => Encryption::of(stream.get_ref().1),
+        }
+    }
+
     /// Closes the stream in order (TLS close_notify).
     pub async fn shutdown(&mut self) {
         let _ = self.socket.shutdown().await;

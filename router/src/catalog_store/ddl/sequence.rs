@@ -2,11 +2,11 @@
 
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::sequence::alter::Counter;
 use crate::virtual_catalog::defaults;
 use catalog::rights::Dependents;
-use catalog::{ColumnDescriptor, DescriptorKind, SequenceDescriptor, TableDescriptor, reserved};
+use catalog::{ColumnDescriptor, DescriptorKind, SequenceDescriptor, TableDescriptor};
 use datum::TypeId;
-use kv::DomicileId;
 use planner::parse::ddl::{ObjectName, SequenceOptions};
 
 /// Values that a session takes at once where CACHE is not given: between nextval calls of one session no message is sent.
@@ -226,7 +226,7 @@ pub async fn alter(
 pub async fn set_options(
     edit: &mut Editor<'_>,
     id: u32,
-    mut old: SequenceDescriptor,
+    old: SequenceDescriptor,
     options: &SequenceOptions,
 ) -> SqlResult<()> {
     let ty = options.ty.unwrap_or(TypeId(old.type_oid));
@@ -235,17 +235,22 @@ pub async fn set_options(
         TypeId::INT4 => (i64::from(i32::MIN), i64::from(i32::MAX)),
         _ => (i64::MIN, i64::MAX),
     };
-    old.set_type(ty);
-    let mut s = with_options(old, bounds, options, false)?;
+    let mut typed = old.clone();
+    typed.set_type(ty);
+    let mut s = with_options(typed, bounds, options, false)?;
     set_owned_by(edit, id, &mut s, options).await?;
-    if let Some(restart) = options.restart {
-        let value = restart.unwrap_or(s.start);
-        if value < s.min || value > s.max {
-            return Err(invalid(format!("RESTART value ({value}) is out of bounds ({}..{})", s.min, s.max)));
-        }
-        let before = value.wrapping_sub(s.increment).to_be_bytes().to_vec();
-        let key = reserved::sequence_key(DomicileId(s.domicile_id), id);
-        edit.txn.put(key, before).await?;
+
+    let restart = options.restart.map(|value| value.unwrap_or(s.start));
+    if let Some(value) = restart.filter(|value| !(s.min..=s.max).contains(value)) {
+        return Err(invalid(format!("RESTART value ({value}) is out of bounds ({}..{})", s.min, s.max)));
+    }
+
+    let values = |s: &SequenceDescriptor| (s.start, s.increment, s.min, s.max, s.cache);
+    if restart.is_some() || values(&s) != values(&old) {
+        let session =
+            edit.catalog.session.upgrade().ok_or_else(|| SqlError::internal("the session has ended"))?;
+        let counter = Counter { db: edit.db, sequences: &session.sequences, id, sequence: &old };
+        counter.hand_over(&mut s, restart).await?;
     }
     edit.put(id, DescriptorKind::Sequence(s)).await
 }
