@@ -16,7 +16,8 @@ fail() { echo "FAIL $1"; tail -n 30 "$work/demo.log"; exit 1; }
 
 start() {
   : >"$work/demo.log"
-  bin/meridian demo --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0 >"$work/demo.log" 2>&1 &
+  MERIDIAN_LOG=warn,audit=info,statement=info \
+    bin/meridian demo --data-dir "$work/data" --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0 >"$work/demo.log" 2>&1 &
   demo=$!
   for _ in $(seq 1 300); do
     grep -q "Ctrl-C stops" "$work/demo.log" && break
@@ -56,6 +57,8 @@ program() { # NAME COMMAND ...: it says itself what is wrong
 }
 program "psql prints what it prints of PostgreSQL; Ctrl-C" scripts/programs/psql.sh "$url"
 program "roles and privileges answer as in PostgreSQL" scripts/programs/transcripts.sh rights "$url"
+program "every statement as every kind of role" /usr/bin/python3 scripts/programs/rights_table/run.py "$url"
+program "the log and the past keep secrets" scripts/programs/secrets.sh "$url" "$work/demo.log"
 program "foreign keys answer as in PostgreSQL" scripts/programs/transcripts.sh foreign_keys "$url"
 program "pg_dump restores here and into PostgreSQL" scripts/dump/test.sh "$url"
 program "psycopg: types, savepoints, errors, COPY" /usr/bin/python3 scripts/programs/drivers.py "$url"

@@ -75,6 +75,9 @@ pub struct Grant {
     /// Those that the grantee may pass on.
     #[prost(uint32, tag = "4")]
     pub grant_options: u32,
+    /// In the owner's own entry: the privileges that it has revoked from itself.
+    #[prost(uint32, tag = "90")]
+    pub withheld: u32,
 }
 
 /// Privilege bits, as PostgreSQL numbers them.
@@ -134,6 +137,9 @@ pub struct DatabaseDescriptor {
     /// Of regions that it had once: what is left there is still to be erased.
     #[prost(uint32, repeated, tag = "13")]
     pub former_domicile_ids: Vec<u32>,
+    /// CONNECTION LIMIT: its sessions on one router at most.
+    #[prost(int32, optional, tag = "90")]
+    pub connection_limit: Option<i32>,
 }
 
 /// A region of a database: the domicile of rows that live there.

@@ -30,6 +30,13 @@ pub struct Refusal {
 }
 
 impl DatabaseDescriptor {
+    /// Every domicile that holds its rows, or held them once.
+    pub fn domiciles(&self) -> Vec<DomicileId> {
+        let own = [self.domicile_id, self.global_domicile_id].into_iter().filter(|id| *id != 0);
+        let regions = self.regions.iter().map(|region| region.domicile_id);
+        own.chain(regions).chain(self.former_domicile_ids.iter().copied()).map(DomicileId).collect()
+    }
+
     /// What holds for rows of one home. `voters`: how many copies vote where a zone's failure must be survived.
     pub fn domicile(&self, home: Home<'_>, voters: u32) -> DomicileDescriptor {
         let (domicile_id, region, part) = match home {

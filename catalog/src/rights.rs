@@ -3,15 +3,16 @@
 //! A role reaches other roles in two ways. It can SET ROLE to all of its [`memberships`]. It has the privileges only of the
 //! [`inherited`] ones, a walk that stops at every NOINHERIT role. SUPERUSER, CREATEROLE and CREATEDB are never inherited.
 //!
-//! An owner always has all privileges on the object. Unlike in PostgreSQL, it cannot revoke them from itself.
+//! An owner has all privileges on the object but those that it has revoked from itself, and always all grant options.
 
 mod acl;
+pub mod predefined;
 
 pub use acl::{Acl, AclError, Dependents};
 
 use crate::descriptor::{
-    DatabaseDescriptor, Grant, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
-    privilege,
+    DatabaseDescriptor, DescriptorKind, Grant, RoleDescriptor, SchemaDescriptor, SequenceDescriptor,
+    TableDescriptor, privilege,
 };
 use crate::reserved::ROOT_ROLE_ID;
 use std::collections::BTreeSet;
@@ -40,6 +41,28 @@ impl<'a> Object<'a> {
     /// An object of which only the owner matters.
     pub fn owned(kind: &'a str, name: &'a str, owner: u32) -> Self {
         Object { kind, name, owner, privileges: 0, grants: &[] }
+    }
+
+    /// The object that a descriptor describes, if it has an owner.
+    pub fn of(kind: &'a DescriptorKind) -> Option<Self> {
+        Some(match kind {
+            DescriptorKind::Database(d) => Self::database(d),
+            DescriptorKind::Schema(d) => Self::schema(d),
+            DescriptorKind::Table(d) => Self::table(d),
+            DescriptorKind::Sequence(d) => Self::sequence(d),
+            DescriptorKind::Enum(d) => Self::owned("type", &d.name, d.owner),
+            DescriptorKind::PolicyModule(d) => Self::owned("policy module", &d.name, d.owner),
+            DescriptorKind::Role(_) | DescriptorKind::Cluster(_) => return None,
+        })
+    }
+
+    /// Whether the role itself has been granted something, which keeps it from being dropped.
+    pub fn has_grantee(&self, role: u32) -> bool {
+        self.grants.iter().any(|grant| grant.grantee == role)
+    }
+
+    fn withheld(&self) -> u32 {
+        self.grants.iter().fold(0, |all, grant| all | grant.withheld)
     }
 
     pub fn database(d: &'a DatabaseDescriptor) -> Self {
@@ -79,6 +102,8 @@ impl<'a> Object<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum Need<'a> {
     Own(Object<'a>),
+    /// To drop the object from a schema that this role owns.
+    Drop(Object<'a>, u32),
     /// Each of these privileges.
     All(Object<'a>, u32),
     /// At least one of these privileges.
@@ -97,6 +122,12 @@ pub enum Need<'a> {
     GrantRole(u32),
     /// To cancel or end that role's sessions.
     Signal(u32),
+    /// To see what that role's sessions and jobs do.
+    Observe(u32),
+    /// To see the state of the whole cluster.
+    Monitor,
+    /// To see what a database holds and which cells hold it.
+    Inspect(Object<'a>),
     CreateRole,
     CreateDatabase,
     Superuser,
@@ -138,11 +169,16 @@ pub fn may(roles: &impl Roles, who: u32, need: Need<'_>) -> Result<(), Denied> {
 
     let name = |id: u32| roles.find_role(id).map_or_else(|| id.to_string(), |role| role.name.clone());
     Err(match need {
-        Need::Own(o) => Denied::NotOwner { kind: o.kind.to_owned(), name: o.name.to_owned() },
+        Need::Own(o) | Need::Drop(o, _) | Need::Inspect(o) => {
+            Denied::NotOwner { kind: o.kind.to_owned(), name: o.name.to_owned() }
+        }
         Need::All(o, _) | Need::Any(o, _) | Need::GrantOption(o, _) => {
             Denied::NoPrivilege { kind: o.kind.to_owned(), name: o.name.to_owned() }
         }
-        Need::Become(role) | Need::Inherit(role) | Need::Signal(role) => Denied::NotMember(name(role)),
+        Need::Become(role) | Need::Inherit(role) | Need::Signal(role) | Need::Observe(role) => {
+            Denied::NotMember(name(role))
+        }
+        Need::Monitor => Denied::NotMember(name(predefined::MONITOR)),
         Need::Manage(role) | Need::GrantRole(role) if is_superuser(roles, role) => Denied::TargetIsSuperuser,
         Need::AdminOption(role) | Need::GrantRole(role) => Denied::NoAdminOption(name(role)),
         Need::CreateRole => Denied::CannotCreate("role"),
@@ -156,6 +192,7 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
     let has = |other| meets(roles, who, other);
     match need {
         Need::Own(object) => has(Need::Inherit(object.owner)),
+        Need::Drop(object, schema_owner) => has(Need::Own(object)) || has(Need::Inherit(schema_owner)),
         Need::All(object, wanted) => held(roles, who, object).privileges & wanted == wanted,
         Need::Any(object, wanted) => held(roles, who, object).privileges & wanted != 0,
         Need::GrantOption(object, wanted) => held(roles, who, object).grant_options & wanted != 0,
@@ -169,11 +206,22 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
         Need::GrantRole(role) => {
             !is_superuser(roles, role) && (has(Need::CreateRole) || has(Need::AdminOption(role)))
         }
-        Need::Signal(role) => !is_superuser(roles, role) && has(Need::Inherit(role)),
+        Need::Signal(role) => {
+            !is_superuser(roles, role)
+                && (has(Need::Inherit(role)) || has(Need::Inherit(predefined::SIGNAL_BACKEND)))
+        }
+        Need::Observe(role) => has(Need::Inherit(role)) || has(Need::Monitor),
+        Need::Monitor => has(Need::Inherit(predefined::READ_ALL_STATS)),
+        Need::Inspect(database) => has(Need::Own(database)) || has(Need::Monitor),
         Need::CreateRole => roles.find_role(who).is_some_and(|role| role.create_role),
         Need::CreateDatabase => roles.find_role(who).is_some_and(|role| role.create_database),
         Need::Superuser => false,
     }
+}
+
+/// Whether a descriptor records a membership WITH ADMIN OPTION.
+pub(crate) fn has_admin_option(role: &RoleDescriptor) -> bool {
+    !role.admin_of.is_empty()
 }
 
 fn is_superuser(roles: &impl Roles, id: u32) -> bool {
@@ -188,16 +236,16 @@ pub struct Held {
 }
 
 fn held(roles: &impl Roles, who: u32, object: Object<'_>) -> Held {
-    const OF_OWNER: Held = Held { privileges: u32::MAX, grant_options: u32::MAX };
-    if who == object.owner {
-        return OF_OWNER;
-    }
-    let inherited = inherited(roles, who);
-    if inherited.contains(&object.owner) {
-        return OF_OWNER;
+    let of_owner = Held { privileges: !object.withheld(), grant_options: u32::MAX };
+    if who == object.owner && of_owner.privileges == u32::MAX {
+        return of_owner;
     }
 
-    let mut held = Held::default();
+    let inherited = inherited(roles, who);
+    let mut held = if inherited.contains(&object.owner) { of_owner } else { Held::default() };
+    for role in &inherited {
+        held.privileges |= predefined::privileges(*role, object);
+    }
     for grant in object.grants {
         if grant.grantee == PUBLIC {
             held.privileges |= grant.privileges;

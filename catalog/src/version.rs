@@ -8,7 +8,7 @@
 
 use crate::descriptor::{ClusterDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use crate::job::JobDetails;
-use crate::{CatalogError, reserved};
+use crate::{CatalogError, reserved, rights};
 use std::fmt;
 
 /// `major.minor` of the oldest release whose binaries may run in a cluster.
@@ -22,6 +22,9 @@ pub struct ClusterVersion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
     AdminOption,
+    PredefinedRoles,
+    RevokeFromOwner,
+    DatabaseConnectionLimit,
     ForeignKeys,
     /// Locks that are weaker than FOR UPDATE, and reads that only ask whether a row exists.
     LockStrengths,
@@ -40,6 +43,9 @@ impl Feature {
     fn definition(self) -> (ClusterVersion, &'static str) {
         match self {
             Feature::AdminOption => (ClusterVersion::V0_2, "WITH ADMIN OPTION"),
+            Feature::PredefinedRoles => (ClusterVersion::V0_3, "predefined roles"),
+            Feature::RevokeFromOwner => (ClusterVersion::V0_3, "REVOKE from an owner"),
+            Feature::DatabaseConnectionLimit => (ClusterVersion::V0_3, "CONNECTION LIMIT of a database"),
             Feature::ForeignKeys => (ClusterVersion::V0_2, "foreign keys"),
             Feature::LockStrengths => (ClusterVersion::V0_2, "shared row locks"),
             Feature::AlterColumnType => {
@@ -58,11 +64,13 @@ impl Feature {
 
 /// The gated features that a descriptor uses.
 pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
-    match kind {
+    let mut used = match kind {
         DescriptorKind::Table(table) => table_features(table),
-        DescriptorKind::Role(role) if !role.admin_of.is_empty() => vec![Feature::AdminOption],
+        DescriptorKind::Role(role) if rights::has_admin_option(role) => vec![Feature::AdminOption],
         _ => Vec::new(),
-    }
+    };
+    used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
+    used
 }
 
 fn table_features(table: &TableDescriptor) -> Vec<Feature> {

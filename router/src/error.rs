@@ -188,6 +188,10 @@ pub struct SqlErrorFields {
     pub schema_id: u32,
     /// Where the row lives whose values the detail shows: who may not read there is not told them. 0: it shows none.
     pub domicile: DomicileId,
+    /// The names and values of the columns, if the detail shows a whole row.
+    pub failing_row: Vec<(String, String)>,
+    /// What a role that may not read the table sees in place of the detail.
+    pub detail_for_writer: Option<String>,
     pub table: Option<String>,
     pub column: Option<String>,
     pub data_type: Option<String>,
@@ -232,6 +236,8 @@ impl SqlError {
             schema: None,
             schema_id: 0,
             domicile: DomicileId(0),
+            failing_row: Vec::new(),
+            detail_for_writer: None,
             table: None,
             column: None,
             data_type: None,

@@ -21,6 +21,7 @@ pub mod copy;
 pub mod error;
 pub mod metrics;
 pub mod policy;
+mod lookup;
 pub mod rights;
 pub mod seam;
 pub mod sequence;

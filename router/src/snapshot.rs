@@ -68,7 +68,7 @@ impl CatalogSnapshot {
         descriptors: impl IntoIterator<Item = Descriptor>,
     ) -> CatalogSnapshot {
         let mut out = CatalogSnapshot { version, expiration, ..CatalogSnapshot::default() };
-        for d in descriptors {
+        for d in rights::predefined::descriptors().chain(descriptors) {
             out.put(d);
         }
         out.align_sequence_owners();
@@ -312,6 +312,12 @@ impl CatalogSnapshot {
         rights::may(self, who, need)
     }
 
+    /// All databases, and the objects in one of them, with their ids.
+    pub fn guarded_from(&self, database: u32) -> impl Iterator<Item = (u32, rights::Object<'_>)> {
+        let seen = self.entries().filter(move |e| e.database_id().is_none_or(|id| id == database));
+        seen.filter_map(|e| Some((e.id, self.guarded(e.id)?)))
+    }
+
     /// The owner and grants of the object with this id.
     pub fn guarded(&self, id: u32) -> Option<rights::Object<'_>> {
         Some(match &self.entry(id)?.object {
@@ -335,6 +341,45 @@ impl rights::Roles for CatalogSnapshot {
 }
 
 impl Entry {
+    /// The database that holds it; none for databases and roles, which all databases share.
+    pub fn database_id(&self) -> Option<u32> {
+        match &self.object {
+            Object::Schema(d) => Some(d.database_id),
+            Object::Table(d) => Some(d.database_id),
+            Object::Sequence(d) => Some(d.database_id),
+            Object::Enum(d) => Some(d.database_id),
+            Object::PolicyModule(m) => Some(m.descriptor.database_id),
+            Object::Database(_) | Object::Role(_) => None,
+        }
+    }
+
+    /// The schema that holds it.
+    pub fn schema_id(&self) -> Option<u32> {
+        match &self.object {
+            Object::Table(d) => Some(d.schema_id),
+            Object::Sequence(d) => Some(d.schema_id),
+            Object::Enum(d) => Some(d.schema_id),
+            Object::Database(_) | Object::Schema(_) | Object::Role(_) | Object::PolicyModule(_) => None,
+        }
+    }
+
+    /// Its descriptor with another owner and other grants; none for a role.
+    pub fn with_acl(&self, acl: rights::Acl) -> Option<DescriptorKind> {
+        use DescriptorKind as Kind;
+        let (owner, grants) = acl.into_parts();
+        Some(match &self.object {
+            Object::Database(d) => Kind::Database(DatabaseDescriptor { owner, grants, ..(**d).clone() }),
+            Object::Schema(d) => Kind::Schema(SchemaDescriptor { owner, grants, ..(**d).clone() }),
+            Object::Table(d) => Kind::Table(TableDescriptor { owner, grants, ..(**d).clone() }),
+            Object::Sequence(d) => Kind::Sequence(SequenceDescriptor { owner, grants, ..(**d).clone() }),
+            Object::Enum(d) => Kind::Enum(EnumDescriptor { owner, ..(**d).clone() }),
+            Object::PolicyModule(m) => {
+                Kind::PolicyModule(catalog::PolicyModuleDescriptor { owner, ..m.descriptor.clone() })
+            }
+            Object::Role(_) => return None,
+        })
+    }
+
     /// Where it is named, and the name.
     fn place(&self) -> ((u32, u32), String) {
         match &self.object {

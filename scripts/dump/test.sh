@@ -38,11 +38,9 @@ for target in "$(as_owner dump_parts)" "$(postgres "$copy")"; do
   same "the copy from two parts" "$target"
 done
 
-echo "a sequence outside of its table's schema is refused with a remedy that works"
-sql "$sample" -c 'create sequence stray owned by "Odd schema"."Books".author'
-! pg_dump "$sample" >/dev/null 2>"$work/refusal" || fail "a dump was written that cannot be restored"
-sql "$sample" -c "$(sed -n 's/^HINT: *\(.*\) moves it there.$/\1/p' "$work/refusal")"
-pg_dump "$sample" >/dev/null
+echo "a member of pg_read_all_data gets the same dump as the owner"
+sql "$admin" -c "alter role \"dump reader\" login password 'reads'; grant pg_read_all_data to \"dump reader\""
+pg_dump "${sample/dump_owner:owns/dump%20reader:reads}" | statements | diff -u <(pg_dump "$sample" | statements) - || fail "the dumps differ"
 
 echo "a dump leaves residency out only when it is told to, and keeps the regions of rows as values"
 new_database dump_regions 'primary region "eu-west" regions "us-east"'

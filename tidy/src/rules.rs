@@ -53,6 +53,28 @@ pub const PURE: &[&str] = &["kv", "datum", "catalog", "planner"];
 /// What a pure crate must not depend on.
 pub const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "fjall", "tonic", "futures"];
 
+/// Where the attributes of roles may be named: the one authority, and the code that parses, stores or prints them.
+const ROLE_KEEPERS: &[&str] = &[
+    "catalog/src/rights",
+    "planner/src/parse",
+    "planner/src/needs.rs",
+    "router/src/catalog_store/ddl/role.rs",
+    "router/src/catalog_store/ddl/membership.rs",
+    "router/src/virtual_catalog/roles.rs",
+];
+
+/// A field that says who may do what, and the only places that name it. All others ask `catalog::rights::may`.
+pub const RIGHTS: &[(&str, &[&str])] = &[
+    (".grants", &["catalog/src/rights"]),
+    (".withheld", &["catalog/src/rights"]),
+    (".superuser", ROLE_KEEPERS),
+    (".create_role", ROLE_KEEPERS),
+    (".create_database", ROLE_KEEPERS),
+    (".no_inherit", ROLE_KEEPERS),
+    (".member_of", ROLE_KEEPERS),
+    (".admin_of", ROLE_KEEPERS),
+];
+
 /// An outside library (as a path in source) and the only places that name it.
 pub const OWNERS: &[(&str, &[&str])] = &[
     ("fjall::", &["cell/src/store"]),

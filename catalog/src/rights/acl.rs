@@ -1,7 +1,7 @@
 //! Access lists: one entry for each pair of grantee and grantor.
 //!
 //! Every privilege in a list goes back to the owner along a chain of grant options. What a superuser or a member of the owner
-//! grants counts as granted by the owner. The owner's own privileges are implied and not stored.
+//! grants counts as granted by the owner. The owner's own privileges are implied: only those that it has revoked are stored.
 
 use super::{Denied, Held, Need, Object, PUBLIC, Roles, inherited, may};
 use crate::descriptor::Grant;
@@ -12,6 +12,7 @@ use std::collections::HashMap;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acl {
     owner: u32,
+    withheld: u32,
     grants: Vec<Grant>,
 }
 
@@ -50,23 +51,28 @@ impl Acl {
             let backed = options.get(&grant.grantor).copied().unwrap_or(0);
             [only(grant, backed), Grant { grantor: owner, ..only(grant, !backed) }]
         });
-        Acl::merged(owner, by_true_grantor)
+        Acl::merged(owner, object.withheld(), by_true_grantor)
     }
 
     /// The list of a new object; for a database it includes what PUBLIC may do.
     pub fn initial(owner: u32, for_public: u32) -> Acl {
         Acl::merged(
             owner,
-            [Grant { grantee: PUBLIC, grantor: owner, privileges: for_public, grant_options: 0 }],
+            0,
+            [Grant { grantee: PUBLIC, grantor: owner, privileges: for_public, ..Grant::default() }],
         )
     }
 
-    fn merged(owner: u32, entries: impl IntoIterator<Item = Grant>) -> Acl {
+    fn merged(owner: u32, mut withheld: u32, entries: impl IntoIterator<Item = Grant>) -> Acl {
         let mut grants: Vec<Grant> = Vec::new();
         let mut places = HashMap::new();
         for entry in entries {
             let key = (entry.grantee, entry.grantor);
-            if entry.privileges == 0 || key == (owner, owner) {
+            if key == (owner, owner) {
+                withheld &= !entry.privileges;
+                continue;
+            }
+            if entry.privileges == 0 {
                 continue;
             }
 
@@ -79,12 +85,26 @@ impl Acl {
                 grants[at].grant_options |= entry.grant_options;
             }
         }
-        Acl { owner, grants }
+        Acl { owner, withheld, grants }
     }
 
     /// The owner and the entries, as a descriptor stores them.
     pub fn into_parts(self) -> (u32, Vec<Grant>) {
-        (self.owner, self.grants)
+        let Acl { owner, withheld, mut grants } = self;
+        if withheld != 0 {
+            grants.push(Grant { grantee: owner, grantor: owner, withheld, ..Grant::default() });
+        }
+        (owner, grants)
+    }
+
+    /// The entries as PostgreSQL lists them, the owner's first. `all`: the privileges that exist for the kind of object.
+    pub fn into_listed(self, all: u32) -> Vec<Grant> {
+        let Acl { owner, withheld, mut grants } = self;
+        let privileges = all & !withheld;
+        if privileges != 0 {
+            grants.insert(0, Grant { grantee: owner, grantor: owner, privileges, ..Grant::default() });
+        }
+        grants
     }
 
     /// The role in whose name `who` grants or revokes `wanted`, and the part of `wanted` for which that role has grant options.
@@ -125,8 +145,8 @@ impl Acl {
             }
         }
 
-        self.grants.push(Grant { grantee, grantor, privileges, grant_options });
-        Ok(Acl::merged(self.owner, self.grants))
+        self.grants.push(Grant { grantee, grantor, privileges, grant_options, withheld: 0 });
+        Ok(Acl::merged(self.owner, self.withheld, self.grants))
     }
 
     /// Takes from what `grantee` holds from `grantor`. What others have granted to it stays.
@@ -140,6 +160,9 @@ impl Acl {
         taken: Held,
         dependents: Dependents,
     ) -> Result<Acl, AclError> {
+        if (grantee, grantor) == (self.owner, self.owner) {
+            self.withheld |= taken.privileges;
+        }
         if let Some(grant) = self.grants.iter_mut().find(|g| (g.grantee, g.grantor) == (grantee, grantor)) {
             *grant = only(grant, !taken.privileges);
             grant.grant_options &= !taken.grant_options;
@@ -150,7 +173,20 @@ impl Acl {
         if dependents == Dependents::Restrict && self.grants.iter().any(|grant| backed(grant) != *grant) {
             return Err(AclError::DependentPrivileges);
         }
-        Ok(Acl::merged(self.owner, self.grants.iter().map(backed)))
+        Ok(Acl::merged(self.owner, self.withheld, self.grants.iter().map(backed)))
+    }
+
+    /// The list without anything that was granted to the role, or passed on by it.
+    pub fn without(mut self, role: u32) -> Acl {
+        self.grants.retain(|grant| grant.grantee != role);
+        let options = options_by_role(self.owner, self.grants.iter());
+        let backed = |grant: &Grant| only(grant, options.get(&grant.grantor).copied().unwrap_or(0));
+        Acl::merged(self.owner, self.withheld, self.grants.iter().map(backed))
+    }
+
+    /// The list with all privileges for the owner, which is all that releases before 0.3 know.
+    pub fn withholding_nothing(self) -> Acl {
+        Acl { withheld: 0, ..self }
     }
 
     /// The list after OWNER TO: the new owner takes the old one's place in every entry.
@@ -161,7 +197,7 @@ impl Acl {
             grantor: replace(g.grantor),
             ..*g
         });
-        Acl::merged(owner, entries)
+        Acl::merged(owner, self.withheld, entries)
     }
 }
 
@@ -210,6 +246,7 @@ mod tests {
             grantor,
             privileges,
             grant_options,
+            withheld: 0,
         };
         let stored = [
             grant(ann, owner, SELECT, SELECT),

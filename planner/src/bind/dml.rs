@@ -205,11 +205,9 @@ impl Binder<'_> {
             Some(c) => Some(self.on_conflict(s, c, &table, &columns)?),
             None => None,
         };
-        if !s.returning.is_empty() {
-            self.need(AccessObject::Table(table.id), privilege::SELECT);
-        }
         let alias = s.alias.clone().unwrap_or_else(|| table.descriptor.name.clone());
         let (scope, ids) = self.row_scope(&table, &alias, &columns);
+        self.mark_target(&table, &ids);
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
         let is_given = |c: &ColumnDescriptor| s.source.is_some() && targets.iter().any(|(t, _)| t.id == c.id);
@@ -385,6 +383,9 @@ impl Binder<'_> {
                     return error(PlanErrorKind::UndefinedObject(what), c.at);
                 }
             },
+        }
+        if !arbiters.is_empty() {
+            self.need(AccessObject::Table(table.id), privilege::SELECT);
         }
         let Some((assignments, condition)) = &c.update else {
             return Ok(OnConflict { arbiters, action: ConflictAction::Nothing });
@@ -572,6 +573,7 @@ impl Binder<'_> {
         strength: LockStrength,
     ) -> (Rel, Scope) {
         let (scope, ids) = self.row_scope(table, alias, columns);
+        self.mark_target(table, &ids);
         let out: Vec<Column> = columns
             .iter()
             .zip(&ids)
@@ -635,7 +637,6 @@ impl Binder<'_> {
         let out: Result<(Option<Scalar>, Vec<(usize, Scalar)>)> = (|| {
             let mut predicate = None;
             if let Some(f) = &s.filter {
-                self.need(AccessObject::Table(table.id), privilege::SELECT);
                 let b = self.plain_expr(f, "WHERE")?;
                 predicate = Some(self.coerce_bool(b, "WHERE", f.location())?);
             }
@@ -668,9 +669,6 @@ impl Binder<'_> {
         let assigned: Vec<usize> = assignments.iter().map(|(i, _)| *i).collect();
         retain_changed(&mut generated, &columns, &assigned);
         let checks = self.checks(&table, &columns)?;
-        if !s.returning.is_empty() {
-            self.need(AccessObject::Table(table.id), privilege::SELECT);
-        }
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
         let columns = columns.iter().map(|c| c.id).collect();
@@ -688,16 +686,12 @@ impl Binder<'_> {
         let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::Exclusive);
         let (mut rel, scope) = self.with_from(target, scope, &s.using, s.at)?;
         if let Some(f) = &s.filter {
-            self.need(AccessObject::Table(table.id), privilege::SELECT);
             self.scopes.push(scope.clone());
             let b = self.plain_expr(f, "WHERE");
             self.scopes.pop();
             rel = filter(rel, self.coerce_bool(b?, "WHERE", f.location())?);
         }
         let ids: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
-        if !s.returning.is_empty() {
-            self.need(AccessObject::Table(table.id), privilege::SELECT);
-        }
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
         let columns = columns.iter().map(|c| c.id).collect();

@@ -271,10 +271,11 @@ impl Binder<'_> {
     }
 
     /// The columns that `table.*` stands for.
-    fn star_fields(&self, parts: &[String], at: usize) -> Result<Vec<Scalar>> {
+    fn star_fields(&mut self, parts: &[String], at: usize) -> Result<Vec<Scalar>> {
         let table = parts.last().map_or("", String::as_str);
         let schema = parts.len().checked_sub(2).map(|i| parts[i].as_str());
         let row = self.scope_table(schema, table, at)?.columns;
+        row.iter().for_each(|c| self.note_read(&c.scalar()));
         Ok(row.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect())
     }
 

@@ -15,6 +15,7 @@ mod residency;
 pub mod resolve;
 mod scope;
 mod statement;
+mod target_reads;
 mod types;
 
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
@@ -44,6 +45,8 @@ pub struct Binder<'a> {
     /// Names of CTEs in force: (name, index in `ctes`), innermost last.
     cte_names: Vec<(String, usize)>,
     pub(crate) access: Vec<Access>,
+    /// The table that the statement writes, by the identities of its columns.
+    target_columns: HashMap<usize, u32>,
     pub(crate) versions: Vec<(u32, u64)>,
     /// What the SELECT at hand has met; innermost last.
     selects: Vec<aggregate::SelectState>,
@@ -76,6 +79,7 @@ impl<'a> Binder<'a> {
             ctes: vec![],
             cte_names: vec![],
             access: vec![],
+            target_columns: HashMap::new(),
             versions: vec![],
             selects: vec![],
             untyped: false,

@@ -279,6 +279,7 @@ impl Binder<'_> {
                         [table] => self.scope_table(None, table, at)?.columns,
                         [.., schema, table] => self.scope_table(Some(schema), table, at)?.columns,
                     };
+                    columns.iter().for_each(|c| self.note_read(&c.scalar()));
                     out.extend(columns.iter().filter(|c| !c.hidden).map(|c| Target {
                         expr: c.scalar(),
                         name: c.column.name.to_string(),

@@ -107,6 +107,7 @@ impl Binder<'_> {
                 return error(PlanErrorKind::FeatureNotSupported(what), at);
             }
         };
+        self.note_read(&found);
         Ok(found)
     }
     fn unqualified(&mut self, name: &str, at: usize) -> Result<Scalar> {

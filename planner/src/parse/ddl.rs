@@ -108,6 +108,12 @@ pub enum Ddl {
         encoding: Option<String>,
         template: Option<String>,
         regions: RegionOptions,
+        connection_limit: Option<i64>,
+    },
+    /// ALTER DATABASE ... CONNECTION LIMIT.
+    LimitConnections {
+        database: String,
+        limit: i64,
     },
     /// ALTER DATABASE ... REGION, SURVIVE, PLACEMENT.
     AlterRegions {
@@ -264,6 +270,14 @@ pub enum Ddl {
         roles: Vec<String>,
         members: Vec<String>,
         admin_option_for: bool,
+    },
+    ReassignOwned {
+        roles: Vec<String>,
+        to: String,
+    },
+    DropOwned {
+        roles: Vec<String>,
+        cascade: bool,
     },
     /// ALTER ... OWNER TO.
     Owner {
@@ -598,7 +612,6 @@ pub enum GrantObject {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OwnedObject {
-    Table(ObjectName),
     Sequence(ObjectName),
     Type(ObjectName),
     Schema(String),

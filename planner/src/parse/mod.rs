@@ -13,6 +13,7 @@ mod lexer;
 mod parser;
 mod policy;
 mod query;
+pub mod redact;
 mod region;
 mod schema;
 mod session;
@@ -138,8 +139,7 @@ impl Parser<'_> {
         if let Some(session) = self.session()? {
             return Ok(StatementKind::Session(Box::new(session)));
         }
-        const REFUSED: &[&str] =
-            &["call", "do", "merge", "import", "refresh", "security", "reassign", "load"];
+        const REFUSED: &[&str] = &["call", "do", "merge", "import", "refresh", "security", "load"];
         if let Some(word) = self.word().filter(|w| REFUSED.contains(w)) {
             return Err(PlanError::not_supported(word.to_uppercase()).at(at));
         }
@@ -237,15 +237,13 @@ mod tests {
             "select 1 = any (array[1]), 2 > all (select 1), (1, 2) = (select 1, 2), exists (select), array(select 1), 'a' like any (array['a'])",
             "explain (analyze, costs off) select 1; prepare p (int, text) as select $1, $2; execute p (1, 'a'); deallocate all; declare c cursor with hold for select 1; fetch 10 from c; close all",
             "comment on column s.t.c is 'x'; vacuum analyze t; vacuum (full) ; truncate table a, b restart identity cascade; lock table t in share mode",
-            "create role r with login password 'x' connection limit 3 in role a; alter user r set search_path to x; drop role if exists r; reassign",
+            "create role r with login password 'x' connection limit 3 in role a; alter user r set search_path to x; drop role if exists r; reassign owned by a, b to c; drop owned by a cascade",
             "select a as select, b \"from\", c value from t where ((select 1) = 1) and ((a))",
             "select * from t as of system time '-10s' where a = 1; select 1 from t as of; select 1 from t as x as of system time follower_read_timestamp()",
             "begin as of system time '-1h', read only; set transaction as of system time 1580361670629466905.0000000001",
             "select case when a then 1 else 2 end, coalesce(a, b), nullif(a, b), greatest(1, 2), current_timestamp(3), localtime, session_user",
         ] {
-            if let Err(e) = parse(sql)
-                && !(sql.ends_with("reassign") && e.to_string() == "REASSIGN is not supported")
-            {
+            if let Err(e) = parse(sql) {
                 panic!("{e} at {:?}: {sql}", e.0.position);
             }
         }

@@ -29,6 +29,13 @@ impl Parser<'_> {
                 }
                 Ddl::Truncate { names, restart_identity, cascade: self.cascade() }
             }
+            "reassign" => {
+                self.expect("owned")?;
+                self.expect("by")?;
+                let roles = self.comma_list(Self::role)?;
+                self.expect("to")?;
+                Ddl::ReassignOwned { roles, to: self.role()? }
+            }
             "grant" => self.grant()?,
             "revoke" => self.revoke()?,
             "comment" => self.comment()?,
@@ -97,6 +104,7 @@ impl Parser<'_> {
             name.push_str(&self.name()?);
             self.eat("with");
             let (mut owner, mut encoding, mut template) = (None, None, None);
+            let mut connection_limit = None;
             let mut regions = RegionOptions::default();
             while let Some(option) = self.word().map(str::to_string) {
                 if self.region_option(&mut regions)? {
@@ -105,7 +113,8 @@ impl Parser<'_> {
                 let at = self.at();
                 self.pos += 1;
                 if option == "connection" {
-                    self.expect("limit")?;
+                    connection_limit = Some(self.connection_limit()?);
+                    continue;
                 }
                 self.eat_op("=");
                 let value = match self.next() {
@@ -122,8 +131,8 @@ impl Parser<'_> {
                     "owner" => owner = Some(value),
                     "encoding" => encoding = Some(value),
                     "template" => template = Some(value),
-                    "lc_collate" | "lc_ctype" | "locale" | "connection" | "allow_connections"
-                    | "is_template" | "tablespace" | "strategy" | "locale_provider" | "icu_locale" => {}
+                    "lc_collate" | "lc_ctype" | "locale" | "allow_connections" | "is_template"
+                    | "tablespace" | "strategy" | "locale_provider" | "icu_locale" => {}
                     _ => {
                         return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                             "option \"{option}\" not recognized"
@@ -132,7 +141,15 @@ impl Parser<'_> {
                     }
                 }
             }
-            return Ok(Ddl::CreateDatabase { name, if_not_exists, owner, encoding, template, regions });
+            return Ok(Ddl::CreateDatabase {
+                name,
+                if_not_exists,
+                owner,
+                encoding,
+                template,
+                regions,
+                connection_limit,
+            });
         }
         if self.eat("schema") {
             let if_not_exists = self.eat_if_not_exists();
@@ -228,7 +245,6 @@ impl Parser<'_> {
             "system",
             "routine",
             "user",
-            "owned",
             "unlogged",
         ];
         match self.word() {
@@ -493,6 +509,13 @@ impl Parser<'_> {
         Ok(o)
     }
 
+    /// What follows CONNECTION among the options of a database; -1 means no limit.
+    fn connection_limit(&mut self) -> Result<i64> {
+        self.expect("limit")?;
+        self.eat_op("=");
+        if self.eat("default") { Ok(-1) } else { self.integer() }
+    }
+
     fn drop(&mut self, at: usize) -> Result<Ddl> {
         if self.eat("table") {
             let if_exists = self.eat_if_exists();
@@ -530,6 +553,9 @@ impl Parser<'_> {
             self.pos += 1;
             let if_exists = self.eat_if_exists();
             return Ok(Ddl::DropRole { names: self.comma_list(Self::role)?, if_exists });
+        }
+        if self.eat_all(&["owned", "by"]) {
+            return Ok(Ddl::DropOwned { roles: self.comma_list(Self::role)?, cascade: self.cascade() });
         }
         if self.eat_all(&["policy", "module"]) {
             return self.drop_policy_module();
@@ -590,6 +616,9 @@ impl Parser<'_> {
             let name = self.name()?;
             if self.eat_all(&["owner", "to"]) {
                 return Ok(Ddl::Owner { object: OwnedObject::Database(name), owner: self.role()? });
+            }
+            if self.eat_all(&["with", "connection"]) || self.eat("connection") {
+                return Ok(Ddl::LimitConnections { database: name, limit: self.connection_limit()? });
             }
             if self.eat_all(&["record", "script"]) {
                 let script = self.string()?;

@@ -45,7 +45,7 @@ impl Parser<'_> {
         Ok("current_database()".to_owned())
     }
     fn show_regions(&mut self) -> Result<String> {
-        const CLUSTER: &str = "SELECT region, array_agg(DISTINCT zone ORDER BY zone) AS zones FROM meridian_catalog.cells \
+        const CLUSTER: &str = "SELECT region, array_agg(DISTINCT zone ORDER BY zone) AS zones FROM meridian_catalog.zones \
              GROUP BY region";
         if self.eat_all(&["from", "cluster"]) {
             return Ok(format!("{CLUSTER} ORDER BY region"));

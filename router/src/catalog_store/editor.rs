@@ -2,21 +2,21 @@
 
 use super::jobs::CLAIM_NS;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::rights::{Allowed, Change};
 use crate::seam::{DdlOutcome, DdlSession, SessionCatalog};
 use crate::snapshot::{CatalogSnapshot, Object};
-use catalog::rights::{self, Need};
+use catalog::rights::{self, Acl};
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, Descriptor, DescriptorKind, SchemaDescriptor, SequenceDescriptor,
     TableDescriptor,
-    descriptor::{UsedEnum, privilege},
+    descriptor::UsedEnum,
     job::{Job, JobDetails, JobState},
     reserved,
 };
 use datum::{TypeId, types};
 use kv::{Key, Timestamp, request::WaitPolicy};
 use parking_lot::Mutex;
-use planner::CatalogView;
-use planner::parse::ddl::ObjectName;
+use planner::parse::ddl::{Ddl, ObjectName};
 use prost::Message;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -112,7 +112,7 @@ pub struct Edits {
     pub version: u64,
 }
 
-/// One schema change in progress.
+/// One schema change in progress. It exists only with the proof that the role may make the change.
 pub struct Editor<'a> {
     pub db: &'a Db,
     desk: &'a Desk,
@@ -127,6 +127,9 @@ pub struct Editor<'a> {
     pub touched: BTreeSet<u32>,
     /// As in `Edits`.
     pub come_home: BTreeSet<u32>,
+    allowed: Allowed<Change>,
+    /// Objects that this statement has made.
+    made: BTreeSet<u32>,
     /// Counter value that this transaction commits.
     version: u64,
 }
@@ -136,12 +139,12 @@ impl<'a> Editor<'a> {
     /// statement; `known`: the newest catalog that the router has.
     ///
     /// # Errors
-    /// As `load`.
+    /// 42501: the role may not run `statement`. Otherwise as `load`.
     pub async fn open(
         db: &'a Db,
         desk: &'a Desk,
         txn: &'a Transaction,
-        session: &'a DdlSession,
+        (session, statement): (&'a DdlSession, &Ddl),
         edits: Edits,
         known: Option<Arc<CatalogSnapshot>>,
     ) -> SqlResult<Editor<'a>> {
@@ -171,6 +174,8 @@ impl<'a> Editor<'a> {
             activity: s.activity.clone(),
         };
         Ok(Editor {
+            allowed: catalog.allow_change(statement)?,
+            made: BTreeSet::new(),
             db,
             desk,
             txn,
@@ -230,6 +235,12 @@ impl<'a> Editor<'a> {
     /// # Errors
     /// 55000: it uses a feature that waits for an upgrade to be finished. Otherwise as writes of the transaction.
     pub async fn put(&mut self, id: u32, kind: DescriptorKind) -> SqlResult<()> {
+        if self.snapshot().entry(id).is_none() {
+            self.made.insert(id);
+        } else if !self.only_follows(id, &kind) {
+            self.covered(id)?;
+        }
+
         let version = self.snapshot().cluster_version;
         // The gate has no parser to look into expressions.
         if let DescriptorKind::Table(table) = &kind
@@ -305,6 +316,7 @@ impl<'a> Editor<'a> {
     /// # Errors
     /// As writes of the transaction.
     pub async fn remove(&mut self, id: u32) -> SqlResult<()> {
+        self.covered(id)?;
         self.txn.delete(reserved::descriptor_key(id)).await?;
         self.bump().await?;
         self.touched.insert(id);
@@ -367,72 +379,9 @@ impl<'a> Editor<'a> {
         })
     }
 
-    fn check_database(&self, name: &ObjectName) -> SqlResult<()> {
-        match &name.database {
-            Some(d) if **d != *self.catalog.database => Err(SqlError::unsupported(format!(
-                "cross-database references are not implemented: \"{name}\""
-            ))
-            .with_position(name.at)),
-            _ => Ok(()),
-        }
-    }
-
     /// A schema of this database, by name.
     pub fn schema(&self, name: &str) -> SqlResult<(u32, Arc<SchemaDescriptor>)> {
-        let name = self.catalog.real_schema(name);
-        self.snapshot().schema(self.session.database_id, name).map(|(id, d)| (id, d.clone())).ok_or_else(
-            || SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist")),
-        )
-    }
-
-    /// The schema in which `name` is to be made; the role must have CREATE on it.
-    pub fn creation_schema(&self, name: &ObjectName) -> SqlResult<(u32, Arc<SchemaDescriptor>)> {
-        self.check_database(name)?;
-        let (id, schema) = match &name.schema {
-            Some(s) if matches!(s.as_str(), "pg_catalog" | "information_schema" | "meridian_catalog") => {
-                return Err(SqlError::new(
-                    SqlState::INSUFFICIENT_PRIVILEGE,
-                    format!("permission denied to create \"{s}.{}\"", name.name),
-                )
-                .with_hint("System catalogs cannot be changed; create it in another schema."));
-            }
-            Some(s) => self.schema(s).map_err(|e| e.with_position(name.at))?,
-            None => {
-                let found = self.usable_path().find_map(|s| self.schema(s).ok());
-                found.ok_or_else(|| {
-                    SqlError::new(SqlState::INVALID_SCHEMA_NAME, "no schema has been selected to create in")
-                        .with_position(name.at)
-                })?
-            }
-        };
-        self.may_create_in(id)?;
-        Ok((id, schema))
-    }
-
-    /// What a relation's name stands for, searched along the path.
-    fn find(&self, name: &ObjectName) -> SqlResult<Option<(u32, u32)>> {
-        self.check_database(name)?;
-        self.catalog.use_schema_of(name)?;
-        let look = |schema: &str| {
-            let schema = self.catalog.real_schema(schema);
-            let (schema_id, _) = self.snapshot().schema(self.session.database_id, schema)?;
-            self.snapshot()
-                .relation(self.session.database_id, schema_id, &name.name)
-                .map(|e| (schema_id, e.id))
-        };
-        Ok(match &name.schema {
-            Some(s) => look(s),
-            None => self.path().find_map(look),
-        })
-    }
-    /// Where names without a schema are searched: temporary tables come first unless the path gives them a place.
-    fn path(&self) -> impl Iterator<Item = &str> {
-        self.catalog.implicit_temporary().into_iter().chain(self.usable_path())
-    }
-
-    /// The search path without the schemas that the role may not use.
-    fn usable_path(&self) -> impl Iterator<Item = &str> {
-        self.catalog.search_path.iter().map(String::as_str).filter(|s| self.catalog.use_schema(s).is_ok())
+        self.catalog.schema(name)
     }
 
     /// A table by name, if there is one.
@@ -440,7 +389,7 @@ impl<'a> Editor<'a> {
     /// # Errors
     /// 42809 if the name is of something else.
     pub fn find_table(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<TableDescriptor>)>> {
-        let Some((_, id)) = self.find(name)? else {
+        let Some((_, id)) = self.catalog.find_relation(name)? else {
             if self.find_index(name)?.is_some() {
                 return Err(wrong_kind(name, "table"));
             }
@@ -451,17 +400,17 @@ impl<'a> Editor<'a> {
             _ => Err(wrong_kind(name, "table")),
         }
     }
-    /// A table by name, owned by the session's role.
+    /// A table by name that the statement may change.
     ///
     /// # Errors
     /// 42P01, 42501.
     pub fn owned_table(&self, name: &ObjectName) -> SqlResult<(u32, Arc<TableDescriptor>)> {
         let (id, table) = self.find_table(name)?.ok_or_else(|| undefined_table(name))?;
-        self.must_own(table.owner, "table", &table.name)?;
+        self.covered(id)?;
         Ok((id, table))
     }
     pub fn find_sequence(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<SequenceDescriptor>)>> {
-        let Some((_, id)) = self.find(name)? else { return Ok(None) };
+        let Some((_, id)) = self.catalog.find_relation(name)? else { return Ok(None) };
         match self.snapshot().entry(id).map(|e| &e.object) {
             Some(Object::Sequence(s)) => Ok(Some((id, s.clone()))),
             _ => Err(wrong_kind(name, "sequence")),
@@ -469,18 +418,7 @@ impl<'a> Editor<'a> {
     }
     /// Table id, table, and the index's number within it.
     pub fn find_index(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<TableDescriptor>, u32)>> {
-        self.check_database(name)?;
-        self.catalog.use_schema_of(name)?;
-        let look = |schema: &str| {
-            let schema = self.catalog.real_schema(schema);
-            let (schema_id, _) = self.snapshot().schema(self.session.database_id, schema)?;
-            let (table, index) = self.snapshot().index(self.session.database_id, schema_id, &name.name)?;
-            Some((table.id, table.descriptor.clone(), index.id))
-        };
-        Ok(match &name.schema {
-            Some(s) => look(s),
-            None => self.path().find_map(look),
-        })
+        self.catalog.find_index(name)
     }
 
     /// Whether a relation or index of that name is in the schema.
@@ -510,40 +448,28 @@ impl<'a> Editor<'a> {
             .expect("numbers do not end before names do")
     }
 
-    // ---- rights ----
-
-    /// Requires all of `privileges` on the table, sequence, schema or database with this id.
-    pub fn need(&self, id: u32, privileges: u32) -> SqlResult<()> {
-        self.catalog.need(id, privileges)
-    }
-
-    /// Requires the right to put a new name into a schema. A temporary schema takes names only from its own session, whose role
-    /// needs TEMPORARY on the database.
-    pub fn may_create_in(&self, schema_id: u32) -> SqlResult<()> {
-        if !self.snapshot().is_temporary(schema_id) {
-            return self.need(schema_id, privilege::CREATE);
-        }
-        if self.snapshot().schema_name(schema_id).as_deref() != self.catalog.temporary_schema.as_deref() {
-            let text = "cannot create relations in temporary schemas of other sessions";
-            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
-        }
-        self.need(self.session.database_id, privilege::TEMPORARY)
-    }
-
-    pub fn must_own(&self, owner: u32, kind: &str, name: &str) -> SqlResult<()> {
-        Ok(self.catalog.may(Need::Own(rights::Object::owned(kind, name, owner)))?)
-    }
-
     /// A role by name.
     pub fn role(&self, name: &str) -> SqlResult<(u32, Arc<catalog::RoleDescriptor>)> {
-        let name = match name {
-            "current_user" | "current_role" => &*self.catalog.user,
-            "session_user" => &*self.catalog.session_user,
-            other => other,
+        self.catalog.role_named(name)
+    }
+
+    /// Makes sure that the statement's proof covers an object, or that the statement has made it.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn covered(&self, id: u32) -> SqlResult<()> {
+        if self.made.contains(&id) { Ok(()) } else { self.allowed.covers(self.snapshot(), id) }
+    }
+
+    /// Tables and sequences outside of the proof may follow a change, as the parent of a new foreign key does. They keep their name,
+    /// owner and grants, and are not dropped.
+    fn only_follows(&self, id: u32, new: &DescriptorKind) -> bool {
+        let new = match new {
+            DescriptorKind::Table(table) if !table.dropped => rights::Object::table(table),
+            DescriptorKind::Sequence(sequence) if !sequence.dropped => rights::Object::sequence(sequence),
+            _ => return false,
         };
-        self.snapshot().role(name).map(|(id, r)| (id, r.clone())).ok_or_else(|| {
-            SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
-        })
+        self.snapshot().guarded(id).is_some_and(|old| old.name == new.name && Acl::of(old) == Acl::of(new))
     }
 }
 

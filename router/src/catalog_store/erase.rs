@@ -121,9 +121,7 @@ fn is_gone(descriptor: &Descriptor, index: u32) -> bool {
 /// The domiciles of a database, by its id.
 fn homes((id, kind): &(u32, Option<DescriptorKind>)) -> Option<(u32, Vec<DomicileId>)> {
     let Some(DescriptorKind::Database(d)) = kind else { return None };
-    let ids = [d.domicile_id, d.global_domicile_id].into_iter().filter(|d| *d != 0);
-    let regions = d.regions.iter().map(|r| r.domicile_id).chain(d.former_domicile_ids.iter().copied());
-    Some((*id, ids.chain(regions).map(DomicileId).collect()))
+    Some((*id, d.domiciles()))
 }
 
 /// Deletes what this region may read of the spans; with `index` 0 the descriptor goes when all regions have done so.

@@ -512,12 +512,11 @@ fn time(at: Timestamp) -> Datum {
 /// The system domicile cannot be read.
 pub async fn show(db: &Db, session: &DdlSession) -> SqlResult<DdlOutcome> {
     let page = db.scan(reserved::jobs_span(), ScanOptions::default()).await?;
-    let everything = session.catalog.may(Need::Superuser).is_ok();
     let mut rows = Vec::new();
     let mut jobs = page.rows.iter().map(|row| decode(&row.value)).collect::<SqlResult<Vec<_>>>()?;
     jobs.sort_by_key(|job| Reverse((job.created, job.id)));
     for job in jobs {
-        if !everything && job.owner_role != session.role_id {
+        if session.catalog.may(Need::Observe(job.owner_role)).is_err() {
             continue;
         }
         rows.push(vec![
@@ -555,10 +554,8 @@ pub async fn request(
     let missing = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("job {id} does not exist"));
     let key = u64::try_from(id).map_err(|_| missing())?;
     let job = read(db, key).await?.ok_or_else(missing)?;
-    let mine = session.catalog.may(Need::Superuser).is_ok() || job.owner_role == session.role_id;
-    if !mine {
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of job {id}")));
-    }
+    session.catalog.may(Need::Own(catalog::rights::Object::owned("job", &id.to_string(), job.owner_role)))?;
+
     let next = move |state: JobState| match (wish, state) {
         (Wish::Pause, JobState::Pending) => Some(JobState::Paused),
         (Wish::Pause, JobState::Running) => Some(JobState::PauseRequested),

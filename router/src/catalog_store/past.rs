@@ -5,6 +5,7 @@ use super::store::KvCatalogStore;
 use crate::error::SqlResult;
 use crate::policy::Reader;
 use crate::snapshot::{CatalogSnapshot, Object};
+use catalog::rights::Acl;
 use catalog::{Descriptor, DescriptorKind, reserved};
 use kv::Timestamp;
 use std::sync::Arc;
@@ -60,6 +61,7 @@ impl KvCatalogStore {
         let (version, descriptors) = editor::load(&txn, false).await?;
         let mut snapshot = CatalogSnapshot::new(version, Timestamp::ZERO, descriptors);
         snapshot.take_privileges(&present);
+        snapshot.close_dropped(&present);
         // Their code is that of the time too.
         self.policies.provide(&snapshot, Reader::Transaction(&txn)).await?;
         let snapshot = Arc::new(snapshot);
@@ -75,31 +77,31 @@ impl CatalogSnapshot {
         let is_role = |e: &&crate::snapshot::Entry| matches!(e.object, Object::Role(_));
         let old: Vec<u32> = self.entries().filter(is_role).map(|e| e.id).collect();
         old.into_iter().for_each(|id| self.remove(id));
-        let mut changed = Vec::new();
+
         for entry in present.entries() {
-            let kind = match (&entry.object, self.entry(entry.id).map(|e| &e.object)) {
-                (Object::Role(now), _) => DescriptorKind::Role((**now).clone()),
-                (Object::Table(now), Some(Object::Table(then))) => {
-                    let (owner, grants) = (now.owner, now.grants.clone());
-                    DescriptorKind::Table(catalog::TableDescriptor { owner, grants, ..(**then).clone() })
+            match (&entry.object, present.guarded(entry.id)) {
+                (Object::Role(role), _) => {
+                    self.put(Descriptor::new(entry.id, DescriptorKind::Role((**role).clone())))
                 }
-                (Object::Sequence(now), Some(Object::Sequence(then))) => {
-                    let (owner, grants) = (now.owner, now.grants.clone());
-                    DescriptorKind::Sequence(catalog::SequenceDescriptor {
-                        owner,
-                        grants,
-                        ..(**then).clone()
-                    })
-                }
-                (Object::Schema(now), Some(Object::Schema(then))) => {
-                    let (owner, grants) = (now.owner, now.grants.clone());
-                    DescriptorKind::Schema(catalog::SchemaDescriptor { owner, grants, ..(**then).clone() })
-                }
-                _ => continue,
-            };
-            let version = self.entry(entry.id).map_or(entry.version, |e| e.version);
-            changed.push(Descriptor { version, ..Descriptor::new(entry.id, kind) });
+                // A module would lose its loaded code, and has no grants.
+                (Object::PolicyModule(_), _) | (_, None) => {}
+                (_, Some(now)) => self.set_acl(entry.id, Acl::of(now)),
+            }
         }
-        changed.into_iter().for_each(|d| self.put(d));
+    }
+
+    /// Leaves tables and sequences that are gone to their owners. The catalog does not keep what was revoked before the drop.
+    fn close_dropped(&mut self, present: &CatalogSnapshot) {
+        let gone = self.entries().filter(|e| e.schema_id().is_some() && present.entry(e.id).is_none());
+        let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
+        for (id, owner) in owners {
+            self.set_acl(id, Acl::initial(owner, 0));
+        }
+    }
+
+    fn set_acl(&mut self, id: u32, acl: Acl) {
+        if let Some((version, kind)) = self.entry(id).and_then(|e| Some((e.version, e.with_acl(acl)?))) {
+            self.put(Descriptor { version, ..Descriptor::new(id, kind) });
+        }
     }
 }

@@ -420,7 +420,7 @@ impl CatalogStore for KvCatalogStore {
             let edits = state.touched.get(&txn.id()).map(|t| t.edits.clone()).unwrap_or_default();
             (edits, state.current.clone())
         };
-        let mut edit = Editor::open(&self.db, &self.desk, txn, session, edits, known).await?;
+        let mut edit = Editor::open(&self.db, &self.desk, txn, (session, statement), edits, known).await?;
         ddl::execute(&mut edit, &*self.domiciles, &self.policies, statement).await?;
         let (outcome, edits) = edit.close();
         let mut state = self.state.lock();

@@ -238,14 +238,20 @@ impl TableCodec {
         error
     }
     fn show_row(&self, error: SqlError, row: &[Datum], ctx: &EvalContext) -> SqlError {
-        match self.primary().encode_key(row) {
-            Ok(key) => of_row(error, &key).with_detail(self.failing_row(row, ctx)),
-            Err(_) => error, // it has no place to live
-        }
+        // A row without a key has no place to live.
+        let Ok(key) = self.primary().encode_key(row) else { return error };
+
+        let shown = self.failing_row(row, ctx);
+        let values: Vec<&str> = shown.iter().map(|(_, value)| value.as_str()).collect();
+        let mut error =
+            of_row(error, &key).with_detail(format!("Failing row contains ({}).", values.join(", ")));
+        error.0.failing_row = shown;
+        error
     }
-    fn failing_row(&self, row: &[Datum], ctx: &EvalContext) -> String {
-        let columns = &self.descriptor().columns;
-        let shown: Vec<String> = columns
+
+    fn failing_row(&self, row: &[Datum], ctx: &EvalContext) -> Vec<(String, String)> {
+        self.descriptor()
+            .columns
             .iter()
             .zip(row)
             .filter(|(c, _)| c.is_public() && !c.hidden)
@@ -254,10 +260,9 @@ impl TableCodec {
                 if text.chars().count() > SHOWN_CHARS_MAX {
                     text = text.chars().take(SHOWN_CHARS_MAX).chain("...".chars()).collect();
                 }
-                text
+                (c.name.clone(), text)
             })
-            .collect();
-        format!("Failing row contains ({}).", shown.join(", "))
+            .collect()
     }
 }
 

@@ -1,9 +1,16 @@
 //! Proofs that a right was asked for. Code that reads or changes something takes an [`Allowed`], and only this module makes one, so
-//! a path that forgets to ask does not compile. `catalog::rights::may` gives the answers.
+//! a path that forgets to ask does not compile. `planner::needs` says what to ask, and `catalog::rights::may` answers.
 
+mod change;
+mod function;
+mod requirement;
+pub mod row_details;
 mod sequence;
 mod statement;
+mod target;
 
+pub use change::Change;
+pub use function::SUPERUSER_PARAMETERS;
 pub use sequence::SequenceId;
 
 /// Something that the current role may use.

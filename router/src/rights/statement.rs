@@ -1,10 +1,13 @@
-//! Allows a planned statement.
+//! Allows a statement.
 
-use super::Allowed;
+use super::requirement::Asking;
+use super::{Allowed, Change};
 use crate::compiled::Compiled;
 use crate::error::SqlResult;
 use crate::seam::SessionCatalog;
-use planner::plan::{AccessObject, Plan};
+use planner::needs::Requirement;
+use planner::parse::ddl::Ddl;
+use planner::plan::Plan;
 use std::sync::Arc;
 
 impl SessionCatalog {
@@ -22,9 +25,19 @@ impl SessionCatalog {
     /// # Errors
     /// 42501.
     pub fn may_run(&self, plan: &Plan) -> SqlResult<()> {
-        plan.access.iter().try_for_each(|access| {
-            let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
-            self.need(id, access.privileges)
-        })
+        Asking::new(self).ask_all(planner::needs::of_plan(plan)).map(drop)
+    }
+
+    /// Allows a schema change. The catalog must be the one that the change then edits.
+    ///
+    /// # Errors
+    /// 42501; others if the name of a role or a schema is wrong.
+    pub fn allow_change(&self, ddl: &Ddl) -> SqlResult<Allowed<Change>> {
+        // PostgreSQL points at the name of a table that cannot be created.
+        if let Ddl::CreateTable(table) = ddl {
+            let asked = Asking::new(self).ask_all([Requirement::Create(&table.name)]);
+            asked.map_err(|error| error.with_position(table.name.at))?;
+        }
+        Asking::new(self).ask_all(planner::needs::of_change(ddl)).map(Allowed)
     }
 }

@@ -159,7 +159,7 @@ impl Session {
         }
         named.0.message = catalog.name_types(&error.0.message).into_owned();
         let is_hidden = catalog.hides(error.0.domicile, &self.services.options.region);
-        let detail = error.0.detail.as_deref().filter(|_| !is_hidden);
+        let detail = crate::rights::row_details::visible(&catalog, error).filter(|_| !is_hidden);
         named.0.detail = detail.map(|d| catalog.name_types(d).into_owned());
         backend::error(&mut wire.out, &named);
     }

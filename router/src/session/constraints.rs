@@ -181,6 +181,11 @@ fn reshaped(catalog: &SessionCatalog, ddl: &Ddl) -> (&'static str, Vec<TableRef>
 
     match ddl {
         Ddl::DropTable { names, .. } => ("DROP TABLE", names.iter().filter_map(table).collect()),
+        Ddl::DropOwned { roles, .. } => {
+            let is_named = |id| roles.iter().any(|name| catalog.role_named(name).is_ok_and(|r| r.0 == id));
+            let owned = catalog.snapshot.tables(catalog.database_id).filter(|(_, t)| is_named(t.owner));
+            ("DROP TABLE", owned.filter_map(|(id, _)| catalog.snapshot.table(id)).collect())
+        }
         Ddl::Truncate { names, .. } => ("TRUNCATE", names.iter().filter_map(table).collect()),
         Ddl::AlterTable { name, actions, .. } => {
             let tables = table(name)

@@ -5,6 +5,7 @@
 
 use super::settings::Settings;
 use crate::error::{SqlError, SqlResult, SqlState};
+use crate::rights::SUPERUSER_PARAMETERS;
 use crate::snapshot::CatalogSnapshot;
 use catalog::rights::Need;
 use std::sync::Arc;
@@ -32,8 +33,11 @@ pub fn is_parameter(name: &str) -> bool {
 /// Records who has logged in, and takes on the role that the start-up options name.
 ///
 /// # Errors
-/// As `resolve`.
+/// As `resolve`; 42501 for an option that only superusers may set.
 pub fn log_in(settings: &mut Settings, snapshot: &CatalogSnapshot, user: u32) -> SqlResult<()> {
+    let mut reserved = SUPERUSER_PARAMETERS.iter().filter(|name| settings.initial(name).is_some());
+    reserved.try_for_each(|name| snapshot.may_set(user, name))?;
+
     settings.set_initial(LOG_IN_ID, user.to_string());
     settings.set_initial(SESSION_USER_ID, user.to_string());
 
@@ -89,6 +93,11 @@ fn role_values(snapshot: &CatalogSnapshot, session_user: u32, name: &str) -> Sql
         (CURRENT_USER_ID, role.to_string()),
         (IS_SUPERUSER, superuser.to_owned()),
     ])
+}
+
+/// The id and name of the role that has logged in.
+pub fn log_in_user(settings: &Settings, snapshot: &CatalogSnapshot) -> (u32, Arc<str>) {
+    named(snapshot, id(settings, LOG_IN_ID))
 }
 
 /// The id and name of `session_user`.

@@ -10,7 +10,6 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::SessionCatalog;
 use crate::snapshot::CatalogSnapshot;
 use crate::virtual_catalog::plain_dump;
-use catalog::descriptor::privilege;
 use planner::parse::ddl::ObjectName;
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
@@ -39,7 +38,7 @@ impl Session {
     /// LOCK TABLE IN ACCESS SHARE MODE. It locks nothing, since a snapshot stays readable when its tables are changed or dropped.
     ///
     /// # Errors
-    /// 42809, 42501; 55000 if a dump would lose something of a table.
+    /// 42809; 55000 if a dump would lose something of a table.
     pub(super) async fn lock_for_reading(
         &mut self,
         catalog: &SessionCatalog,
@@ -49,14 +48,9 @@ impl Session {
         let is_dump = self.is_long_read() && catalog.search_path.is_empty();
         for name in names {
             match catalog.relation(name.schema.as_deref(), &name.name) {
-                Some(Relation::Table(table)) => {
-                    catalog.need(table.id, privilege::SELECT)?;
-                    if is_dump {
-                        plain_dump::allow(catalog, &table.descriptor)?;
-                    }
-                }
+                Some(Relation::Table(table)) if is_dump => plain_dump::allow(catalog, &table.descriptor)?,
                 // The binder has refused unknown names.
-                Some(Relation::Virtual(_)) | None => {}
+                Some(Relation::Table(_) | Relation::Virtual(_)) | None => {}
                 Some(Relation::Sequence { .. }) => {
                     let text = format!("cannot lock relation \"{}\"", name.name);
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));

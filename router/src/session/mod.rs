@@ -39,6 +39,7 @@ pub mod settings;
 pub mod shared;
 mod slots;
 mod source;
+mod statement_log;
 pub mod statistics;
 mod temporary;
 mod transaction;

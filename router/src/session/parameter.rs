@@ -150,7 +150,7 @@ parameters! {
     "log_error_verbosity" = "default", Kind::Text, false, "Accepted; of no effect.";
     "log_min_duration_statement" = "-1", COUNT, false, "Accepted; of no effect.";
     "log_min_messages" = "warning", LEVELS, false, "Accepted; of no effect.";
-    "log_statement" = "none", Kind::Text, false, "Accepted; of no effect.";
+    "log_statement" = "none", Kind::Enum(&["none", "ddl", "mod", "all"]), false, "Sets the type of statements logged.";
     "maintenance_work_mem" = "64MB", KIB, false, "Accepted; of no effect.";
     "max_connections" = "100", Kind::Fixed, false, "Sets the maximum number of concurrent connections.";
     "max_function_args" = "100", Kind::Fixed, false, "Shows the maximum number of function arguments.";

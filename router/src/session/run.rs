@@ -10,6 +10,7 @@ use crate::compiled::pipeline::Cursor;
 use crate::compiled::{Compiled, CompiledKind, Reader};
 use crate::error::{Retry, Severity, SqlError, SqlResult, SqlState};
 use crate::rights::Allowed;
+use crate::rights::row_details::with_given_values;
 use crate::seam::{QueryContext, RowBatch, SessionCatalog};
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, WireError, backend};
@@ -91,7 +92,9 @@ impl Session {
         let block_start = self.in_block().then_some(self.txn.start_micros);
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.now_micros(), block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
+        self.log_statement(&bound.prepared.statement);
         let result = self.run_attempts(wire, bound, mode, timed_from).await;
+        self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
         self.services.metrics.statement_seconds.observe(started.elapsed().as_secs_f64());
@@ -323,7 +326,8 @@ impl Session {
                 given.map_err(|error| if e.analyze { error.with_retry(Retry::Never) } else { error })
             }
             (_, CompiledKind::CopyFrom { .. }) => {
-                self.copy_from(wire, &compiled, &catalog, &ctx, mode).await.map(Finished::Tag)
+                let copied = self.copy_from(wire, &compiled, &catalog, &ctx, mode).await;
+                copied.map(Finished::Tag).map_err(|e| with_given_values(e, &bound.prepared.statement.kind))
             }
             (_, CompiledKind::CopyTo(reader)) => self
                 .copy_to(wire, &compiled, reader, bound, &catalog, &ctx, token, mode)
@@ -368,7 +372,8 @@ impl Session {
                     let mut progress = Progress::new(changes);
                     let mut returned = RowBatch::new();
                     while let Some(batch) = source.next().await? {
-                        write.run(&cx, batch, &mut progress, &mut returned).await?;
+                        let written = write.run(&cx, batch, &mut progress, &mut returned).await;
+                        written.map_err(|e| with_given_values(e, &bound.prepared.statement.kind))?;
                         if let Some(scope) = &scope {
                             progress.changes.sift(scope).await?;
                         }

@@ -4,6 +4,7 @@
 //! shared maps, so that a savepoint keeps a copy for the price of two counters.
 
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
+use super::statement_log::LogLevel;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::SettingRow;
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
@@ -30,6 +31,7 @@ pub struct Derived {
     pub default_read_only: bool,
     /// Least severity of messages that go to the client: 0 all, 1 warnings, 2 errors only.
     pub min_messages: u8,
+    pub log_statement: LogLevel,
 }
 
 /// See the module.
@@ -287,6 +289,7 @@ impl Settings {
             bytea_escape: get("bytea_output") == "escape",
             extra_float_digits: i32::try_from(int("extra_float_digits")).unwrap_or(1),
             default_read_only: get("default_transaction_read_only") == "on",
+            log_statement: LogLevel::named(&self.get("log_statement").unwrap_or_default()),
             min_messages: match get("client_min_messages").as_str() {
                 "error" | "fatal" | "panic" => 2,
                 "warning" => 1,

@@ -190,6 +190,7 @@ impl SessionInfo for SessionShared {
         catalog.virtuals.reg_out(&catalog, type_oid, oid)
     }
     fn catalog_function_of_rows(&self, name: &str, rows: &[&[Datum]]) -> Result<Vec<Datum>, DatumError> {
+        rows.first().map_or(Ok(()), |args| self.catalog().may_call(name, args))?;
         match crate::policy::function(&self.catalog().snapshot, name, rows) {
             Some(answers) => answers,
             None => rows.iter().map(|args| self.catalog_function(name, args)).collect(),
@@ -243,11 +244,15 @@ impl SessionInfo for SessionShared {
             }
             _ => {
                 let catalog = self.catalog();
+                catalog.may_call(name, args)?;
                 catalog.virtuals.function(&catalog, name, args)
             }
         }
     }
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError> {
+        let catalog = self.catalog();
+        catalog.snapshot.may_set(catalog.user_id, name)?;
+
         let values = value.map(|value| {
             if name.eq_ignore_ascii_case("search_path") {
                 super::parameter::split_idents(value)

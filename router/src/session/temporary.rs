@@ -40,7 +40,10 @@ impl Session {
     }
     /// ON COMMIT DROP.
     pub(super) async fn drop_at_commit(&mut self, names: Vec<ObjectName>) -> SqlResult<()> {
-        let catalog = self.load_catalog(None).await?;
+        let mut catalog = self.load_catalog(None).await?;
+        // The system drops them, whichever role the session has by now.
+        Arc::make_mut(&mut catalog).user_id = catalog::reserved::ROOT_ROLE_ID;
+
         let ddl = Ddl::DropTable { names, if_exists: true, cascade: true };
         let notices = self.notices.len();
         self.ddl(&catalog, &Arc::from("ON COMMIT DROP"), &ddl).await?;

@@ -7,6 +7,7 @@ use catalog::WatchedWrites;
 use datum::Datum;
 use kv::key::Redacted;
 use kv::{Span, Timestamp};
+use std::collections::BTreeSet;
 
 /// Tells of cells, ranges and jobs. Implemented by `meridian`.
 #[async_trait]
@@ -75,7 +76,7 @@ pub struct RangeRow {
 #[derive(Clone, Debug, Default)]
 pub struct JobRow {
     pub id: u64,
-    /// Its description is a statement, with all that was written there: only they and superusers see it.
+    /// Its description is a statement, with all that was written there: only they and monitors see it.
     pub owner_role: u32,
     pub description: String,
     pub state: String,
@@ -116,6 +117,12 @@ pub(super) fn versions(rows: &mut Rows<'_>, cluster: catalog::ClusterVersion) {
     row!(rows, { version: cluster.to_string(), router_version: catalog::ClusterVersion::CURRENT.to_string() });
 }
 
+pub(super) fn zones(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
+    for (region, zone) in cells.into_iter().map(|c| (c.region, c.zone)).collect::<BTreeSet<_>>() {
+        row!(rows, { region: region, zone: zone });
+    }
+}
+
 pub(super) fn cells(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
     for c in cells {
         row!(rows, {
@@ -138,6 +145,7 @@ pub(super) fn ranges(rows: &mut Rows<'_>, ranges: Vec<RangeRow>) {
 }
 pub(super) fn jobs(rows: &mut Rows<'_>, jobs: Vec<JobRow>) {
     for j in jobs {
+        rows.owners.push(j.owner_role);
         row!(rows, {
             id: bigint(j.id), description: j.description, state: j.state, progress: Datum::Float8(j.progress),
             created: Datum::Timestamptz(j.created_micros), finished: j.finished_micros.map(Datum::Timestamptz),

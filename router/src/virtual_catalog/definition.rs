@@ -11,8 +11,23 @@ pub struct Definition {
     pub table: VirtualTable,
     /// `r` or `v`, as in `pg_class.relkind`.
     pub kind: u8,
+    pub audience: Audience,
     /// For each column: it cannot be NULL.
     pub not_null: Vec<bool>,
+}
+
+/// Who sees the rows of a computed table.
+#[derive(Clone, Copy)]
+pub enum Audience {
+    All,
+    /// Each row is about a database: those connected to it, its owner, and monitors.
+    Database,
+    /// Each row has an owner: that role, and monitors.
+    Owner,
+    /// Monitors, and the owner of the session's database.
+    Monitor,
+    /// Superusers and members of `pg_read_all_data`.
+    Superuser,
 }
 
 static DEFINITIONS: &str = include_str!("tables.txt");
@@ -21,6 +36,15 @@ fn parse(line: &str) -> Option<Definition> {
     let mut words = line.split(' ');
     let (schema, name) = (words.next()?, words.next()?);
     let (oid, kind) = (words.next()?.parse().ok()?, *words.next()?.as_bytes().first()?);
+    let audience = match words.next()? {
+        "all" => Audience::All,
+        "database" => Audience::Database,
+        "owner" => Audience::Owner,
+        "monitor" => Audience::Monitor,
+        "superuser" => Audience::Superuser,
+        _ => return None,
+    };
+
     let (mut columns, mut not_null): (Vec<(Arc<str>, SqlType)>, Vec<bool>) = Default::default();
     for word in words {
         let (column, ty) = word.split_once(':')?;
@@ -30,7 +54,7 @@ fn parse(line: &str) -> Option<Definition> {
         not_null.push(ty.ends_with('!'));
     }
     let table = VirtualTable { schema: schema.into(), name: name.into(), oid, columns: columns.into() };
-    Some(Definition { table, kind, not_null })
+    Some(Definition { table, kind, audience, not_null })
 }
 
 /// All computed tables.
@@ -60,6 +84,8 @@ pub struct Rows<'a> {
     /// What columns hold that a row does not name.
     blank: Vec<Datum>,
     pub rows: Vec<Vec<Datum>>,
+    /// The owner of each row, for [`Audience::Owner`].
+    pub owners: Vec<u32>,
 }
 
 impl<'a> Rows<'a> {
@@ -67,7 +93,7 @@ impl<'a> Rows<'a> {
         let columns = definition.table.columns.iter().zip(&definition.not_null);
         let blank =
             columns.map(|((_, ty), not_null)| if *not_null { zero(ty.id) } else { Datum::Null }).collect();
-        Rows { definition, blank, rows: Vec::new() }
+        Rows { definition, blank, rows: Vec::new(), owners: Vec::new() }
     }
     /// Adds a row; columns that are not named hold NULL, or zero where NULL cannot be.
     pub fn add<const N: usize>(&mut self, values: [(&'static str, Datum); N]) {

@@ -32,6 +32,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     if let Some(answers) = crate::policy::function(&catalog.snapshot, name, &[args]) {
         return Ok(answers?.pop().unwrap_or(Datum::Null));
     }
+    if matches!(args.first(), Some(Datum::Oid(oid)) if catalog.is_foreign(*oid)) {
+        return Ok(Datum::Null);
+    }
+
     let first = arg_oid(args, 0);
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,

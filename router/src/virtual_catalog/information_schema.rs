@@ -287,7 +287,7 @@ pub fn constraint_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 /// table_privileges and role_table_grants: one row for each privilege that somebody was granted.
 pub fn table_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        for g in print::grants(rights::Acl::of(rights::Object::table(t)), privilege::TABLE_ALL) {
+        for g in rights::Acl::of(rights::Object::table(t)).into_listed(privilege::TABLE_ALL) {
             let grantee = match g.grantee {
                 0 => "PUBLIC".to_owned(),
                 id => names::role_name(&catalog.snapshot, id),
@@ -309,17 +309,6 @@ pub fn catalog_name(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn enabled_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (_, r) in catalog.snapshot.roles().filter(|(id, _)| catalog.may(Need::Inherit(*id)).is_ok()) {
         row!(rows, { role_name: &r.name });
-    }
-}
-pub fn applicable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for id in rights::inherited(&*catalog.snapshot, catalog.user_id) {
-        let Some(r) = catalog.snapshot.role_by_id(id) else { continue };
-        for parent in &r.member_of {
-            row!(rows, {
-                grantee: &r.name, role_name: names::role_name(&catalog.snapshot, *parent),
-                is_grantable: yes(r.admin_of.contains(parent)),
-            });
-        }
     }
 }
 pub fn character_sets(rows: &mut Rows<'_>, catalog: &SessionCatalog) {

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! definition          columns of every table (tables.txt), rows by names of columns
+//! audience            who sees which rows
 //! built_in            what pg_dump must take for part of the system
 //! cluster             meridian_catalog: what the cluster tells
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
@@ -24,6 +25,7 @@
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
 //! (triggers, views, publications, ...). Comments on objects other than tables and columns are not kept.
 
+mod audience;
 mod built_in;
 pub mod cluster;
 mod create_table;
@@ -88,6 +90,8 @@ impl VirtualCatalog for Virtuals {
         let Some(definition) = definition::find(schema, name) else {
             return Err(QueryError::Internal(format!("no computed table {schema}.{name}")));
         };
+        audience::may_read(catalog, catalog.user_id, definition).map_err(QueryError::Sql)?;
+
         let mut rows = Rows::new(definition);
         match schema {
             "pg_catalog" if name == "pg_sequences" => {
@@ -101,7 +105,9 @@ impl VirtualCatalog for Virtuals {
             _ => match name {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
                 "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
-                "ranges" => cluster::ranges(&mut rows, self.cluster.ranges().await?),
+                "ranges" => {
+                    cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
+                }
                 "databases" => regions::databases(&mut rows, catalog),
                 "regions" => regions::regions(&mut rows, catalog),
                 "tables" => regions::tables(&mut rows, catalog),
@@ -112,17 +118,13 @@ impl VirtualCatalog for Virtuals {
                     policies::watched_policies(&mut rows, catalog, &self.cluster.watched_writes().await?);
                 }
                 "scripts" => roles::scripts(&mut rows, catalog),
-                "jobs" => {
-                    let mut jobs = self.cluster.jobs().await?;
-                    let everything = privileges::is_superuser(catalog, catalog.user_id);
-                    jobs.retain(|j| everything || j.owner_role == catalog.user_id);
-                    cluster::jobs(&mut rows, jobs);
-                }
+                "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
+                "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
                 "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),
                 _ => {}
             },
         }
-        Ok(rows.rows)
+        Ok(audience::visible(catalog, definition, rows))
     }
     fn reg_in(&self, catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError> {
         names::reg_in(catalog, type_oid, text)
@@ -208,7 +210,7 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "information_schema_catalog_name" => information_schema::catalog_name(rows, catalog),
         "enabled_roles" => information_schema::enabled_roles(rows, catalog),
         "applicable_roles" | "administrable_role_authorizations" => {
-            information_schema::applicable_roles(rows, catalog);
+            roles::applicable_roles(rows, catalog);
         }
         "character_sets" => information_schema::character_sets(rows, catalog),
         _ => {}

@@ -187,7 +187,7 @@ fn enum_name(catalog: &SessionCatalog, ty: T) -> Option<String> {
     if !ty.is_enum() {
         return Some(enum_name(catalog, ty.element()?)? + "[]");
     }
-    let d = catalog.snapshot.enum_by_id(ty.0)?;
+    let d = catalog.snapshot.enum_by_id(ty.0).filter(|d| d.database_id == catalog.database_id)?;
     if catalog.enum_named(None, &d.name) == Some(ty) {
         return Some(quote_ident(&d.name));
     }

@@ -2,7 +2,7 @@
 
 use super::cluster::micros;
 use super::definition::{Rows, row, texts};
-use super::names;
+use super::{audience, names};
 use crate::policy::{self, Purpose, Use};
 use crate::seam::{QueryError, SessionCatalog};
 use catalog::{PolicyKind, TableDescriptor, WatchedWrites};
@@ -21,11 +21,12 @@ pub fn policy_modules(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         };
         let is_user = |t: &TableDescriptor| policy::all_uses(t).any(|u| u.module == id);
         let users = snapshot.tables(d.database_id).filter(|(_, t)| is_user(t));
+        let settings = d.settings.iter().map(|s| format!("{}={}", s.name, s.value));
         let sha256: String = d.sha256.iter().map(|byte| format!("{byte:02x}")).collect();
         row!(rows, {
             database: snapshot.database_by_id(d.database_id).map(|d| &d.name), name: &d.name, kind: kind,
             owner: names::role_name(snapshot, d.owner), bytes: i64::from(d.code_bytes), sha256: sha256,
-            settings: texts(d.settings.iter().map(|s| format!("{}={}", s.name, s.value))),
+            settings: audience::sees_settings(catalog, d).then(|| texts(settings)),
             used_by: texts(users.map(|(_, t)| t.name.clone())),
         });
     }
@@ -43,7 +44,9 @@ pub async fn policy_warnings(rows: &mut Rows<'_>, catalog: &Arc<SessionCatalog>)
             let d = &module.descriptor;
             (snapshot.database_by_id(d.database_id).map(|d| d.name.clone()), d.name.clone(), warnings)
         };
-        snapshot.policy_modules().map(told).collect::<Vec<_>>()
+        let seen =
+            snapshot.policy_modules().filter(|(_, m)| audience::sees_settings(&catalog, &m.descriptor));
+        seen.map(told).collect::<Vec<_>>()
     };
     let lost = |e| QueryError::Internal(format!("asking policy modules: {e}"));
     for (database, policy, warnings) in tokio::task::spawn_blocking(look).await.map_err(lost)? {

@@ -147,20 +147,13 @@ fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {
     }
 }
 
-/// The entries of an access list, with the owner's own in front: `all` privileges of the object's kind.
-pub fn grants(acl: Acl, all: u32) -> Vec<Grant> {
-    let (owner, mut grants) = acl.into_parts();
-    grants.insert(0, Grant { grantee: owner, grantor: owner, privileges: all, grant_options: 0 });
-    grants
-}
-
 /// An object's access list; NULL if it is that of a new object.
 pub fn access_list(snapshot: &CatalogSnapshot, object: rights::Object<'_>) -> Datum {
     let acl = Acl::of(object);
     if acl == Acl::initial(object.owner, object.privileges & privilege::DATABASE_PUBLIC) {
         return Datum::Null;
     }
-    access_items(snapshot, &grants(acl, object.privileges))
+    access_items(snapshot, &acl.into_listed(object.privileges))
 }
 
 /// Entries as `aclitem[]` prints them.

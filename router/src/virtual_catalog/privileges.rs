@@ -18,14 +18,19 @@ fn has_any(
     catalog.snapshot.may(role, need).is_ok()
 }
 
-pub fn is_superuser(catalog: &SessionCatalog, role: u32) -> bool {
+fn is_superuser(catalog: &SessionCatalog, role: u32) -> bool {
     catalog.snapshot.may(role, Need::Superuser).is_ok()
 }
 
 /// Whether `role` may do any of `wanted` to the relation; `None`: there is no such relation.
 pub fn on_relation(catalog: &SessionCatalog, role: u32, oid: u32, wanted: (u32, bool)) -> Option<bool> {
-    if super::definition::by_oid(oid).is_some() {
-        let readable = wanted.0 & privilege::SELECT != 0 && !wanted.1;
+    if catalog.is_foreign(oid) {
+        return None;
+    }
+    if let Some(definition) = super::definition::by_oid(oid) {
+        let readable = wanted.0 & privilege::SELECT != 0
+            && !wanted.1
+            && super::audience::may_read(catalog, role, definition).is_ok();
         return Some(is_superuser(catalog, role) || readable);
     }
     match catalog.snapshot.entry(oid).map(|e| &e.object) {
@@ -114,9 +119,8 @@ fn any(wanted: &str, mut holds: impl FnMut((u32, bool)) -> Option<bool>) -> Resu
 /// Unknown names of objects, roles and privileges.
 pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
     Some(match name {
-        "has_table_privilege" | "has_sequence_privilege" | "has_any_column_privilege" => {
-            relation(catalog, args)
-        }
+        "has_sequence_privilege" => sequence(catalog, args),
+        "has_table_privilege" | "has_any_column_privilege" => relation(catalog, args),
         "has_column_privilege" => column(catalog, args),
         "has_schema_privilege" => schema(catalog, args),
         "has_database_privilege" => database(catalog, args),
@@ -155,8 +159,7 @@ fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum
     };
 
     let acl = rights::Acl::initial(super::functions::oid(owner), for_public);
-    let mut entries = super::print::grants(acl, for_owner);
-    entries.retain(|entry| entry.privileges != 0);
+    let mut entries = acl.into_listed(for_owner);
     entries.reverse(); // PUBLIC comes first.
     Ok(super::print::access_items(&catalog.snapshot, &entries))
 }
@@ -169,10 +172,32 @@ fn relation(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumErro
     let oid = relation_oid(catalog, &args[0])?;
     any(text(&args[1]), |one| on_relation(catalog, role, oid, one))
 }
+
+fn sequence(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let oid = relation_oid(catalog, &split(catalog, args, 2)?.1[0])?;
+    match names::relation(catalog, oid).filter(|_| catalog.snapshot.sequence(oid).is_none()) {
+        Some((_, name)) => Err(DatumError::WrongObjectType(format!("\"{name}\" is not a sequence"))),
+        None => relation(catalog, args),
+    }
+}
+
+/// Whether a relation has a column with this number; those of PostgreSQL's system columns count.
+fn has_column(catalog: &SessionCatalog, oid: u32, number: i16) -> bool {
+    let Ok(number) = u16::try_from(number) else { return number >= -6 };
+    match (super::definition::by_oid(oid), catalog.snapshot.table(oid)) {
+        (Some(d), _) => (1..=d.table.columns.len()).contains(&usize::from(number)),
+        (None, Some(t)) => t.descriptor.column(u32::from(number)).is_some_and(|c| c.is_public()),
+        (None, None) => number > 0,
+    }
+}
+
 /// Privileges are held on whole tables only.
 fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 3)?;
     let oid = relation_oid(catalog, &args[0])?;
+    if matches!(args[1], Datum::Int2(number) if !has_column(catalog, oid, number)) {
+        return Ok(Datum::Null);
+    }
     if let (Datum::Text(column), Some((_, table))) = (&args[1], names::relation(catalog, oid)) {
         let known = match (super::definition::by_oid(oid), catalog.snapshot.table(oid)) {
             (Some(d), _) => d.table.columns.iter().any(|(n, _)| *n == *column),

@@ -57,11 +57,26 @@ pub fn pg_auth_members(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
 }
+
+/// information_schema.applicable_roles
+pub fn applicable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for id in rights::inherited(&*catalog.snapshot, catalog.user_id) {
+        let Some(r) = catalog.snapshot.role_by_id(id) else { continue };
+        for parent in &r.member_of {
+            row!(rows, {
+                grantee: &r.name, role_name: names::role_name(&catalog.snapshot, *parent),
+                is_grantable: if r.admin_of.contains(parent) { "YES" } else { "NO" },
+            });
+        }
+    }
+}
+
 pub fn pg_database(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, d) in catalog.snapshot.databases() {
         row!(rows, {
             oid: id, datname: &d.name, datdba: d.owner, encoding: ENCODING_UTF8, datlocprovider: b'c',
-            datallowconn: true, datconnlimit: -1, dattablespace: TABLESPACE_DEFAULT, datcollate: "C", datctype: "C",
+            datallowconn: true, datconnlimit: d.connection_limit.unwrap_or(-1), dattablespace: TABLESPACE_DEFAULT,
+            datcollate: "C", datctype: "C",
             datacl: print::access_list(&catalog.snapshot, rights::Object::database(d)),
         });
     }
@@ -120,7 +135,7 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for s in (catalog.activity)() {
         let a = &s.activity;
         // What others do is their business.
-        let seen = catalog.may(Need::Inherit(s.user_id)).is_ok();
+        let seen = catalog.may(Need::Observe(s.user_id)).is_ok();
         let time = |at: Option<i64>| at.filter(|_| seen).map(Datum::Timestamptz);
         row!(rows, {
             datid: s.database_id, datname: &s.database, pid: s.pid, usesysid: s.user_id, usename: &s.user,

@@ -102,7 +102,7 @@ fn catalog() -> Arc<SessionCatalog> {
             check_sql: "id > 0".into(),
             ..Default::default()
         }],
-        grants: vec![Grant { grantee: BOB, grantor: 10, privileges: privilege::SELECT, grant_options: 0 }],
+        grants: vec![Grant { grantee: BOB, grantor: 10, privileges: privilege::SELECT, ..Grant::default() }],
         comments: vec![Comment { column_id: 0, text: "hi".into() }],
         ..Default::default()
     };

@@ -105,7 +105,7 @@ fn table(name: &str, columns: Vec<ColumnDescriptor>, primary: IndexDescriptor) -
 }
 
 fn to_public(privileges: u32) -> Vec<Grant> {
-    vec![Grant { grantee: 0, grantor: 10, privileges, grant_options: 0 }]
+    vec![Grant { grantee: 0, grantor: 10, privileges, ..Grant::default() }]
 }
 
 fn snapshot() -> CatalogSnapshot {

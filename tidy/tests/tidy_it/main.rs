@@ -90,6 +90,31 @@ fn names(line: &str, library: &str) -> bool {
 }
 
 #[test]
+fn rights_have_one_authority() {
+    let root = workspace::root();
+    let members = workspace::members(&root);
+    let users =
+        members.iter().filter(|(folder, m)| *folder == "catalog" || m.dependencies.contains("catalog"));
+    let sources = users.flat_map(|(folder, _)| workspace::sources(&root, folder));
+    let sources: Vec<_> = sources.map(|path| (std::fs::read_to_string(&path).unwrap(), path)).collect();
+
+    for (field, keepers) in rules::RIGHTS {
+        let readers: Vec<_> = sources.iter().filter(|(text, _)| names_field(text, field)).collect();
+        assert!(!readers.is_empty(), "nothing names {field}: the rule is out of date");
+        for (_, path) in readers {
+            let relative = path.strip_prefix(&root).unwrap().to_string_lossy();
+            let is_keeper = keepers.iter().any(|keeper| relative.starts_with(keeper));
+            assert!(is_keeper, "{relative} names {field}: ask catalog::rights::may instead");
+        }
+    }
+}
+
+fn names_field(text: &str, field: &str) -> bool {
+    let goes_on = |c: char| c.is_alphanumeric() || c == '_' || c == '(';
+    text.match_indices(field).any(|(at, _)| !text[at + field.len()..].starts_with(goes_on))
+}
+
+#[test]
 fn every_file_says_first_what_it_is() {
     let root = workspace::root();
     for folder in workspace::members(&root).keys() {

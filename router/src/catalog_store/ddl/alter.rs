@@ -274,7 +274,6 @@ pub async fn one(
             }
         }
         AlterTable::RenameTable { to } => {
-            edit.may_create_in(table.schema_id)?;
             if edit.name_taken(table.schema_id, to) {
                 return Err(SqlError::new(
                     SqlState::DUPLICATE_TABLE,

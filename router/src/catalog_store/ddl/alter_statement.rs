@@ -51,7 +51,7 @@ pub async fn alter(
         }
         return Err(undefined_table(name));
     };
-    edit.must_own(table.owner, "table", &table.name)?;
+    edit.covered(id)?;
 
     for action in actions {
         if needs_rewrite(edit, id, &table, action, actions).await? {

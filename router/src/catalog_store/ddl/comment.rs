@@ -38,7 +38,7 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
 
 async fn on_index(edit: &mut Editor<'_>, name: &ObjectName, text: Option<&str>) -> SqlResult<()> {
     let (id, table, _) = edit.find_index(name)?.ok_or_else(|| undefined_table(name))?;
-    edit.must_own(table.owner, "index", &name.name)?;
+    edit.covered(id)?;
 
     let mut edited = (*table).clone();
     edited.index_comments.retain(|oid, _| table.all_indexes().any(|index| index.oid == *oid));

@@ -3,7 +3,6 @@
 use crate::catalog_store::editor::Editor;
 use crate::catalog_store::store::DomicileMaker;
 use crate::error::{SqlError, SqlResult, SqlState};
-use catalog::rights::Need;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
     descriptor::{AppliedScript, Grant, privilege},
@@ -30,7 +29,6 @@ pub async fn create(
             format!("database \"{name}\" already exists"),
         ));
     }
-    edit.catalog.may(Need::CreateDatabase)?;
     if let Some(e) = encoding
         .filter(|e| !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "default"))
     {
@@ -60,11 +58,11 @@ pub async fn create(
 /// What PUBLIC may do with a new database.
 pub fn public_database(owner: u32) -> Vec<Grant> {
     let privileges = privilege::DATABASE_PUBLIC;
-    vec![Grant { grantee: 0, grantor: owner, privileges, grant_options: 0 }]
+    vec![Grant { grantee: 0, grantor: owner, privileges, ..Grant::default() }]
 }
 /// The schema `public`: everybody may use it, the database's owner may create in it (as in PostgreSQL 15).
 pub fn public_schema(database_id: u32, owner: u32) -> SchemaDescriptor {
-    let grants = vec![Grant { grantee: 0, grantor: owner, privileges: privilege::USAGE, grant_options: 0 }];
+    let grants = vec![Grant { grantee: 0, grantor: owner, privileges: privilege::USAGE, ..Grant::default() }];
     SchemaDescriptor { name: "public".into(), database_id, owner, grants }
 }
 
@@ -79,22 +77,8 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
     if id == edit.session.database_id {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
     }
-    edit.must_own(database.owner, "database", name)?;
-    let mut inside: Vec<u32> = Vec::new();
-    for entry in edit.snapshot().entries() {
-        use crate::snapshot::Object::{Enum, PolicyModule, Schema, Sequence, Table};
-        let of = match &entry.object {
-            Schema(s) => s.database_id,
-            Table(t) => t.database_id,
-            Sequence(s) => s.database_id,
-            Enum(t) => t.database_id,
-            PolicyModule(m) => m.descriptor.database_id,
-            _ => 0,
-        };
-        if of == id {
-            inside.push(entry.id);
-        }
-    }
+    let inside: Vec<u32> =
+        edit.snapshot().entries().filter(|e| e.database_id() == Some(id)).map(|e| e.id).collect();
     for object in inside {
         super::table::forget(edit, object).await?;
     }
@@ -105,10 +89,6 @@ pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> Sql
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
     let (id, database) =
         edit.snapshot().database(name).map(|(id, d)| (id, d.clone())).ok_or_else(|| undefined(name))?;
-    edit.must_own(database.owner, "database", name)?;
-    if edit.catalog.may(Need::CreateDatabase).is_err() {
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to rename database"));
-    }
     if edit.snapshot().database(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{to}\" already exists")));
     }
@@ -119,6 +99,35 @@ pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()
         .await
 }
 
+/// The value of CONNECTION LIMIT; none for -1.
+pub fn checked_limit(limit: i64) -> SqlResult<Option<i32>> {
+    match i32::try_from(limit) {
+        Ok(-1) => Ok(None),
+        Ok(limit @ 0..) => Ok(Some(limit)),
+        _ => Err(SqlError::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("invalid connection limit: {limit}"),
+        )),
+    }
+}
+
+pub async fn limit_connections(
+    edit: &mut Editor<'_>,
+    name: &str,
+    connection_limit: Option<i32>,
+) -> SqlResult<()> {
+    let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
+    let new = DatabaseDescriptor { connection_limit, ..(**old).clone() };
+
+    if !edit.snapshot().cluster_version.allows(catalog::Feature::DatabaseConnectionLimit) {
+        edit.notice(
+            "CONNECTION LIMIT of a database is ignored; set it again when the upgrade is finished".into(),
+        );
+        return Ok(());
+    }
+    edit.put(id, DescriptorKind::Database(new)).await
+}
+
 /// Writes down that a script was run, in the transaction that runs it: so it runs once, whatever becomes of whoever runs it.
 pub async fn record_script(edit: &mut Editor<'_>, database: &str, name: &str, sha256: &str) -> SqlResult<()> {
     /// A database with more has another way to keep them.
@@ -126,7 +135,6 @@ pub async fn record_script(edit: &mut Editor<'_>, database: &str, name: &str, sh
     let refuse = |code, text: String| Err(SqlError::new(code, text));
     let found = edit.snapshot().database(database).map(|(id, d)| (id, d.clone()));
     let (id, descriptor) = found.ok_or_else(|| undefined(database))?;
-    edit.must_own(descriptor.owner, "database", database)?;
     if sha256.len() != 64 || !sha256.bytes().all(|b| b.is_ascii_hexdigit()) {
         return refuse(
             SqlState::INVALID_PARAMETER_VALUE,

@@ -5,6 +5,7 @@ use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy;
 use crate::snapshot::Object;
+use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{DatumError, TypeId, enums, types};
@@ -18,7 +19,7 @@ const LABEL_BYTES_MAX: usize = 63;
 
 /// CREATE TYPE ... AS ENUM.
 pub async fn create_named(edit: &mut Editor<'_>, name: &ObjectName, labels: &[String]) -> SqlResult<()> {
-    let (schema_id, _) = edit.creation_schema(name)?;
+    let (schema_id, _) = edit.catalog.creation_schema(name)?;
     let owner = edit.session.role_id;
     create(edit, schema_id, &name.name, labels, owner).await.map(|_| ())
 }
@@ -84,16 +85,12 @@ fn taken(label: &str) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_OBJECT, format!("enum label \"{label}\" already exists"))
 }
 
-/// An enum type by name, owned by the session's role; `None`: no type has the name.
-fn owned(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<Option<(u32, Arc<EnumDescriptor>)>> {
-    edit.catalog.use_schema_of(name)?;
-    let found = planner::CatalogView::enum_named(&edit.catalog, name.schema.as_deref(), &name.name);
-    let found = found.and_then(|id| Some((id.0, edit.snapshot().enum_by_id(id.0)?.clone())));
-    if let Some((_, ty)) = &found {
-        edit.must_own(ty.owner, "type", &ty.name)?;
-    }
-    Ok(found)
+/// An enum type by name; `None`: no type has the name.
+fn find(edit: &Editor<'_>, name: &ObjectName) -> Option<(u32, Arc<EnumDescriptor>)> {
+    let id = planner::CatalogView::enum_named(&edit.catalog, name.schema.as_deref(), &name.name)?.0;
+    Some((id, edit.snapshot().enum_by_id(id)?.clone()))
 }
+
 /// As SQL spells a built-in type of that name.
 fn builtin(name: &ObjectName) -> Option<&'static str> {
     let fits = name.schema.as_deref().is_none_or(|s| s == "pg_catalog");
@@ -101,15 +98,15 @@ fn builtin(name: &ObjectName) -> Option<&'static str> {
 }
 /// # Errors
 /// 42704; 42809: it is a type of another kind.
-fn must_be_owned(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<(u32, Arc<EnumDescriptor>)> {
-    owned(edit, name)?.ok_or_else(|| match builtin(name) {
+pub fn named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<(u32, Arc<EnumDescriptor>)> {
+    find(edit, name).ok_or_else(|| match builtin(name) {
         Some(other) => SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{other} is not an enum")),
         None => undefined(name),
     })
 }
 
 pub async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterType) -> SqlResult<()> {
-    let (id, ty) = must_be_owned(edit, name)?;
+    let (id, ty) = named(edit, name)?;
     must_not_name_regions(edit, id, &ty.name)?;
     match action {
         AlterType::AddValue { label, if_not_exists: true, .. }
@@ -140,11 +137,6 @@ fn must_not_name_regions(edit: &Editor<'_>, id: u32, name: &str) -> SqlResult<()
     let text = format!("type \"{name}\" names the regions of database \"{}\"", database.name);
     Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
         .with_hint("ALTER DATABASE ... ADD REGION and DROP REGION change it."))
-}
-
-pub async fn set_owner(edit: &mut Editor<'_>, name: &ObjectName, owner: u32) -> SqlResult<()> {
-    let (id, ty) = must_be_owned(edit, name)?;
-    put(edit, id, EnumDescriptor { owner, ..(*ty).clone() }).await
 }
 
 fn by_id(edit: &Editor<'_>, id: u32) -> SqlResult<EnumDescriptor> {
@@ -317,7 +309,7 @@ pub async fn drop_all(
     cascade: bool,
 ) -> SqlResult<()> {
     for name in names {
-        let Some((id, _)) = owned(edit, name)? else {
+        let Some((id, _)) = find(edit, name) else {
             if let Some(system) = builtin(name) {
                 return Err(SqlError::new(
                     SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
@@ -330,26 +322,31 @@ pub async fn drop_all(
             }
             return Err(undefined(name));
         };
-        must_not_name_regions(edit, id, &name.name)?;
-        let dependents = dependents(edit, id, None);
-        if dependents.is_empty() {
-            edit.remove(id).await?;
-            continue;
-        }
-        let shown = edit.catalog.name_types(&TypeId(id).to_string()).into_owned();
-        if cascade {
-            return Err(SqlError::unsupported(format!(
-                "DROP TYPE ... CASCADE is not supported while columns use type {shown}"
-            ))
-            .with_detail(dependents.join("\n"))
-            .with_hint("Drop these columns first, or the tables."));
-        }
-        return Err(SqlError::new(
-            SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-            format!("cannot drop type {shown} because other objects depend on it"),
-        )
-        .with_detail(dependents.join("\n"))
-        .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+        drop_one(edit, id, Dependents::of(cascade)).await?;
     }
     Ok(())
+}
+
+/// Drops a type that nothing uses.
+pub async fn drop_one(edit: &mut Editor<'_>, id: u32, users: Dependents) -> SqlResult<()> {
+    must_not_name_regions(edit, id, &by_id(edit, id)?.name)?;
+    let dependents = dependents(edit, id, None);
+    if dependents.is_empty() {
+        return edit.remove(id).await;
+    }
+
+    let shown = edit.catalog.name_types(&TypeId(id).to_string()).into_owned();
+    if users == Dependents::Cascade {
+        return Err(SqlError::unsupported(format!(
+            "DROP TYPE ... CASCADE is not supported while columns use type {shown}"
+        ))
+        .with_detail(dependents.join("\n"))
+        .with_hint("Drop these columns first, or the tables."));
+    }
+    Err(SqlError::new(
+        SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+        format!("cannot drop type {shown} because other objects depend on it"),
+    )
+    .with_detail(dependents.join("\n"))
+    .with_hint("Use DROP ... CASCADE to drop the dependent objects too."))
 }

@@ -4,10 +4,7 @@ use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
 use catalog::rights::{Acl, AclError, Dependents, Held, PUBLIC};
-use catalog::{
-    DatabaseDescriptor, DescriptorKind, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
-    descriptor::privilege,
-};
+use catalog::{Feature, descriptor::privilege};
 use planner::parse::ddl::{GrantObject, Privilege};
 
 /// The objects meant, with all privileges of their kind.
@@ -35,7 +32,6 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
             let want_tables = matches!(on, GrantObject::AllTablesInSchemas(_));
             for schema in schemas {
                 let (schema_id, _) = edit.schema(schema)?;
-                edit.need(schema_id, privilege::USAGE)?;
                 out.extend(edit.snapshot().entries().filter_map(|e| match &e.object {
                     Object::Table(t) if want_tables && t.schema_id == schema_id => {
                         Some((e.id, privilege::TABLE_ALL))
@@ -98,24 +94,36 @@ pub async fn change(
 ) -> SqlResult<()> {
     let targets = targets(edit, on)?;
     let grantees = grantees(edit, roles)?;
-    let says_all = privileges.iter().any(|p| p.bits == u32::MAX);
-
     for (id, all) in targets {
-        let Some(object) = edit.catalog.snapshot.guarded(id) else { continue };
         let wanted = bits(privileges, all)?;
-        let (grantor, allowed) = Acl::grantor(edit.snapshot(), edit.session.role_id, object, wanted)?;
-        if allowed == 0 || (allowed != wanted && !says_all) {
-            edit.outcome.notices.push(shortfall(change, allowed, object.name));
-        }
-
-        let old = Acl::of(object);
-        let apply = |acl, grantee: &u32| apply(acl, change, *grantee, grantor, allowed);
-        let new = grantees.iter().try_fold(old.clone(), apply).map_err(refusal)?;
-        if new != old {
-            put_acl(edit, id, new).await?;
-        }
+        let named = privileges.iter().all(|p| p.bits != u32::MAX).then_some(wanted);
+        change_one(edit, id, named, &grantees, change).await?;
     }
     Ok(())
+}
+
+/// As `change`, for one object. `named`: the privileges; none for ALL.
+pub async fn change_one(
+    edit: &mut Editor<'_>,
+    id: u32,
+    named: Option<u32>,
+    grantees: &[u32],
+    change: Change,
+) -> SqlResult<()> {
+    let Some(object) = edit.catalog.snapshot.guarded(id) else { return Ok(()) };
+    let wanted = named.unwrap_or(object.privileges);
+    let (grantor, allowed) = Acl::grantor(edit.snapshot(), edit.session.role_id, object, wanted)?;
+    if allowed == 0 || named.is_some_and(|named| named != allowed) {
+        edit.outcome.notices.push(shortfall(change, allowed, object.name));
+    }
+
+    let old = Acl::of(object);
+    let apply = |acl, grantee: &u32| apply(acl, change, *grantee, grantor, allowed);
+    let mut new = grantees.iter().try_fold(old.clone(), apply).map_err(refusal)?;
+    if !edit.snapshot().cluster_version.allows(Feature::RevokeFromOwner) {
+        new = new.withholding_nothing();
+    }
+    if new == old { Ok(()) } else { put_acl(edit, id, new).await }
 }
 
 fn apply(acl: Acl, change: Change, grantee: u32, grantor: u32, bits: u32) -> Result<Acl, AclError> {
@@ -154,19 +162,6 @@ fn refusal(error: AclError) -> SqlError {
 
 /// Writes an object's owner and grants.
 pub async fn put_acl(edit: &mut Editor<'_>, id: u32, acl: Acl) -> SqlResult<()> {
-    let (owner, grants) = acl.into_parts();
-    let kind = match edit.snapshot().entry(id).map(|entry| &entry.object) {
-        Some(Object::Table(d)) => DescriptorKind::Table(TableDescriptor { owner, grants, ..(**d).clone() }),
-        Some(Object::Sequence(d)) => {
-            DescriptorKind::Sequence(SequenceDescriptor { owner, grants, ..(**d).clone() })
-        }
-        Some(Object::Schema(d)) => {
-            DescriptorKind::Schema(SchemaDescriptor { owner, grants, ..(**d).clone() })
-        }
-        Some(Object::Database(d)) => {
-            DescriptorKind::Database(DatabaseDescriptor { owner, grants, ..(**d).clone() })
-        }
-        _ => return Err(SqlError::internal(format!("object {id} has no access list"))),
-    };
-    edit.put(id, kind).await
+    let kind = edit.snapshot().entry(id).and_then(|entry| entry.with_acl(acl));
+    edit.put(id, kind.ok_or_else(|| SqlError::internal(format!("object {id} has no owner")))?).await
 }

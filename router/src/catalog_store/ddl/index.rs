@@ -163,7 +163,6 @@ pub async fn primary_key(
     name: Option<&str>,
     columns: &[String],
 ) -> SqlResult<IndexDescriptor> {
-    edit.may_create_in(table.schema_id)?;
     let name = constraint_name(edit, table, name, "", "pkey")?;
     let mut key = Vec::new();
     for column in columns {
@@ -213,7 +212,6 @@ pub async fn unique(
     columns: &[String],
     include: &[String],
 ) -> SqlResult<IndexDescriptor> {
-    edit.may_create_in(table.schema_id)?;
     let name = constraint_name(edit, table, name, &columns.join("_"), "key")?;
     let mut key = Vec::new();
     for column in columns {
@@ -230,7 +228,6 @@ pub async fn unique(
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {
     let (table_id, old) = edit.owned_table(&create.table)?;
-    edit.may_create_in(old.schema_id)?;
     let mut table = (*old).clone();
     let column_names: Vec<&str> = create.columns.iter().map(|c| c.name.as_str()).collect();
     let name = match &create.name {
@@ -354,7 +351,7 @@ pub async fn drop_all(
                 format!("index \"{}\" does not exist", name.name),
             ));
         };
-        edit.must_own(old.owner, "index", &name.name)?;
+        edit.covered(table_id)?;
         let index = old.index(index_id).ok_or_else(|| undefined_table(name))?;
         if index.constraint {
             return Err(SqlError::new(
@@ -406,8 +403,7 @@ pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, t
         }
         return Err(undefined_table(name));
     };
-    edit.must_own(old.owner, "index", &name.name)?;
-    edit.may_create_in(old.schema_id)?;
+    edit.covered(table_id)?;
     if edit.name_taken(old.schema_id, to) {
         return Err(taken(to));
     }

@@ -3,7 +3,7 @@
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::DescriptorKind;
-use catalog::rights::{self, Need};
+use catalog::rights::{self, predefined};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Change {
@@ -22,8 +22,11 @@ pub async fn change(
 ) -> SqlResult<()> {
     for role in roles {
         let (id, _) = edit.role(role)?;
-        edit.catalog.may(Need::GrantRole(id))?;
         for member in members {
+            if predefined::contains(edit.role(member)?.0) {
+                let text = format!("the memberships of predefined role \"{member}\" cannot be changed");
+                return Err(SqlError::unsupported(text));
+            }
             match change {
                 Change::Grant | Change::GrantWithAdminOption => {
                     grant(edit, (id, role), member, change).await?

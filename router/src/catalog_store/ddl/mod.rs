@@ -30,6 +30,7 @@ mod membership;
 mod role;
 mod grant;
 mod owner;
+mod owned;
 mod comment;
 pub mod truncate;
 
@@ -51,7 +52,9 @@ pub async fn execute(
     ddl: &Ddl,
 ) -> SqlResult<()> {
     let tag = match ddl {
-        Ddl::CreateDatabase { name, if_not_exists, owner, encoding, template, regions } => {
+        Ddl::CreateDatabase { name, if_not_exists, owner, encoding, template, regions, connection_limit } => {
+            let limit = connection_limit.filter(|_| edit.snapshot().database(name).is_none());
+            let limit = limit.map(database::checked_limit).transpose()?.flatten();
             database::create(
                 edit,
                 domiciles,
@@ -63,7 +66,14 @@ pub async fn execute(
                 regions,
             )
             .await?;
+            if limit.is_some() {
+                database::limit_connections(edit, name, limit).await?;
+            }
             "CREATE DATABASE"
+        }
+        Ddl::LimitConnections { database, limit } => {
+            database::limit_connections(edit, database, database::checked_limit(*limit)?).await?;
+            "ALTER DATABASE"
         }
         Ddl::AlterRegions { database, change } => {
             region::alter(edit, domiciles, database, change).await?;
@@ -213,6 +223,14 @@ pub async fn execute(
             let change = if *admin_option_for { RevokeAdminOption } else { Revoke };
             membership::change(edit, roles, members, change).await?;
             "REVOKE ROLE"
+        }
+        Ddl::ReassignOwned { roles, to } => {
+            owned::reassign(edit, roles, to).await?;
+            "REASSIGN OWNED"
+        }
+        Ddl::DropOwned { roles, cascade } => {
+            owned::drop_all(edit, roles, Dependents::of(*cascade)).await?;
+            "DROP OWNED"
         }
         Ddl::Owner { object, owner } => owner::set(edit, object, owner).await?,
         Ddl::Comment { on, text } => {

@@ -8,10 +8,10 @@ use catalog::{DescriptorKind, SequenceDescriptor, TableDescriptor};
 use planner::parse::ddl::TEMPORARY_SCHEMA;
 use std::sync::Arc;
 
-/// The id of the schema `to`, if the role may move an object there from the schema `from`.
+/// The id of the schema `to`, if an object can move there from the schema `from`.
 ///
 /// # Errors
-/// 3F000, 42501; 0A000 if either schema is temporary.
+/// 3F000; 0A000 if either schema is temporary.
 pub fn destination(edit: &Editor<'_>, from: u32, to: &str) -> SqlResult<u32> {
     let temporary = || SqlError::unsupported("cannot move objects into or out of temporary schemas");
     if to == TEMPORARY_SCHEMA {
@@ -19,7 +19,6 @@ pub fn destination(edit: &Editor<'_>, from: u32, to: &str) -> SqlResult<u32> {
     }
 
     let (id, _) = edit.schema(to)?;
-    edit.may_create_in(id)?;
     if edit.snapshot().is_temporary(from) || edit.snapshot().is_temporary(id) {
         return Err(temporary());
     }

@@ -8,7 +8,7 @@ use crate::policy::{self, PolicyModules, Purpose, Use};
 use catalog::job::{JobDetails, ReplaceModule};
 use catalog::{
     ColumnDescriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, PolicySetting, ResidencyChange,
-    TableDescriptor, descriptor::privilege, reserved,
+    TableDescriptor, reserved,
 };
 use planner::parse::ddl::{PolicyCode, PolicySource};
 use policies::Policy;
@@ -29,7 +29,6 @@ pub async fn create(
     if_not_exists: bool,
     source: &PolicySource,
 ) -> SqlResult<()> {
-    edit.need(edit.session.database_id, privilege::CREATE)?;
     let database_id = edit.session.database_id;
     if edit.snapshot().policy_module_named(database_id, name).is_some() {
         if if_not_exists {
@@ -55,7 +54,7 @@ pub async fn replace(
     name: &str,
     source: &PolicySource,
 ) -> SqlResult<()> {
-    let (id, old) = owned(edit, name)?.ok_or_else(|| undefined(name))?;
+    let (id, old) = find(edit, name).ok_or_else(|| undefined(name))?;
     version_must_rest(edit, id)?;
     let new = store(edit, modules, old.clone(), source).await?;
     if new.same_policy(&old) {
@@ -115,7 +114,7 @@ pub fn version_must_rest(edit: &Editor<'_>, module: u32) -> SqlResult<()> {
 /// DROP POLICY MODULE.
 pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) -> SqlResult<()> {
     for name in names {
-        let Some((id, _)) = owned(edit, name)? else {
+        let Some((id, _)) = find(edit, name) else {
             if if_exists {
                 edit.notice(format!("policy module \"{name}\" does not exist, skipping"));
                 continue;
@@ -214,13 +213,11 @@ fn code(source: &PolicySource) -> SqlResult<Cow<'_, [u8]>> {
     }
 }
 
-fn owned(edit: &Editor<'_>, name: &str) -> SqlResult<Option<(u32, PolicyModuleDescriptor)>> {
-    let Some((id, module)) = edit.snapshot().policy_module_named(edit.session.database_id, name) else {
-        return Ok(None);
-    };
-    edit.must_own(module.descriptor.owner, "policy module", name)?;
-    Ok(Some((id, module.descriptor.clone())))
+fn find(edit: &Editor<'_>, name: &str) -> Option<(u32, PolicyModuleDescriptor)> {
+    let (id, module) = edit.snapshot().policy_module_named(edit.session.database_id, name)?;
+    Some((id, module.descriptor.clone()))
 }
+
 pub fn undefined(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, format!("policy module \"{name}\" does not exist"))
         .with_hint("SHOW POLICY MODULES lists them; CREATE POLICY MODULE adds one.")

@@ -152,7 +152,6 @@ pub async fn alter(
 ) -> SqlResult<()> {
     let found = edit.snapshot().database(name).map(|(id, d)| (id, d.clone()));
     let (id, old) = found.ok_or_else(|| undefined(name))?;
-    edit.must_own(old.owner, "database", name)?;
     let mut database = (*old).clone();
     let premises = domiciles.premises().await?;
     if database.regions.is_empty() && !matches!(change, RegionChange::SetPrimary(_)) {

@@ -3,12 +3,12 @@
 use super::membership::{self, Change};
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
-use crate::snapshot::Object;
-use catalog::rights::Need;
+use catalog::rights::predefined;
 use catalog::{DescriptorKind, RoleDescriptor, reserved};
 use planner::parse::ddl::RoleOptions;
+use std::collections::BTreeMap;
 
-fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
+fn apply(role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
     if options.replication == Some(true) || options.bypass_rls == Some(true) {
         return Err(SqlError::unsupported("REPLICATION and BYPASSRLS are not supported"));
     }
@@ -16,12 +16,6 @@ fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) ->
         return Err(SqlError::unsupported("VALID UNTIL is not supported"));
     }
     if let Some(v) = options.superuser {
-        if edit.catalog.may(Need::Superuser).is_err() {
-            return Err(SqlError::new(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                "must be superuser to change superuser attribute",
-            ));
-        }
         role.superuser = v;
     }
     if let Some(v) = options.login {
@@ -44,11 +38,48 @@ fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) ->
         Some(Some(password)) if crate::auth::is_verifier(password) => {
             role.scram_verifier.clone_from(password)
         }
+        Some(Some(password)) if is_md5_hash(password) => {
+            return Err(SqlError::unsupported("MD5 password hashes are not supported").with_hint(
+                "Give the password itself or a SCRAM-SHA-256 verifier; psql's \\password sends one.",
+            ));
+        }
         Some(Some(password)) => role.scram_verifier = crate::auth::make_verifier(password),
         Some(None) => role.scram_verifier.clear(),
         None => {}
     }
     Ok(())
+}
+
+fn is_md5_hash(password: &str) -> bool {
+    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    password.strip_prefix("md5").is_some_and(|hash| hash.len() == 32 && hash.bytes().all(is_digit))
+}
+
+fn reserved_name(name: &str) -> SqlError {
+    SqlError::new(SqlState::RESERVED_NAME, format!("role name \"{name}\" is reserved"))
+}
+
+fn check_name(name: &str) -> SqlResult<()> {
+    match name {
+        "public" | "none" | "current_user" | "current_role" | "session_user" => Err(reserved_name(name)),
+        _ if name.starts_with("pg_") => {
+            Err(reserved_name(name).with_detail("Role names starting with \"pg_\" are reserved."))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn must_not_be_predefined(id: u32, name: &str) -> SqlResult<()> {
+    if predefined::contains(id) {
+        return Err(reserved_name(name).with_detail("Cannot alter reserved roles."));
+    }
+    Ok(())
+}
+
+/// What the role is to this session, if anything.
+fn acting_as(edit: &Editor<'_>, name: &str) -> Option<&'static str> {
+    let current = (*edit.catalog.user == *name).then_some("current user");
+    current.or((*edit.catalog.session_user == *name).then_some("session user"))
 }
 
 pub async fn create(
@@ -57,10 +88,7 @@ pub async fn create(
     if_not_exists: bool,
     options: &RoleOptions,
 ) -> SqlResult<()> {
-    edit.catalog.may(Need::CreateRole)?;
-    if name.starts_with("pg_") || matches!(name, "public" | "none") {
-        return Err(SqlError::new(SqlState::RESERVED_NAME, format!("role name \"{name}\" is reserved")));
-    }
+    check_name(name)?;
     if edit.snapshot().role(name).is_some() {
         if if_not_exists {
             edit.notice(format!("role \"{name}\" already exists, skipping"));
@@ -69,7 +97,7 @@ pub async fn create(
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{name}\" already exists")));
     }
     let mut role = RoleDescriptor { name: name.to_owned(), connection_limit: -1, ..Default::default() };
-    apply(edit, &mut role, options)?;
+    apply(&mut role, options)?;
     let id = edit.new_id().await?;
     edit.put(id, DescriptorKind::Role(role)).await?;
 
@@ -81,30 +109,29 @@ pub async fn create(
 
 pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> SqlResult<()> {
     let (id, old) = edit.role(name)?;
-    let only_password = RoleOptions { password: options.password.clone(), ..Default::default() } == *options;
-    if !(only_password && id == edit.session.role_id) {
-        edit.catalog.may(Need::Manage(id))?;
-    }
+    must_not_be_predefined(id, name)?;
+
     let mut role = (*old).clone();
-    apply(edit, &mut role, options)?;
+    apply(&mut role, options)?;
     edit.put(id, DescriptorKind::Role(role)).await
 }
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
     let (id, old) = edit.role(name)?;
-    edit.catalog.may(Need::Manage(id))?;
+    must_not_be_predefined(id, name)?;
+    check_name(to)?;
     if edit.snapshot().role(to).is_some() {
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{to}\" already exists")));
     }
-    if id == edit.session.role_id {
-        return Err(SqlError::unsupported("session user cannot be renamed"));
+    if let Some(who) = acting_as(edit, &old.name) {
+        return Err(SqlError::unsupported(format!("{who} cannot be renamed")));
     }
     edit.put(id, DescriptorKind::Role(RoleDescriptor { name: to.to_owned(), ..(*old).clone() })).await
 }
 
 pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) -> SqlResult<()> {
     for name in names {
-        let (id, _) = match edit.role(name) {
+        let (id, role) = match edit.role(name) {
             Ok(found) => found,
             Err(_) if if_exists => {
                 edit.notice(format!("role \"{name}\" does not exist, skipping"));
@@ -112,41 +139,16 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) 
             }
             Err(e) => return Err(e),
         };
-        edit.catalog.may(Need::Manage(id))?;
-        if id == edit.session.role_id {
-            return Err(SqlError::new(SqlState::OBJECT_IN_USE, "current user cannot be dropped"));
+        if let Some(who) = acting_as(edit, &role.name) {
+            return Err(SqlError::new(SqlState::OBJECT_IN_USE, format!("{who} cannot be dropped")));
         }
-        if id == reserved::ROOT_ROLE_ID {
+        if id == reserved::ROOT_ROLE_ID || predefined::contains(id) {
             return Err(SqlError::new(
                 SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
                 format!("cannot drop role {name} because it is required by the database system"),
             ));
         }
-        let owns: Vec<String> = edit
-            .snapshot()
-            .entries()
-            .filter_map(|e| {
-                let (kind, owner, grants, name) = match &e.object {
-                    Object::Database(d) => ("database", d.owner, &d.grants, &d.name),
-                    Object::Schema(d) => ("schema", d.owner, &d.grants, &d.name),
-                    Object::Table(d) => ("table", d.owner, &d.grants, &d.name),
-                    Object::Sequence(d) => ("sequence", d.owner, &d.grants, &d.name),
-                    Object::Enum(d) => return (d.owner == id).then(|| format!("owner of type {}", d.name)),
-                    Object::PolicyModule(m) => {
-                        let d = &m.descriptor;
-                        return (d.owner == id).then(|| format!("owner of policy module {}", d.name));
-                    }
-                    Object::Role(_) => return None,
-                };
-                match () {
-                    () if owner == id => Some(format!("owner of {kind} {name}")),
-                    () if grants.iter().any(|g| g.grantee == id) => {
-                        Some(format!("privileges for {kind} {name}"))
-                    }
-                    () => None,
-                }
-            })
-            .collect();
+        let owns = dependents(edit, id);
         if !owns.is_empty() {
             return Err(SqlError::new(
                 SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
@@ -168,4 +170,31 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) 
         edit.remove(id).await?;
     }
     Ok(())
+}
+
+/// What keeps a role from being dropped. The objects of other databases are counted and not named.
+fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
+    let snapshot = edit.snapshot();
+    let mut lines = Vec::new();
+    let mut elsewhere: BTreeMap<u32, usize> = BTreeMap::new();
+    for entry in snapshot.entries() {
+        let Some(object) = snapshot.guarded(entry.id).filter(|o| o.owner == role || o.has_grantee(role))
+        else {
+            continue;
+        };
+        match entry.database_id() {
+            Some(id)
+                if super::owner::parts_of_database(snapshot, id).contains(&entry.id)
+                    && object.owner == role => {}
+            Some(id) if id != edit.session.database_id => *elsewhere.entry(id).or_default() += 1,
+            _ if object.owner == role => lines.push(format!("owner of {} {}", object.kind, object.name)),
+            _ => lines.push(format!("privileges for {} {}", object.kind, object.name)),
+        }
+    }
+
+    for (id, count) in elsewhere {
+        let database = snapshot.database_by_id(id).map_or("", |database| &database.name);
+        lines.push(format!("{count} object{} in database {database}", if count == 1 { "" } else { "s" }));
+    }
+    lines
 }

@@ -6,7 +6,7 @@ use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::Object;
 use catalog::rights::Dependents;
-use catalog::{DescriptorKind, SchemaDescriptor, descriptor::privilege};
+use catalog::{DescriptorKind, SchemaDescriptor, reserved};
 
 pub async fn create(
     edit: &mut Editor<'_>,
@@ -14,7 +14,6 @@ pub async fn create(
     if_not_exists: bool,
     owner: Option<&str>,
 ) -> SqlResult<()> {
-    edit.need(edit.session.database_id, privilege::CREATE)?;
     check_name(name)?;
     if planner::CatalogView::schema_exists(&edit.catalog, name) {
         if if_not_exists {
@@ -48,7 +47,7 @@ pub async fn drop_all(
     cascade: bool,
 ) -> SqlResult<()> {
     for name in names {
-        let (id, schema) = match edit.schema(name) {
+        let (id, _) = match edit.schema(name) {
             Ok(found) => found,
             Err(_) if if_exists => {
                 edit.notice(format!("schema \"{name}\" does not exist, skipping"));
@@ -56,7 +55,6 @@ pub async fn drop_all(
             }
             Err(e) => return Err(e),
         };
-        edit.must_own(schema.owner, "schema", name)?;
         let inside: Vec<(u32, String)> = edit
             .snapshot()
             .entries()
@@ -102,8 +100,6 @@ pub async fn drop_all(
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
     let (id, schema) = edit.schema(name)?;
-    edit.must_own(schema.owner, "schema", name)?;
-    edit.need(edit.session.database_id, privilege::CREATE)?;
     check_name(to)?;
     if edit.snapshot().is_temporary(id) {
         return Err(SqlError::unsupported("cannot rename a temporary schema"));
@@ -128,13 +124,6 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     if edit.snapshot().schema(database_id, &name).is_some() {
         return Ok(());
     }
-    let database = edit.database()?;
-    if edit.need(database_id, privilege::TEMPORARY).is_err() {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("permission denied to create temporary tables in database \"{}\"", database.name),
-        ));
-    }
     for stale in stale_schemas(edit, &name) {
         drop_with_contents(edit, stale).await?;
     }
@@ -142,7 +131,8 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     let schema = SchemaDescriptor {
         name: name.to_string(),
         database_id,
-        owner: edit.session.role_id,
+        // It serves whichever role the session takes on, and keeps none of them from being dropped.
+        owner: reserved::ROOT_ROLE_ID,
         grants: Vec::new(),
     };
     edit.put(id, DescriptorKind::Schema(schema)).await

@@ -23,7 +23,6 @@ pub fn descriptor(
     ty: TypeId,
     options: &SequenceOptions,
 ) -> SqlResult<SequenceDescriptor> {
-    edit.may_create_in(schema_id)?;
     let ty = options.ty.unwrap_or(ty);
     let bounds = match ty {
         TypeId::INT2 => (i64::from(i16::MIN), i64::from(i16::MAX)),
@@ -149,7 +148,7 @@ pub async fn create(
     if_not_exists: bool,
     options: &SequenceOptions,
 ) -> SqlResult<()> {
-    let (schema_id, _) = edit.creation_schema(name)?;
+    let (schema_id, _) = edit.catalog.creation_schema(name)?;
     if edit.name_taken(schema_id, &name.name) {
         if if_not_exists {
             edit.notice(format!("relation \"{}\" already exists, skipping", name.name));
@@ -188,6 +187,11 @@ async fn set_owned_by(
             let text = "sequence must have same owner as table it is linked to";
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
         }
+        if table.schema_id != s.schema_id {
+            let text = "sequence must be in same schema as table it is linked to";
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+        }
+
         let mut table: TableDescriptor = (*table).clone();
         let found =
             table.columns.iter_mut().find(|c| c.is_public() && c.name == *column).ok_or_else(|| {
@@ -219,7 +223,7 @@ pub async fn alter(
         }
         return Err(crate::catalog_store::editor::undefined_table(name));
     };
-    edit.must_own(old.owner, "sequence", &old.name)?;
+    edit.covered(id)?;
     set_options(edit, id, (*old).clone(), options).await
 }
 
@@ -272,7 +276,7 @@ pub async fn drop_all(
                 format!("sequence \"{}\" does not exist", name.name),
             ));
         };
-        edit.must_own(s.owner, "sequence", &s.name)?;
+        edit.covered(id)?;
         detach(edit, id, &s.name, dependents).await?;
         super::table::forget(edit, id).await?;
     }
@@ -280,7 +284,7 @@ pub async fn drop_all(
 }
 
 /// Frees all columns of a sequence that is about to be dropped. CASCADE drops the defaults that name it.
-async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
+pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
     let catalog = edit.catalog.clone();
     let in_default = |c: &ColumnDescriptor| defaults::sequences(&catalog, c).contains(&id);
     let is_tied = |c: &ColumnDescriptor| c.owned_sequence == id || in_default(c);
@@ -328,8 +332,7 @@ pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, t
         }
         return Err(crate::catalog_store::editor::undefined_table(name));
     };
-    edit.must_own(s.owner, "sequence", &s.name)?;
-    edit.may_create_in(s.schema_id)?;
+    edit.covered(id)?;
     if edit.name_taken(s.schema_id, to) {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{to}\" already exists")));
     }

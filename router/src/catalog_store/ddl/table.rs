@@ -21,7 +21,7 @@ pub const COLUMNS_MAX: usize = 1_600;
 pub const ROW_ID: &str = "rowid";
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()> {
-    let (schema_id, _) = edit.creation_schema(&create.name).map_err(|e| e.with_position(create.name.at))?;
+    let (schema_id, _) = edit.catalog.creation_schema(&create.name)?;
     let name = &create.name.name;
     if edit.name_taken(schema_id, name) {
         if create.if_not_exists {
@@ -231,7 +231,7 @@ pub async fn drop_all(
 ) -> SqlResult<()> {
     let mut ids = Vec::new();
     for name in names {
-        let Some((id, table)) = edit.find_table(name)? else {
+        let Some((id, _)) = edit.find_table(name)? else {
             if if_exists {
                 edit.notice(format!("table \"{}\" does not exist, skipping", name.name));
                 continue;
@@ -241,7 +241,6 @@ pub async fn drop_all(
             error.0.position = None;
             return Err(error);
         };
-        edit.must_own(table.owner, "table", &table.name)?;
         if !ids.contains(&id) {
             ids.push(id);
         }

@@ -8,10 +8,10 @@ use crate::compiled::rewrite::draft::Pages;
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
-use catalog::descriptor::{ElementState, privilege};
+use catalog::descriptor::ElementState;
 use catalog::reserved;
 use catalog::rewrite::RewriteStage;
-use catalog::rights::{self, Dependents, Need};
+use catalog::rights::Dependents;
 use datum::Datum;
 use kv::DomicileId;
 use planner::parse::ddl::{Ddl, ObjectName};
@@ -46,9 +46,10 @@ pub async fn run(
 ) -> SqlResult<Option<&'static str>> {
     match statement {
         Ddl::Truncate { names, restart_identity, cascade } => {
+            let allowed = session.catalog.allow_change(statement)?;
             let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
             for table in with_children(session, named, Dependents::of(*cascade), notices)? {
-                session.catalog.need(table.id, privilege::TRUNCATE)?;
+                allowed.covers(&session.catalog.snapshot, table.id)?;
                 truncate(txn, &table).await?;
                 if *restart_identity {
                     restart(txn, session, &table).await?;
@@ -161,7 +162,6 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
 async fn restart(txn: &Transaction, session: &DdlSession, table: &TableRef) -> SqlResult<()> {
     for id in table.descriptor.columns.iter().map(|c| c.owned_sequence).filter(|id| *id != 0) {
         if let Some((_, sequence)) = session.catalog.snapshot.sequence(id) {
-            session.catalog.may(Need::Own(rights::Object::sequence(sequence)))?;
             let before = sequence.start.wrapping_sub(sequence.increment).to_be_bytes().to_vec();
             txn.put(reserved::sequence_key(DomicileId(sequence.domicile_id), id), before).await?;
         }

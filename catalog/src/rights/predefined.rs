@@ -1,0 +1,53 @@
+//! The roles that every cluster has, with PostgreSQL's OIDs. They are not stored, so clusters of earlier releases have them too.
+
+use super::Object;
+use crate::descriptor::privilege::{DELETE, INSERT, SELECT, UPDATE, USAGE};
+use crate::descriptor::{Descriptor, DescriptorKind, RoleDescriptor};
+
+pub const MONITOR: u32 = 3373;
+pub const READ_ALL_SETTINGS: u32 = 3374;
+pub const READ_ALL_STATS: u32 = 3375;
+pub const SIGNAL_BACKEND: u32 = 4200;
+pub const READ_ALL_DATA: u32 = 6181;
+pub const WRITE_ALL_DATA: u32 = 6182;
+
+/// The id and name of each, and the roles that it is a member of.
+const ROLES: [(u32, &str, &[u32]); 6] = [
+    (MONITOR, "pg_monitor", &[READ_ALL_SETTINGS, READ_ALL_STATS]),
+    (READ_ALL_SETTINGS, "pg_read_all_settings", &[]),
+    (READ_ALL_STATS, "pg_read_all_stats", &[]),
+    (SIGNAL_BACKEND, "pg_signal_backend", &[]),
+    (READ_ALL_DATA, "pg_read_all_data", &[]),
+    (WRITE_ALL_DATA, "pg_write_all_data", &[]),
+];
+
+pub fn contains(role: u32) -> bool {
+    ROLES.iter().any(|(id, ..)| *id == role)
+}
+
+pub fn descriptors() -> impl Iterator<Item = Descriptor> {
+    ROLES.into_iter().map(|(id, name, member_of)| {
+        let (name, member_of) = (name.to_owned(), member_of.to_vec());
+        let role = RoleDescriptor { name, member_of, connection_limit: -1, ..Default::default() };
+        Descriptor::new(id, DescriptorKind::Role(role))
+    })
+}
+
+/// Whether a descriptor refers to one of these roles.
+pub fn are_named_in(kind: &DescriptorKind) -> bool {
+    match kind {
+        DescriptorKind::Role(role) => role.member_of.iter().copied().any(contains),
+        other => Object::of(other)
+            .is_some_and(|o| contains(o.owner) || o.grants.iter().any(|grant| contains(grant.grantee))),
+    }
+}
+
+/// The privileges that a role has on an object without any grant.
+pub(super) fn privileges(role: u32, object: Object<'_>) -> u32 {
+    match (role, object.kind) {
+        (READ_ALL_DATA | WRITE_ALL_DATA, "schema") => USAGE,
+        (READ_ALL_DATA, _) => SELECT & object.privileges,
+        (WRITE_ALL_DATA, _) => (INSERT | UPDATE | DELETE) & object.privileges,
+        _ => 0,
+    }
+}

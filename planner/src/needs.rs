@@ -1,0 +1,320 @@
+//! What each statement requires of the role that runs it.
+//!
+//! No `match` here has a `_` arm, so a new statement does not compile until somebody has said who may run it. The router looks
+//! the names up and asks `catalog::rights::may`. Every look-up in a schema also needs USAGE on it.
+
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use crate::parse::ddl::{
+    AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
+    SequenceOptions, Session, TableConstraint,
+};
+use crate::plan::{Access, Plan, PlanKind};
+use Requirement::*;
+use Target::*;
+use catalog::rights::Dependents;
+
+/// An object as a statement names it.
+#[derive(Clone, Copy, Debug)]
+pub enum Target<'a> {
+    /// A table or a sequence, or else an index.
+    Relation(&'a ObjectName),
+    Index(&'a ObjectName),
+    Type(&'a ObjectName),
+    Schema(&'a str),
+    Database(&'a str),
+    PolicyModule(&'a str),
+}
+
+/// One thing that a statement requires. A bare string is the name of a role unless the variant says otherwise.
+#[derive(Clone, Copy, Debug)]
+pub enum Requirement<'a> {
+    /// The privileges that the binder has noted for a table or a sequence.
+    Privileges(&'a Access),
+    /// SELECT.
+    Read(&'a ObjectName),
+    /// TRUNCATE, under CASCADE also on the tables that refer to it.
+    Truncate(&'a ObjectName, Dependents),
+    /// To own the sequences of the same tables.
+    RestartIdentity(&'a ObjectName, Dependents),
+    /// REFERENCES, unless `parent` means the table that the statement creates.
+    Refer {
+        parent: &'a ObjectName,
+        created: Option<&'a ObjectName>,
+    },
+    /// Any privilege. The role's grant options decide how much it gives or takes.
+    GrantOn(&'a GrantObject),
+
+    Own(Target<'a>),
+    /// To own the object or its schema.
+    Remove(Target<'a>),
+    /// To be a member of the role, which could have created the object itself.
+    GiveTo(Target<'a>, &'a str),
+    /// To have the privileges of the role whose objects go to `heir`, and of the heir. Without one they are dropped.
+    DisposeOf {
+        role: &'a str,
+        heir: Option<&'a str>,
+    },
+
+    /// CREATE on the schema that the new name goes to; for the temporary one, TEMPORARY on the database.
+    Create(&'a ObjectName),
+    /// The same for the object's schema.
+    CreateBeside(Target<'a>),
+    /// The same for the schema of this name.
+    CreateIn(&'a str),
+    /// CREATE on the session's database.
+    CreateInDatabase,
+    /// CREATEDB, unless a database has this name already.
+    CreateDatabase {
+        unless_exists: Option<&'a str>,
+    },
+    /// CREATEDB.
+    RenameDatabase,
+    /// Nothing, as long as the statement changes only temporary objects.
+    Temporary,
+
+    CreateRole,
+    Become(&'a str),
+    ManageRole(&'a str),
+    /// To be the role, or to manage it.
+    ManageOwnRole(&'a str),
+    GrantRole(&'a str),
+    /// To be a superuser; the text completes "must be superuser to".
+    Superuser(&'static str),
+    /// To set the parameter of this name.
+    SetParameter(&'a str),
+}
+
+/// What a plan requires before it runs.
+pub fn of_plan(plan: &Plan) -> Vec<Requirement<'_>> {
+    match &plan.kind {
+        PlanKind::Query(_)
+        | PlanKind::Insert(_)
+        | PlanKind::Update(_)
+        | PlanKind::Delete(_)
+        | PlanKind::CopyFrom(_)
+        | PlanKind::CopyTo(_)
+        | PlanKind::Explain(_) => plan.access.iter().map(Privileges).collect(),
+        PlanKind::Session(command) => of_command(command),
+        // The router asks `of_change` once it has locked the catalog.
+        PlanKind::Ddl(_) | PlanKind::Empty => vec![],
+    }
+}
+
+fn of_command(command: &Session) -> Vec<Requirement<'_>> {
+    match command {
+        Session::LockTable { tables, .. } => tables.iter().map(Read).collect(),
+        Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
+        Session::Load => vec![Superuser("load a library")],
+        // The inner statement has a plan and a proof of its own.
+        Session::Prepare { .. }
+        | Session::Execute { .. }
+        | Session::DeclareCursor { .. }
+        | Session::Fetch { .. } => vec![],
+        // Only the stored job knows its owner, so the router asks when it has read the job.
+        Session::ShowJobs
+        | Session::PauseJob { .. }
+        | Session::ResumeJob { .. }
+        | Session::CancelJob { .. } => vec![],
+        Session::Begin(_)
+        | Session::Commit { .. }
+        | Session::Rollback { .. }
+        | Session::Savepoint { .. }
+        | Session::ReleaseSavepoint { .. }
+        | Session::RollbackToSavepoint { .. }
+        | Session::PrepareTransaction
+        | Session::SetConstraints { .. }
+        | Session::SetTransaction(_)
+        | Session::SetSessionCharacteristics(_)
+        | Session::Reset { name: None }
+        | Session::Show { .. }
+        | Session::ShowCreateTable { .. }
+        | Session::Deallocate { .. }
+        | Session::Discard(_)
+        | Session::CloseCursor { .. }
+        | Session::Listen { .. }
+        | Session::Unlisten { .. }
+        | Session::Notify { .. }
+        | Session::Checkpoint => vec![],
+    }
+}
+
+/// What a schema change requires, in the order in which PostgreSQL asks.
+pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
+    match ddl {
+        Ddl::CreateDatabase { name, if_not_exists, owner, .. } => {
+            let unless_exists = if_not_exists.then_some(name.as_str());
+            and(CreateDatabase { unless_exists }, owner.as_deref().map(Become))
+        }
+        Ddl::AlterRegions { database: name, .. }
+        | Ddl::LimitConnections { database: name, .. }
+        | Ddl::RecordScript { database: name, .. }
+        | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],
+        Ddl::RenameDatabase { name, .. } => vec![Own(Database(name)), RenameDatabase],
+
+        Ddl::CreateSchema { owner, .. } => and(CreateInDatabase, owner.as_deref().map(Become)),
+        Ddl::DropSchema { names, .. } => names.iter().map(|name| Own(Schema(name))).collect(),
+        Ddl::RenameSchema { name, .. } => vec![Own(Schema(name)), CreateInDatabase],
+        Ddl::DropTemporary => vec![Temporary],
+
+        Ddl::CreateTable(table) => {
+            let parents = table.constraints.iter().filter_map(parent);
+            and(Create(&table.name), parents.map(|parent| Refer { parent, created: Some(&table.name) }))
+        }
+        // The query has a plan and a proof of its own.
+        Ddl::CreateTableAs(table) => vec![Create(&table.name)],
+        Ddl::AlterTable { name, actions, .. } => {
+            and(Own(Relation(name)), actions.iter().flat_map(|action| of_action(Relation(name), action)))
+        }
+        Ddl::DropTable { names, .. } | Ddl::DropSequence { names, .. } => {
+            names.iter().map(|name| Remove(Relation(name))).collect()
+        }
+        Ddl::Truncate { names, restart_identity, cascade } => {
+            let children = Dependents::of(*cascade);
+            let restarted = names.iter().filter(|_| *restart_identity).map(|n| RestartIdentity(n, children));
+            names.iter().map(|name| Truncate(name, children)).chain(restarted).collect()
+        }
+
+        Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
+        Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
+        Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
+            vec![Own(Relation(name)), CreateBeside(Relation(name))]
+        }
+        Ddl::CreateSequence { name, options, .. } => and(Create(name), of_sequence(options)),
+        Ddl::AlterSequence { name, options, .. } => and(Own(Relation(name)), of_sequence(options)),
+
+        Ddl::CreateEnum { name, .. } => vec![Create(name)],
+        Ddl::AlterType { name, action } => and(Own(Type(name)), of_type_action(action)),
+        Ddl::DropType { names, .. } => names.iter().map(|name| Remove(Type(name))).collect(),
+
+        Ddl::CreatePolicyModule { .. } => vec![CreateInDatabase],
+        Ddl::ReplacePolicyModule { name, .. } => vec![Own(PolicyModule(name))],
+        Ddl::DropPolicyModules { names, .. } => names.iter().map(|name| Own(PolicyModule(name))).collect(),
+
+        Ddl::CreateRole { options, .. } => of_new_role(options),
+        Ddl::AlterRole { name, options } => of_altered_role(name, options),
+        Ddl::AlterRoleSet { name: Some(name), variable, .. } => {
+            vec![ManageOwnRole(name), SetParameter(variable)]
+        }
+        Ddl::AlterRoleSet { name: None, .. } => vec![Superuser("alter settings globally")],
+        Ddl::RenameRole { name, .. } => vec![ManageRole(name)],
+        Ddl::DropRole { names, .. } => names.iter().map(|name| ManageRole(name)).collect(),
+        Ddl::GrantRole { roles, .. } | Ddl::RevokeRole { roles, .. } => {
+            roles.iter().map(|role| GrantRole(role)).collect()
+        }
+
+        Ddl::Grant { on, .. } | Ddl::Revoke { on, .. } => vec![GrantOn(on)],
+        Ddl::Owner { object, owner } => vec![Own(owned(object)), GiveTo(owned(object), owner)],
+        Ddl::ReassignOwned { roles, to } => {
+            roles.iter().map(|role| DisposeOf { role, heir: Some(to) }).collect()
+        }
+        Ddl::DropOwned { roles, .. } => roles.iter().map(|role| DisposeOf { role, heir: None }).collect(),
+        Ddl::Comment { on, .. } => commented(on).map(Own).into_iter().collect(),
+
+        // These have no effect, or are refused for everybody.
+        Ddl::Vacuum { .. }
+        | Ddl::Analyze { .. }
+        | Ddl::CreateExtension { .. }
+        | Ddl::DropExtension { .. }
+        | Ddl::Reindex
+        | Ddl::Cluster => vec![],
+    }
+}
+
+fn and<'a>(first: Requirement<'a>, rest: impl IntoIterator<Item = Requirement<'a>>) -> Vec<Requirement<'a>> {
+    std::iter::once(first).chain(rest).collect()
+}
+
+/// What an action requires besides owning the table.
+fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'a>> {
+    match action {
+        AlterTable::AddColumn { column, constraints, .. } => {
+            let sequence = (column.serial || column.identity.is_some()).then_some(CreateBeside(table));
+            constraints.iter().filter_map(|c| of_constraint(table, c)).chain(sequence).collect()
+        }
+        AlterTable::AddConstraint(constraint) => of_constraint(table, constraint).into_iter().collect(),
+        AlterTable::AddIdentity { .. } | AlterTable::RenameTable { .. } => vec![CreateBeside(table)],
+        AlterTable::AlterIdentity { options, .. } => of_sequence(options).into_iter().collect(),
+        AlterTable::SetSchema { to } => vec![CreateIn(to)],
+        AlterTable::Owner { to } => vec![GiveTo(table, to)],
+        AlterTable::DropColumn { .. }
+        | AlterTable::AlterColumnType { .. }
+        | AlterTable::SetDefault { .. }
+        | AlterTable::DropDefault { .. }
+        | AlterTable::SetNotNull { .. }
+        | AlterTable::DropNotNull { .. }
+        | AlterTable::DropIdentity { .. }
+        | AlterTable::DropExpression { .. }
+        | AlterTable::DropConstraint { .. }
+        | AlterTable::AlterConstraint { .. }
+        | AlterTable::ValidateConstraint { .. }
+        | AlterTable::RenameColumn { .. }
+        | AlterTable::RenameConstraint { .. }
+        | AlterTable::SetLocality(_)
+        | AlterTable::SetResidency { .. }
+        | AlterTable::DropResidency(_)
+        | AlterTable::NoEffect { .. } => vec![],
+    }
+}
+
+fn of_constraint<'a>(table: Target<'a>, constraint: &'a TableConstraint) -> Option<Requirement<'a>> {
+    match constraint {
+        TableConstraint::PrimaryKey { .. } | TableConstraint::Unique { .. } => Some(CreateBeside(table)),
+        TableConstraint::ForeignKey(key) => Some(Refer { parent: &key.parent, created: None }),
+        TableConstraint::UsingIndex { .. } | TableConstraint::Check { .. } => None,
+    }
+}
+
+fn parent(constraint: &TableConstraint) -> Option<&ObjectName> {
+    if let TableConstraint::ForeignKey(key) = constraint { Some(&key.parent) } else { None }
+}
+
+fn of_sequence(options: &SequenceOptions) -> Option<Requirement<'_>> {
+    options.owned_by.as_ref()?.as_ref().map(|(table, _)| Own(Relation(table)))
+}
+
+fn of_type_action(action: &AlterType) -> Option<Requirement<'_>> {
+    match action {
+        AlterType::SetSchema { to } => Some(CreateIn(to)),
+        AlterType::AddValue { .. } | AlterType::RenameValue { .. } | AlterType::Rename { .. } => None,
+    }
+}
+
+fn of_new_role(options: &RoleOptions) -> Vec<Requirement<'_>> {
+    let superuser = (options.superuser == Some(true)).then_some(Superuser("create superusers"));
+    let joined = options.in_roles.iter().map(|role| GrantRole(role));
+    superuser.into_iter().chain([CreateRole]).chain(joined).collect()
+}
+
+fn of_altered_role<'a>(name: &'a str, options: &RoleOptions) -> Vec<Requirement<'a>> {
+    let only_password = RoleOptions { password: options.password.clone(), ..Default::default() };
+    if *options == only_password {
+        return vec![ManageOwnRole(name)];
+    }
+
+    let superuser =
+        options.superuser.map(|_| Superuser("alter superuser roles or change superuser attribute"));
+    superuser.into_iter().chain([ManageRole(name)]).collect()
+}
+
+fn owned(object: &OwnedObject) -> Target<'_> {
+    match object {
+        OwnedObject::Sequence(name) => Relation(name),
+        OwnedObject::Type(name) => Type(name),
+        OwnedObject::Schema(name) => Schema(name),
+        OwnedObject::Database(name) => Database(name),
+    }
+}
+
+fn commented(object: &CommentObject) -> Option<Target<'_>> {
+    match object {
+        CommentObject::Table(name)
+        | CommentObject::Column(name, _)
+        | CommentObject::Constraint(name, _)
+        | CommentObject::Sequence(name) => Some(Relation(name)),
+        CommentObject::Index(name) => Some(Index(name)),
+        CommentObject::Schema(name) => Some(Schema(name)),
+        CommentObject::Database(name) => Some(Database(name)),
+        CommentObject::Other(_) => None,
+    }
+}

@@ -1,0 +1,138 @@
+//! Statements in the router's log.
+//!
+//! The target `audit` gets every statement that changes roles, grants or owners or that drops something, without its literals. The
+//! target `statement` gets what `log_statement` asks for. Neither gets passwords, or the values of parameters.
+
+use super::Session;
+use crate::error::SqlError;
+use planner::parse::Statement;
+use planner::parse::ast::StatementKind;
+use planner::parse::ddl::{AlterTable, Ddl, Session as Command};
+use planner::parse::redact::without_literals;
+
+/// The part of a statement that a line holds.
+const TEXT_BYTES_MAX: usize = 16 << 10;
+
+/// The values of `log_statement`; each includes those before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LogLevel {
+    #[default]
+    None,
+    Ddl,
+    Mod,
+    All,
+}
+
+impl LogLevel {
+    pub fn named(name: &str) -> LogLevel {
+        match name {
+            "ddl" => LogLevel::Ddl,
+            "mod" => LogLevel::Mod,
+            "all" => LogLevel::All,
+            _ => LogLevel::None,
+        }
+    }
+
+    /// The lowest level that logs a statement.
+    fn of(statement: &Statement) -> LogLevel {
+        match &statement.kind {
+            StatementKind::Ddl(ddl) => match **ddl {
+                Ddl::Truncate { .. } => LogLevel::Mod,
+                Ddl::Vacuum { .. } | Ddl::Analyze { .. } => LogLevel::All,
+                _ => LogLevel::Ddl,
+            },
+            StatementKind::Insert(_) | StatementKind::Update(_) | StatementKind::Delete(_) => LogLevel::Mod,
+            StatementKind::Copy(copy) if copy.from => LogLevel::Mod,
+            StatementKind::Explain { analyze: true, statement, .. } => LogLevel::of(statement),
+            _ => LogLevel::All,
+        }
+    }
+}
+
+impl Session {
+    /// Logs a statement that is about to run, if `log_statement` says so.
+    pub(super) fn log_statement(&self, statement: &Statement) {
+        let level = self.shared.settings.lock().derived().log_statement;
+        if level == LogLevel::None {
+            return;
+        }
+        let executed = self.executed_by(statement);
+        let statement = executed.as_deref().unwrap_or(statement);
+        if level < LogLevel::of(statement) {
+            return;
+        }
+
+        let has_password = statement.text.to_ascii_lowercase().contains("password");
+        let redacted = has_password.then(|| without_literals(&statement.text));
+        let (catalog, sql) = (self.shared.catalog(), cut(redacted.as_deref().unwrap_or(&statement.text)));
+        let (_, user) = super::identity::log_in_user(&self.shared.settings.lock(), &catalog.snapshot);
+        tracing::info!(target: "statement", pid = self.shared.pid, user = &*user, database = &*catalog.database, sql);
+    }
+
+    /// Logs a statement that has ended, if it is one for the audit.
+    pub(super) fn audit(&self, statement: &Statement, error: Option<&SqlError>) {
+        let executed = self.executed_by(statement);
+        let statement = executed.as_deref().unwrap_or(statement);
+        if !matches!(&statement.kind, StatementKind::Ddl(ddl) if is_audited(ddl)) {
+            return;
+        }
+
+        let outcome = match error {
+            Some(error) => error.code().0,
+            None if self.in_block() => "in transaction",
+            None => "committed",
+        };
+        let catalog = self.shared.catalog();
+        let (_, user) = super::identity::log_in_user(&self.shared.settings.lock(), &catalog.snapshot);
+        tracing::info!(
+            target: "audit",
+            pid = self.shared.pid,
+            user = &*user,
+            role = &*catalog.user,
+            database = &*catalog.database,
+            outcome,
+            sql = cut(&without_literals(&statement.text)),
+        );
+    }
+
+    /// The prepared statement that EXECUTE names.
+    fn executed_by(&self, statement: &Statement) -> Option<std::sync::Arc<Statement>> {
+        let StatementKind::Session(command) = &statement.kind else { return None };
+        let Command::Execute { name, .. } = command.as_ref() else { return None };
+        self.find_prepared(name).ok().map(|prepared| prepared.statement.clone())
+    }
+}
+
+fn cut(text: &str) -> &str {
+    &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
+}
+
+fn is_audited(ddl: &Ddl) -> bool {
+    match ddl {
+        Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
+            use AlterTable::{DropColumn, DropConstraint, DropResidency, Owner};
+            matches!(action, Owner { .. } | DropColumn { .. } | DropConstraint { .. } | DropResidency(_))
+        }),
+        Ddl::CreateRole { .. }
+        | Ddl::AlterRole { .. }
+        | Ddl::AlterRoleSet { .. }
+        | Ddl::RenameRole { .. }
+        | Ddl::DropRole { .. }
+        | Ddl::GrantRole { .. }
+        | Ddl::RevokeRole { .. }
+        | Ddl::Grant { .. }
+        | Ddl::Revoke { .. }
+        | Ddl::Owner { .. }
+        | Ddl::ReassignOwned { .. }
+        | Ddl::DropOwned { .. }
+        | Ddl::DropDatabase { .. }
+        | Ddl::DropSchema { .. }
+        | Ddl::DropTable { .. }
+        | Ddl::DropIndex { .. }
+        | Ddl::DropSequence { .. }
+        | Ddl::DropType { .. }
+        | Ddl::DropPolicyModules { .. }
+        | Ddl::Truncate { .. } => true,
+        _ => false,
+    }
+}

@@ -1,0 +1,20 @@
+-- A role without SELECT learns no stored value from an error.
+create role clerk;
+create table staff (id int primary key check (id < 100), salary int default 7, note text not null);
+insert into staff values (1, 90000, ''), (2, 80000, '');
+grant insert, update on staff to clerk;
+set role clerk;
+update staff set note = null;
+update staff set note = 'n', id = 1000;
+update staff set id = 1;
+insert into staff values (3);
+insert into staff (note, id) values (null, 3);
+insert into staff values (1, 0, '');
+reset role;
+begin; set local role clerk; update staff set note = null; rollback;
+grant select on staff to clerk;
+set role clerk;
+update staff set note = null where id = 1;
+insert into staff values (1, 0, '');
+reset role;
+drop table staff; drop role clerk;
