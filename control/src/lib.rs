@@ -1,1 +1,33 @@
 //! The control plane: which cells belong to the cluster, and where its ranges lie.
+//!
+//! ```text
+//! registry      the rows of the cluster, its cells and its domiciles, in the system domicile
+//! identity      what a store remembers of itself and its cluster
+//! network       calls to other cells
+//! domiciles     makes a domicile with its first range
+//! view          the registry at one moment, and what follows from it
+//! leases        sends leases back to their home region
+//! driver        carries out the advice of `cell::placement`
+//! lineage       refuses old copies of a store
+//! decommission  empties a cell for good
+//! seam          what the binary supplies: the catalog, upgrades, the cells' policies
+//! node          a cell's process: founding, joining, heartbeats, admin calls
+//! ```
+//! The simulator runs all of it. Time is `tokio::time` and `txn::Clock`, randomness is `txn::Entropy`, the disk is `cell::seam`, and
+//! the network is [`network::Network`]. SQL, certificates and metrics are deliberately absent.
+
+pub mod error;
+pub mod registry;
+pub mod identity;
+pub mod network;
+pub mod domiciles;
+pub mod view;
+mod leases;
+pub mod driver;
+mod lineage;
+mod decommission;
+pub mod seam;
+pub mod node;
+
+pub use error::{ControlError, ControlErrorKind, ControlResult};
+pub use node::{Node, NodeOptions, NodeParts};

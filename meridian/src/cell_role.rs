@@ -1,34 +1,33 @@
 //! `meridian cell`: a storage process; with --listen-sql it carries a router too.
 
-use crate::admin::{Node, NodeOptions};
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
-use crate::store::Stores;
 use crate::traffic::{Counted, Meter};
-use crate::{cell_tasks, driver, metrics, registry, remote, sql, wan};
+use crate::wiring::{CellSettings, SqlCatalog};
+use crate::{cell_tasks, metrics, remote, sql, store, wan};
 use anyhow::Context;
 use cell::{
     log::LogOptions,
+    node::Blocking,
     server::{CellServer, accept},
     store::StoreOptions,
 };
 use clap::Args;
-use kv::{CellDescriptor, StoreId};
+use control::{Node, NodeOptions, NodeParts, driver, identity::Stores, view::View};
+use kv::{Bytes, StoreId};
 use prometheus::Registry;
-use proto::{TlsFiles, Traffic};
+use proto::{Dialer, Peers, TlsFiles, Traffic};
 use router::{Router, RouterOptions};
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+use txn::{Clock, SystemClock, SystemEntropy};
 
-/// Between two questions whether there is a cluster to join, and two calls to others until one answers.
+/// Between two looks whether the cluster is complete.
 const ASK_AGAIN: Duration = Duration::from_millis(500);
-/// Between two lines that say what the cell waits for.
-const SAY_AGAIN: Duration = Duration::from_secs(30);
 
 /// `meridian cell`: runs one, unless a subcommand says otherwise.
 #[derive(Args)]
@@ -145,7 +144,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     router::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
     let sizes = StoreOptions::within(options.memory / 2).on_disk_of(disk_bytes);
-    let stores = Stores::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes))?;
+    let stores = store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes))?;
     let node = Node::new(
         NodeOptions {
             address: address.clone(),
@@ -154,15 +153,8 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
             zone: options.zone.clone(),
             join: options.join.clone(),
             max_offset_ms: options.max_offset_ms,
-            disk_reserve_bytes: options
-                .disk_reserve
-                .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
-            collect_after: Duration::from_secs(options.collect_after),
-            split_bytes: options.split_bytes,
         },
-        dialer,
-        stores,
-        stop.clone(),
+        node_parts(&options, dialer, stores, disk_bytes, stop.clone()),
     );
     let (metrics, closing) = (Registry::new(), CancellationToken::new());
     metrics.register(Box::new(Meter::new(traffic)?))?;
@@ -200,7 +192,35 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         Ok(Err(error)) => tracing::warn!(error, "the listener did not close well"),
         Err(error) => tracing::warn!(%error, "the listener did not close well"),
     }
-    outcome.and(stopped)
+    outcome.and(stopped.map_err(Into::into))
+}
+
+/// Wires the machine and SQL to the seams of the control plane.
+fn node_parts(
+    options: &Options,
+    dialer: Dialer,
+    stores: Stores,
+    disk_bytes: u64,
+    stop: CancellationToken,
+) -> NodeParts {
+    let clock = Clock::guarded(Arc::new(SystemClock), options.max_offset_ms * 1_000_000);
+    let peers = Peers::new(dialer.clone(), StoreId(0), Bytes::new());
+    NodeParts {
+        network: remote::network(peers, &options.region, clock.clone()),
+        clock,
+        entropy: Arc::new(SystemEntropy),
+        stores,
+        blocking: Blocking::Threads,
+        catalog: Arc::new(SqlCatalog { dialer }),
+        policies: Arc::new(CellSettings {
+            disk_reserve_bytes: options
+                .disk_reserve
+                .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
+            collect_after: Duration::from_secs(options.collect_after),
+            split_bytes: options.split_bytes,
+        }),
+        stop,
+    }
 }
 
 /// A cell is ready when its replicas have caught up after the start and the registry answers.
@@ -222,15 +242,18 @@ async fn live(
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
     readiness.waits_for("waiting for `meridian init`");
-    tokio::select! {
+    let cell = tokio::select! {
         biased;
         () = stop.cancelled() => return Ok(()),
-        waited = wait_for_cluster(node) => waited?,
-    }
+        waited = node.wait_for_cluster() => waited?,
+    };
     readiness.waits_for("the system domicile has not answered yet");
-    let cell = node.cell().context("the cell was started")?;
     metrics.register(Box::new(metrics::Cells::new(vec![cell.clone()])?))?;
     let gauges = metrics::RangeGauges::register(metrics)?;
+    let observe = |view: Option<&View>| match view {
+        Some(view) => gauges.set(view),
+        None => gauges.clear(),
+    };
     let sql = async {
         match sql_listener {
             Some(listener) => serve_sql(node, options, listener, tls, metrics, stop).await,
@@ -241,110 +264,10 @@ async fn live(
         }
     };
     tokio::select! {
-        outcome = keep_registered(node, readiness) => outcome,
+        error = node.keep_registered(cell, || readiness.proved()) => Err(error.into()),
         outcome = sql => outcome,
-        () = driver::run(cell, &node.db, Duration::from_secs(options.lost_after), &gauges) => Ok(()),
+        () = driver::run(cell, &node.db, Duration::from_secs(options.lost_after), observe) => Ok(()),
     }
-}
-
-async fn wait_for_cluster(node: &Node) -> anyhow::Result<()> {
-    let mut said: Option<tokio::time::Instant> = None;
-    while node.cell().is_none() {
-        if node.try_join().await? {
-            return Ok(());
-        }
-        if node.cell().is_none() && said.is_none_or(|t| t.elapsed() >= SAY_AGAIN) {
-            said = Some(tokio::time::Instant::now());
-            tracing::info!("waiting for a cluster: run `meridian init --join ...` once, for all first cells");
-        }
-        tokio::select! {
-            () = node.wait_started() => {}
-            () = tokio::time::sleep(ASK_AGAIN) => {}
-        }
-    }
-    Ok(())
-}
-
-/// Heartbeats, and the address book from everyone else's; returns only if this process cannot go on.
-async fn keep_registered(node: &Node, readiness: &Readiness) -> anyhow::Result<()> {
-    let cell = node.cell().context("the cell was started")?;
-    let mut checked = false;
-    let mut saved = Vec::new();
-    loop {
-        node.note_root_range();
-        let ranges = cell.ranges();
-        if let Some(first) = ranges.first().filter(|_| ranges.iter().all(|r| r.fault.is_some())) {
-            anyhow::bail!(
-                "every replica has stopped; the first: {}",
-                first.fault.as_deref().unwrap_or_default()
-            );
-        }
-        let once = async {
-            // A cell without replicas may be cut off while an upgrade is finished, and has to find that out by itself.
-            if !checked || node.awaits_upgrade() {
-                match node.read_cluster().await? {
-                    Ok(Some(_)) => {}
-                    Ok(None) => anyhow::bail!("`meridian init` is not complete"),
-                    Err(why) => return Ok(Some(why)),
-                }
-            }
-            if !checked {
-                let order = registry::orders(&node.db).await?.get(&cell.store_id()).copied();
-                if order == Some(registry::Order::Gone) {
-                    let store = cell.store_id();
-                    return Ok(Some(format!(
-                        "{store} was decommissioned; start this cell with an empty --store"
-                    )));
-                }
-                checked = true;
-            }
-            let cells = registry::cells(&node.db).await?;
-            if let Some(row) = cells.iter().find(|c| c.store_id == cell.store_id().0)
-                && let Err(why) = node.check_registry(row).await?
-            {
-                return Ok(Some(why));
-            }
-            let mine = node.descriptor(cell);
-            registry::put_cell(&node.db, &mine).await?;
-            cell.note_full_stores(full_stores(&cells));
-            cells.into_iter().chain([mine]).for_each(|other| node.peers.learn(other));
-            Ok(None)
-        };
-        match tokio::time::timeout(registry::HEARTBEAT_EVERY, once).await {
-            Ok(Ok(None)) => {
-                readiness.proved();
-                let book: Vec<(u64, u64, String)> =
-                    node.peers.cells().into_iter().map(|c| (c.store_id, c.epoch, c.address)).collect();
-                if book != saved {
-                    node.save_book().await?;
-                    saved = book;
-                }
-                tokio::time::sleep(registry::HEARTBEAT_EVERY).await;
-            }
-            Ok(Ok(Some(why))) => anyhow::bail!("{why}"),
-            Ok(Err(error)) => {
-                tracing::info!(
-                    error = format!("{error:#}"),
-                    "the registry does not answer; asking the other cells"
-                );
-                node.meet().await;
-                tokio::time::sleep(ASK_AGAIN).await;
-            }
-            Err(_) => {
-                tracing::info!("the registry does not answer in time; asking the other cells");
-                node.meet().await;
-            }
-        }
-    }
-}
-
-/// Cells whose disk reserve is met, and what to tell who writes to a range that lies on one.
-fn full_stores(cells: &[CellDescriptor]) -> BTreeMap<StoreId, String> {
-    let full = cells.iter().filter(|c| c.disk_full).map(|c| {
-        let store = StoreId(c.store_id);
-        (store, format!("the disk of {store} at {} is full up to its reserve", c.address))
-    });
-    full.collect()
 }
 
 async fn serve_sql(

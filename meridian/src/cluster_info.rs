@@ -1,23 +1,20 @@
 //! What `meridian_catalog` shows of the cluster: cells, ranges and jobs, read when somebody asks.
 
-use crate::registry;
 use crate::traffic::Counted;
-use crate::view::{NEVER, View};
 use async_trait::async_trait;
 use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
+use control::view::{LocalCells, NEVER, View};
+use control::{ControlError, registry};
 use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
 use prost::Message;
 use router::seam::QueryError;
 use router::virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
 use std::collections::BTreeMap;
-use txn::{Db, ScanOptions, TxnError};
+use txn::{Db, ScanOptions};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;
-
-/// Cells of this process, whose word needs no heartbeat.
-pub type LocalCells = std::sync::Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
 
 pub struct ClusterTables {
     pub db: Db,
@@ -26,10 +23,10 @@ pub struct ClusterTables {
     pub traffic: Counted,
 }
 
-fn query_error(error: anyhow::Error) -> QueryError {
-    match error.downcast::<TxnError>() {
-        Ok(error) => error.into(),
-        Err(error) => QueryError::Internal(format!("{error:#}")),
+fn query_error(error: ControlError) -> QueryError {
+    match error {
+        ControlError::Txn(error) => error.into(),
+        error => QueryError::Internal(error.to_string()),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Domiciles for CREATE DATABASE: the router's seam over this process's placement.
 
-use crate::placement::{Domiciles, NoPlace};
 use async_trait::async_trait;
+use control::{ControlError, domiciles::Domiciles};
 use kv::{DomicileDescriptor, DomicileId};
 use router::catalog_store::{DomicileMaker, Premises};
 use router::error::{SqlError, SqlResult, SqlState};
@@ -14,9 +14,9 @@ impl DomicileMaker for CatalogDomiciles {
     async fn make(&self, wanted: DomicileDescriptor) -> SqlResult<DomicileId> {
         let name = wanted.name.clone();
         self.0.make_domicile(wanted).await.map_err(|e| {
-            let state = match e.downcast_ref::<NoPlace>() {
-                Some(_) => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-                None => SqlState::CANNOT_CONNECT_NOW,
+            let state = match e {
+                ControlError::NoPlace(_) => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                _ => SqlState::CANNOT_CONNECT_NOW,
             };
             SqlError::new(state, format!("no place can be made for \"{name}\": {e:#}"))
         })

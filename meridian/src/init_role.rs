@@ -1,8 +1,9 @@
 //! `meridian init`: makes a cluster of cells that wait for it, once.
 
-use crate::{registry, remote};
+use crate::remote;
 use anyhow::Context;
 use clap::Args;
+use control::registry;
 use proto::{AdminClient, wire};
 use std::path::PathBuf;
 use std::time::Duration;

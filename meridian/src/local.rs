@@ -1,7 +1,6 @@
 //! A whole cluster of cells in this process: nine stores in a directory, calls between them are function calls.
 
-use crate::placement::{self, Domiciles, RangeSeeder};
-use crate::store::{Identity, STORE_VERSION, Stores};
+use crate::store;
 use anyhow::Context;
 use async_trait::async_trait;
 use cell::{
@@ -10,7 +9,10 @@ use cell::{
     store::StoreOptions,
     transport::{LocalPeers, PeerTransport},
 };
-use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, key};
+use control::domiciles::{self, Domiciles, RangeSeeder};
+use control::identity::{Identity, STORE_VERSION, Stores};
+use control::{ControlError, ControlResult};
+use kv::{CellDescriptor, DomicileId, RangeDescriptor, StoreId, key};
 use prost::Message;
 use router::policy::TravelPolicies;
 use std::collections::BTreeMap;
@@ -21,8 +23,6 @@ use txn::{
     CellTransport, Clock, Db, DbOptions, Distributor, RouteOptions, Sender, SystemClock, SystemEntropy,
 };
 
-/// The system domicile's first range.
-const SYSTEM_RANGE: u64 = 1;
 /// How long the first lease and leader may take.
 const FIRST_ANSWER: Duration = Duration::from_secs(20);
 
@@ -82,7 +82,7 @@ impl LocalCluster {
         let opened = std::thread::scope(|scope| {
             let open = |place: &Place| {
                 let path = dir.join(&place.region).join(&place.zone);
-                scope.spawn(move || Stores::open(&path, &StoreOptions::small(), LogOptions::small()))
+                scope.spawn(move || store::open(&path, &StoreOptions::small(), LogOptions::small()))
             };
             let threads: Vec<_> = places.iter().map(|place| (place.clone(), open(place))).collect();
             let join =
@@ -112,13 +112,14 @@ impl LocalCluster {
         let mut cells = BTreeMap::new();
         for (number, (place, mut stores)) in (1u64..).zip(opened) {
             if is_new {
-                stores.set_identity(Identity {
+                let identity = Identity {
                     store_version: STORE_VERSION,
                     cluster_id: cluster_id.clone(),
                     store_id: number,
                     region: place.region.clone(),
                     zone: place.zone.clone(),
-                })?;
+                };
+                stores.set_identity(identity, &Default::default())?;
             }
             stores.raise_version()?;
             let identity = stores.identity.clone().expect("just written, or read before");
@@ -164,10 +165,8 @@ impl LocalCluster {
     }
 
     async fn make_system_range(&self) -> anyhow::Result<()> {
-        let system = placement::anywhere("system".to_owned(), placement::VOTERS);
-        let stores = placement::pick(&self.peers.cells(), 0, &system)?;
-        let range = placement::first_range(SYSTEM_RANGE, DomicileId::SYSTEM, &stores);
-        placement::seed_everywhere(self, &range).await?;
+        let range = domiciles::root_range(&self.peers.cells())?;
+        domiciles::seed_everywhere(self, &range).await?;
         self.peers.set_root_range(range);
         Ok(())
     }
@@ -190,13 +189,7 @@ impl LocalCluster {
             format!("the system domicile did not answer within {} s", FIRST_ANSWER.as_secs())
         })??;
         if found.is_none() {
-            let domicile = DomicileDescriptor {
-                domicile_id: DomicileId::SYSTEM.0,
-                name: "system".to_owned(),
-                voters: placement::VOTERS as u32,
-                version: 1,
-                ..Default::default()
-            };
+            let domicile = domiciles::system_domicile();
             db.put(key::domicile_row(DomicileId::SYSTEM), domicile.encode_to_vec()).await?;
         }
         Ok(())
@@ -215,7 +208,7 @@ impl LocalCluster {
     }
 
     /// Descriptors of the cells with their counts now.
-    pub fn local_cells(&self) -> crate::cluster_info::LocalCells {
+    pub fn local_cells(&self) -> control::view::LocalCells {
         let (peers, cells) = (self.peers.clone(), self.cells.clone());
         Arc::new(move || {
             let mut out = peers.cells();
@@ -253,8 +246,8 @@ impl LocalCluster {
 
 #[async_trait]
 impl RangeSeeder for LocalCluster {
-    async fn seed(&self, store: StoreId, range: RangeDescriptor) -> anyhow::Result<()> {
-        let cell = self.cells.get(&store).with_context(|| format!("no {store} in this process"))?;
+    async fn seed(&self, store: StoreId, range: RangeDescriptor) -> ControlResult<()> {
+        let cell = self.cells.get(&store).ok_or(ControlError::UnknownAddress(store))?;
         Ok(cell.create_range(range).await?)
     }
 }
@@ -268,6 +261,7 @@ fn new_cluster_id() -> String {
 #[cfg(test)]
 pub mod tests {
     use super::*;
+    use kv::DomicileDescriptor;
     use txn::TxnOptions;
 
     pub fn places() -> Vec<Place> {

@@ -2,8 +2,8 @@
 
 use crate::local::LocalCluster;
 use crate::traffic::Meter;
-use crate::view::{Health, View};
 use cell::node::Cell;
+use control::view::{Health, View};
 use prometheus::{IntGaugeVec, Opts, Registry};
 use router::Router;
 use std::sync::{

@@ -1,20 +1,14 @@
 //! Reaching cells of other processes: the parts that cells, routers and tools share.
 
-use crate::placement::RangeSeeder;
 use anyhow::Context;
-use async_trait::async_trait;
-use kv::{CellDescriptor, RangeDescriptor, StoreId};
-use prost::Message;
-use proto::{AdminClient, Dialer, Peers, TcpDial, TlsFiles, wire};
+use control::network::StreamNetwork;
+use proto::{Dialer, Peers, TcpDial, TlsFiles};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use txn::Clock;
 
-/// For one admin call that does no long work.
-pub const ASK: Duration = Duration::from_secs(3);
-/// For a cell to make its stores and seed a replica.
-const SEED: Duration = Duration::from_secs(15);
+pub use control::network::ASK;
 
 /// Connections with the certificates of a directory.
 ///
@@ -52,27 +46,7 @@ pub async fn resolve(join: &[String]) -> Vec<String> {
     out
 }
 
-/// Seeds replicas by asking their cells.
-pub struct RemoteSeeder(pub Arc<Peers>);
-
-#[async_trait]
-impl RangeSeeder for RemoteSeeder {
-    async fn seed(&self, store: StoreId, range: RangeDescriptor) -> anyhow::Result<()> {
-        let cells = self.0.cells();
-        let members = cells.iter().filter(|c| range.replica_on(StoreId(c.store_id)).is_some());
-        let to = self.0.cell(store).with_context(|| format!("no address of store {store} is known"))?;
-        let request = wire::CreateRangeRequest {
-            range: range.encode_to_vec().into(),
-            cluster_id: self.0.cluster_id(),
-            cells: members.map(|c| c.encode_to_vec().into()).collect(),
-            store_id: store.0,
-            ..Default::default()
-        };
-        let mut client = AdminClient::connect(self.0.dialer(), &to.address, SEED).await?;
-        let range = range.range_id;
-        client.create_range(request).await.with_context(|| format!("range {range} at {}", to.address))
-    }
-    fn meet(&self, cells: &[CellDescriptor]) {
-        cells.iter().for_each(|cell| self.0.learn(cell.clone()));
-    }
+/// The way of a process to the cells, by the system's resolver.
+pub fn network(peers: Arc<Peers>, region: &str, clock: Arc<Clock>) -> Arc<StreamNetwork> {
+    StreamNetwork::new(peers, region, clock, |names| Box::pin(resolve(names)))
 }

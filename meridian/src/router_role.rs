@@ -3,12 +3,12 @@
 use crate::cell_role::serve_router;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
-use crate::placement::Domiciles;
-use crate::remote::RemoteSeeder;
 use crate::traffic::{Counted, Meter};
-use crate::{registry, remote, sql, wan};
+use crate::{remote, sql, wan};
 use anyhow::Context;
 use clap::Args;
+use control::domiciles::{Domiciles, RemoteSeeder};
+use control::registry;
 use kv::StoreId;
 use prometheus::Registry;
 use proto::{AdminClient, Dialer, Peers, Traffic, wire};
@@ -97,8 +97,9 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let sender: Arc<dyn Sender> =
         Distributor::new(transport.clone(), clock.clone(), Arc::new(SystemEntropy), route_options);
     let db_options = DbOptions { gateway_region: options.region.clone() };
+    let seeder = Arc::new(RemoteSeeder(remote::network(peers.clone(), &options.region, clock.clone())));
     let db = Db::new(sender, clock, Arc::new(SystemEntropy), db_options);
-    let domiciles = Domiciles { db: db.clone(), transport, seeder: Arc::new(RemoteSeeder(peers.clone())) };
+    let domiciles = Domiciles { db: db.clone(), transport, seeder };
     let proving = tokio::spawn(prove(db.clone(), readiness));
     let parts = sql::Parts {
         db,

@@ -1,9 +1,10 @@
 //! Wires a router: the catalog over KV, the executor of queries, the computed tables.
 
-use crate::cluster_info::{ClusterTables, LocalCells};
+use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
 use crate::queries::Queries;
 use crate::traffic::Counted;
+use control::view::LocalCells;
 use proto::{certs, tls};
 use router::catalog_store::{CatalogOptions, KvCatalogStore};
 use router::compiled::foreign_key::ForeignKeyTasks;
@@ -58,6 +59,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<rustls::ServerConfig>> {
 #[cfg(test)]
 mod tests {
     mod jobs;
+    mod placement;
     mod standstill;
     mod upgrade;
 

@@ -1,6 +1,7 @@
 //! What went between regions, as `meridian_catalog.traffic` and the metrics show it.
 
 use crate::remote;
+use control::network::traffic_counts;
 use futures::future::join_all;
 use kv::StoreId;
 use parking_lot::Mutex;
@@ -11,18 +12,6 @@ use proto::{AdminClient, Peers, Traffic, admin::AdminError, wire};
 use router::virtual_catalog::TrafficRow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The counters of this process, as they travel.
-pub fn counts(traffic: &Traffic) -> Vec<wire::TrafficCount> {
-    let count = |c: proto::traffic::TrafficCount| wire::TrafficCount {
-        from_region: c.from.to_string(),
-        to_region: c.to.to_string(),
-        class: c.class.name().to_owned(),
-        messages: c.messages,
-        bytes: c.bytes,
-    };
-    traffic.counts().into_iter().map(count).collect()
-}
 
 async fn ask(peers: Arc<Peers>, address: String) -> Result<wire::StatusReply, AdminError> {
     AdminClient::connect(peers.dialer(), &address, remote::ASK).await?.status().await
@@ -40,8 +29,8 @@ impl Counted {
     /// Each pair of regions and class once.
     pub async fn sum(&self) -> Vec<TrafficRow> {
         let mut counted = match self {
-            Counted::Here(traffic) => counts(traffic),
-            Counted::Everywhere(peers) => counts(peers.dialer().traffic()),
+            Counted::Here(traffic) => traffic_counts(traffic),
+            Counted::Everywhere(peers) => traffic_counts(peers.dialer().traffic()),
         };
         if let Counted::Everywhere(peers) = self {
             let mut others = peers.cells();

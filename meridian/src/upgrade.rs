@@ -9,11 +9,11 @@
 //! The check only spares users an outage. Safety comes from the fence, which also stops a router that the check could not see. Each
 //! step may be repeated, so another call completes one that was interrupted.
 
-use crate::registry::{self, ClusterRow};
 use crate::remote;
-use crate::view::{NEVER, View};
 use anyhow::Context;
 use catalog::ClusterVersion;
+use control::registry::{self, ClusterRow};
+use control::view::{NEVER, View};
 use futures::future::{join_all, try_join_all};
 use kv::{CellDescriptor, StoreId};
 use proto::{AdminClient, Dialer, wire};

@@ -1,5 +1,5 @@
 //! The placement driver: says for every range which replicas should come, go or change their role, and why. Pure; whoever
-//! holds the lease of the root range asks it now and then and passes the changes on (`meridian::driver`).
+//! holds the lease of the root range asks it now and then and passes the changes on (`control::driver`).
 //!
 //! ```text
 //! target.rs   where the replicas should lie

@@ -1,10 +1,11 @@
 //! A read that nobody polls any more holds nobody else up.
 
 use super::serve;
+use crate::demo;
 use crate::local::{self, LocalCluster};
-use crate::view::{DOMICILE_WAIT, NEVER, View};
-use crate::{demo, registry};
 use cell::{node::Cell, transport::Verdict};
+use control::registry;
+use control::view::{DOMICILE_WAIT, NEVER, View};
 use futures::FutureExt;
 use kv::{DomicileDescriptor, StoreId};
 use std::sync::Arc;

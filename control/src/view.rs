@@ -1,5 +1,6 @@
 //! The cluster as its registry shows it, and what follows: how well ranges are, which cells may stop, what should move.
 
+use crate::error::ControlResult;
 use crate::registry::{self, Order};
 use cell::placement::{Advice, CellState, Standing, advise, leaders};
 use futures::StreamExt as _;
@@ -21,6 +22,9 @@ const READ_AT_ONCE: usize = 16;
 
 /// Leases move only between cells whose counts differ by this much: one going there and back would change nothing.
 const UNEVEN: u32 = 2;
+
+/// Cells of this process, whose word needs no heartbeat.
+pub type LocalCells = std::sync::Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
 
 /// What was read at one moment. Addressing rows may be a little old.
 pub struct View {
@@ -72,20 +76,21 @@ impl View {
         db: &Db,
         local: Option<Vec<CellDescriptor>>,
         lost_after: Duration,
-    ) -> anyhow::Result<View> {
+    ) -> ControlResult<View> {
         let mut view = View::read_cells(db, local, lost_after).await?;
         view.read_ranges(db).await?;
         Ok(view)
     }
+
     /// Adds the ranges to a view without them. A domicile may be down with its region, which is no reason to forget the
     /// others: of such a one the first range is shown, which the root knows, and `silent` names it.
     ///
     /// # Errors
     /// The system domicile does not answer.
-    pub async fn read_ranges(&mut self, db: &Db) -> anyhow::Result<()> {
+    pub async fn read_ranges(&mut self, db: &Db) -> ControlResult<()> {
         let read = |id: DomicileId| async move {
             let answer = tokio::time::timeout(DOMICILE_WAIT, registry::ranges(db, id)).await;
-            (id, answer.map_err(anyhow::Error::from).flatten())
+            (id, answer.ok())
         };
         let domiciles: Vec<DomicileId> = self.domiciles.keys().copied().collect();
         let reads = futures::stream::iter(domiciles.into_iter().map(read)).buffered(READ_AT_ONCE);
@@ -94,9 +99,10 @@ impl View {
 
         for (id, ranges) in answers {
             match ranges {
-                Ok(ranges) => self.ranges.extend(ranges),
-                Err(error) => {
-                    tracing::info!(domicile = %id, error = format!("{error:#}"), "a domicile does not answer");
+                Some(Ok(ranges)) => self.ranges.extend(ranges),
+                failed => {
+                    let error = failed.and_then(Result::err).map(tracing::field::display);
+                    tracing::info!(domicile = %id, error, "a domicile does not answer");
                     self.ranges.extend(registry::first_range(db, id).await?);
                     self.silent.push(id);
                 }
@@ -104,6 +110,7 @@ impl View {
         }
         Ok(())
     }
+
     /// As [`View::read`], without ranges: one read of the system domicile.
     ///
     /// # Errors
@@ -112,7 +119,7 @@ impl View {
         db: &Db,
         local: Option<Vec<CellDescriptor>>,
         lost_after: Duration,
-    ) -> anyhow::Result<View> {
+    ) -> ControlResult<View> {
         let now = db.clock().now().to_timestamp();
         let (mut descriptors, orders) = match local {
             Some(mut cells) => {
@@ -127,6 +134,7 @@ impl View {
         });
         Ok(View::new(descriptors, orders, Vec::new(), domiciles, now, lost_after))
     }
+
     fn new(
         descriptors: Vec<CellDescriptor>,
         orders: BTreeMap<StoreId, Order>,
@@ -165,17 +173,20 @@ impl View {
             ..cell.clone()
         });
         let steady = steady.collect();
-        let unknown = DomicileDescriptor { voters: crate::placement::VOTERS as u32, ..Default::default() };
+        let unknown = DomicileDescriptor { voters: crate::domiciles::VOTERS as u32, ..Default::default() };
         View { cells, steady, silent: Vec::new(), descriptors, ranges, orders, domiciles, unknown, now }
     }
+
     /// What should happen to each range, in their order.
     pub fn advise(&self) -> Vec<Advice> {
         advise(&self.cells, &self.ranges, |r| self.domicile(r))
     }
+
     /// What is wanted of a range.
     pub fn domicile(&self, range: &RangeDescriptor) -> &DomicileDescriptor {
         self.domiciles.get(&range.domicile()).unwrap_or(&self.unknown)
     }
+
     /// Lost stores without replicas at whose addresses others answer.
     pub fn replaced(&self) -> Vec<StoreId> {
         if !self.silent.is_empty() {
@@ -188,6 +199,7 @@ impl View {
         };
         self.descriptors.iter().filter(is_replaced).map(|c| StoreId(c.store_id)).collect()
     }
+
     /// Stores in the home region of a range that should get its lease from `holder`; none: it may stay.
     pub fn homeward(&self, range: &RangeDescriptor, holder: StoreId) -> Vec<StoreId> {
         let home = &self.domicile(range).home_region;
@@ -198,6 +210,7 @@ impl View {
         }
         heirs
     }
+
     /// Ranges whose lease may lie where there are more of them than elsewhere, the most uneven first.
     pub fn uneven_leases(&self) -> Vec<&RangeDescriptor> {
         let unevenness = |range: &RangeDescriptor| {
@@ -211,19 +224,23 @@ impl View {
         found.sort_by_key(|(n, _)| std::cmp::Reverse(*n));
         found.into_iter().map(|(_, r)| r).collect()
     }
+
     /// Where the lease of a range should go from `holder`, which has so many more that one may go.
     pub fn lighter(&self, range: &RangeDescriptor, holder: StoreId) -> Option<StoreId> {
         let heirs = leaders(&self.steady, range, self.domicile(range));
         let least = heirs.iter().copied().min_by_key(|s| self.leases(*s))?;
         (heirs.contains(&holder) && self.leases(holder) >= self.leases(least) + UNEVEN).then_some(least)
     }
+
     fn leases(&self, store: StoreId) -> u32 {
         self.descriptors.iter().find(|c| c.store_id == store.0).map_or(0, |c| c.lease_count)
     }
+
     /// Ranges with a replica on a store.
     pub fn on(&self, store: StoreId) -> usize {
         self.ranges.iter().filter(|r| r.replica_on(store).is_some()).count()
     }
+
     /// A word for people: live, full, silent, leaving, decommissioned.
     pub fn state(&self, cell: &CellDescriptor) -> &'static str {
         match self.orders.get(&StoreId(cell.store_id)) {
@@ -234,11 +251,13 @@ impl View {
             None => "live",
         }
     }
+
     /// It answers, and its replicas have all that is committed.
     fn is_up(&self, store: StoreId) -> bool {
         let cell = self.descriptors.iter().find(|c| c.store_id == store.0);
         cell.is_some_and(|c| !registry::is_silent(c, self.now) && !c.catching_up)
     }
+
     pub fn health(&self, range: &RangeDescriptor) -> Health {
         let voters = voting(range);
         let up = voters.iter().filter(|s| self.is_up(**s)).count();
@@ -248,9 +267,11 @@ impl View {
             () => Health::Ok,
         }
     }
+
     pub fn count(&self, health: Health) -> usize {
         self.ranges.iter().filter(|r| self.health(r) == health).count()
     }
+
     /// Why a store may not stop now; `None`: every range keeps a majority without it.
     pub fn why_not_stop(&self, store: StoreId) -> Option<String> {
         if let Some(name) = self.silent.first().and_then(|id| self.domiciles.get(id)).map(|d| &d.name) {
@@ -296,12 +317,14 @@ mod tests {
         let address = format!("cell-{store_id}");
         CellDescriptor { store_id, address, epoch: store_id, heartbeat: NOW, ..Default::default() }
     }
+
     fn silent(store_id: u64) -> CellDescriptor {
         CellDescriptor {
             heartbeat: Timestamp { wall_ns: NOW.wall_ns - 20_000_000_000, logical: 0 },
             ..cell(store_id)
         }
     }
+
     fn view(cells: Vec<CellDescriptor>) -> View {
         let replica = |n| ReplicaDescriptor { replica_id: n, store_id: n, kind: 0 };
         let range = RangeDescriptor {

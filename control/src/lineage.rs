@@ -9,13 +9,13 @@
 //!        nobody answers (all start together): replicas start; the registry is asked as soon as it answers
 //! ```
 
+use crate::error::{ControlError, ControlResult};
+use crate::identity::Starts;
+use crate::network::Network;
 use crate::registry::hex;
-use crate::remote;
-use crate::store::Starts;
 use bytes::Bytes;
 use kv::{CellDescriptor, StoreId};
 use prost::Message;
-use proto::{AdminClient, Dialer};
 
 /// What a process knows of itself and its store.
 pub struct Claim<'a> {
@@ -30,38 +30,35 @@ impl Claim<'_> {
     ///
     /// # Errors
     /// A process has run on a newer copy: what to tell the person who started this one.
-    pub fn judge(&self, known: &CellDescriptor) -> Result<(), String> {
+    pub fn judge(&self, known: &CellDescriptor) -> ControlResult<()> {
         if known.epoch <= self.starts.last || known.epoch == self.starts.this {
             return Ok(());
         }
-        Err(format!(
-            "this directory is an old copy of store {}: a process has run on a newer one since, at {}; start this cell with an empty --store",
-            self.store, known.address
-        ))
+        Err(ControlError::OldCopy { store: self.store, address: known.address.clone() })
     }
+
     /// Asks everyone: `join` as the command line names them, `known` as the store remembers them.
     ///
     /// # Errors
     /// This process must not go on with the store; the text says why.
-    pub async fn ask(&self, dialer: &Dialer, join: &[String], known: Vec<String>) -> Result<(), String> {
+    pub async fn ask(&self, network: &dyn Network, join: &[String], known: Vec<String>) -> ControlResult<()> {
         let mut addresses: Vec<&String> = join.iter().chain(&known).filter(|a| *a != self.address).collect();
         addresses.sort();
         addresses.dedup();
-        let answers = addresses.iter().map(|address| async move {
-            let mut client = AdminClient::connect(dialer, address, remote::ASK).await?;
-            client.peers().await.map(|reply| (*address, reply))
-        });
+        let answers = addresses
+            .iter()
+            .map(|address| async move { network.peers(address).await.map(|reply| (*address, reply)) });
         let mut elsewhere = Vec::new();
-        // Who does not answer, or has no cluster yet, says nothing against this store.
+        // A peer that does not answer, or has no cluster yet, has no veto.
         for (address, reply) in futures::future::join_all(answers).await.into_iter().flatten() {
             if reply.cluster_id != self.cluster_id {
                 // A remembered address may be somebody else's by now.
                 if join.contains(address) {
-                    return Err(format!(
-                        "this directory is a store of cluster {}, and {address} (--join) is of cluster {}",
-                        hex(&self.cluster_id),
-                        hex(&reply.cluster_id)
-                    ));
+                    return Err(ControlError::ForeignCluster {
+                        address: address.clone(),
+                        theirs: hex(&reply.cluster_id),
+                        ours: hex(&self.cluster_id),
+                    });
                 }
                 continue;
             }
@@ -74,17 +71,16 @@ impl Claim<'_> {
             }
         }
         for address in elsewhere {
-            self.refuse_if_live(dialer, &address).await?;
+            self.refuse_if_live(network, &address).await?;
         }
         Ok(())
     }
-    async fn refuse_if_live(&self, dialer: &Dialer, address: &str) -> Result<(), String> {
-        let asked = async { AdminClient::connect(dialer, address, remote::ASK).await?.status().await };
-        match asked.await {
-            Ok(s) if s.store_id == self.store.0 && s.cluster_id == self.cluster_id => Err(format!(
-                "this directory is a copy of store {}, which runs at {address}; start this cell with an empty --store",
-                self.store
-            )),
+
+    async fn refuse_if_live(&self, network: &dyn Network, address: &str) -> ControlResult<()> {
+        match network.status(address).await {
+            Ok(s) if s.store_id == self.store.0 && s.cluster_id == self.cluster_id => {
+                Err(ControlError::LiveCopy { store: self.store, address: address.to_owned() })
+            }
             _ => Ok(()), // the store has moved here
         }
     }

@@ -1,6 +1,6 @@
 //! What a cluster says of itself in the system domicile: its version and clock bound, and a row for each cell.
 
-use anyhow::Context;
+use crate::error::{ControlError, ControlResult, decode};
 use bytes::Bytes;
 use catalog::ClusterVersion;
 use kv::{
@@ -45,6 +45,11 @@ pub fn store_id_counter() -> Key {
     key::system_row(key::TABLE_SEQUENCE, 3)
 }
 
+/// Takes the next number of a counter.
+pub(crate) async fn next_number<N: TryFrom<i64>>(db: &Db, counter: Key) -> ControlResult<N> {
+    N::try_from(db.increment(counter, 1).await?).map_err(|_| ControlError::Corrupt("a counter of ids"))
+}
+
 /// The version of this binary.
 pub fn binary_version() -> &'static str {
     env!("CARGO_PKG_VERSION")
@@ -85,16 +90,16 @@ pub fn check(row: &ClusterRow, binary: &str, max_offset_ms: u64) -> Result<(), S
 ///
 /// # Errors
 /// The system domicile does not answer.
-pub async fn cluster(db: &Db) -> anyhow::Result<Option<ClusterRow>> {
+pub async fn cluster(db: &Db) -> ControlResult<Option<ClusterRow>> {
     let row = db.get(cluster_key()).await?;
-    row.map(ClusterRow::decode).transpose().context("the cluster's row is corrupt")
+    row.map(|row| decode(&row, "the cluster's row")).transpose()
 }
 
 /// Writes the cluster's row.
 ///
 /// # Errors
 /// The system domicile does not answer.
-pub async fn put_cluster(db: &Db, row: &ClusterRow) -> anyhow::Result<()> {
+pub async fn put_cluster(db: &Db, row: &ClusterRow) -> ControlResult<()> {
     Ok(db.put(cluster_key(), row.encode_to_vec()).await?)
 }
 
@@ -105,7 +110,7 @@ pub async fn put_cluster(db: &Db, row: &ClusterRow) -> anyhow::Result<()> {
 pub async fn change_cluster(
     db: &Db,
     change: impl Fn(ClusterRow) -> ClusterRow + Send + Sync,
-) -> anyhow::Result<ClusterRow> {
+) -> ControlResult<ClusterRow> {
     let change = &change;
     let changed = db.run(Default::default(), |txn| async move {
         let stored = txn.get(cluster_key()).await?;
@@ -115,14 +120,14 @@ pub async fn change_cluster(
         }
         Ok::<_, txn::TxnError>(row)
     });
-    changed.await?.context("the cluster's row is missing or corrupt")
+    changed.await?.ok_or(ControlError::Corrupt("the cluster's row"))
 }
 
 /// Writes a cell's row.
 ///
 /// # Errors
 /// The system domicile does not answer.
-pub async fn put_cell(db: &Db, cell: &CellDescriptor) -> anyhow::Result<()> {
+pub async fn put_cell(db: &Db, cell: &CellDescriptor) -> ControlResult<()> {
     Ok(db.put(key::cell_row(StoreId(cell.store_id)), cell.encode_to_vec()).await?)
 }
 
@@ -130,9 +135,9 @@ pub async fn put_cell(db: &Db, cell: &CellDescriptor) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// The system domicile does not answer, or the row is corrupt.
-pub async fn cell(db: &Db, store: StoreId) -> anyhow::Result<Option<CellDescriptor>> {
+pub async fn cell(db: &Db, store: StoreId) -> ControlResult<Option<CellDescriptor>> {
     let row = db.get(key::cell_row(store)).await?;
-    row.map(CellDescriptor::decode).transpose().with_context(|| format!("the row of cell {store} is corrupt"))
+    row.map(|row| decode(&row, "the row of a cell")).transpose()
 }
 
 /// Whether a cell of another process has not been heard for too long.
@@ -144,66 +149,69 @@ pub fn is_silent(cell: &CellDescriptor, now: Timestamp) -> bool {
 ///
 /// # Errors
 /// The system domicile does not answer, or a row is corrupt.
-pub async fn cells(db: &Db) -> anyhow::Result<Vec<CellDescriptor>> {
+pub async fn cells(db: &Db) -> ControlResult<Vec<CellDescriptor>> {
     let span = key::index_span(DomicileId::SYSTEM, key::TABLE_CELL, 1);
     let page = db.scan(span, ScanOptions { keys_max: CELLS_MAX, ..Default::default() }).await?;
-    let decode =
-        |row: kv::reply::Row| CellDescriptor::decode(row.value).context("the row of a cell is corrupt");
-    page.rows.into_iter().map(decode).collect()
+    page.rows.iter().map(|row| decode(&row.value, "the row of a cell")).collect()
 }
 
 /// All domiciles.
 ///
 /// # Errors
 /// The system domicile does not answer, or a row is corrupt.
-pub async fn domiciles(db: &Db) -> anyhow::Result<Vec<DomicileDescriptor>> {
+pub async fn domiciles(db: &Db) -> ControlResult<Vec<DomicileDescriptor>> {
     rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await
 }
+
 /// A domicile's row.
 ///
 /// # Errors
 /// The system domicile does not answer, or the row is corrupt.
-pub async fn domicile(db: &Db, id: DomicileId) -> anyhow::Result<Option<DomicileDescriptor>> {
+pub async fn domicile(db: &Db, id: DomicileId) -> ControlResult<Option<DomicileDescriptor>> {
     let row = db.get(key::domicile_row(id)).await?;
-    row.map(DomicileDescriptor::decode).transpose().context("the row of a domicile is corrupt")
+    row.map(|row| decode(&row, "the row of a domicile")).transpose()
 }
+
 /// The ranges of a domicile by its addressing rows, which may be a little old.
 ///
 /// # Errors
 /// The domicile does not answer, or a row is corrupt.
-pub async fn ranges(db: &Db, domicile: DomicileId) -> anyhow::Result<Vec<RangeDescriptor>> {
+pub async fn ranges(db: &Db, domicile: DomicileId) -> ControlResult<Vec<RangeDescriptor>> {
     rows(db, key::index_span(domicile, key::TABLE_META, 1)).await
 }
+
 /// What the leaseholder of a range says of it, which is newer than its addressing row. `key`: any of the range.
 ///
 /// # Errors
 /// It does not answer within `timeout_ms`.
-pub async fn range_info(db: &Db, key: Key, timeout_ms: u64) -> anyhow::Result<RangeInfoReply> {
+pub async fn range_info(db: &Db, key: Key, timeout_ms: u64) -> ControlResult<RangeInfoReply> {
     let reply = db.send(vec![Request::RangeInfo(RangeInfo { key })], timeout_ms).await?;
     match reply.replies.into_iter().next().and_then(|r| r.reply) {
         Some(Reply::RangeInfo(info)) => Ok(info),
-        _ => anyhow::bail!("a range answered something else than it was asked"),
+        _ => Err(ControlError::Corrupt("the answer of a range")),
     }
 }
+
 /// The first range of a domicile as the root knows it.
 ///
 /// # Errors
 /// The system domicile does not answer, or the row is corrupt.
-pub async fn first_range(db: &Db, domicile: DomicileId) -> anyhow::Result<Option<RangeDescriptor>> {
+pub async fn first_range(db: &Db, domicile: DomicileId) -> ControlResult<Option<RangeDescriptor>> {
     let row = db.get(key::root(domicile)).await?;
-    row.map(RangeDescriptor::decode).transpose().context("the root's row of a domicile is corrupt")
+    row.map(|row| decode(&row, "the root's row of a domicile")).transpose()
 }
+
 /// Jobs, also those that have ended.
 ///
 /// # Errors
 /// The system domicile does not answer, or a row is corrupt.
-pub async fn jobs(db: &Db) -> anyhow::Result<Vec<catalog::job::Job>> {
+pub async fn jobs(db: &Db) -> ControlResult<Vec<catalog::job::Job>> {
     rows(db, catalog::reserved::jobs_span()).await
 }
-async fn rows<M: Message + Default>(db: &Db, span: Span) -> anyhow::Result<Vec<M>> {
+
+async fn rows<M: Message + Default>(db: &Db, span: Span) -> ControlResult<Vec<M>> {
     let page = db.scan(span, ScanOptions::default()).await?;
-    let decode = |row: kv::reply::Row| M::decode(row.value).context("a system row is corrupt");
-    page.rows.into_iter().map(decode).collect()
+    page.rows.iter().map(|row| decode(&row.value, "a system row")).collect()
 }
 
 /// Beside the cells' own rows, which they write themselves: what somebody has ordered.
@@ -223,11 +231,12 @@ fn order_key(store: StoreId) -> Key {
     kv::encoding::put_u64(&mut out, store.0);
     out.into()
 }
+
 /// Cells with an order.
 ///
 /// # Errors
 /// The system domicile does not answer.
-pub async fn orders(db: &Db) -> anyhow::Result<BTreeMap<StoreId, Order>> {
+pub async fn orders(db: &Db) -> ControlResult<BTreeMap<StoreId, Order>> {
     let span = key::index_span(DomicileId::SYSTEM, key::TABLE_CELL, ORDER_INDEX);
     let page = db.scan(span, ScanOptions::default()).await?;
     let mut out = BTreeMap::new();
@@ -236,18 +245,20 @@ pub async fn orders(db: &Db) -> anyhow::Result<BTreeMap<StoreId, Order>> {
             b"" => continue, // taken back
             b"1" => Order::Leave,
             b"2" => Order::Gone,
-            other => anyhow::bail!("a cell has an order that this version does not know: {other:?}"),
+            _ => return Err(ControlError::Corrupt("the order of a cell")),
         };
-        let (_, _, _, mut columns) = key::split_prefix(&row.key)?;
-        out.insert(StoreId(kv::encoding::take_u64(&mut columns)?), order);
+        let store = key::split_prefix(&row.key)
+            .and_then(|(_, _, _, mut columns)| kv::encoding::take_u64(&mut columns));
+        out.insert(StoreId(store.map_err(|_| ControlError::Corrupt("the key of an order"))?), order);
     }
     Ok(out)
 }
+
 /// Gives an order to a cell; `None` takes it back.
 ///
 /// # Errors
 /// The system domicile does not answer.
-pub async fn set_order(db: &Db, store: StoreId, order: Option<Order>) -> anyhow::Result<()> {
+pub async fn set_order(db: &Db, store: StoreId, order: Option<Order>) -> ControlResult<()> {
     let value: &[u8] = match order {
         None => b"",
         Some(Order::Leave) => b"1",
@@ -265,14 +276,10 @@ pub fn hex(id: &[u8]) -> String {
 ///
 /// # Errors
 /// It is not hexadecimal.
-pub fn unhex(text: &str) -> anyhow::Result<Bytes> {
-    let digits = text.as_bytes();
-    anyhow::ensure!(digits.len().is_multiple_of(2) && text.is_ascii(), "{text:?} is not a cluster id");
-    let byte = |pair: &[u8]| {
-        let pair = std::str::from_utf8(pair).expect("it is ASCII");
-        u8::from_str_radix(pair, 16).with_context(|| format!("{text:?} is not a cluster id"))
-    };
-    digits.chunks(2).map(byte).collect::<anyhow::Result<Vec<u8>>>().map(Bytes::from)
+pub fn unhex(text: &str) -> ControlResult<Bytes> {
+    let byte = |at: usize| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
+    let bytes: Option<Bytes> = (0..text.len()).step_by(2).map(byte).collect();
+    bytes.ok_or(ControlError::Corrupt("the cluster id"))
 }
 
 #[cfg(test)]

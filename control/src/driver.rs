@@ -1,11 +1,10 @@
 //! Passes on what the placement driver says: runs in every cell, works in the one that holds the lease of the root range.
 //! Each cell also sends the leases home that it holds for other regions.
 
-use crate::cluster_info::LocalCells;
+use crate::error::ControlResult;
 use crate::leases::Held;
-use crate::metrics::RangeGauges;
 use crate::registry::{self, Order};
-use crate::view::{NEVER, View};
+use crate::view::{LocalCells, NEVER, View};
 use cell::{node::Cell, placement::Advice};
 use kv::{
     DomicileId, RangeDescriptor, Request, StoreId, key,
@@ -26,8 +25,8 @@ const CHANGE_MS: u64 = 5_000;
 
 /// Moves replicas while this cell holds the lease of the root range, and its own leases always; never ends. It takes a cell
 /// for lost only after it has watched for `lost_after` itself: when all cells come back after a long night, the first
-/// heartbeats are old.
-pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, gauges: &RangeGauges) {
+/// heartbeats are old. `observe` gets the view of each look, or `None` while another cell drives.
+pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Option<&View>)) {
     let mut since: Option<Instant> = None;
     let (mut held, mut evened) = (Held::default(), Instant::now());
     loop {
@@ -35,7 +34,7 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, gauges: &RangeGauge
         let (holds, drives) = (held.look(cell), holds_root(cell));
         if !drives {
             since = None;
-            gauges.clear();
+            observe(None);
             if !holds {
                 continue;
             }
@@ -47,14 +46,15 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, gauges: &RangeGauge
             held.send_home(cell, db, &view).await;
             if drives {
                 view.read_ranges(db).await?;
-                gauges.set(&view);
+                observe(Some(&view));
                 drive(db, &view, &mut evened).await?;
             }
-            anyhow::Ok(())
+            Ok(())
         };
         say(look.await);
     }
 }
+
 /// As [`run`], for all cells of this process, none of which is ever lost alone.
 pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
     let mut held: Vec<Held> = cells.iter().map(|_| Held::default()).collect();
@@ -72,18 +72,20 @@ pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
         say(look.await);
     }
 }
-fn say(looked: anyhow::Result<()>) {
+
+fn say(looked: ControlResult<()>) {
     if let Err(error) = looked {
-        tracing::info!(error = format!("{error:#}"), "replicas stay where they are for now");
+        tracing::info!(%error, "replicas stay where they are for now");
     }
 }
+
 /// Whether a cell holds the lease of the root range.
 fn holds_root(cell: &Cell) -> bool {
     let root = key::domicile_span(DomicileId::SYSTEM).start;
     cell.ranges().iter().any(|r| r.leaseholder && r.descriptor.span.start == root)
 }
 
-async fn drive(db: &Db, view: &View, evened: &mut Instant) -> anyhow::Result<()> {
+async fn drive(db: &Db, view: &View, evened: &mut Instant) -> ControlResult<()> {
     let advice = view.advise().into_iter().zip(&view.ranges);
     let changes: Vec<(Advice, &RangeDescriptor)> = advice.filter(|(a, _)| a.is_change()).collect();
     for (advice, range) in changes {
@@ -120,7 +122,7 @@ async fn drive(db: &Db, view: &View, evened: &mut Instant) -> anyhow::Result<()>
 }
 
 /// Gives the lease of one range to a cell that has fewer of them.
-async fn even_leases(db: &Db, view: &View) -> anyhow::Result<()> {
+async fn even_leases(db: &Db, view: &View) -> ControlResult<()> {
     let root = key::domicile_span(DomicileId::SYSTEM).start;
     // The driver stays where it is: it has watched the cells for a while.
     let mut may_move = view.uneven_leases();
@@ -137,96 +139,4 @@ async fn even_leases(db: &Db, view: &View) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::local::{LocalCluster, Place};
-    use kv::{DomicileDescriptor, SurvivalGoal};
-    use prost::Message;
-    use std::collections::BTreeMap;
-    use std::sync::Arc;
-    use txn::CellTransport;
-
-    /// How long a change of a domicile may take to come true: three looks, copies, and a lease that must be steady.
-    const FOLLOWS: Duration = Duration::from_secs(120);
-
-    struct Watched {
-        cluster: Arc<LocalCluster>,
-        wanted: DomicileDescriptor,
-    }
-    impl Watched {
-        /// Voters in each region, and the region of the leaseholder.
-        async fn lies(&self) -> anyhow::Result<(BTreeMap<String, usize>, String)> {
-            let key = self.wanted.span().start;
-            let info = registry::range_info(&self.cluster.home(), key, CHANGE_MS).await?;
-            let cells = self.cluster.peers.cells();
-            let region = |s: StoreId| {
-                cells.iter().find(|c| c.store_id == s.0).map(|c| c.region.clone()).unwrap_or_default()
-            };
-            let mut regions = BTreeMap::new();
-            anyhow::ensure!(!info.range.is_changing(), "it is changing");
-            for replica in info.range.replicas.iter().filter(|r| r.votes()) {
-                *regions.entry(region(replica.store())).or_default() += 1;
-            }
-            Ok((regions, info.lease.map(|l| region(l.store())).unwrap_or_default()))
-        }
-        /// Writes the row as SQL does, and waits until the first range lies so.
-        async fn follows(&mut self, change: impl FnOnce(&mut DomicileDescriptor), voters: &[(&str, usize)]) {
-            change(&mut self.wanted);
-            self.wanted.version += 1;
-            let row = self.wanted.encode_to_vec();
-            self.cluster.home().put(key::domicile_row(self.wanted.id()), row).await.unwrap();
-            let voters: BTreeMap<String, usize> = voters.iter().map(|(r, n)| ((*r).to_owned(), *n)).collect();
-            let (wanted, began) = ((voters, self.wanted.home_region.clone()), Instant::now());
-            loop {
-                let lies = self.lies().await;
-                if lies.as_ref().is_ok_and(|l| *l == wanted) {
-                    println!("{wanted:?} after {:?}", began.elapsed());
-                    return;
-                }
-                assert!(began.elapsed() < FOLLOWS, "wanted {wanted:?}, and it is {lies:?}");
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn replicas_and_lease_follow_the_row_of_a_domicile() {
-        let regions = ["eu-west", "us-east", "ap-south"].map(str::to_owned);
-        let place =
-            |region: &String, zone: &str| Place { region: region.clone(), zone: format!("{region}-{zone}") };
-        let places: Vec<Place> = regions.iter().flat_map(|r| ["a", "b", "c"].map(|z| place(r, z))).collect();
-        let dir = tempfile::tempdir().unwrap();
-        let cluster = Arc::new(LocalCluster::start(dir.path(), &places, None).await.unwrap());
-        let wanted = DomicileDescriptor {
-            name: "d/eu-west".to_owned(),
-            regions: regions.to_vec(),
-            home_region: "eu-west".to_owned(),
-            voters: 3,
-            non_voters: true,
-            ..Default::default()
-        };
-        let id = cluster.domiciles().make_domicile(wanted.clone()).await.unwrap();
-        let wanted = DomicileDescriptor { domicile_id: id.0, ..wanted };
-        let mut watched = Watched { cluster: cluster.clone(), wanted };
-        let (voters, _) = watched.lies().await.unwrap();
-        assert_eq!(voters, BTreeMap::from([("eu-west".to_owned(), 3)]), "from the first moment");
-
-        let cells = cluster.cells.values().cloned().collect();
-        let driver = tokio::spawn(run_here(cells, cluster.home(), cluster.local_cells()));
-        let survive_region = |d: &mut DomicileDescriptor| {
-            (d.voters, d.survival) = (5, SurvivalGoal::Region as i32);
-        };
-        watched.follows(survive_region, &[("eu-west", 2), ("us-east", 2), ("ap-south", 1)]).await;
-        let restricted = |d: &mut DomicileDescriptor| {
-            (d.voters, d.survival, d.non_voters) = (3, SurvivalGoal::Zone as i32, false);
-            d.home_region = "us-east".to_owned();
-            d.regions = vec!["us-east".to_owned()];
-        };
-        watched.follows(restricted, &[("us-east", 3)]).await;
-        driver.abort();
-        cluster.shutdown().await;
-    }
 }

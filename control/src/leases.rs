@@ -33,6 +33,7 @@ impl Held {
         }
         !self.0.is_empty()
     }
+
     /// Gives away what belongs elsewhere.
     pub async fn send_home(&self, cell: &Cell, db: &Db, view: &View) {
         let steady = self.0.iter().filter(|(_, since)| since.elapsed() >= STEADY);

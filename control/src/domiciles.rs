@@ -1,5 +1,7 @@
 //! Makes domiciles: picks cells for the first range, seeds its replicas, writes the domicile's row.
 
+use crate::error::{ControlError, ControlResult};
+use crate::network::Network;
 use crate::registry;
 use async_trait::async_trait;
 use cell::placement::{CellState, Standing};
@@ -9,12 +11,15 @@ use kv::{
     key,
 };
 use prost::Message;
+use proto::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::{CellTransport, Db};
 
 /// Voters of a range.
 pub const VOTERS: usize = 3;
+/// The id of the system domicile's first range.
+const ROOT_RANGE: u64 = 1;
 /// How long a range may take to say where it lies.
 const RANGE_ANSWER_MS: u64 = 2_000;
 const ASKED_AT_ONCE: usize = 32;
@@ -22,13 +27,39 @@ const ASKED_AT_ONCE: usize = 32;
 /// Seeds a replica of a new range on a store; idempotent by range id.
 #[async_trait]
 pub trait RangeSeeder: Send + Sync {
-    async fn seed(&self, store: StoreId, range: RangeDescriptor) -> anyhow::Result<()>;
+    async fn seed(&self, store: StoreId, range: RangeDescriptor) -> ControlResult<()>;
     /// Tells of cells that may have joined a moment ago.
     fn meet(&self, _cells: &[CellDescriptor]) {}
 }
 
+/// Seeds replicas by asking their cells.
+pub struct RemoteSeeder(pub Arc<dyn Network>);
+
+#[async_trait]
+impl RangeSeeder for RemoteSeeder {
+    async fn seed(&self, store: StoreId, range: RangeDescriptor) -> ControlResult<()> {
+        let book = self.0.book();
+        let address = book.cell(store).ok_or(ControlError::UnknownAddress(store))?.address;
+        let members = range.replicas.iter().filter_map(|replica| book.cell(replica.store()));
+        let request = wire::CreateRangeRequest {
+            range: range.encode_to_vec().into(),
+            cluster_id: book.cluster_id(),
+            cells: members.map(|c| c.encode_to_vec().into()).collect(),
+            store_id: store.0,
+            ..Default::default()
+        };
+
+        let seeded = self.0.create_range(&address, request).await;
+        seeded.map_err(|error| ControlError::Peer { address, error })
+    }
+
+    fn meet(&self, cells: &[CellDescriptor]) {
+        cells.iter().for_each(|cell| self.0.book().learn(cell.clone()));
+    }
+}
+
 /// The first range of a domicile on the given stores, the first of which leads first.
-pub fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> RangeDescriptor {
+fn first_range(range_id: u64, domicile: DomicileId, stores: &[StoreId]) -> RangeDescriptor {
     let replicas = (1u64..)
         .zip(stores)
         .map(|(replica_id, store)| ReplicaDescriptor {
@@ -77,29 +108,38 @@ fn in_turn(cells: &[CellDescriptor], turn: usize) -> Vec<CellState> {
 ///
 /// # Errors
 /// There are too few where they should be; the text says what to do.
-pub fn pick(
-    cells: &[CellDescriptor],
-    turn: usize,
-    wanted: &DomicileDescriptor,
-) -> Result<Vec<StoreId>, NoPlace> {
+fn pick(cells: &[CellDescriptor], turn: usize, wanted: &DomicileDescriptor) -> ControlResult<Vec<StoreId>> {
     let held = cells.iter().map(|c| (StoreId(c.store_id), c.replica_count as usize)).collect();
-    cell::placement::place(&in_turn(cells, turn), held, wanted).map_err(NoPlace)
+    cell::placement::place(&in_turn(cells, turn), held, wanted).map_err(ControlError::NoPlace)
 }
+
 /// What the system's own ranges and databases without regions want.
-pub fn anywhere(name: String, voters: usize) -> DomicileDescriptor {
+fn anywhere(name: String, voters: usize) -> DomicileDescriptor {
     DomicileDescriptor { voters: voters as u32, ..DomicileDescriptor::anywhere(name) }
 }
 
-/// The cells that there are cannot hold what is wanted.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct NoPlace(pub String);
+/// The row of the system domicile in a new cluster.
+pub fn system_domicile() -> DomicileDescriptor {
+    DomicileDescriptor {
+        domicile_id: DomicileId::SYSTEM.0,
+        version: 1,
+        ..anywhere("system".to_owned(), VOTERS)
+    }
+}
+
+/// The first range of a new cluster, on some of its cells.
+///
+/// # Errors
+/// There are too few cells.
+pub fn root_range(cells: &[CellDescriptor]) -> ControlResult<RangeDescriptor> {
+    Ok(first_range(ROOT_RANGE, DomicileId::SYSTEM, &pick(cells, 0, &system_domicile())?))
+}
 
 /// Seeds all replicas of a range.
 ///
 /// # Errors
 /// A store did not answer: call again, it is idempotent.
-pub async fn seed_everywhere(seeder: &dyn RangeSeeder, range: &RangeDescriptor) -> anyhow::Result<()> {
+pub async fn seed_everywhere(seeder: &dyn RangeSeeder, range: &RangeDescriptor) -> ControlResult<()> {
     let all = range.replicas.iter().map(|r| seeder.seed(r.store(), range.clone()));
     futures::future::try_join_all(all).await.map(drop)
 }
@@ -116,7 +156,7 @@ impl Domiciles {
     ///
     /// # Errors
     /// The system domicile or one of the ranges does not answer.
-    pub async fn is_at_home(&self, id: DomicileId) -> anyhow::Result<bool> {
+    pub async fn is_at_home(&self, id: DomicileId) -> ControlResult<bool> {
         let Some(domicile) = registry::domicile(&self.db, id).await? else { return Ok(true) };
         let cells = self.cells().await?;
         let permits = |replica: &ReplicaDescriptor| {
@@ -134,16 +174,18 @@ impl Domiciles {
         }
         Ok(true)
     }
+
     /// All cells, by the registry; in a process that has them all there is none.
-    async fn cells(&self) -> anyhow::Result<Vec<CellDescriptor>> {
+    async fn cells(&self) -> ControlResult<Vec<CellDescriptor>> {
         let cells = registry::cells(&self.db).await?;
         Ok(if cells.is_empty() { self.transport.cells() } else { cells })
     }
+
     /// Cells that may get new ranges.
     ///
     /// # Errors
     /// The system domicile does not answer.
-    pub async fn usable_cells(&self) -> anyhow::Result<Vec<CellDescriptor>> {
+    pub async fn usable_cells(&self) -> ControlResult<Vec<CellDescriptor>> {
         let mut cells = registry::cells(&self.db).await?;
         if cells.is_empty() {
             return Ok(self.transport.cells());
@@ -154,35 +196,39 @@ impl Domiciles {
         cells.retain(|c| !registry::is_silent(c, now) && !c.disk_full && stays(c));
         Ok(cells)
     }
+
     /// Voters of a range where nobody has said another number.
     ///
     /// # Errors
     /// The system domicile does not answer.
-    pub async fn usual_voters(&self) -> anyhow::Result<u32> {
+    pub async fn usual_voters(&self) -> ControlResult<u32> {
         let cluster = registry::cluster(&self.db).await?;
         Ok(cluster.map(|c| c.voters).filter(|n| *n > 0).unwrap_or(VOTERS as u32))
     }
+
     /// A new domicile as `wanted` says, but for its id, with its first range, ready to be written: its voters lie where they
     /// should from the first moment, non-voters follow by the placement driver. Without a number of voters it gets the
     /// cluster's, as soon as there are cells for them.
     ///
     /// # Errors
-    /// [`NoPlace`]: there are too few cells where they should be. Others: one of them does not answer.
-    pub async fn make_domicile(&self, wanted: DomicileDescriptor) -> anyhow::Result<DomicileId> {
+    /// `NoPlace`: there are too few cells where they should be. Others: one of them does not answer.
+    pub async fn make_domicile(&self, wanted: DomicileDescriptor) -> ControlResult<DomicileId> {
         let cells = self.usable_cells().await?;
         self.seeder.meet(&cells);
-        let number = self.db.increment(key::domicile_id_counter(), 1).await?;
-        let (turn, usual) = (usize::try_from(number)?, self.usual_voters().await?);
+        let number: u32 = registry::next_number(&self.db, key::domicile_id_counter()).await?;
+        let (turn, usual) = (number as usize, self.usual_voters().await?);
         let with = |voters| pick(&cells, turn, &DomicileDescriptor { voters, ..wanted.clone() });
         let stores = match wanted.voters {
             0 => with(usual).or_else(|_| with(VOTERS as u32))?,
             voters => with(voters)?,
         };
-        let id = DomicileId(u32::try_from(number)? + DomicileId::FIRST_USER.0 - 1);
+
+        let id = DomicileId(number + DomicileId::FIRST_USER.0 - 1);
         let range_id =
-            u64::try_from(self.db.increment(key::range_id_counter(), 1).await?)? + key::RANGE_ID_FIRST - 1;
+            registry::next_number::<u64>(&self.db, key::range_id_counter()).await? + key::RANGE_ID_FIRST - 1;
         let range = first_range(range_id, id, &stores);
         seed_everywhere(&*self.seeder, &range).await?;
+
         // The leaseholder publishes the row too; it is written here so that the domicile can be used at once.
         self.db.put(key::root(id), range.encode_to_vec()).await?;
         let voters = if wanted.voters == 0 { usual } else { wanted.voters };

@@ -1,0 +1,154 @@
+//! What a node answers to the calls of the Admin service.
+
+use super::Node;
+use crate::error::{ControlError, ControlResult, decode};
+use crate::network::traffic_counts;
+use crate::registry::{self, ClusterRow};
+use crate::view::{Health, NEVER, View};
+use crate::{decommission, domiciles};
+use async_trait::async_trait;
+use cell::server::AdminHandler;
+use kv::{
+    Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal, key,
+};
+use prost::Message;
+use proto::{admin::AdminError, wire};
+
+#[async_trait]
+impl AdminHandler for Node {
+    async fn status(&self) -> Result<wire::StatusReply, AdminError> {
+        let cluster = self.cluster();
+        let cluster_id = self.peers.cluster_id();
+        Ok(wire::StatusReply {
+            initialized: !cluster_id.is_empty(),
+            cluster_id,
+            store_id: self.cell().map_or(0, |c| c.store_id().0),
+            region: self.options.region.clone(),
+            zone: self.options.zone.clone(),
+            version: registry::binary_version().to_owned(),
+            address: self.options.address.clone(),
+            sql_address: self.options.sql_address.clone(),
+            wire_version: kv::WIRE_VERSION,
+            ready: self.cell().is_some() && cluster.is_some(),
+            cluster_version: cluster.map(|c| c.version).unwrap_or_default(),
+            max_offset_ms: self.options.max_offset_ms,
+            router_versions: self.callers.router_versions(),
+            traffic: traffic_counts(self.peers.dialer().traffic()),
+        })
+    }
+
+    async fn init(&self, request: wire::InitRequest) -> Result<wire::InitReply, AdminError> {
+        self.found(&request).await?;
+        Ok(wire::InitReply { cluster_id: self.peers.cluster_id() })
+    }
+
+    async fn join(&self, request: wire::JoinRequest) -> Result<wire::JoinReply, AdminError> {
+        Ok(self.admit(request).await?)
+    }
+
+    async fn peers(&self) -> Result<wire::PeersReply, AdminError> {
+        // One that is starting answers too: others may be asking whether they may.
+        if self.peers.cluster_id().is_empty() {
+            return Err(ControlError::NotMember.into());
+        }
+        Ok(self.book())
+    }
+
+    async fn create_range(&self, request: wire::CreateRangeRequest) -> Result<(), AdminError> {
+        let range: RangeDescriptor = decode(&request.range, "the descriptor of a range")?;
+        if request.cluster_id.is_empty() || request.store_id == 0 {
+            return Err(AdminError::Refused("a new range comes with its cluster and store".into()));
+        }
+
+        // A member that knows the root range can complete the founding, even if a crash takes its replica.
+        let root_range = if range.domicile() == DomicileId::SYSTEM { request.range } else { Bytes::new() };
+        let book = wire::PeersReply { cluster_id: request.cluster_id, cells: request.cells, root_range };
+        let cell = self.become_member(StoreId(request.store_id), book).await?;
+        cell.create_range(range).await.map_err(ControlError::from)?;
+        Ok(self.save_book().await?)
+    }
+
+    async fn decommission(
+        &self,
+        request: wire::DecommissionRequest,
+    ) -> Result<wire::DecommissionReply, AdminError> {
+        let left = decommission::decommission(&self.db, StoreId(request.store_id), request.cancel).await;
+        let replicas_left = left? as u64;
+        Ok(wire::DecommissionReply { replicas_left })
+    }
+
+    async fn overview(&self) -> Result<wire::OverviewReply, AdminError> {
+        let view = View::read(&self.db, None, NEVER).await?;
+        let cell = |c: &CellDescriptor| wire::CellOverview {
+            store_id: c.store_id,
+            address: c.address.clone(),
+            region: c.region.clone(),
+            zone: c.zone.clone(),
+            version: c.version.clone(),
+            state: view.state(c).to_owned(),
+            replicas: view.on(StoreId(c.store_id)) as u64,
+            leases: c.lease_count.into(),
+            why_not_stop: view.why_not_stop(StoreId(c.store_id)).unwrap_or_default(),
+        };
+        let unavailable = view.count(Health::Unavailable) as u64;
+        let voters = self.cluster().map_or(0, |c| c.voters);
+        Ok(wire::OverviewReply {
+            cluster_id: self.peers.cluster_id(),
+            cells: view.descriptors.iter().map(cell).collect(),
+            ranges: view.ranges.len() as u64,
+            under_replicated: view.count(Health::UnderReplicated) as u64 + unavailable,
+            unavailable,
+            voters: if voters == 0 { domiciles::VOTERS as u32 } else { voters },
+            upgrade: Some(self.catalog.upgrade_status(&self.db, &view).await?),
+        })
+    }
+
+    async fn configure(&self, request: wire::ConfigureRequest) -> Result<(), AdminError> {
+        Ok(self.set_voters(request.voters).await?)
+    }
+
+    async fn finish_upgrade(&self) -> Result<(), AdminError> {
+        self.catalog.finish_upgrade(&self.db).await
+    }
+
+    async fn adopt_version(&self) -> Result<(), AdminError> {
+        self.read_cluster().await?;
+        Ok(())
+    }
+
+    async fn set_password(&self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
+        match self.catalog.set_password(&self.db, &request.role, &request.password).await? {
+            true => Ok(()),
+            false => Err(AdminError::Refused(format!("there is no role \"{}\"", request.role))),
+        }
+    }
+
+    async fn drain(&self) -> Result<(), AdminError> {
+        tracing::info!("asked to end");
+        self.stop.cancel();
+        Ok(())
+    }
+}
+
+impl Node {
+    /// Sets the number of voters for all domiciles, and for those that are made later.
+    async fn set_voters(&self, voters: u32) -> ControlResult<()> {
+        if !matches!(voters, 3 | 5) {
+            return Err(ControlError::InvalidVoters(voters));
+        }
+        registry::cluster(&self.db).await?.ok_or(ControlError::InitIncomplete)?;
+
+        for domicile in registry::domiciles(&self.db).await? {
+            // To survive the loss of a region takes a number of its own.
+            if domicile.voters != voters && domicile.survival() != SurvivalGoal::Region {
+                let key = key::domicile_row(domicile.id());
+                let row = DomicileDescriptor { voters, version: domicile.version + 1, ..domicile };
+                self.db.put(key, row.encode_to_vec()).await?;
+            }
+        }
+
+        let row = registry::change_cluster(&self.db, |row| ClusterRow { voters, ..row }).await;
+        self.set_cluster(row?);
+        Ok(())
+    }
+}

@@ -1,0 +1,113 @@
+//! A member's heartbeats. Each one also reads the other cells' rows, and checks that this process may go on.
+
+use super::{ASK_AGAIN, Node};
+use crate::error::{ControlError, ControlErrorKind, ControlResult};
+use crate::registry::{self, HEARTBEAT_EVERY, Order};
+use cell::node::Cell;
+use kv::{CellDescriptor, StoreId};
+use std::collections::BTreeMap;
+use tokio::time::{sleep, timeout};
+
+/// What earlier heartbeats of this process have done.
+#[derive(Default)]
+struct Progress {
+    /// The cluster's row fits this process, and the store was not decommissioned.
+    is_admitted: bool,
+    /// Store, start and address of each cell in the saved address book.
+    saved: Vec<(u64, u64, String)>,
+}
+
+impl Node {
+    /// Sends heartbeats, and calls `on_heartbeat` after each that the registry has taken. Returns why this process must stop.
+    pub async fn keep_registered(&self, cell: &Cell, on_heartbeat: impl Fn()) -> ControlError {
+        let mut progress = Progress::default();
+        loop {
+            match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, &mut progress)).await {
+                Ok(Ok(())) => {
+                    on_heartbeat();
+                    if let Err(error) = self.save_changed_book(&mut progress).await {
+                        return error;
+                    }
+                    sleep(HEARTBEAT_EVERY).await;
+                }
+                Ok(Err(error)) if is_fatal(&error) => return error,
+                Ok(Err(error)) => {
+                    tracing::info!(%error, "the registry does not answer; asking the other cells");
+                    self.meet().await;
+                    sleep(ASK_AGAIN).await;
+                }
+                Err(_) => {
+                    tracing::info!("the registry does not answer in time; asking the other cells");
+                    self.meet().await;
+                }
+            }
+        }
+    }
+
+    async fn heartbeat(&self, cell: &Cell, progress: &mut Progress) -> ControlResult<()> {
+        let store = cell.store_id();
+        self.note_root_range();
+        check_replicas(cell)?;
+
+        // A cell without replicas may be cut off while an upgrade is finished, and has to find that out by itself.
+        if !progress.is_admitted || self.awaits_upgrade() {
+            self.read_cluster().await?.ok_or(ControlError::InitIncomplete)?;
+        }
+        if !progress.is_admitted && registry::orders(&self.db).await?.get(&store) == Some(&Order::Gone) {
+            return Err(ControlError::Decommissioned(store));
+        }
+        progress.is_admitted = true;
+
+        let cells = registry::cells(&self.db).await?;
+        if let Some(row) = cells.iter().find(|c| c.store_id == store.0) {
+            self.check_lineage(row).await?;
+        }
+
+        let mine = self.descriptor(cell);
+        registry::put_cell(&self.db, &mine).await?;
+        cell.note_full_stores(full_stores(&cells));
+        cells.into_iter().chain([mine]).for_each(|other| self.peers.learn(other));
+        Ok(())
+    }
+
+    /// Holds the registry's row of this store against it.
+    async fn check_lineage(&self, row: &CellDescriptor) -> ControlResult<()> {
+        let judged = self.claim(StoreId(row.store_id)).judge(row);
+        if judged.is_err() && row.epoch < self.starts.this {
+            // Nobody was there to refuse this old copy at its start. The next start must find it as old as it was.
+            self.write_stores(|stores| stores.set_last_start(stores.starts.last)).await?;
+        }
+        judged
+    }
+
+    async fn save_changed_book(&self, progress: &mut Progress) -> ControlResult<()> {
+        let book: Vec<_> = self.peers.cells().into_iter().map(|c| (c.store_id, c.epoch, c.address)).collect();
+        if book != progress.saved {
+            self.save_book().await?;
+            progress.saved = book;
+        }
+        Ok(())
+    }
+}
+
+/// A member waits for `init` to complete. Every other refusal ends its process.
+fn is_fatal(error: &ControlError) -> bool {
+    error.kind() == ControlErrorKind::Reject && !matches!(error, ControlError::InitIncomplete)
+}
+
+fn check_replicas(cell: &Cell) -> ControlResult<()> {
+    let faults: Option<Vec<String>> = cell.ranges().into_iter().map(|range| range.fault).collect();
+    match faults.into_iter().flatten().next() {
+        Some(first) => Err(ControlError::ReplicasStopped(first)),
+        None => Ok(()),
+    }
+}
+
+/// Cells whose disk reserve is met, and what to tell who writes to a range that lies on one.
+fn full_stores(cells: &[CellDescriptor]) -> BTreeMap<StoreId, String> {
+    let full = cells.iter().filter(|c| c.disk_full).map(|c| {
+        let store = StoreId(c.store_id);
+        (store, format!("the disk of {store} at {} is full up to its reserve", c.address))
+    });
+    full.collect()
+}

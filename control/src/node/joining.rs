@@ -1,0 +1,143 @@
+//! Both sides of joining: an empty store asks a member for a number, and a member that is back tells the others where it is.
+
+use super::{ASK_AGAIN, Node};
+use crate::error::{ControlError, ControlResult, decode};
+use crate::registry;
+use cell::node::Cell;
+use kv::{CellDescriptor, StoreId};
+use prost::Message;
+use proto::{admin::AdminError, wire};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// Between two lines that say what the cell waits for.
+const SAY_AGAIN: Duration = Duration::from_secs(30);
+
+impl Node {
+    /// Waits until this store is a member, by joining or because a founder has chosen it.
+    ///
+    /// # Errors
+    /// The store failed, or this binary does not fit the cluster.
+    pub async fn wait_for_cluster(&self) -> ControlResult<&Cell> {
+        let mut said: Option<Instant> = None;
+        loop {
+            let started = self.started.notified();
+            if self.cell().is_none() {
+                self.try_join().await?;
+            }
+            if let Some(cell) = self.cell() {
+                return Ok(cell);
+            }
+
+            if said.is_none_or(|at| at.elapsed() >= SAY_AGAIN) {
+                said = Some(Instant::now());
+                tracing::info!(
+                    "waiting for a cluster: run `meridian init --join ...` once, for all first cells"
+                );
+            }
+            drop(timeout(ASK_AGAIN, started).await);
+        }
+    }
+
+    /// Asks each address once for a place in a complete cluster.
+    async fn try_join(&self) -> ControlResult<()> {
+        if self.remember().await? {
+            // The caller that gave the store its identity went away before the cell ran.
+            return self.resume().await;
+        }
+
+        let request = wire::JoinRequest {
+            cell: self.newcomer().encode_to_vec().into(),
+            max_offset_ms: self.options.max_offset_ms,
+            ..Default::default()
+        };
+        for address in self.network.resolve(&self.options.join).await {
+            if address == self.options.address {
+                continue;
+            }
+            let reply = match self.network.join(&address, request.clone()).await {
+                Ok(reply) => reply,
+                Err(error) => {
+                    tracing::debug!(address, %error, "no place in a cluster");
+                    continue;
+                }
+            };
+
+            registry::compatible(registry::binary_version(), &reply.cluster_version)
+                .map_err(ControlError::Incompatible)?;
+            let wire::JoinReply { cluster_id, store_id, cells, root_range, .. } = reply;
+            let book = wire::PeersReply { cluster_id, cells, root_range };
+            return match self.become_member(StoreId(store_id), book).await {
+                // A founder has chosen this store meanwhile.
+                Ok(_) | Err(ControlError::HasIdentity { .. }) => Ok(()),
+                Err(error) => Err(error),
+            };
+        }
+        Ok(())
+    }
+
+    /// Says to everyone known that this cell is here, and learns whom they know.
+    pub(super) async fn meet(&self) {
+        let Some(cell) = self.cell.get() else { return };
+        let mut addresses: Vec<String> = self.peers.cells().into_iter().map(|c| c.address).collect();
+        addresses.extend(self.network.resolve(&self.options.join).await);
+        addresses.sort();
+        addresses.dedup();
+        addresses.retain(|a| *a != self.options.address);
+
+        let request = wire::JoinRequest {
+            store_id: cell.store_id().0,
+            cluster_id: self.peers.cluster_id(),
+            cell: self.descriptor(cell).encode_to_vec().into(),
+            max_offset_ms: self.options.max_offset_ms,
+        };
+        let all = addresses.iter().map(|address| {
+            let request = request.clone();
+            async move {
+                match self.network.join(address, request).await {
+                    Ok(reply) => {
+                        if let Err(error) = self.learn(&reply.cells, &reply.root_range) {
+                            tracing::warn!(address, %error, "the answer does not decode");
+                        }
+                    }
+                    Err(AdminError::Refused(why)) => {
+                        tracing::warn!(address, why, "another cell refuses this one")
+                    }
+                    Err(error) => tracing::debug!(address, %error, "another cell does not answer"),
+                }
+            }
+        });
+        futures::future::join_all(all).await;
+    }
+
+    /// Answers a cell that joins or is back.
+    pub(super) async fn admit(&self, request: wire::JoinRequest) -> ControlResult<wire::JoinReply> {
+        let cell: CellDescriptor = decode(&request.cell, "the descriptor of a cell")?;
+        self.cell().ok_or(ControlError::NotMember)?;
+        let cluster = self.cluster();
+        if let Some(row) = &cluster {
+            registry::check(row, &cell.version, request.max_offset_ms).map_err(ControlError::Incompatible)?;
+        }
+
+        let store_id = match request.store_id {
+            0 if cluster.is_none() => return Err(ControlError::InitIncomplete),
+            0 => registry::next_number(&self.db, registry::store_id_counter()).await?,
+            known if request.cluster_id == self.peers.cluster_id() => known,
+            _ => {
+                let (theirs, ours) =
+                    (registry::hex(&request.cluster_id), registry::hex(&self.peers.cluster_id()));
+                return Err(ControlError::ForeignStore { theirs, ours });
+            }
+        };
+
+        self.peers.learn(CellDescriptor { store_id, ..cell });
+        let book = self.book();
+        Ok(wire::JoinReply {
+            cluster_id: book.cluster_id,
+            store_id,
+            cluster_version: cluster.map(|c| c.version).unwrap_or_default(),
+            cells: book.cells,
+            root_range: book.root_range,
+        })
+    }
+}

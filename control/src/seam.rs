@@ -1,0 +1,33 @@
+//! What the control plane needs from the layers above it. The binary wires SQL behind these traits; the simulator has no SQL.
+
+use crate::error::ControlResult;
+use crate::view::View;
+use async_trait::async_trait;
+use cell::node::CellConfig;
+use kv::DomicileId;
+use proto::{admin::AdminError, wire};
+use txn::Db;
+
+/// The catalog of SQL.
+#[async_trait]
+pub trait Catalog: Send + Sync {
+    async fn exists(&self, db: &Db) -> ControlResult<bool>;
+
+    /// Makes the first role, and the first database in `domicile`. Returns false if there is a catalog already.
+    async fn seed(&self, db: &Db, request: &wire::InitRequest, domicile: DomicileId) -> ControlResult<bool>;
+
+    /// Returns false if there is no such role.
+    async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool>;
+
+    /// The version whose features the catalog allows, and what keeps it from being raised.
+    async fn upgrade_status(&self, db: &Db, view: &View) -> Result<wire::UpgradeStatus, AdminError>;
+
+    /// Raises that version to the binary's.
+    async fn finish_upgrade(&self, db: &Db) -> Result<(), AdminError>;
+}
+
+/// What a cell obeys beyond its ranges: limits, travel policies, the host of remote tasks.
+pub trait CellPolicies: Send + Sync {
+    /// Completes the configuration of a cell that is about to start. `db` is the cell's own client.
+    fn apply(&self, config: CellConfig, db: &Db) -> CellConfig;
+}

@@ -1,0 +1,75 @@
+//! SQL behind the seams of the control plane: the catalog, and the policies that cells obey.
+
+use crate::{sql, upgrade};
+use async_trait::async_trait;
+use cell::node::CellConfig;
+use control::seam::{Catalog, CellPolicies};
+use control::{ControlError, ControlResult, view::View};
+use kv::DomicileId;
+use proto::{Dialer, admin::AdminError, wire};
+use router::catalog_store::{SeedOptions, seed, set_password};
+use router::policy::TravelPolicies;
+use std::time::Duration;
+use txn::Db;
+
+/// The catalog as routers store it.
+pub struct SqlCatalog {
+    /// An upgrade asks every cell.
+    pub dialer: Dialer,
+}
+
+#[async_trait]
+impl Catalog for SqlCatalog {
+    async fn exists(&self, db: &Db) -> ControlResult<bool> {
+        Ok(db.get(catalog::reserved::catalog_version_key()).await?.is_some())
+    }
+
+    async fn seed(&self, db: &Db, request: &wire::InitRequest, domicile: DomicileId) -> ControlResult<bool> {
+        let options = SeedOptions {
+            database: request.database.clone(),
+            user: request.user.clone(),
+            password: request.password.clone(),
+            domicile,
+        };
+        seed(db, &options).await.map_err(|error| ControlError::Catalog(error.into()))
+    }
+
+    async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool> {
+        set_password(db, role, password).await.map_err(|error| ControlError::Catalog(error.into()))
+    }
+
+    async fn upgrade_status(&self, db: &Db, view: &View) -> Result<wire::UpgradeStatus, AdminError> {
+        upgrade::status(db, &self.dialer, view).await.map_err(failed)
+    }
+
+    async fn finish_upgrade(&self, db: &Db) -> Result<(), AdminError> {
+        upgrade::finish(db, &self.dialer).await.map_err(failed)?.map_err(AdminError::Refused)
+    }
+}
+
+fn failed(error: anyhow::Error) -> AdminError {
+    AdminError::Failed(format!("{error:#}"))
+}
+
+/// The limits of a cell, from the command line.
+pub struct CellSettings {
+    /// What must be left on the disk for writes to be taken.
+    pub disk_reserve_bytes: u64,
+    /// Versions that were replaced longer ago are collected.
+    pub collect_after: Duration,
+    /// Ranges with more bytes than this are cut in two.
+    pub split_bytes: u64,
+}
+
+impl CellPolicies for CellSettings {
+    fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
+        CellConfig {
+            disk_reserve_bytes: self.disk_reserve_bytes,
+            collect_after: self.collect_after,
+            split_bytes: self.split_bytes,
+            travel: Some(TravelPolicies::new(db.clone())),
+            task_host: Some(sql::task_host(db.clone())),
+            ..config
+        }
+    }
+}
