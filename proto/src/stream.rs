@@ -6,6 +6,9 @@
 //! ```
 //! Calls keep their order. When the stream breaks, pending calls fail as `Lost` and queued ones go to the next
 //! connection, or fail as `NotSent` if there is none.
+//!
+//! The peer hears when the caller of a batch stops waiting, so that the batch leaves the queue of its lock. That only saves
+//! work: the batch may have been carried out already.
 
 use crate::{
     FRAME_BYTES_MAX, GATHER_BYTES_MAX, GATHER_ENVELOPES_MAX,
@@ -20,7 +23,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -32,6 +35,8 @@ use tonic::Streaming;
 pub const QUEUE_CALLS_MAX: usize = 8192;
 /// Bytes of calls that wait to be written; one call may pass it.
 pub const QUEUE_BYTES_MAX: usize = 128 << 20;
+/// Abandoned calls of which the peer has yet to hear; further ones run to their end.
+const ABANDONED_MAX: usize = 16 << 10;
 /// Frames that wait for HTTP/2's window.
 const OUTBOUND_FRAMES_MAX: usize = 4;
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
@@ -56,7 +61,34 @@ pub enum Reply {
 
 type Waiter = oneshot::Sender<Result<Reply, CallError>>;
 
+/// The caller's end of a call. Dropping it before the answer abandons the call.
+struct Awaited {
+    sequence: u64,
+    answer: oneshot::Receiver<Result<Reply, CallError>>,
+    abandon: Option<mpsc::Sender<u64>>,
+}
+
+impl Awaited {
+    async fn answer(mut self) -> Result<Reply, CallError> {
+        let answer = (&mut self.answer).await;
+        self.abandon = None;
+        // The task drops a waiter only with the connection.
+        answer.unwrap_or_else(|_| Err(CallError::Lost("the connection was closed".into())))
+    }
+}
+
+impl Drop for Awaited {
+    fn drop(&mut self) {
+        if let Some(abandon) = &self.abandon {
+            // Closed first: the writer either skips the call, or has it pending when it reads the number.
+            self.answer.close();
+            let _ = abandon.try_send(self.sequence);
+        }
+    }
+}
+
 struct Call {
+    sequence: u64,
     traffic: TrafficClass,
     payload: Bytes,
     waiter: Waiter,
@@ -66,6 +98,9 @@ struct Call {
 #[derive(Clone)]
 pub struct StreamClient {
     queue: mpsc::Sender<Call>,
+    sequences: Arc<AtomicU64>,
+    /// `None`: calls of this class always run to their end.
+    abandon: Option<mpsc::Sender<u64>>,
     queued_bytes: Arc<AtomicUsize>,
     address: Arc<str>,
     link: Arc<Link>,
@@ -78,6 +113,7 @@ impl StreamClient {
     /// Connects at the first call. Must be called inside a runtime.
     pub fn new(dialer: Dialer, address: &str, class: Class, hello: MakeHello) -> StreamClient {
         let (queue, calls) = mpsc::channel(QUEUE_CALLS_MAX);
+        let (abandon, abandoned) = mpsc::channel(ABANDONED_MAX);
         let queued_bytes = Arc::new(AtomicUsize::new(0));
         let link = dialer.link(address);
         let task = Task {
@@ -86,16 +122,25 @@ impl StreamClient {
             class,
             hello,
             calls,
+            abandoned,
             queued_bytes: queued_bytes.clone(),
             link: link.clone(),
         };
         tokio::spawn(task.run());
-        StreamClient { queue, queued_bytes, address: address.into(), link }
+        let abandon = (class == Class::Kv).then_some(abandon);
+        StreamClient {
+            queue,
+            sequences: Arc::default(),
+            abandon,
+            queued_bytes,
+            address: address.into(),
+            link,
+        }
     }
     pub fn address(&self) -> &str {
         &self.address
     }
-    /// Queues the call at once; dropping the future forgets the answer. No time-out of its own.
+    /// Queues the call at once; dropping the future abandons it. No time-out of its own.
     pub fn call(
         &self,
         traffic: TrafficClass,
@@ -117,14 +162,12 @@ impl StreamClient {
             return not_sent(format!("queue to {} holds {QUEUE_BYTES_MAX} bytes", self.address));
         }
         self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-        if self.queue.try_send(Call { traffic, payload, waiter }).is_err() {
+        let sequence = self.sequences.fetch_add(1, Ordering::Relaxed) + 1;
+        if self.queue.try_send(Call { sequence, traffic, payload, waiter }).is_err() {
             self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
             return not_sent(format!("queue to {} holds {QUEUE_CALLS_MAX} calls", self.address));
         }
-        Box::pin(async move {
-            // The task drops a waiter only with the connection.
-            answer.await.unwrap_or_else(|_| Err(CallError::Lost("the connection was closed".into())))
-        })
+        Box::pin(Awaited { sequence, answer, abandon: self.abandon.clone() }.answer())
     }
 }
 
@@ -134,6 +177,7 @@ struct Task {
     class: Class,
     hello: MakeHello,
     calls: mpsc::Receiver<Call>,
+    abandoned: mpsc::Receiver<u64>,
     queued_bytes: Arc<AtomicUsize>,
     link: Arc<Link>,
 }
@@ -188,7 +232,7 @@ impl Task {
             .max_decoding_message_size(FRAME_BYTES_MAX)
             .max_encoding_message_size(FRAME_BYTES_MAX);
         let (outbound, frames) = mpsc::channel(OUTBOUND_FRAMES_MAX);
-        let hello = Frame { hello: Some((self.hello)()), envelopes: Vec::new() };
+        let hello = Frame { hello: Some((self.hello)()), ..Frame::default() };
         outbound.try_send(hello).expect("the channel is new and has room");
         let frames = ReceiverStream::new(frames);
         let opened = async {
@@ -230,35 +274,38 @@ impl Task {
     }
 
     async fn write(&mut self, first: Call, outbound: mpsc::Sender<Frame>, pending: &Pending) {
-        let mut sequence = 0;
         let mut next = Some(first);
         loop {
-            let call = match next.take() {
-                Some(call) => call,
-                None => match self.take().await {
-                    Some(call) => call,
-                    None => {
-                        // Nobody calls any more, but some still wait.
-                        while !pending.lock().is_empty() {
-                            tokio::time::sleep(BACKOFF_MIN).await;
-                        }
-                        return;
+            let mut abandoned = Vec::new();
+            if next.is_none() {
+                tokio::select! {
+                    biased;
+                    1.. = self.abandoned.recv_many(&mut abandoned, ABANDONED_MAX) => next = self.take_now(),
+                    call = self.calls.recv() => {
+                        let Some(call) = call else { break };
+                        self.queued_bytes.fetch_sub(call.payload.len(), Ordering::Relaxed);
+                        next = Some(call);
                     }
-                },
-            };
+                }
+            }
+            abandoned.retain(|sequence| pending.lock().remove(sequence).is_some());
+
             // Room first: what waits for the window stays in the queue, where it is certainly not sent.
             let Ok(room) = outbound.reserve().await else {
-                drop(
-                    call.waiter.send(Err(CallError::NotSent(format!("{}: the stream broke", self.address)))),
-                );
+                if let Some(call) = next {
+                    drop(
+                        call.waiter
+                            .send(Err(CallError::NotSent(format!("{}: the stream broke", self.address)))),
+                    );
+                }
                 return std::future::pending().await; // the reader says why
             };
             let mut envelopes = Vec::new();
             let mut bytes = 0;
-            let mut gathered = Some(call);
+            let mut gathered = next.take();
             while let Some(call) = gathered {
                 if !call.waiter.is_closed() {
-                    sequence += 1;
+                    let sequence = call.sequence;
                     bytes += call.payload.len();
                     self.link.note_request(call.traffic, &call.payload);
                     pending.lock().insert(sequence, (call.traffic, call.waiter));
@@ -267,9 +314,14 @@ impl Task {
                 let full = envelopes.len() >= GATHER_ENVELOPES_MAX || bytes >= GATHER_BYTES_MAX;
                 gathered = if full { None } else { self.take_now() };
             }
-            if !envelopes.is_empty() {
-                room.send(Frame { hello: None, envelopes });
+            if !envelopes.is_empty() || !abandoned.is_empty() {
+                room.send(Frame { hello: None, envelopes, abandoned });
             }
+        }
+
+        // Nobody calls any more, but some still wait.
+        while pending.lock().values().any(|(_, waiter)| !waiter.is_closed()) {
+            tokio::time::sleep(BACKOFF_MIN).await;
         }
     }
 }

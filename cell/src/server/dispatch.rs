@@ -9,8 +9,11 @@ use proto::{
     GATHER_BYTES_MAX, GATHER_ENVELOPES_MAX,
     wire::{Envelope, Frame, Outcome},
 };
-use std::{panic::AssertUnwindSafe, sync::Arc};
-use tokio::{sync::mpsc, task::JoinSet};
+use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc};
+use tokio::{
+    sync::mpsc,
+    task::{AbortHandle, JoinSet},
+};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 
@@ -46,7 +49,7 @@ impl Answer {
 
 /// Carries out the calls of a class.
 pub(super) trait Handle: Send + Sync + 'static {
-    /// Called in order; the future is dropped if the stream ends.
+    /// Called in order; the future is dropped if the caller abandons the call or the stream ends.
     fn handle(&self, payload: Bytes) -> BoxFuture<'static, Answer>;
     /// The answer to a call that is not carried out, or whose handler panicked.
     fn not_handled(&self, overloaded: bool) -> Answer;
@@ -63,20 +66,27 @@ pub(super) async fn run(
 ) {
     let (answers, queue) = mpsc::channel(ANSWERS_MAX);
     let writer = tokio::spawn(write(queue, outbound));
-    let mut calls: JoinSet<()> = JoinSet::new();
+    let mut calls: JoinSet<u64> = JoinSet::new();
+    let mut by_sequence: BTreeMap<u64, AbortHandle> = BTreeMap::new();
     loop {
         let frame = tokio::select! {
             biased;
             () = closing.cancelled() => break,
             () = answers.closed() => break,
             Some(ended) = calls.join_next() => {
-                drop(ended); // it sent its answer, or the stream is ending
+                if let Ok(answered) = ended {
+                    by_sequence.remove(&answered);
+                }
                 continue;
             }
             frame = inbound.message() => frame,
         };
         // A broken stream and one that the peer closed are the same here: nobody waits for answers.
         let Ok(Some(frame)) = frame else { break };
+        for call in frame.abandoned.iter().filter_map(|sequence| by_sequence.remove(sequence)) {
+            call.abort();
+        }
+
         for envelope in frame.envelopes {
             let sequence = envelope.sequence;
             if calls.len() >= CALLS_MAX {
@@ -95,10 +105,12 @@ pub(super) async fn run(
                 continue;
             }
             let (answers, handler) = (answers.clone(), handler.clone());
-            calls.spawn(async move {
+            let call = calls.spawn(async move {
                 let answer = running.await.unwrap_or_else(|_| handler.not_handled(false));
                 drop(answers.send(answer.envelope(sequence)).await);
+                sequence
             });
+            by_sequence.insert(sequence, call);
         }
     }
     calls.shutdown().await;
@@ -117,6 +129,6 @@ async fn write(mut answers: mpsc::Receiver<Envelope>, outbound: mpsc::Sender<Res
             bytes += next.payload.len();
             envelopes.push(next);
         }
-        room.send(Ok(Frame { hello: None, envelopes }));
+        room.send(Ok(Frame { envelopes, ..Frame::default() }));
     }
 }

@@ -181,7 +181,15 @@ impl Handle for KvCalls {
         let clock = self.clock.clone();
         match BatchRequest::decode(payload) {
             Ok(batch) => {
-                let answer = self.handler.handle(batch);
+                let is_admin = batch.iter().any(kv::Request::is_admin);
+                let mut answer = self.handler.handle(batch);
+                if is_admin {
+                    // A change of the range goes on under its latch, also if the caller abandons it.
+                    let task = tokio::spawn(answer);
+                    answer = Box::pin(async {
+                        task.await.unwrap_or_else(|e| Err(KvError::Ambiguous(Text::new(e.to_string()))))
+                    });
+                }
                 Box::pin(async move {
                     match answer.await {
                         Ok(reply) => Answer::ok(reply.encode_to_vec().into()),
