@@ -34,6 +34,8 @@ pub const TABLE_PARKED: TableId = 5;
 pub const TABLE_ROOT: TableId = 10;
 pub const TABLE_DOMICILE: TableId = 11;
 pub const TABLE_CELL: TableId = 12;
+/// Timestamps whose versions must not be collected yet (`txn::history`).
+pub const TABLE_HISTORY_HOLD: TableId = 60;
 /// The first table id that a user's table may get.
 pub const TABLE_FIRST_USER: TableId = 100;
 

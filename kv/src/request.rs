@@ -88,6 +88,13 @@ pub struct Header {
     /// answers with whole rows.
     #[prost(message, optional, tag = "21")]
     pub columns: Option<ColumnIds>,
+    /// With `WaitPolicy::Skip`, a locking scan also leaves out the rows that were written after the read timestamp.
+    #[prost(bool, tag = "60")]
+    pub skips_newer: bool,
+    /// No savepoint, cursor or repeated write can tell these sequence numbers apart any more: an intent that is written again
+    /// keeps only the newest of their values.
+    #[prost(message, optional, tag = "61")]
+    pub superseded: Option<SequenceRange>,
 }
 
 /// Columns of a table.
@@ -353,6 +360,15 @@ pub struct ResolveIntent {
     #[prost(message, repeated, tag = "6")]
     pub ignored: Vec<SequenceRange>,
 }
+
+impl ResolveIntent {
+    /// Whether it follows a rollback to a savepoint: it ends the locks in memory, and the intents whose values are all ignored.
+    /// To a cell of 0.2 it is a move to timestamp zero, which changes nothing.
+    pub fn is_partial_rollback(&self) -> bool {
+        self.status == TxnStatus::Pending as i32 && self.commit_ts.is_zero()
+    }
+}
+
 /// Deletes the record of an ended transaction, after all its intents are gone. Only its coordinator may do so at once; what
 /// others ask to remove is kept for as long as a copy of a commit may come or a coordinator may ask what became of one.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

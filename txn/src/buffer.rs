@@ -6,6 +6,7 @@
 use kv::{
     Bytes, Key, Request, Span,
     request::{ConditionalPut, Delete, Put},
+    transaction::SequenceRange,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,9 +24,18 @@ pub(crate) enum WriteKind {
     Conditional {
         value: Bytes,
         expected: Option<Bytes>,
-        /// Nobody waits to hear of the condition before the write is sent.
-        late: bool,
+        check: Check,
     },
+}
+
+/// When a condition is looked at. The range always does so when the write is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Check {
+    AtStatementEnd,
+    WhenSent,
+    /// It held under a lock when its statement ended. If that lock is lost, an index fill may put a version below the read,
+    /// which no refresh finds.
+    Passed,
 }
 
 impl WriteKind {
@@ -77,7 +87,7 @@ impl BufferedWrite {
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
     writes: Vec<BufferedWrite>,
-    /// How many savepoints lie at each sequence number behind a buffered write.
+    /// How many savepoints and cursors lie at each sequence number.
     savepoints: BTreeMap<u32, usize>,
     bytes: usize,
 }
@@ -117,17 +127,22 @@ impl WriteBuffer {
         found
     }
 
-    /// Notes that a rollback may return to `sequence`, the newest there is.
+    /// Notes that a rollback may return to `sequence`, or a cursor read there.
     pub fn mark_savepoint(&mut self, sequence: u32) {
-        if !self.writes.is_empty() {
-            *self.savepoints.entry(sequence).or_default() += 1;
-        }
+        *self.savepoints.entry(sequence).or_default() += 1;
     }
 
     pub fn release_savepoint(&mut self, sequence: u32) {
         if let Some(count) = self.savepoints.remove(&sequence).filter(|count| *count > 1) {
             self.savepoints.insert(sequence, count - 1);
         }
+    }
+
+    /// The sequence numbers up to `statement_start` that are sent, and behind the newest savepoint among them.
+    pub fn superseded(&self, statement_start: u32) -> Option<SequenceRange> {
+        let last = statement_start.min(self.writes.first()?.sequence - 1);
+        let first = self.savepoints.range(..last).next_back().map_or(1, |(at, _)| at + 1);
+        (first < last).then_some(SequenceRange { first, last })
     }
 
     /// Drops the plain writes that another plain write up to `sequence` replaces with no savepoint between them. Each would
@@ -155,13 +170,20 @@ impl WriteBuffer {
 
     /// Writes whose condition must be known at the end of their statement.
     pub fn conditions(&self) -> impl Iterator<Item = &BufferedWrite> {
-        self.writes.iter().filter(|w| matches!(w.kind, WriteKind::Conditional { late: false, .. }))
+        self.writes
+            .iter()
+            .filter(|w| matches!(w.kind, WriteKind::Conditional { check: Check::AtStatementEnd, .. }))
     }
-    /// All conditions are known to hold, and their keys are locked.
-    pub fn conditions_hold(&mut self) {
+    /// All conditions are known to hold, and their keys are locked. `certain`: the writes whose condition is about an own write.
+    pub fn conditions_hold(&mut self, certain: &[u32]) {
         for write in &mut self.writes {
-            if let WriteKind::Conditional { value, late: false, .. } = &write.kind {
-                write.kind = WriteKind::Put(value.clone());
+            if let WriteKind::Conditional { value, check: check @ Check::AtStatementEnd, .. } =
+                &mut write.kind
+            {
+                *check = Check::Passed;
+                if certain.contains(&write.sequence) {
+                    write.kind = WriteKind::Put(value.clone());
+                }
             }
         }
     }
@@ -171,7 +193,6 @@ impl WriteBuffer {
     /// Forgets the writes up to `sequence`, which lie at their ranges.
     pub fn sent(&mut self, sequence: u32) {
         self.keep(|w| w.sequence > sequence);
-        self.savepoints.retain(|at, _| *at > sequence);
     }
     /// Drops what was written after `sequence`.
     pub fn truncate_after(&mut self, sequence: u32) {

@@ -16,6 +16,7 @@ use crate::{
     buffer::BufferedWrite,
     coordinator::{Coordinator, Gate, REFRESHES_MAX},
     resolve::Ended,
+    settle::Decision,
     state::{Phase, Requirement, State},
 };
 use kv::{
@@ -33,6 +34,8 @@ const UNRECORDED_AGE_MAX_MS: u64 = HEARTBEAT_EXPIRY_MS / 2;
 /// Where others read all the time, somebody has read later than a transaction whose last read lies so far back: its writes will
 /// be pushed above its reads. From a distant region that would be so again after each refresh.
 const OVERTAKEN_NS: u64 = 20_000_000;
+/// Commits in one batch that readers may overtake before the writes become intents, which keep their place.
+const OVERTAKEN_MAX: usize = 3;
 /// Spans that go with a commit.
 const REFRESHED_MAX: usize = 64;
 
@@ -144,7 +147,7 @@ impl Coordinator {
             let (now, read_ts) = (self.services.clock.now(), self.state.lock().read_ts);
             now.wall_ns.saturating_sub(read_ts.wall_ns) > OVERTAKEN_NS
         };
-        for _ in 0..REFRESHES_MAX {
+        for attempt in 1..=REFRESHES_MAX {
             let gate = match is_overtaken {
                 true => Gate::Alone(self.read_gate.write().await),
                 false => self.enter().await,
@@ -167,6 +170,8 @@ impl Coordinator {
                     txn.has_record = state.footprint.has_record(d);
                 }
                 state.phase = Phase::Deciding;
+                state.decision =
+                    first_domicile.map(|domicile| Decision { domicile, first_key: Some(record_key.clone()) });
                 (header, reads, end)
             };
             // The reads first, or they would find what this batch writes.
@@ -204,19 +209,18 @@ impl Coordinator {
                 return Err(KvError::Ambiguous(Message::new("a commit was not answered by a record")).into());
             };
             if end.txn_status() == TxnStatus::Committed {
-                let one_phase = end.one_phase;
                 let left = self.left_of_one_batch(&end, first_domicile, besides);
-                let commit_ts = self.decided(&end);
+                let info = self.decided(&end, 1);
                 if let Some(left) = left {
                     self.services.resolver.submit(left).await;
                 }
-                return Ok(OneBatch::Committed(CommitInfo { commit_ts, one_phase, domiciles: 1 }));
+                return Ok(OneBatch::Committed(info));
             }
             let of_writes = reply.replies.iter().skip(reads_sent).take(writes.len());
             let laid = of_writes.filter(|r| r.reply.is_some()).count();
             let (must_move, can_take_reads) = {
                 let state = &mut *self.state.lock();
-                state.phase = Phase::Active;
+                (state.phase, state.decision) = (Phase::Active, None);
                 state.write_ts.forward(end.write_ts);
                 if laid == writes.len() {
                     state.buffer.clear();
@@ -225,7 +229,7 @@ impl Coordinator {
             };
             // A range that closes the future closes more while the reads are moved: only an intent keeps its place.
             let is_ahead = end.write_ts.wall_ns > self.services.clock.now().wall_ns;
-            if laid != 0 || !must_move || is_ahead {
+            if laid != 0 || !must_move || is_ahead || attempt >= OVERTAKEN_MAX {
                 self.start_heartbeat();
                 return Ok(OneBatch::Refused);
             }
@@ -336,18 +340,27 @@ impl Coordinator {
             let reason = "a local record was pushed".to_owned();
             return Err(KvError::TxnRetry(TxnRetry { retry_at, reason, key: Default::default() }));
         }
-        self.state.lock().phase = Phase::Deciding;
+        {
+            let mut state = self.state.lock();
+            state.phase = Phase::Deciding;
+            state.decision = Some(Decision { domicile: deciding, first_key: None });
+        }
         let domiciles: Vec<u32> = local.iter().map(|d| d.0).collect();
         let record = self.end(deciding, TxnStatus::Committed, &domiciles).await?;
         if record.txn_status() != TxnStatus::Committed {
             return Err(KvError::bug(format!("EndTxn was answered by status {:?}", record.txn_status())));
         }
-        let several = !local.is_empty();
-        let (ended, count) = self.ended(&record, deciding, several);
-        self.decided(&record);
-        self.services.resolver.submit(ended).await;
-        Ok(CommitInfo { commit_ts: record.write_ts, one_phase: false, domiciles: count })
+        Ok(self.finish_commit(&record, deciding).await)
     }
+
+    /// Notes that the transaction has committed, and has all that it has left cleaned up.
+    pub async fn finish_commit(&self, record: &TxnReply, deciding: DomicileId) -> CommitInfo {
+        let (ended, count) = self.ended(record, deciding);
+        let info = self.decided(record, count);
+        self.services.resolver.submit(ended).await;
+        info
+    }
+
     async fn end(
         &self,
         domicile: DomicileId,
@@ -389,19 +402,28 @@ impl Coordinator {
         if matches!(state.phase, Phase::Deciding) {
             state.phase = Phase::Active;
         }
+        if error.kind() != ErrorKind::Ambiguous {
+            state.decision = None;
+        }
         if error.kind() == ErrorKind::AbortTxn {
             state.mark_aborted(error);
         }
     }
-    fn decided(&self, record: &TxnReply) -> Timestamp {
+    fn decided(&self, record: &TxnReply, domiciles: usize) -> CommitInfo {
         let mut state = self.state.lock();
         state.phase = Phase::Ended;
         state.buffer.clear();
         state.write_ts.forward(record.write_ts);
-        state.write_ts
+        state.decision = None;
+        *state.committed.insert(CommitInfo {
+            commit_ts: record.write_ts,
+            one_phase: record.one_phase,
+            domiciles,
+        })
     }
     /// What is to be cleaned up after a commit, and how many domiciles were written.
-    fn ended(&self, record: &TxnReply, deciding: DomicileId, several: bool) -> (Ended, usize) {
+    fn ended(&self, record: &TxnReply, deciding: DomicileId) -> (Ended, usize) {
+        let several = !record.domiciles.is_empty();
         let state = &mut *self.state.lock();
         let footprint = std::mem::take(&mut state.footprint);
         let count = footprint.domiciles.values().filter(|d| d.has_intents).count();

@@ -19,6 +19,8 @@ pub(crate) struct Services {
     pub entropy: Arc<dyn Entropy>,
     pub resolver: Resolver,
     pub gateway_region: String,
+    /// Its clones count the transactions that keep locks alive.
+    pub lock_holders: Arc<()>,
 }
 
 /// How often one request may move the read timestamp before the transaction must restart.

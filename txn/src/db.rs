@@ -46,7 +46,16 @@ impl Db {
     ) -> Db {
         let resolver = Resolver::start(sender.clone());
         let gateway_region = options.gateway_region;
-        Db { services: Arc::new(Services { sender, clock, entropy, resolver, gateway_region }) }
+        Db {
+            services: Arc::new(Services {
+                sender,
+                clock,
+                entropy,
+                resolver,
+                gateway_region,
+                lock_holders: Arc::default(),
+            }),
+        }
     }
     pub fn clock(&self) -> &Arc<Clock> {
         &self.services.clock

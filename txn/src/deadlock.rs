@@ -12,8 +12,10 @@ use std::collections::BTreeMap;
 
 /// How often a waiter looks again while it waits.
 pub const LOOK_INTERVAL_MS: u64 = 250;
-/// How long a registration lives: several looks, so that one lost message does not hide a circle.
-pub const REGISTRATION_TTL_MS: u64 = 2_000;
+/// How much longer a waiter in a crowd pauses between two looks, at most.
+pub const LOOK_DELAY_MAX_MS: u64 = 4_000;
+/// How long a registration lives: beyond the longest pause, and several usual ones, so that one lost message does not hide a circle.
+pub const REGISTRATION_TTL_MS: u64 = LOOK_DELAY_MAX_MS + 1_000;
 /// Transactions that one look visits at most; a longer circle is found by `lock_timeout` or when it has become shorter.
 pub const VISITS_MAX: usize = 64;
 const WAIT_TIMEOUT_MS: u64 = 2_000;

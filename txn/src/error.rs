@@ -49,6 +49,9 @@ pub enum TxnError {
     LockTimeout { key: Key, holder: TxnId, waited_ms: u64 },
     #[error("statement timeout: {source}")]
     StatementTimeout { source: KvError },
+    /// The commit was cut off: it has not happened and never will.
+    #[error("the commit was cancelled")]
+    Cancelled,
     #[error("{source}")]
     Ambiguous { source: KvError },
     #[error("{source}")]
@@ -90,6 +93,7 @@ impl TxnError {
             | TxnError::LockNotAvailable { .. }
             | TxnError::LockTimeout { .. }
             | TxnError::StatementTimeout { .. }
+            | TxnError::Cancelled
             | TxnError::StoreFull { .. }
             | TxnError::BelowCollection { .. }
             | TxnError::CounterOverflow { .. }

@@ -1,6 +1,6 @@
 //! Where a transaction may have locks, and in which domiciles it has a record.
 
-use crate::spans::SpanSet;
+use crate::{spans::SpanSet, unlock::LockLayers};
 use kv::{DomicileId, Key, Span, key, mvcc::LockStrength};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(crate) struct DomicileFootprint {
 }
 
 /// By domicile, in the order of their ids.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Footprint {
     pub domiciles: BTreeMap<DomicileId, DomicileFootprint>,
     /// Whether a heartbeat has made the deciding record of several domiciles.
@@ -30,6 +30,8 @@ pub(crate) struct Footprint {
     pub end_sent: bool,
     /// Keys whose locks only the memory of a leaseholder holds.
     unreplicated: BTreeMap<Key, LockStrength>,
+    /// The locks once more, by savepoint; from the first savepoint on.
+    pub layers: Option<LockLayers>,
 }
 
 impl Footprint {
@@ -42,8 +44,26 @@ impl Footprint {
             has_record: false,
         });
         at.has_intents |= intent;
+        if let Some(layers) = &mut self.layers {
+            layers.lock(span.clone());
+        }
         at.locks.insert(span);
     }
+
+    /// Begins the layer of a savepoint, and returns its number.
+    pub fn begin_layer(&mut self) -> u64 {
+        let held = self.domiciles.values().flat_map(|d| d.locks.iter());
+        self.layers.get_or_insert_with(|| LockLayers::new(held)).begin()
+    }
+
+    /// Gives up the locks that were first taken in `layer` or later, and returns where they are. The end of the transaction still
+    /// looks there.
+    pub fn give_up_since(&mut self, layer: u64) -> Vec<Span> {
+        let freed = self.layers.as_mut().map(|layers| layers.take_since(layer)).unwrap_or_default();
+        self.unreplicated.retain(|key, _| !freed.iter().any(|span| span.contains(key)));
+        freed
+    }
+
     pub fn is_empty(&self) -> bool {
         self.domiciles.is_empty()
     }

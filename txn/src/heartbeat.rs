@@ -19,6 +19,9 @@ use tokio::time::Duration;
 const HEARTBEAT_TIMEOUT_MS: u64 = 2_000;
 /// A range that does not answer must not keep the others from hearing: the next message does not wait for this one.
 const LOCK_AGAIN_TIMEOUT_MS: u64 = 3 * LOCK_AGAIN_INTERVAL_MS;
+/// Transactions of one process that take their locks again in one interval. Where more hold locks, each does so less often, and may
+/// lose them when a lease moves.
+const LOCK_AGAIN_TXNS_MAX: usize = 400;
 const _: () = assert!(HEARTBEAT_INTERVAL_MS + HEARTBEAT_TIMEOUT_MS < HEARTBEAT_EXPIRY_MS);
 
 impl Coordinator {
@@ -41,18 +44,21 @@ impl Coordinator {
             }
         };
         let locks = async move {
-            loop {
-                tokio::time::sleep(Duration::from_millis(LOCK_AGAIN_INTERVAL_MS)).await;
-                if !weak.upgrade().is_some_and(|coordinator| coordinator.lock_again()) {
-                    return;
-                }
+            tokio::time::sleep(Duration::from_millis(LOCK_AGAIN_INTERVAL_MS)).await;
+            let Some(holders) = weak.upgrade().map(|coordinator| coordinator.services.lock_holders.clone())
+            else {
+                return;
+            };
+            while weak.upgrade().is_some_and(|coordinator| coordinator.lock_again()) {
+                let intervals = Arc::strong_count(&holders).div_ceil(LOCK_AGAIN_TXNS_MAX) as u64;
+                tokio::time::sleep(Duration::from_millis(LOCK_AGAIN_INTERVAL_MS * intervals)).await;
             }
         };
         tokio::spawn(async move { tokio::join!(beats, locks) });
     }
     /// Sends for the unreplicated locks once more; says whether there may be a next time.
     fn lock_again(&self) -> bool {
-        let (header, requests) = {
+        let (header, requests, under_way) = {
             let state = self.state.lock();
             if matches!(state.phase, Phase::Aborted(_) | Phase::Ended) {
                 return false;
@@ -67,13 +73,20 @@ impl Coordinator {
             let mut header = self.header_without_deadline(&state, state.sequences.last(), WaitPolicy::Skip);
             header.locks_again = true;
             header.timeout_ms = LOCK_AGAIN_TIMEOUT_MS;
-            (header, requests)
+
+            let layers = state.footprint.layers.as_ref();
+            let Ok(under_way) = layers.map(|layers| layers.relocking.clone().try_read_owned()).transpose()
+            else {
+                return true;
+            };
+            (header, requests, under_way)
         };
         let (services, txn) = (self.services.clone(), self.id);
         tokio::spawn(async move {
             if let Err(error) = services.sender.send(BatchRequest::new(header, requests)).await {
                 tracing::debug!(%txn, %error, "locks were not taken again");
             }
+            drop(under_way);
         });
         true
     }

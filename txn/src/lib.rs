@@ -6,12 +6,16 @@
 //!   read, write        requests of a statement; buffer: its writes, sent together with the commit
 //!   presence           reads that ask only whether a key has a value: the parents of foreign keys
 //!   sequence           savepoints: sequence numbers that were undone
+//!   view               what a cursor sees
+//!   unlock             frees the locks that were taken since a savepoint
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
 //!   task               parts of the transaction that a cell of another region runs
 //!   cost               by region, for who asks
 //!   heartbeat          keeps the records and the unreplicated locks alive
 //!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
+//!   settle             a commit that is cut off: forbids it, or learns that it has happened
+//! history              holds the collection of old versions back for a long pass
 //! route                from spans to ranges and leaseholders, over a CellTransport
 //! recover, deadlock    what whoever meets a lock does
 //! remote               the CellTransport over streams and function calls
@@ -32,6 +36,7 @@ pub mod entropy;
 pub mod error;
 mod footprint;
 mod heartbeat;
+pub mod history;
 mod presence;
 mod read;
 pub mod recover;
@@ -41,10 +46,13 @@ mod resolve;
 pub mod route;
 pub mod sender;
 mod sequence;
+mod settle;
 pub mod spans;
 mod state;
 mod task;
 mod transaction;
+mod unlock;
+mod view;
 pub mod watch;
 mod write;
 

@@ -11,6 +11,7 @@ use crate::{
     coordinator::Coordinator,
     read::{BatchLimits, READS_MAX},
     state::{Requirement, State},
+    view::View,
 };
 use kv::{
     Key, KvError, Reply, Request,
@@ -111,8 +112,9 @@ impl Coordinator {
                 .map(|&key| Request::Presence(Presence { key: key.clone(), kind: kind as i32 }))
                 .collect();
             let locking = kind == PresenceKind::Lock;
-            let reply =
-                self.read(requests, BatchLimits::default(), locking, WaitPolicy::Block, sequence).await?;
+            let reply = self
+                .read(requests, BatchLimits::default(), locking, WaitPolicy::Block, View::at(sequence))
+                .await?;
 
             for reply in reply.replies {
                 let Some(Reply::Get(got)) = reply.reply else {

@@ -4,6 +4,7 @@ use crate::{
     TxnError,
     coordinator::{Coordinator, REFRESHES_MAX},
     spans::SpanSet,
+    view::View,
 };
 use kv::{
     BatchReply, Header, Key, KvError, Reply, Request, Span,
@@ -22,7 +23,10 @@ pub struct ScanOptions {
     pub reverse: bool,
     /// The lock that is taken on each row that is returned.
     pub lock: LockStrength,
+    /// With `Skip`, only the rows that are returned and locked count as read.
     pub wait: WaitPolicy,
+    /// With `Skip` and a lock: rows that were written after the read timestamp may be left out too.
+    pub skips_newer: bool,
     /// Rows at most; 0: no limit.
     pub keys_max: u64,
     /// Bytes at most, about; the first row always comes. 0: no limit.
@@ -36,6 +40,7 @@ impl Default for ScanOptions {
             reverse: false,
             lock: LockStrength::None,
             wait: WaitPolicy::Block,
+            skips_newer: false,
             keys_max: 0,
             bytes_max: 0,
             values: Values::All,
@@ -76,6 +81,7 @@ impl Values {
 /// What one batch brings at most; 0: no limit.
 #[derive(Clone, Default)]
 pub(crate) struct BatchLimits {
+    pub skips_newer: bool,
     pub keys_max: u64,
     pub bytes_max: u64,
     pub values: Values,
@@ -87,20 +93,21 @@ impl Coordinator {
         keys: &[Key],
         lock: LockStrength,
         wait: WaitPolicy,
+        mut view: View,
         values: Values,
     ) -> Result<Vec<GetReply>, TxnError> {
         if lock != LockStrength::None && self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
         // What this transaction has written and not sent yet is nobody else's business.
-        let (own, sequence) = {
+        let own = {
             let state = self.state.lock();
             state.usable()?;
-            let sequence = state.sequences.read_at();
-            (keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>(), sequence)
+            let sequence = view.fix(&state);
+            keys.iter().map(|k| state.buffer.value_at(k, sequence)).collect::<Vec<_>>()
         };
         if own.iter().all(Option::is_none) {
-            return self.get_at_ranges(keys, lock, wait, sequence, values).await;
+            return self.get_at_ranges(keys, lock, wait, view, values).await;
         }
 
         let asked: Vec<usize> = {
@@ -108,7 +115,7 @@ impl Coordinator {
             (0..keys.len()).filter(|at| own[*at].is_none() || state.needs_upgrade(&keys[*at], lock)).collect()
         };
         let asked_keys: Vec<Key> = asked.iter().map(|at| keys[*at].clone()).collect();
-        let read = self.get_at_ranges(&asked_keys, lock, wait, sequence, values).await?;
+        let read = self.get_at_ranges(&asked_keys, lock, wait, view, values).await?;
 
         let mut replies: Vec<_> =
             own.iter().map(|own| GetReply { value: own.clone().flatten(), skipped: false }).collect();
@@ -120,13 +127,13 @@ impl Coordinator {
         Ok(replies)
     }
 
-    /// Reads keys at their ranges, which show own writes up to `sequence`.
+    /// Reads keys at their ranges, past the buffer.
     pub async fn get_at_ranges(
         self: &Arc<Self>,
         keys: &[Key],
         lock: LockStrength,
         wait: WaitPolicy,
-        sequence: u32,
+        view: View,
         values: Values,
     ) -> Result<Vec<GetReply>, TxnError> {
         if keys.is_empty() {
@@ -136,7 +143,7 @@ impl Coordinator {
         let requests = keys.iter().map(|k| Request::Get(Get { key: k.clone(), lock: lock as i32 })).collect();
         let locking = lock != LockStrength::None;
         let limits = BatchLimits { values, ..BatchLimits::default() };
-        let reply = self.read(requests, limits, locking, wait, sequence).await?;
+        let reply = self.read(requests, limits, locking, wait, view).await?;
         let replies: Vec<GetReply> = reply
             .replies
             .into_iter()
@@ -151,12 +158,17 @@ impl Coordinator {
         Ok(replies)
     }
 
-    pub async fn scan(self: &Arc<Self>, span: Span, options: ScanOptions) -> Result<ScanPage, TxnError> {
-        let sequence = self.state.lock().sequences.read_at();
+    pub async fn scan(
+        self: &Arc<Self>,
+        span: Span,
+        options: ScanOptions,
+        mut view: View,
+    ) -> Result<ScanPage, TxnError> {
+        let sequence = view.fix(&self.state.lock());
         if self.state.lock().buffer.touches(&span, sequence) {
             self.flush().await?;
         }
-        let mut pages = self.scan_at_ranges(vec![span], options, sequence).await?;
+        let mut pages = self.scan_at_ranges(vec![span], options, view).await?;
         pages.pop().ok_or_else(|| KvError::bug("a scan was not answered").into())
     }
 
@@ -164,6 +176,7 @@ impl Coordinator {
         self: &Arc<Self>,
         spans: &[Span],
         options: ScanOptions,
+        mut view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
         if spans.is_empty() {
             return Ok(Vec::new());
@@ -172,11 +185,11 @@ impl Coordinator {
 
         let mut covered = SpanSet::new(usize::MAX);
         asked.iter().for_each(|span| covered.insert(span.clone()));
-        let (sequence, is_written) = {
+        let is_written = {
             let state = self.state.lock();
-            let sequence = state.sequences.read_at();
+            let sequence = view.fix(&state);
             let mut seen = state.buffer.writes().iter().filter(|w| w.sequence <= sequence);
-            (sequence, seen.any(|w| covered.covers(&Span::point(w.key.clone()))))
+            seen.any(|w| covered.covers(&Span::point(w.key.clone())))
         };
         if is_written {
             self.flush().await?;
@@ -184,7 +197,7 @@ impl Coordinator {
 
         // Only a span with an end can be resumed.
         let asked = asked.iter().map(|span| Span::new(span.start.clone(), span.end_key())).collect();
-        let mut pages = self.scan_at_ranges(asked, options, sequence).await?;
+        let mut pages = self.scan_at_ranges(asked, options, view).await?;
         pages.extend(unreached.iter().map(|span| ScanPage { rows: Vec::new(), resume: Some(span.clone()) }));
         Ok(pages)
     }
@@ -193,14 +206,14 @@ impl Coordinator {
         self: &Arc<Self>,
         spans: Vec<Span>,
         options: ScanOptions,
-        sequence: u32,
+        view: View,
     ) -> Result<Vec<ScanPage>, TxnError> {
-        let ScanOptions { reverse, lock, wait, keys_max, bytes_max, values } = options;
+        let ScanOptions { reverse, lock, wait, skips_newer, keys_max, bytes_max, values } = options;
         let lock = self.state.lock().strength(lock);
         let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
-        let limits = BatchLimits { keys_max, bytes_max, values };
+        let limits = BatchLimits { skips_newer, keys_max, bytes_max, values };
 
-        let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, sequence).await?;
+        let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, view).await?;
         let pages = reply.replies.into_iter().map(|r| match r.reply {
             Some(Reply::Scan(scan)) => Ok(ScanPage { rows: scan.rows, resume: scan.resume }),
             _ => Err(KvError::bug("a scan was not answered by rows").into()),
@@ -215,11 +228,15 @@ impl Coordinator {
         limits: BatchLimits,
         locking: bool,
         wait: WaitPolicy,
-        sequence: u32,
+        view: View,
     ) -> Result<BatchReply, TxnError> {
         if locking && self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
+        if locking {
+            self.await_unlocking().await;
+        }
+
         for _ in 0..REFRESHES_MAX {
             let error = {
                 let gate = self.enter().await;
@@ -229,7 +246,11 @@ impl Coordinator {
                     if locking {
                         requests.iter().for_each(|r| state.footprint.lock(r.span(), false));
                     }
-                    let mut header = self.header(state, sequence, wait)?;
+                    let mut header = self.header_without_deadline(state, view.sequence(state), wait);
+                    if view.is_of_current_statement(state) {
+                        header.timeout_ms = state.timeout_ms()?;
+                    }
+                    header.skips_newer = limits.skips_newer;
                     header.keys_max = limits.keys_max;
                     header.bytes_max = limits.bytes_max;
                     limits.values.ask(&mut header);
@@ -244,7 +265,7 @@ impl Coordinator {
                         if locking {
                             self.state.lock().footprint.granted(locked_keys(&requests, &reply));
                         }
-                        self.track(&requests, &reply);
+                        self.track(&requests, &reply, wait, view);
                         return Ok(reply);
                     }
                     Err(error) => error,
@@ -255,11 +276,20 @@ impl Coordinator {
         Err(self.too_many_refreshes())
     }
     /// Keeps what was read, for a refresh.
-    fn track(&self, requests: &[Request], reply: &BatchReply) {
+    fn track(&self, requests: &[Request], reply: &BatchReply, wait: WaitPolicy, view: View) {
         if self.options.start.is_some() {
             return;
         }
         let state = &mut *self.state.lock();
+        let reads =
+            if view.is_of_current_statement(state) { &mut state.statement_reads } else { &mut state.reads };
+        if wait == WaitPolicy::Skip {
+            // Others are about to change the rows that were left out, so the answer promises nothing about them.
+            let locked =
+                locked_keys(requests, reply).into_iter().filter(|(_, lock)| *lock != LockStrength::None);
+            return locked.for_each(|(key, _)| reads.insert(Span::point(key)));
+        }
+
         for (request, reply) in requests.iter().zip(&reply.replies) {
             let mut span = request.span();
             if let (Request::Scan(scan), Some(Reply::Scan(page))) = (request, &reply.reply)
@@ -274,7 +304,7 @@ impl Coordinator {
                 (Request::Presence(_), Some(Reply::Get(got))) if got.value.is_some() => {
                     state.statement_presences.insert(span);
                 }
-                _ => state.statement_reads.insert(span),
+                _ => reads.insert(span),
             }
         }
     }

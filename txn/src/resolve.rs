@@ -21,8 +21,10 @@ const RESOLVE_LOT_MAX: usize = 64;
 /// How long the next lot waits for the one before.
 const RESOLVE_LOT_WAIT_MS: u64 = 1;
 /// Records that are removed at once, and how long they are gathered.
-const REMOVED_MAX: usize = 256;
+const REMOVED_MAX: usize = 2_048;
 const REMOVE_EVERY_MS: u64 = 100;
+/// With so many lots in the queue, records are removed without that pause.
+const REMOVE_BACKLOG_MAX: usize = 128;
 /// Spans of one batch.
 const RESOLVE_SPANS_MAX: usize = 128;
 const RESOLVE_TIMEOUT_MS: u64 = 20_000;
@@ -170,7 +172,9 @@ impl Cleaner {
 /// Removes records some time after their intents, many at once: nobody waits for it.
 async fn remove_later(sender: Arc<dyn Sender>, mut queue: mpsc::Receiver<Records>) {
     while let Some([mut local, mut deciding]) = queue.recv().await {
-        tokio::time::sleep(Duration::from_millis(REMOVE_EVERY_MS)).await;
+        if queue.len() < REMOVE_BACKLOG_MAX {
+            tokio::time::sleep(Duration::from_millis(REMOVE_EVERY_MS)).await;
+        }
         while local.len() + deciding.len() < REMOVED_MAX
             && let Ok([more, too]) = queue.try_recv()
         {

@@ -7,6 +7,8 @@ use kv::transaction::SequenceRange;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Savepoint {
     pub(crate) sequence: u32,
+    /// Names the locks that a rollback to it frees; `None`: it keeps them.
+    pub(crate) layer: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -51,7 +53,7 @@ impl Sequences {
         self.read_at = Some(self.last);
     }
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint { sequence: self.last }
+        Savepoint { sequence: self.last, layer: None }
     }
     /// All writes since the savepoint count as never written.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {

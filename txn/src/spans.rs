@@ -62,6 +62,25 @@ impl SpanSet {
     pub fn covers(&self, span: &Span) -> bool {
         self.at_or_before(&span.start).is_some_and(|s| s.contains_span(span))
     }
+
+    /// The parts of `span` that this set does not cover.
+    pub fn gaps(&self, span: Span) -> Vec<Span> {
+        if span.is_point() {
+            return if self.covers(&span) { Vec::new() } else { vec![span] };
+        }
+
+        let mut from =
+            self.at_or_before(&span.start).map_or_else(Key::new, |s| s.end_key()).max(span.start.clone());
+        let mut gaps = Vec::new();
+        for (start, end) in self.spans.range(span.start..span.end.clone()) {
+            gaps.push(Span::new(from, start.clone()));
+            from = Span::new(start.clone(), end.clone()).end_key();
+        }
+        gaps.push(Span::new(from, span.end));
+        gaps.retain(|gap| gap.start < gap.end);
+        gaps
+    }
+
     fn at_or_before(&self, start: &[u8]) -> Option<Span> {
         let (s, e) = self
             .spans

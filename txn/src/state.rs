@@ -1,10 +1,11 @@
 //! What a coordinator knows of its transaction, behind one mutex that is never held while something is awaited.
 
 use crate::{
-    TxnError,
+    CommitInfo, TxnError,
     buffer::{BufferedWrite, WriteBuffer},
     footprint::Footprint,
     sequence::{Savepoint, Sequences},
+    settle::Decision,
     spans::SpanSet,
     task::Tasks,
 };
@@ -61,6 +62,9 @@ pub(crate) struct Requirement {
 
 pub(crate) struct State {
     pub phase: Phase,
+    /// Set while a commit may have happened of which no answer has come.
+    pub decision: Option<Decision>,
+    pub committed: Option<CommitInfo>,
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
@@ -83,6 +87,8 @@ pub(crate) struct State {
     /// Whether all cells know the strengths below `Exclusive`.
     pub has_weak_locks: bool,
     pub statement_start: Savepoint,
+    /// Counts the statements.
+    pub statement: u64,
     pub footprint: Footprint,
     pub heartbeats: bool,
     pub tasks: Tasks,
@@ -95,6 +101,8 @@ impl State {
     pub fn new(read_ts: Timestamp, uncertainty_limit: Timestamp, options: &TxnOptions) -> State {
         let mut state = State {
             phase: Phase::Active,
+            decision: None,
+            committed: None,
             read_ts,
             write_ts: read_ts,
             uncertainty_limit,
@@ -110,7 +118,8 @@ impl State {
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             has_weak_locks: false,
-            statement_start: Savepoint { sequence: 0 },
+            statement_start: Savepoint { sequence: 0, layer: None },
+            statement: 0,
             footprint: Footprint::default(),
             heartbeats: false,
             tasks: Tasks::default(),
@@ -165,6 +174,7 @@ impl State {
         }
     }
     pub fn begin_statement(&mut self) {
+        self.statement += 1;
         self.tasks.begin_statement();
         self.sequences.step();
         self.statement_start = self.sequences.savepoint();

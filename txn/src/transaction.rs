@@ -2,7 +2,10 @@
 
 use crate::{
     CommitInfo, Hold, Measure, RemoteTask, Savepoint, ScanOptions, ScanPage, Ticket, TxnError, TxnErrorKind,
-    buffer::WriteKind, coordinator::Coordinator, read::Values,
+    buffer::{Check, WriteKind},
+    coordinator::Coordinator,
+    read::Values,
+    view::{KeptValues, Owner, View},
 };
 use kv::{
     Bytes, DomicileId, Key, KvError, Span, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength,
@@ -14,16 +17,43 @@ use std::sync::Arc;
 /// back in the background.
 ///
 /// Cancellation: dropping the future of a read is harmless. Dropping a `flush` (or a write that flushes) leaves the
-/// transaction usable for `rollback` and `rollback_to` only. Dropping `commit` leaves the outcome to the record.
+/// transaction usable for `rollback` and `rollback_to` only. After a dropped `commit`, `settle` finds the outcome.
 #[derive(Clone)]
 pub struct Transaction {
     inner: Arc<Coordinator>,
+    view: View,
+    _kept: Option<Arc<KeptValues>>,
 }
 
 impl Transaction {
     pub(crate) fn new(inner: Arc<Coordinator>) -> Transaction {
-        Transaction { inner }
+        Transaction { inner, view: View::default(), _kept: None }
     }
+
+    /// A handle whose reads see what was written until now, and nothing later. No restart of a statement forgets them. It must
+    /// not be used after a rollback to a savepoint from before this call.
+    pub fn cursor(&self) -> Transaction {
+        let sequence = self.inner.state.lock().sequences.last();
+        self.with_view(sequence, Owner::Nobody)
+    }
+
+    /// The handle with which the current statement begins to read a cursor: a restart of this statement forgets its reads, that
+    /// of a later one does not. `declared` comes from `cursor`; a cursor that is older than this transaction sees none of its writes.
+    pub fn open_cursor(&self, declared: Option<&Transaction>) -> Transaction {
+        let sequence =
+            declared.filter(|cursor| cursor.id() == self.id()).and_then(|cursor| cursor.view.sequence);
+        let statement = self.inner.state.lock().statement;
+        self.with_view(sequence.unwrap_or(0), Owner::Statement(statement))
+    }
+
+    fn with_view(&self, sequence: u32, owner: Owner) -> Transaction {
+        Transaction {
+            inner: self.inner.clone(),
+            view: View { sequence: Some(sequence), owner },
+            _kept: (sequence > 0).then(|| Arc::new(KeptValues::new(self.inner.clone(), sequence))),
+        }
+    }
+
     pub fn id(&self) -> TxnId {
         self.inner.id
     }
@@ -64,18 +94,22 @@ impl Transaction {
     /// # Errors
     /// As every call: see [`TxnError`], whose `kind` says what to do.
     pub async fn get(&self, key: impl Into<Key>) -> Result<Option<Bytes>, TxnError> {
-        let mut got =
-            self.inner.get_many(&[key.into()], LockStrength::None, WaitPolicy::Block, Values::All).await?;
+        let mut got = self
+            .inner
+            .get_many(&[key.into()], LockStrength::None, WaitPolicy::Block, self.view, Values::All)
+            .await?;
         Ok(got.pop().and_then(|g| g.value))
     }
     /// Locks the key (also if it is absent), then reads it.
     pub async fn get_for_update(&self, key: impl Into<Key>, wait: WaitPolicy) -> Result<GetReply, TxnError> {
-        let mut got = self.inner.get_many(&[key.into()], LockStrength::Exclusive, wait, Values::All).await?;
+        let mut got =
+            self.inner.get_many(&[key.into()], LockStrength::Exclusive, wait, self.view, Values::All).await?;
         got.pop().ok_or_else(|| KvError::bug("no reply to a read").into())
     }
     /// The values of keys of any ranges and domiciles, in the order of the keys.
     pub async fn get_many(&self, keys: &[Key]) -> Result<Vec<Option<Bytes>>, TxnError> {
-        let got = self.inner.get_many(keys, LockStrength::None, WaitPolicy::Block, Values::All).await?;
+        let got =
+            self.inner.get_many(keys, LockStrength::None, WaitPolicy::Block, self.view, Values::All).await?;
         Ok(got.into_iter().map(|g| g.value).collect())
     }
     /// Locks and reads; `skipped` tells what SKIP LOCKED left out.
@@ -84,7 +118,7 @@ impl Transaction {
         keys: &[Key],
         wait: WaitPolicy,
     ) -> Result<Vec<GetReply>, TxnError> {
-        self.inner.get_many(keys, LockStrength::Exclusive, wait, Values::All).await
+        self.inner.get_many(keys, LockStrength::Exclusive, wait, self.view, Values::All).await
     }
     /// What is wanted of the values of keys; with `lock`, locks them first.
     pub async fn read_many(
@@ -94,7 +128,7 @@ impl Transaction {
         lock: Option<WaitPolicy>,
     ) -> Result<Vec<GetReply>, TxnError> {
         let strength = lock.map_or(LockStrength::None, |_| LockStrength::Exclusive);
-        self.inner.get_many(keys, strength, lock.unwrap_or(WaitPolicy::Block), values).await
+        self.inner.get_many(keys, strength, lock.unwrap_or(WaitPolicy::Block), self.view, values).await
     }
 
     /// Locks the keys with `strength` (also those that are absent), then reads what is wanted of their values.
@@ -105,7 +139,7 @@ impl Transaction {
         strength: LockStrength,
         wait: WaitPolicy,
     ) -> Result<Vec<GetReply>, TxnError> {
-        self.inner.get_many(keys, strength, wait, values).await
+        self.inner.get_many(keys, strength, wait, self.view, values).await
     }
 
     /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
@@ -122,18 +156,18 @@ impl Transaction {
     /// Which keys have a value; the values stay where they are. With `lock`, locks all of them against other writers first.
     pub async fn are_there(&self, keys: &[Key], lock: bool) -> Result<Vec<bool>, TxnError> {
         let strength = if lock { LockStrength::NoKeyUpdate } else { LockStrength::None };
-        let got = self.inner.get_many(keys, strength, WaitPolicy::Block, Values::None).await?;
+        let got = self.inner.get_many(keys, strength, WaitPolicy::Block, self.view, Values::None).await?;
         Ok(got.into_iter().map(|g| g.value.is_some()).collect())
     }
     /// One page of a span of one domicile. Without limits all of it comes in one page (if the server agrees).
     pub async fn scan(&self, span: Span, options: ScanOptions) -> Result<ScanPage, TxnError> {
-        self.inner.scan(span, options).await
+        self.inner.scan(span, options, self.view).await
     }
 
-    /// One page for each of many sorted, disjoint spans of one domicile, in one round trip for each range (if not in reverse).
+    /// One page for each of many disjoint spans, in their order; in one round trip for each range if they are sorted and not in reverse.
     /// The limits bound all pages together; a span that was not finished or not reached has `resume`.
     pub async fn scan_many(&self, spans: &[Span], options: ScanOptions) -> Result<Vec<ScanPage>, TxnError> {
-        self.inner.scan_many(spans, options).await
+        self.inner.scan_many(spans, options, self.view).await
     }
 
     /// Writes a value whatever is there. Buffered; sent when the buffer is full, at `flush`, or with the commit.
@@ -160,7 +194,7 @@ impl Transaction {
         expected: Option<Bytes>,
         tag: u64,
     ) -> Result<(), TxnError> {
-        let kind = WriteKind::Conditional { value: value.into(), expected, late: false };
+        let kind = WriteKind::Conditional { value: value.into(), expected, check: Check::AtStatementEnd };
         self.inner.write(key.into(), kind, tag).await
     }
     /// Writes at a key that was made to be new: as `insert`, but nobody looks before the write is sent.
@@ -170,7 +204,7 @@ impl Transaction {
         value: impl Into<Bytes>,
         tag: u64,
     ) -> Result<(), TxnError> {
-        let kind = WriteKind::Conditional { value: value.into(), expected: None, late: true };
+        let kind = WriteKind::Conditional { value: value.into(), expected: None, check: Check::WhenSent };
         self.inner.write(key.into(), kind, tag).await
     }
     /// Demands that nothing is at `key` when the statement ends, as it has left things; nothing is written there. Else
@@ -261,7 +295,12 @@ impl Transaction {
             state.statement_presences.clear();
             state.usable()?;
         }
-        let at = retry_at.max(self.inner.state.lock().write_ts);
+
+        let mut at = retry_at.max(self.write_ts());
+        if self.inner.options.start.is_none() && self.inner.state.lock().may_forward() {
+            // That costs nothing, and at `retry_at` a distant session would read what has changed again already.
+            at.forward(self.inner.services.clock.now().to_timestamp());
+        }
         self.inner.refresh_to(at, source).await
     }
     /// Moves all reads up to the present if what was read is unchanged; without reads that costs nothing.
@@ -295,24 +334,39 @@ impl Transaction {
         }
     }
 
+    /// A point to roll back to, which frees the locks that are taken from now on.
     pub fn savepoint(&self) -> Savepoint {
+        let savepoint = self.savepoint_keeping_locks();
+        Savepoint { layer: Some(self.inner.state.lock().footprint.begin_layer()), ..savepoint }
+    }
+
+    /// A cheaper savepoint for work that is tried again, and wants the same rows then.
+    pub fn savepoint_keeping_locks(&self) -> Savepoint {
         let mut state = self.inner.state.lock();
         let savepoint = state.sequences.savepoint();
         state.buffer.mark_savepoint(savepoint.sequence);
         savepoint
     }
-    /// Undoes all writes since the savepoint, which stays. Locks are kept until the end. Mends a failed flush.
+    /// Undoes all writes since the savepoint, which stays. Locks are freed in the background. Mends a failed flush.
     ///
     /// # Errors
     /// The transaction was aborted or has ended.
     pub fn rollback_to(&self, savepoint: Savepoint) -> Result<(), TxnError> {
         let mut state = self.inner.state.lock();
         state.rollback_to(savepoint);
-        state.usable()
+        state.usable()?;
+        if let Some(layer) = savepoint.layer {
+            self.inner.unlock_since(&mut state, layer);
+        }
+        Ok(())
     }
     /// Forgets a savepoint of this transaction, once at most: values that only it could bring back need not be sent.
     pub fn release(&self, savepoint: Savepoint) {
-        self.inner.state.lock().buffer.release_savepoint(savepoint.sequence);
+        let mut state = self.inner.state.lock();
+        state.buffer.release_savepoint(savepoint.sequence);
+        if let (Some(layers), Some(layer)) = (&mut state.footprint.layers, savepoint.layer) {
+            layers.release(layer);
+        }
     }
 
     /// The commit must lie below `at`: the earliest expiry of the descriptor leases used. The lowest of all calls counts.
@@ -351,6 +405,23 @@ impl Transaction {
     pub async fn commit(&self) -> Result<CommitInfo, TxnError> {
         self.inner.commit().await
     }
+
+    /// As `commit`, but gives up when `interrupt` comes first. It still succeeds if that is too late.
+    ///
+    /// # Errors
+    /// As `commit` and `settle`.
+    pub async fn commit_unless(&self, interrupt: impl Future<Output = ()>) -> Result<CommitInfo, TxnError> {
+        self.inner.commit_unless(interrupt).await
+    }
+
+    /// Ends the transaction after the future of `commit` was dropped, and tells whether it has committed.
+    ///
+    /// # Errors
+    /// `Cancelled`: it has not, and never will. `Ambiguous`: the range that knows did not answer within seconds.
+    pub async fn settle(&self) -> Result<CommitInfo, TxnError> {
+        self.inner.settle().await
+    }
+
     /// Undoes everything; locks are let go in the background. Harmless after the end.
     pub async fn rollback(&self) {
         self.inner.rollback().await;

@@ -2,12 +2,13 @@
 
 use crate::{
     TxnError,
-    buffer::{BufferedWrite, WriteKind},
+    buffer::{BufferedWrite, Check, WriteKind},
     coordinator::{Coordinator, REFRESHES_MAX},
     read::Values,
     state::{Phase, Requirement},
+    view::View,
 };
-use kv::{Bytes, Key, KvError, Span, mvcc::LockStrength, request::WaitPolicy};
+use kv::{Bytes, Key, KvError, Span, error::TxnAborted, mvcc::LockStrength, request::WaitPolicy};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Conditions that are looked at before their writes are sent; a statement with more sends the writes at once.
@@ -64,8 +65,9 @@ impl Coordinator {
             (open, sequence)
         };
         let keys: Vec<Key> = open.iter().map(|a| a.key.clone()).collect();
-        let found =
-            self.get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, sequence, Values::None).await?;
+        let found = self
+            .get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, View::at(sequence), Values::None)
+            .await?;
         let taken = open.drain(..).zip(found).find(|(_, reply)| reply.value.is_some());
         match taken {
             Some((Requirement { key, tag, .. }, _)) => Err(TxnError::ConditionFailed { tag, key }),
@@ -102,6 +104,8 @@ impl Coordinator {
                 |w: &BufferedWrite| Some((w.sequence, state.buffer.value_at(&w.key, w.sequence - 1)?));
             open.iter().filter_map(before).collect()
         };
+        let certain: Vec<u32> = found.keys().copied().collect();
+
         // The value that is in the way of a new row stays where it is.
         for values in [Values::None, Values::All] {
             let is_new = |w: &BufferedWrite| matches!(w.kind, WriteKind::Conditional { expected: None, .. });
@@ -109,7 +113,13 @@ impl Coordinator {
             let unknown = unknown.filter(|w| !found.contains_key(&w.sequence));
             let (writes, keys): (Vec<u32>, Vec<Key>) = unknown.map(|w| (w.sequence, w.key.clone())).unzip();
             let read = self
-                .get_at_ranges(&keys, LockStrength::NoKeyUpdate, WaitPolicy::Block, sequence, values)
+                .get_at_ranges(
+                    &keys,
+                    LockStrength::NoKeyUpdate,
+                    WaitPolicy::Block,
+                    View::at(sequence),
+                    values,
+                )
                 .await?;
             found.extend(writes.into_iter().zip(read.into_iter().map(|reply| reply.value)));
         }
@@ -120,7 +130,7 @@ impl Coordinator {
                 return Err(TxnError::ConditionFailed { tag: write.tag, key: write.key });
             }
         }
-        self.state.lock().buffer.conditions_hold();
+        self.state.lock().buffer.conditions_hold(&certain);
         Ok(())
     }
     /// Sends what is buffered, in parallel by range. A dropped or failed flush leaves the transaction usable for
@@ -155,6 +165,7 @@ impl Coordinator {
     }
     async fn send_writes(&self, writes: &[BufferedWrite]) -> Result<(), TxnError> {
         let newest = newest(writes);
+        let mut may_forward = true;
         for _ in 0..REFRESHES_MAX {
             let error = {
                 let gate = self.enter().await;
@@ -162,11 +173,22 @@ impl Coordinator {
                     let state = self.state.lock();
                     state.usable()?;
                     let mut header = self.header(&state, newest, WaitPolicy::Block)?;
-                    header.can_forward_read_ts = gate.may_forward(&state);
+                    may_forward &= gate.may_forward(&state);
+                    header.can_forward_read_ts = may_forward;
+                    header.superseded = state.buffer.superseded(state.statement_start.sequence);
                     header
                 };
                 match self.send(header, writes.iter().map(BufferedWrite::request).collect()).await {
                     Ok(_) => return Ok(()),
+                    // The transaction may go on with what the failure tells, so that must be a read at its own timestamp.
+                    Err(KvError::ConditionFailed(_)) if may_forward => {
+                        may_forward = false;
+                        continue;
+                    }
+                    Err(KvError::ConditionFailed(failed)) => {
+                        self.state.lock().statement_reads.insert(Span::point(failed.key.clone()));
+                        KvError::ConditionFailed(failed)
+                    }
                     Err(error) => error,
                 }
             };
@@ -180,6 +202,17 @@ impl Coordinator {
             KvError::ConditionFailed(e) => {
                 let write = writes.get(e.index as usize).filter(|w| w.key == e.key);
                 let write = write.or_else(|| writes.iter().find(|w| w.key == e.key));
+                if write
+                    .is_some_and(|w| matches!(w.kind, WriteKind::Conditional { check: Check::Passed, .. }))
+                {
+                    let reason = "an index was filled at a key whose lock it had lost".to_owned();
+                    let aborted = KvError::TxnAborted(TxnAborted {
+                        txn_id: Bytes::copy_from_slice(&self.id.0),
+                        reason,
+                    });
+                    self.state.lock().mark_aborted(&aborted);
+                    return Err(aborted.into());
+                }
                 Err(TxnError::ConditionFailed { tag: write.map_or(0, |w| w.tag), key: e.key })
             }
             e => self.react(e).await,

@@ -116,6 +116,12 @@ impl Entry {
         self.intent = Some(intent);
     }
 
+    /// Ends the transaction's lock in memory.
+    pub fn unlock(&mut self, txn: TxnId) {
+        self.locks.retain(|lock| lock.txn_id != txn);
+        self.wake();
+    }
+
     pub fn release(&mut self, txn: TxnId) {
         if self.is_held_by(txn) {
             self.intent.take_if(|intent| intent.txn_id == txn);

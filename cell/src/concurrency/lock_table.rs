@@ -153,11 +153,20 @@ impl LockTable {
     }
     /// All locks of the transaction in `span` have ended.
     pub fn release_span(&self, span: &Span, txn: TxnId) {
+        self.change_held(span, txn, Entry::release);
+    }
+
+    /// The transaction's locks in memory have ended in `span`.
+    pub fn unlock_span(&self, span: &Span, txn: TxnId) {
+        self.change_held(span, txn, Entry::unlock);
+    }
+
+    fn change_held(&self, span: &Span, txn: TxnId, change: fn(&mut Entry, TxnId)) {
         if self.len.load(Ordering::Acquire) == 0 {
             return;
         }
         if span.is_point() {
-            return self.release(&span.start, txn);
+            return self.with(|state| state.change(&span.start, |entry| change(entry, txn)));
         }
         if span.start >= span.end {
             return;
@@ -170,7 +179,7 @@ impl LockTable {
                 .map(|(k, _)| k.clone())
                 .collect();
             for key in keys {
-                state.change(&key, |entry| entry.release(txn));
+                state.change(&key, |entry| change(entry, txn));
             }
         });
     }
@@ -325,8 +334,11 @@ impl Drop for Place {
     fn drop(&mut self) {
         let leave = |entry: &mut Entry| {
             if entry.queue.get(&self.asker.sequence).is_some_and(|w| Arc::ptr_eq(&w.wake, &self.wake)) {
-                entry.queue.remove(&self.asker.sequence);
-                entry.wake();
+                let left = entry.queue.remove(&self.asker.sequence);
+                // A request that still waits for a holder keeps nobody back, so a flood of cancellations wakes nobody.
+                if left.is_some_and(|waiter| entry.blocker_of(&waiter).is_none()) {
+                    entry.wake();
+                }
             }
         };
         self.table.with(|state| state.change(&self.key, leave));

@@ -26,7 +26,10 @@ use crate::{
     },
     faults::Faults,
     mvcc::{
-        Conflict, MvccError, ReadAt, TxnView, Workspace, resolve::RESOLVED_MAX, scan::Limits, write::KeyState,
+        Conflict, MvccError, ReadAt, TxnView, Workspace,
+        resolve::{REFRESHED_MAX, RESOLVED_MAX},
+        scan::Limits,
+        write::KeyState,
     },
     seam::StateReader,
 };
@@ -78,6 +81,8 @@ pub enum LockChange {
     Intent(Key, Timestamp, LockStrength),
     /// The transaction holds nothing in the span any more.
     Released(Span, TxnId),
+    /// It holds no lock in memory there any more; its intents stay.
+    Unlocked(Span, TxnId),
     /// Its intent has moved up.
     Moved(Key, TxnId, Timestamp),
     /// It is over.
@@ -143,7 +148,13 @@ struct Evaluator<'a> {
     ahead: Vec<Option<KeyState>>,
     /// Intents of spans that this batch may still resolve.
     resolves_left: usize,
+    /// Versions that it may still look at to refresh spans.
+    refreshes_left: usize,
 }
+
+/// Bytes of one command: an intent with two values of the greatest size fits, and the command fits into a frame.
+pub const COMMAND_BYTES_MAX: usize = 2 * kv::VALUE_BYTES_MAX + (16 << 20);
+const _: () = assert!(COMMAND_BYTES_MAX < proto::FRAME_BYTES_MAX);
 
 /// Writes of a batch for which one pass over the store is cheaper than a look for each.
 const AHEAD_MIN: usize = 16;
@@ -202,6 +213,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         several,
         ahead,
         resolves_left: RESOLVED_MAX,
+        refreshes_left: REFRESHED_MAX,
         one_phase_key: end_txn::commit_of(batch).filter(|end| end.one_phase).map(|end| &end.record_key),
     };
     evaluator.out.replies.reserve_exact(batch.requests.len());
@@ -212,6 +224,15 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
     let Evaluator { workspace, write_ts, mut out, .. } = evaluator;
     (out.writes, out.bytes_delta) = workspace.into_writes();
     out.write_ts = write_ts;
+
+    let bytes = out.writes.as_bytes().len();
+    if bytes > COMMAND_BYTES_MAX {
+        let text = format!(
+            "write of {bytes} bytes to one range exceeds {COMMAND_BYTES_MAX}: a transaction keeps a row's value for each \
+             savepoint and cursor; release them, or commit earlier"
+        );
+        return Err(KvError::invalid(text).into());
+    }
     Ok(out)
 }
 

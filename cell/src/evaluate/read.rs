@@ -1,6 +1,6 @@
 //! Get, Scan and Refresh.
 
-use super::{Evaluator, LockChange, Stop};
+use super::{Evaluator, LockChange, Mode, Stop};
 use crate::{
     concurrency::lock_table::Want,
     mvcc::{
@@ -59,9 +59,14 @@ impl<'a> Evaluator<'a> {
         Ok(conflict)
     }
 
-    /// Whether the row is left out. An intent that allows the lock is no reason for that.
+    /// Whether the row is left out. An intent that allows the lock is no reason for that, nor is a holder that has ended.
     fn leaves_out(&self, conflict: &Conflict, strength: LockStrength) -> bool {
-        self.skips() && (strength == LockStrength::None || conflict.forbids(strength))
+        self.skips()
+            && (strength == LockStrength::None || conflict.forbids(strength))
+            && conflict
+                .holder
+                .as_ref()
+                .is_none_or(|holder| self.input.locks.finished(holder.txn_id).is_none())
     }
 
     pub(super) fn get(&mut self, r: &Get) -> Result<Reply, Stop> {
@@ -106,7 +111,8 @@ impl<'a> Evaluator<'a> {
         };
         let held = |key: &Key| self.row_conflict(key, strength);
         let ended = |id| self.input.locks.finished(id);
-        let locks = ScanLocks { skip: &skip, held: &held, ended: &ended };
+        let skips_newer = self.skips() && self.input.header.skips_newer;
+        let locks = ScanLocks { skip: &skip, skips_newer, held: &held, ended: &ended };
         let mut scanned =
             scan::scan(&self.workspace, &r.span, r.reverse, &self.read_under(strength), &mut limits, &locks)
                 .map_err(|e| self.stop(e, strength))?;
@@ -114,7 +120,9 @@ impl<'a> Evaluator<'a> {
         self.out.skipped = skipped.into_inner();
 
         let read = resolve::scanned_part(&r.span, scanned.resume.as_ref(), r.reverse);
-        if read.is_point() || read.start < read.end {
+        // A search for rows to lock with SKIP LOCKED promises nothing, so it need not push writers.
+        let is_search = self.skips() && strength == LockStrength::None;
+        if !is_search && (read.is_point() || read.start < read.end) {
             self.out.reads.push(read);
         }
         if strength != LockStrength::None {
@@ -128,10 +136,23 @@ impl<'a> Evaluator<'a> {
         Ok(Reply::Scan(ScanReply { rows: scanned.rows, resume: scanned.resume }))
     }
 
+    /// Stops short in a long span; `execute::refresh` goes on from there.
     pub(super) fn refresh(&mut self, r: &Refresh) -> Result<Reply, Stop> {
         let txn = self.txn()?;
+        if r.from >= self.input.read_ts && self.input.mode == Mode::Version {
+            return Ok(Reply::Done(DoneReply::default())); // the commit has not moved
+        }
+
+        let resume =
+            resolve::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
+        if resume.is_some() && self.input.mode == Mode::Version {
+            // Too much for the latches of a commit: the coordinator refreshes by itself.
+            return Err(Stop::NotOnePhase(self.write_ts));
+        }
+
+        let span = resolve::scanned_part(&r.span, resume.as_ref(), false);
         let find = if r.presence_only { presence::gone_between } else { resolve::changed_between };
-        let changed = find(&self.workspace, &r.span, r.from, self.input.read_ts, txn.id)
+        let changed = find(&self.workspace, &span, r.from, self.input.read_ts, txn.id)
             .map_err(|e| self.stop(e, LockStrength::None))?;
         if let Some((key, at)) = changed {
             return Err(KvError::TxnRetry(TxnRetry {
@@ -143,8 +164,8 @@ impl<'a> Evaluator<'a> {
         }
 
         let proved = if r.presence_only { &mut self.out.presences } else { &mut self.out.reads };
-        proved.push(r.span.clone());
-        Ok(Reply::Done(DoneReply::default()))
+        proved.push(span);
+        Ok(Reply::Done(DoneReply { count: 0, resume }))
     }
 }
 

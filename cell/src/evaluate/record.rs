@@ -5,7 +5,7 @@
 use super::{Evaluator, Stop};
 use crate::{mvcc::MvccError, seam::StateReader};
 use kv::{
-    Bytes, DecodeError, Key, KvError, Reply, Span, Timestamp, TxnId, TxnRecord, TxnStatus,
+    Bytes, Key, KvError, Reply, Span, Timestamp, TxnId, TxnRecord, TxnStatus,
     command::Keyspace,
     error::TxnAborted,
     key, mvcc,
@@ -68,6 +68,14 @@ fn assert_follows(before: &TxnRecord, after: &TxnRecord) {
     }
 }
 
+/// One page of `old_records`.
+#[derive(Debug, Default)]
+pub struct OldRecords {
+    pub records: Vec<(Key, TxnRecord)>,
+    /// The first key that was not looked at.
+    pub resume: Option<Key>,
+}
+
 /// Records in `span` that were last heard of before `before`; at most `rows_max` are looked at. For the pass that finishes and
 /// removes them.
 ///
@@ -78,16 +86,20 @@ pub fn old_records(
     span: &Span,
     before: Timestamp,
     rows_max: usize,
-) -> Result<Vec<(Key, TxnRecord)>, MvccError> {
-    let mut out = Vec::new();
-    for row in reader.range(Keyspace::Versions, &span.start, &span.end, false).take(rows_max) {
+) -> Result<OldRecords, MvccError> {
+    let mut out = OldRecords::default();
+    for (seen, row) in reader.range(Keyspace::Versions, &span.start, &span.end, false).enumerate() {
         let (at, bytes) = row?;
-        let (record_key, _) = mvcc::split_version_key(&at)?;
-        let Some(value) = mvcc::decode_version(&bytes)? else { continue };
-        let record =
-            TxnRecord::decode(value).map_err(|_| DecodeError::Form { what: "transaction record" })?;
-        if record.heartbeat < before {
-            out.push((at.slice(..record_key.len()), record));
+        let record_key = at.slice(..mvcc::split_version_key(&at)?.0.len());
+        if seen == rows_max {
+            out.resume = Some(record_key);
+            break;
+        }
+
+        match mvcc::decode_version(&bytes).ok().flatten().and_then(|value| TxnRecord::decode(value).ok()) {
+            Some(record) if record.heartbeat < before => out.records.push((record_key, record)),
+            Some(_) => {}
+            None => tracing::warn!(key = %key::Redacted(&record_key), "a transaction record is malformed"),
         }
     }
     Ok(out)

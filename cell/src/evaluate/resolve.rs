@@ -21,14 +21,14 @@ impl Evaluator<'_> {
         let resolved = resolve::resolve(&mut self.workspace, &r.span, &outcome, &mut self.resolves_left)
             .map_err(|e| self.stop(e, LockStrength::Exclusive))?;
         let count = resolved.keys.len() as u64;
-        if status == TxnStatus::Pending {
+        let done = resolve::scanned_part(&r.span, resolved.resume.as_ref(), false);
+        if r.is_partial_rollback() {
+            let undone = resolved.keys.into_iter().map(|key| LockChange::Released(Span::point(key), txn_id));
+            self.out.locks.extend(undone.chain([LockChange::Unlocked(done, txn_id)]));
+        } else if status == TxnStatus::Pending {
             let moved = resolved.keys.into_iter().map(|k| LockChange::Moved(k, txn_id, r.commit_ts));
             self.out.locks.extend(moved);
         } else {
-            let done = match &resolved.resume {
-                None => r.span.clone(),
-                Some(rest) => Span::new(r.span.start.clone(), rest.start.clone()),
-            };
             self.out.locks.push(LockChange::Released(done, txn_id));
             let end = TxnReply {
                 status: r.status,

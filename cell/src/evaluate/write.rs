@@ -39,16 +39,26 @@ impl Evaluator<'_> {
         Ok(written)
     }
 
-    fn store(&mut self, key: &Key, state: KeyState, value: Option<Bytes>, sequence: u32) -> Result<(), Stop> {
+    fn store(
+        &mut self,
+        key: &Key,
+        mut state: KeyState,
+        value: Option<Bytes>,
+        sequence: u32,
+    ) -> Result<(), Stop> {
         self.out.adds_data |= value.is_some();
         let strength = LockStrength::of_write(value.as_ref());
         match (self.input.mode, self.input.txn) {
             (Mode::Intent, Some(txn)) => {
-                let write_ts = self.write_ts;
+                if let Some(superseded) = self.input.header.superseded {
+                    state.forget(superseded, txn);
+                }
+                let (write_ts, earlier) = (self.write_ts, state.intent_ts());
                 let laid = state.put_intent(&mut self.workspace, value, sequence, txn, write_ts);
                 let at = laid.map_err(|e| self.stop(e, strength))?;
                 self.write_ts.forward(at);
-                self.out.locks.push(LockChange::Intent(key.clone(), at, strength));
+                let lies_at = if earlier.is_zero() { at } else { earlier };
+                self.out.locks.push(LockChange::Intent(key.clone(), lies_at, strength));
             }
             (Mode::Version, txn) => {
                 let (at, before) = (self.input.write_ts, self.written.contains(key));

@@ -14,6 +14,7 @@ pub mod validate;
 mod invariants;
 mod wait;
 mod skipped;
+mod refresh;
 
 pub use crate::faults::Faults;
 use crate::{
@@ -32,7 +33,7 @@ use crate::{
 };
 use kv::{
     BatchReply, BatchRequest, KvError, Lease, Reply, Request, StoreId, Timestamp, TxnId,
-    error::{BelowCollection, Message},
+    error::{BelowCollection, Message, WriteTooOld},
     mvcc::LockStrength,
     reply::{DoneReply, ReplyUnion},
 };
@@ -49,6 +50,8 @@ use txn::Clock;
 
 /// Evaluations of one batch at most, waits included: each conflict, moved timestamp and lost lease costs one.
 const ATTEMPTS_MAX: usize = 1_000;
+/// How often a locking read moves just above a newer row before it moves to the present.
+const MOVES_EXACT_MAX: usize = 2;
 
 /// Serves the batches of one range on one store.
 pub struct Executor {
@@ -77,9 +80,21 @@ struct Passage {
     deadline: Option<Instant>,
     /// Places in the queues of locks, kept until the batch is done.
     places: Vec<Place>,
+    /// The key at which a locking read has met a newer version. It takes its locks all the same, and fails afterwards: it would
+    /// otherwise lose its turn while its sender refreshes, and a distant sender would lose it every time.
+    too_old: Option<kv::Key>,
+    /// Whether the holders of the intents that it skips have been asked for their fate.
+    has_asked_skipped: bool,
+    /// How often newer rows have moved a locking read.
+    moves: usize,
 }
 
 impl Passage {
+    /// Whether the batch only reads, and asks for new locks.
+    fn is_locking_read(&self) -> bool {
+        self.txn.is_some() && !self.batch.header.locks_again && self.batch.iter().all(takes_lock)
+    }
+
     /// The greatest timestamp that the lease must cover.
     fn covers(&self) -> Timestamp {
         self.read_ts.max(self.uncertainty_limit)
@@ -100,6 +115,8 @@ enum Again {
     Later(Timestamp),
     /// Others may have had the locks from a former leaseholder.
     NotBefore(Instant),
+    /// These locks would be skipped: ask first whether their holders have ended.
+    AskSkipped(Vec<crate::mvcc::Conflict>),
     Conflict {
         conflicts: Vec<crate::mvcc::Conflict>,
         want: crate::concurrency::lock_table::Want,
@@ -135,6 +152,13 @@ impl Executor {
         self.clock
             .update(batch.header.now)
             .map_err(|e| KvError::NotServing(Message::new(format!("refused a batch: {e}"))))?;
+        if batch.iter().all(|r| matches!(r, Request::Refresh(_))) {
+            return Box::pin(self.refresh_in_steps(batch)).await;
+        }
+        self.serve(batch).await
+    }
+
+    async fn serve(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
         let mut passage = self.passage(batch)?;
         if let [only] = &passage.batch.requests[..]
             && let Some(request) = only.request.clone().filter(Request::is_admin)
@@ -156,6 +180,12 @@ impl Executor {
         for _ in 0..ATTEMPTS_MAX {
             match self.attempt(&mut passage).await? {
                 Ok(reply) => {
+                    if let Some(key) = passage.too_old.take() {
+                        return Err(KvError::WriteTooOld(WriteTooOld {
+                            key,
+                            actual: passage.read_ts.prev(),
+                        }));
+                    }
                     if passage.batch.iter().any(|r| matches!(r, Request::Ingest(_))) {
                         // It wrote below what is closed. Who is told of it may let others read it, who must find it everywhere.
                         self.clock.reach(self.concurrency.tracker().closed()).await;
@@ -163,6 +193,11 @@ impl Executor {
                     return Ok(reply);
                 }
                 Err(Again::Moved) => {}
+                Err(Again::AskSkipped(skipped)) => {
+                    passage.has_asked_skipped = true;
+                    self.until(passage.deadline, "the holders of skipped rows", self.note_ended(&skipped))
+                        .await?;
+                }
                 Err(Again::Later(at)) => {
                     self.until(passage.deadline, "the time of a value", self.clock.reach(at)).await?;
                 }
@@ -213,6 +248,9 @@ impl Executor {
             is_write,
             deadline,
             places: Vec::new(),
+            too_old: None,
+            moves: 0,
+            has_asked_skipped: batch.header.locks_again,
             batch,
         };
         if mode == Mode::Version && can_forward {
@@ -269,6 +307,11 @@ impl Executor {
                 passage.forward(evaluation.write_ts);
                 Ok(Err(Again::Moved))
             }
+            Ok(evaluation)
+                if !passage.has_asked_skipped && evaluation.skipped.iter().any(skipped::is_intent) =>
+            {
+                Ok(Err(Again::AskSkipped(evaluation.skipped)))
+            }
             Ok(evaluation) => {
                 self.note_reads(&evaluation.reads, passage);
                 self.note_presences(&evaluation.presences, passage);
@@ -279,11 +322,23 @@ impl Executor {
             }
             Err(Stop::Conflict { conflicts, want }) => Ok(Err(Again::Conflict { conflicts, want })),
             Err(Stop::Forward(at)) => {
+                if passage.is_locking_read() {
+                    // One move passes all that was written so far; a move for each newer row would scan again and again.
+                    passage.moves += 1;
+                    if passage.moves > MOVES_EXACT_MAX {
+                        passage.forward(self.clock.now().to_timestamp());
+                    }
+                }
                 passage.forward(at);
                 Ok(Err(Again::Moved))
             }
             Err(Stop::Later(at)) => Ok(Err(Again::Later(at))),
             Err(Stop::NotOnePhase(at)) => self.refuse_commit(passage, at).map(Ok),
+            Err(Stop::Failed { error: KvError::WriteTooOld(newer), .. }) if passage.is_locking_read() => {
+                passage.forward(newer.actual.next());
+                (passage.too_old, passage.can_forward) = (Some(newer.key), true);
+                Ok(Err(Again::Moved))
+            }
             Err(Stop::Failed { error, reads }) => {
                 self.note_reads(&reads, passage);
                 if self.still_holds(passage, lease.as_deref()) {
@@ -616,6 +671,7 @@ impl Executor {
         let evaluated =
             self.with_input(passage, &*snapshot, None, |input| evaluate::evaluate(input, &passage.batch));
         match evaluated {
+            Ok(evaluation) if !evaluation.skipped.is_empty() => None,
             Ok(evaluation) => Some(Ok(self.reply(passage, evaluation.replies, evaluation.write_ts, None))),
             // A refresh may have failed by an intent that the leaseholder has resolved already.
             Err(Stop::Failed { error: KvError::TxnRetry(_), .. }) => None,
@@ -690,6 +746,7 @@ fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option<&TxnView>)
                 }
             }
             LockChange::Released(span, id) => locks.release_span(span, *id),
+            LockChange::Unlocked(span, id) => locks.unlock_span(span, *id),
             LockChange::Moved(key, id, at) => locks.moved(key, *id, *at),
             LockChange::Finished(id, record) => locks.note_finished(*id, record),
         }

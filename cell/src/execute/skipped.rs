@@ -2,6 +2,8 @@
 //!
 //! Only a request that waits asks for the fate of a holder. Where all readers skip, the rows of a coordinator that has died
 //! would be left out for ever, so the range asks in the background.
+//!
+//! About an intent it asks before it answers: a commit over several ranges is acknowledged before its intents are resolved.
 
 use super::Executor;
 use crate::{
@@ -15,8 +17,31 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// The pause after a round of questions; a range runs one round at a time.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
+/// How long a read that must not wait gives the records to answer.
+const ASK_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) fn is_intent(conflict: &Conflict) -> bool {
+    conflict.holder.as_ref().is_some_and(|holder| holder.replicated)
+}
 
 impl Executor {
+    /// Tells the lock table which of the holders of skipped intents have ended.
+    pub(super) async fn note_ended(&self, skipped: &[Conflict]) {
+        let holders: BTreeMap<TxnId, Push> = skipped
+            .iter()
+            .filter(|conflict| is_intent(conflict))
+            .filter_map(|c| c.holder.as_ref().map(|h| (h.txn_id, query(c.key.clone(), h.txn_id, h.start_ts))))
+            .collect();
+
+        let questions = holders.into_iter().map(|(holder, push)| async move {
+            match tokio::time::timeout(ASK_TIMEOUT, self.pusher.push(push)).await {
+                Ok(Ok(record)) => self.concurrency.locks().note_finished(holder, &record),
+                _ => tracing::debug!(%holder, "the holder of a skipped intent could not be asked"),
+            }
+        });
+        futures::future::join_all(questions).await;
+    }
+
     /// Starts a round of questions about those holders of `skipped` that are old enough to have expired.
     pub(super) fn free_abandoned(&self, skipped: &[Conflict]) {
         if skipped.is_empty() || self.faults.skip_without_asking() {
@@ -48,6 +73,10 @@ impl Executor {
     }
 }
 
+fn query(key: Key, pushee_id: TxnId, pushee_start: Timestamp) -> Push {
+    Push { key, pushee_id, pushee_start, kind: PushKind::Query, push_to: Timestamp::ZERO, pusher_id: None }
+}
+
 async fn free_if_ended(
     pusher: &dyn Pusher,
     holder: TxnId,
@@ -55,16 +84,7 @@ async fn free_if_ended(
     keys: Vec<Key>,
 ) -> Result<(), KvError> {
     let Some(key) = keys.first().cloned() else { return Ok(()) };
-    let push = Push {
-        key,
-        pushee_id: holder,
-        pushee_start: start,
-        kind: PushKind::Query,
-        push_to: Timestamp::ZERO,
-        pusher_id: None,
-    };
-
-    let record = pusher.push(push).await?;
+    let record = pusher.push(query(key, holder, start)).await?;
     if matches!(record.txn_status(), TxnStatus::Committed | TxnStatus::Aborted) {
         pusher.resolve(keys.into_iter().map(Span::point).collect(), holder, &record).await?;
     }

@@ -9,18 +9,18 @@
 use super::{Executor, Passage};
 use crate::{
     concurrency::{
-        Push,
+        Push, Pusher,
         lock_table::{Place, Turn, Want},
     },
     mvcc::{Conflict, Holder},
 };
 use kv::{
-    Key, KvError, Span, TxnId, TxnStatus,
+    Key, KvError, Span, Timestamp, TxnId, TxnStatus,
     error::{Deadlock, LockConflict, Message},
     reply::TxnReply,
     request::{PushKind, WaitPolicy},
 };
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// How long a request waits for one holder before it asks for its fate: most transactions are done by then.
@@ -29,6 +29,25 @@ const PUSH_AFTER: Duration = Duration::from_millis(50);
 const PUSH_EVERY: Duration = Duration::from_millis(250);
 /// Holders of one key through which a circle is looked for. The others move up when these have ended.
 const BLOCKERS_MAX: usize = txn::deadlock::VISITS_MAX / 2;
+/// Waiters of one range that look for circles at the full rate.
+const CROWD_MIN: usize = 32;
+/// Each further one lengthens the pause of all, so that together they do not flood the system domicile.
+const CROWD_DELAY_MS: u64 = 4;
+
+/// Withdraws a registered wait, also when the request is abandoned: it could close a circle that does not exist.
+struct Registered {
+    pusher: Arc<dyn Pusher>,
+    waiter: TxnId,
+    start: Timestamp,
+}
+
+impl Drop for Registered {
+    fn drop(&mut self) {
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let (pusher, waiter, start) = (self.pusher.clone(), self.waiter, self.start);
+        runtime.spawn(async move { pusher.forget(waiter, start).await });
+    }
+}
 
 /// What a look at the holder's fate has brought.
 enum Fate {
@@ -62,16 +81,7 @@ impl super::Executor {
         }
         let place = self.concurrency.locks().enqueue(first, passage.asker, want)?;
         passage.places.retain(|p| *p.key() != first.key);
-        let begun = Instant::now();
-        let waited = self.wait_at(passage, &place, &conflicts, want, begun).await;
-        if let Some(txn) = &passage.txn
-            && begun.elapsed() >= PUSH_AFTER
-        {
-            let (pusher, id, start) = (self.pusher.clone(), txn.id, txn.start_ts);
-            // Nobody waits for it: a registration dies by itself, too.
-            tokio::spawn(async move { pusher.forget(id, start).await });
-        }
-        waited?;
+        self.wait_at(passage, &place, &conflicts, want, Instant::now()).await?;
         passage.places.push(place);
         passage.places.iter().for_each(|p| p.set_active(true));
         Ok(())
@@ -89,6 +99,7 @@ impl super::Executor {
         let lock_deadline =
             (header.lock_timeout_ms > 0).then(|| begun + Duration::from_millis(header.lock_timeout_ms));
         let mut push_at = begun + PUSH_AFTER;
+        let mut registered = None;
         let mut last_holder = TxnId::default();
         loop {
             let now = Instant::now();
@@ -104,7 +115,7 @@ impl super::Executor {
                 }
                 Turn::Held(holder) => {
                     if holder.txn_id != last_holder {
-                        push_at = now + PUSH_AFTER;
+                        push_at = now + PUSH_AFTER + self.crowd_delay(place, &holder, want);
                     }
                     last_holder = holder.txn_id;
                     Some(holder)
@@ -123,7 +134,14 @@ impl super::Executor {
                     .await;
                 continue;
             };
-            push_at = now + PUSH_EVERY;
+            push_at = now + PUSH_EVERY + self.crowd_delay(place, &holder, want);
+            if let (Some(txn), Want::Lock(_)) = (&passage.txn, want) {
+                registered.get_or_insert_with(|| Registered {
+                    pusher: self.pusher.clone(),
+                    waiter: txn.id,
+                    start: txn.start_ts,
+                });
+            }
             let asking = self.ask(passage, place, conflicts, &holder, want);
             tokio::select! {
                 biased;
@@ -132,6 +150,15 @@ impl super::Executor {
                 () = sleep_until(end) => {}
             }
         }
+    }
+
+    /// How much longer a request pauses because many wait in this range. One that has to push the holder does not.
+    fn crowd_delay(&self, place: &Place, holder: &Holder, want: Want) -> Duration {
+        let crowd = self.concurrency.waiting().saturating_sub(CROWD_MIN) as u64;
+        if crowd == 0 || matches!(want, Want::Read(_)) || place.is_first(holder.txn_id) {
+            return Duration::ZERO;
+        }
+        Duration::from_millis((crowd * CROWD_DELAY_MS).min(txn::deadlock::LOOK_DELAY_MAX_MS))
     }
 
     /// Looks for a circle, and pushes the holder if that is this request's part.

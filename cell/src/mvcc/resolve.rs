@@ -9,8 +9,12 @@ use kv::{
     transaction::SequenceRange,
 };
 
-/// Locks of the transaction that one batch resolves at most (points come on top): a command of a bounded size.
+/// Locks of the transaction that one batch resolves at most: a command of a bounded size.
 pub const RESOLVED_MAX: usize = 4_000;
+/// A lock counts once more for each so many bytes.
+const LOCK_UNIT_BYTES: usize = 4 << 10;
+/// Versions and locks that one evaluation looks at to refresh spans, about.
+pub const REFRESHED_MAX: usize = 10_000;
 /// Locks that one request looks at most.
 pub const EXAMINED_MAX: usize = 10_000;
 
@@ -45,31 +49,30 @@ pub fn resolve(
     let mut out = Resolved::default();
     let mut found: Vec<(Key, usize, LockRecord)> = Vec::new();
     let is_own = |lock: &LockRecord| lock.txn_id[..] == outcome.txn_id.0[..];
-    if span.is_point() {
+    if *left == 0 {
+        out.resume = Some(span.clone());
+    } else if span.is_point() {
         if let Some(bytes) = workspace.get(Keyspace::Locks, &span.start)? {
             let lock = LockRecord::decode_from(&bytes)?;
             if is_own(&lock) {
+                *left = left.saturating_sub(1 + bytes.len() / LOCK_UNIT_BYTES);
                 found.push((span.start.clone(), bytes.len(), lock));
             }
         }
     } else if span.start < span.end {
-        if *left == 0 {
-            out.resume = Some(span.clone());
-            return Ok(out);
-        }
         for (examined, row) in workspace.range(Keyspace::Locks, &span.start, &span.end, false).enumerate() {
             let (key, bytes) = row?;
-            if found.len() == *left || examined == EXAMINED_MAX {
+            if *left == 0 || examined == EXAMINED_MAX {
                 out.resume = Some(Span::new(key, span.end.clone()));
                 break;
             }
             let len = bytes.len();
             let lock = LockRecord::decode_shared(bytes)?;
             if is_own(&lock) {
+                *left = left.saturating_sub(1 + len / LOCK_UNIT_BYTES);
                 found.push((key, len, lock));
             }
         }
-        *left -= found.len();
     }
     for (key, len, lock) in found {
         if resolve_lock(workspace, &key, lock, len, outcome)? {
@@ -112,6 +115,14 @@ fn resolve_lock(
             workspace.delete(Keyspace::Locks, key, len);
             Ok(true)
         }
+        // A rollback to a savepoint: see `ResolveIntent::is_partial_rollback`.
+        TxnStatus::Pending if outcome.commit_ts.is_zero() => {
+            let is_undone = same_epoch && lock.value_at(u32::MAX, &outcome.ignored).is_none();
+            if is_undone {
+                workspace.delete(Keyspace::Locks, key, len);
+            }
+            Ok(is_undone)
+        }
         TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Delegated => {
             if !lock.timestamp.forward(outcome.commit_ts) {
                 return Ok(false);
@@ -144,6 +155,39 @@ pub fn expired_markers(
         }
     }
     Ok(batch)
+}
+
+/// The rest of `span` behind its first `left` versions or locks, if there is any; lowers `left`. It never cuts within a key.
+///
+/// # Errors
+/// The store's.
+pub fn rest_after(
+    reader: &dyn StateReader,
+    span: &Span,
+    left: &mut usize,
+) -> Result<Option<Span>, MvccError> {
+    if span.is_point() || span.start >= span.end {
+        return Ok(None);
+    }
+    if *left == 0 {
+        return Ok(Some(span.clone()));
+    }
+
+    let (mut end, allowed) = (span.end.clone(), *left);
+    for keyspace in [Keyspace::Versions, Keyspace::Locks] {
+        for (seen, row) in reader.range(keyspace, &span.start, &end, false).enumerate() {
+            let mut key = row?.0;
+            *left = left.saturating_sub(1);
+            if keyspace == Keyspace::Versions {
+                key.truncate(mvcc::split_version_key(&key)?.0.len());
+            }
+            if seen >= allowed && key > span.start {
+                end = key;
+                break;
+            }
+        }
+    }
+    Ok((end < span.end).then(|| Span::new(end, span.end.clone())))
 }
 
 /// Whether any version or intent of others lies in `span` in `(from, to]`: where, and at what timestamp.

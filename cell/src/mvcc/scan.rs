@@ -63,6 +63,8 @@ impl Limits {
 pub struct ScanLocks<'a> {
     /// Says whether a row that another has locked is left out (SKIP LOCKED).
     pub skip: &'a dyn Fn(&Conflict) -> bool,
+    /// Whether a locking scan leaves out the rows that were written after its timestamp.
+    pub skips_newer: bool,
     /// Asks what else is in the way of locking a row that could be read.
     pub held: &'a dyn Fn(&Key) -> Result<Option<Conflict>, MvccError>,
     /// How a transaction has ended, if that is known here: its intents are read as what they will become.
@@ -291,12 +293,17 @@ pub fn scan(
             }
         }
         let version = scan.version(&key, at.limit())?;
+        let mut too_old = None;
         let value = match (own, version) {
             (Some(own), _) => own,
             (None, None) => None,
             (None, Some((ts, value))) => {
                 if conflict.is_none() {
-                    read::check_version(&key, ts, at)?;
+                    match read::check_version(&key, ts, at) {
+                        // If the row is locked, it is skipped or waited for whatever its age.
+                        Err(error @ MvccError::TooOld { .. }) => too_old = Some(error),
+                        checked => checked?,
+                    }
                 }
                 value
             }
@@ -309,6 +316,11 @@ pub fn scan(
                 continue;
             }
             return Err(MvccError::Conflict(scan.gather(conflict, at)?));
+        }
+        match too_old {
+            Some(_) if locks.skips_newer => continue,
+            Some(error) => return Err(error),
+            None => {}
         }
         let Some(value) = value else { continue };
         if !limits.admit(key.len() + value.len()) {
@@ -369,7 +381,7 @@ mod tests {
         let whole = Span::new(key(0), key(1_000));
         let read_ts = Timestamp::new(2, 0);
         let at = ReadAt { read_ts, uncertainty_limit: read_ts, txn: None, newest: false };
-        let locks = ScanLocks { skip: &|_| false, held: &|_| Ok(None), ended: &|_| None };
+        let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: &|_| Ok(None), ended: &|_| None };
         for (reverse, near) in [(false, Span::new(key(0), key(100))), (true, Span::new(key(900), key(1_000)))]
         {
             let mut limits = Limits::new(50, 0);

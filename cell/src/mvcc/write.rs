@@ -6,6 +6,7 @@ use kv::{
     Key, Span, Timestamp,
     command::Keyspace,
     mvcc::{self, IntentValue, LockRecord, LockStrength},
+    transaction::SequenceRange,
 };
 
 /// What a write needs to know of its key, read once.
@@ -103,7 +104,21 @@ impl KeyState {
             }
         }
     }
-    /// Lays an intent at `write_ts` or above, and says where it lies. Repeating a write changes nothing.
+
+    /// Drops from the intent all but the newest value of `superseded`. One deletion stays, for it gives the lock its strength.
+    pub fn forget(&mut self, superseded: SequenceRange, txn: &TxnView) {
+        let Some(lock) = self.lock.as_mut().filter(|lock| lock.txn_id[..] == txn.id.0[..]) else { return };
+        let newest = lock.value_at(superseded.last, &txn.ignored).map(|v| v.sequence);
+        let deletion = lock.history.iter().find(|v| v.value.is_none()).map(|v| v.sequence);
+        lock.history
+            .retain(|v| !superseded.contains(v.sequence) || [newest, deletion].contains(&Some(v.sequence)));
+    }
+
+    /// Lays an intent, and returns the timestamp, `write_ts` or above, below which the write must not commit. Repeating a write
+    /// changes nothing.
+    ///
+    /// An intent that is there already stays where it lies. The coordinator may never hear of this write, roll it back, and commit
+    /// the earlier value at the earlier timestamp: no reader above that may pass meanwhile.
     ///
     /// # Errors
     /// `Conflict`, `StaleEpoch`, `SequenceOrder`.
@@ -120,6 +135,7 @@ impl KeyState {
         if let Some((newest, _)) = &self.newest {
             timestamp.forward(newest.next());
         }
+        let lies_at = own.filter(|l| l.epoch == txn.epoch).map_or(timestamp, |l| l.timestamp);
         let mut history = Vec::new();
         if let Some(lock) = own.filter(|l| l.epoch == txn.epoch) {
             timestamp.forward(lock.timestamp);
@@ -148,7 +164,7 @@ impl KeyState {
         let lock = LockRecord {
             txn_id: Bytes::copy_from_slice(&txn.id.0),
             epoch: txn.epoch,
-            timestamp,
+            timestamp: lies_at,
             strength: LockStrength::Intent as i32,
             history,
             txn_start: txn.start_ts,

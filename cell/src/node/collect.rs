@@ -11,14 +11,15 @@ use crate::{
     execute::{Proposal, RangeReplica},
     mvcc::{MvccError, collect::garbage, resolve},
 };
+use futures::future::join_all;
 use kv::{
-    BatchRequest, KvError, Request, Span, Timestamp, TxnId, TxnStatus,
+    BatchRequest, Key, KvError, Request, Span, Timestamp, TxnId, TxnRecord, TxnStatus,
     error::Message,
     key,
     request::{Collect, Header},
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Weak, atomic::Ordering},
     time::Duration,
 };
@@ -44,23 +45,37 @@ pub(super) struct Looked {
     /// Something was there that can go later.
     has_more_later: bool,
 }
-/// Rows that one pass looks at in one range; the rest is left to the next.
+
+/// Markers that one pass removes in one range, and records that it reads in one go.
 const ROWS_MAX: usize = 10_000;
+/// Records that are finished side by side.
+const FINISHED_TOGETHER: usize = 32;
+/// How long one pass works on the records of one range; the next pass goes on from there.
+const RECORDS_TIME_MAX: Duration = Duration::from_secs(20);
 
 pub(super) async fn run(cell: Weak<Inner>) {
+    let mut next_records = BTreeMap::new();
     loop {
         let Some(every) = cell.upgrade().map(|inner| inner.config.collect_every) else { return };
         tokio::time::sleep(every).await;
         let Some(inner) = cell.upgrade() else { return };
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
+        next_records.retain(|range, _| inner.slot(*range).is_some());
+        let mut held = None;
         for slot in inner.slots().into_iter().filter(|s| s.replica.is_raft_leader()) {
-            if let Err(error) = inner.collect(&slot).await {
+            let next_record = next_records.entry(slot.replica.range_id()).or_default();
+            if let Err(error) = inner.collect(&slot, next_record).await {
                 tracing::debug!(range = %slot.replica.range_id(), %error, "old records are collected later");
             }
             if !inner.may_have_garbage(&slot) {
                 continue;
             }
-            if let Err(error) = inner.collect_versions(&slot).await {
+
+            if held.is_none() {
+                held = Some(inner.oldest_held().await);
+            }
+            let Some(Ok(held)) = held else { continue };
+            if let Err(error) = inner.collect_versions(&slot, held).await {
                 tracing::debug!(range = %slot.replica.range_id(), %error, "old versions are collected later");
             }
         }
@@ -74,11 +89,20 @@ impl Inner {
         let has_changed = slot.replica.applied().lease_index != last.lease_index;
         (has_changed || last.has_more_later) && last.at.elapsed() >= self.config.collect_after / 8
     }
-    pub(super) async fn collect_versions(&self, slot: &Slot) -> Result<(), KvError> {
+
+    /// The oldest timestamp at which a long pass still reads.
+    pub(super) async fn oldest_held(&self) -> Result<Timestamp, KvError> {
+        self.config.clock.check()?;
+        let Some(sender) = self.sender() else { return Ok(Timestamp::MAX) };
+        let held = txn::history::oldest_held(&*sender, self.config.clock.now().to_timestamp()).await;
+        held.inspect_err(|error| tracing::debug!(%error, "old versions are collected later"))
+    }
+
+    pub(super) async fn collect_versions(&self, slot: &Slot, held: Timestamp) -> Result<(), KvError> {
         self.config.clock.check()?;
         let now = self.config.clock.now().to_timestamp();
         let after = u64::try_from(self.config.collect_after.as_nanos()).unwrap_or(u64::MAX);
-        let below = now.saturating_sub_ns(after);
+        let below = now.saturating_sub_ns(after).min(held);
         let (range, lease_index) = (slot.replica.descriptor(), slot.replica.applied().lease_index);
         let (mut from, mut removed, mut has_more_later) = (Some(range.span.start.clone()), 0, false);
         while let Some(start) = from {
@@ -104,7 +128,7 @@ impl Inner {
         self.collected.lock().insert(range.id(), looked);
         Ok(())
     }
-    async fn collect(&self, slot: &Slot) -> Result<(), KvError> {
+    async fn collect(&self, slot: &Slot, next_record: &mut Key) -> Result<(), KvError> {
         self.config.clock.check()?;
         let replica: &dyn RangeReplica = &*slot.replica;
         let range = replica.descriptor();
@@ -116,40 +140,60 @@ impl Inner {
             let lease = replica.acquire_lease(now).await?;
             replica.propose(&lease, Proposal { writes, ..Default::default() }).await?;
         }
+        self.collect_records(slot, before, next_record).await
+    }
+
+    /// Finishes old records from `next` on, and leaves there where the next pass begins.
+    async fn collect_records(&self, slot: &Slot, before: Timestamp, next: &mut Key) -> Result<(), KvError> {
+        let range = slot.replica.descriptor();
         let records = key::index_span(range.domicile(), key::TABLE_TXN, 1);
         let (Some(records), Some(sender)) = (records.intersect(&range.span), self.sender()) else {
             return Ok(());
         };
-        // A domicile that does not answer holds up what concerns it, and nothing else.
-        let mut silent = BTreeSet::new();
-        for (record_key, record) in old(replica, &records, before)? {
-            let Ok((domicile, _, _, id)) = key::split_prefix(&record_key) else { continue };
-            let Ok(id) = TxnId::from_slice(id) else { continue };
-            let is_delegated = record.status == TxnStatus::Delegated as i32;
-            let needs = (is_delegated, record.domiciles);
-            if silent.contains(&needs) {
-                continue;
-            }
-            let pushee = Pushee { id, domicile, start: record.start_ts, epoch: record.epoch };
-            match recover::finish(&*sender, &pushee).await {
-                Err(error) if is_delegated || !needs.1.is_empty() => {
-                    tracing::debug!(txn = %id, %error, "a record is collected later");
-                    silent.insert(needs);
+
+        let (begun, mut silent) = (tokio::time::Instant::now(), BTreeSet::new());
+        let mut from = Some(std::mem::take(next)).filter(|key| records.contains(key)).or(Some(records.start));
+        while let Some(start) = from {
+            let (replica, span) = (slot.replica.clone(), Span::new(start, records.end.clone()));
+            let look = move || record::old_records(replica.reader(), &span, before, ROWS_MAX);
+            let page = self.config.blocking.run(look).await.map_err(corrupt)?;
+
+            for lot in page.records.chunks(FINISHED_TOGETHER) {
+                if begun.elapsed() > RECORDS_TIME_MAX {
+                    *next = lot[0].0.clone();
+                    return Ok(());
                 }
-                finished => drop(finished?),
+                let failed =
+                    join_all(lot.iter().map(|(key, record)| finish(&*sender, key, record, &silent))).await;
+                silent.extend(failed.into_iter().flatten());
             }
+            from = page.resume;
         }
         Ok(())
     }
 }
 
-fn old(
-    replica: &dyn RangeReplica,
-    span: &Span,
-    before: Timestamp,
-) -> Result<Vec<(kv::Key, kv::TxnRecord)>, KvError> {
-    record::old_records(replica.reader(), span, before, ROWS_MAX).map_err(corrupt)
+/// Finishes one record, unless it needs other domiciles that were `silent` in this pass. If it fails, returns those that it needs.
+async fn finish(
+    sender: &dyn txn::Sender,
+    record_key: &Key,
+    record: &TxnRecord,
+    silent: &BTreeSet<Vec<u32>>,
+) -> Option<Vec<u32>> {
+    let (domicile, _, _, id) = key::split_prefix(record_key).ok()?;
+    let id = TxnId::from_slice(id).ok()?;
+    let is_delegated = record.status == TxnStatus::Delegated as i32;
+    let needs = if is_delegated { vec![kv::DomicileId::SYSTEM.0] } else { record.domiciles.clone() };
+    if silent.contains(&needs) {
+        return None;
+    }
+
+    let pushee = Pushee { id, domicile, start: record.start_ts, epoch: record.epoch };
+    let error = recover::finish(sender, &pushee).await.err()?;
+    tracing::debug!(txn = %id, %error, "a record is collected later");
+    (!needs.is_empty()).then_some(needs)
 }
+
 fn corrupt(e: MvccError) -> KvError {
     KvError::Corrupt(Message::new(e.to_string()))
 }

@@ -1,7 +1,8 @@
 //! Many forward scans under one limit: one message for each range, one range after the other, until the limit is met.
+//! Scans are served in their own order, so a range gets several messages if they are not sorted.
 
 use super::{
-    distributor::{Distributor, Limits, Sent},
+    distributor::{Distributor, Limits, Sent, Target},
     retry::Call,
     split::{self, Gathered, Piece},
 };
@@ -23,9 +24,11 @@ impl Distributor {
         let mut pages: Vec<ScanReply> = scans.iter().map(unread).collect();
 
         while !left.met && pages.iter().any(|page| page.resume.is_some()) {
-            for (target, pieces) in self.group(call, rest_of(scans, &pages)).await? {
+            let (targets, groups): (Vec<Target>, _) =
+                self.group(call, rest_of(scans, &pages)).await?.into_iter().unzip();
+            for (group, pieces) in runs(groups) {
                 let Sent::Reply(mut reply) =
-                    self.send_to(call, &target, &left.header(header), &pieces).await?
+                    self.send_to(call, &targets[group], &left.header(header), &pieces).await?
                 else {
                     break;
                 };
@@ -43,6 +46,23 @@ impl Distributor {
         }
         Ok(())
     }
+}
+
+/// The pieces in the order of their scans, neighbours of the same group together, with the number of that group.
+fn runs(groups: Vec<Vec<Piece>>) -> Vec<(usize, Vec<Piece>)> {
+    let numbered = groups.into_iter().enumerate();
+    let mut all: Vec<_> =
+        numbered.flat_map(|(group, pieces)| pieces.into_iter().map(move |p| (group, p))).collect();
+    all.sort_by_key(|(_, piece)| piece.index);
+
+    let mut runs: Vec<(usize, Vec<Piece>)> = Vec::new();
+    for (group, piece) in all {
+        match runs.last_mut() {
+            Some((last, pieces)) if *last == group => pieces.push(piece),
+            _ => runs.push((group, vec![piece])),
+        }
+    }
+    runs
 }
 
 /// What is still to be read.

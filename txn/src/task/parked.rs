@@ -7,6 +7,7 @@ use crate::{
     TxnError, Values,
     buffer::{BufferedWrite, WriteKind},
     coordinator::Coordinator,
+    view::View,
 };
 use kv::{Bytes, DomicileId, KvError, key, mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
@@ -44,8 +45,13 @@ impl Coordinator {
     pub async fn parked(self: &Arc<Self>, ticket: Ticket) -> Result<Bytes, TxnError> {
         self.flush().await?;
         let keys = [key::parked(ticket.domicile, self.id, ticket.sequence)];
-        let read =
-            self.get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, ticket.sequence, Values::All);
+        let read = self.get_at_ranges(
+            &keys,
+            LockStrength::None,
+            WaitPolicy::Block,
+            View::at(ticket.sequence),
+            Values::All,
+        );
 
         // Only somebody who has aborted the transaction removes its intents.
         read.await?.pop().and_then(|reply| reply.value).ok_or_else(|| {

@@ -1,0 +1,38 @@
+//! Refreshes long spans in bounded steps. Between two steps writers get the latches, and other tasks the thread.
+//!
+//! The sender gets one answer: the key at which a step ends is a row's value, which may have to stay in its region.
+
+use super::Executor;
+use kv::{
+    BatchReply, BatchRequest, KvError, Reply, Request,
+    reply::{DoneReply, ReplyUnion},
+    request::Refresh,
+};
+use tokio::time::{Duration, Instant};
+
+impl Executor {
+    /// Serves a batch that holds only refreshes.
+    pub(super) async fn refresh_in_steps(&self, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
+        let (count, timeout_ms) = (batch.requests.len(), batch.header.timeout_ms);
+        let deadline = (timeout_ms > 0).then(|| Instant::now() + Duration::from_millis(timeout_ms));
+
+        let steps = async move {
+            loop {
+                let reply = self.serve(batch.clone()).await?;
+                batch.requests = batch.iter().zip(&reply.replies).filter_map(rest).map(Into::into).collect();
+                if batch.requests.is_empty() {
+                    let replies = vec![Reply::Done(DoneReply::default()).into(); count];
+                    return Ok(BatchReply { replies, ..reply });
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        self.until(deadline, "a refresh", steps).await?
+    }
+}
+
+/// What a step has left of a request.
+fn rest((request, reply): (&Request, &ReplyUnion)) -> Option<Request> {
+    let (Request::Refresh(refresh), Some(Reply::Done(done))) = (request, &reply.reply) else { return None };
+    Some(Request::Refresh(Refresh { span: done.resume.clone()?, ..*refresh }))
+}
