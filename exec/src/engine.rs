@@ -1,6 +1,7 @@
 //! The door: runs a part of a plan, slots first, and describes how it would run.
 
-use crate::rows::RowStream;
+use crate::output::lower_output;
+use crate::rows::{self, RowStream};
 use crate::scope::{Run, Scope};
 use crate::source::{BoxError, ScanEnv, ScanSource};
 use crate::{ExecContext, ExecError};
@@ -42,7 +43,8 @@ impl Engine {
                 let slot = &plan.slots[index];
                 values[index] = slot_value(&scope, slot.kind, &slot.rel, slot.ty).await?;
             }
-            scope(plan, &ctx, values.into(), &ctes, &task).stream(rel)
+            let top = lower_output(rel, &scope(plan, &ctx, values.into(), &ctes, &task))?;
+            rows::execute(&top, &crate::lower::types(rel), &task, ctx.memory_limit_bytes)
         };
         let rows = tokio::select! {
             biased;
@@ -77,7 +79,7 @@ impl Engine {
             let task = task(&ctx)?;
             let ctes = plan.ctes.iter().map(|_| OnceCell::new()).collect();
             let slots = vec![Datum::Null; plan.slots.len()].into();
-            let physical = crate::lower::lower(rel, &scope(plan, &ctx, slots, &ctes, &task))?;
+            let physical = lower_output(rel, &scope(plan, &ctx, slots, &ctes, &task))?;
             let text = datafusion_physical_plan::displayable(physical.as_ref()).indent(false).to_string();
             Ok(text.lines().map(str::to_string).collect())
         };

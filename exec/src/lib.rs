@@ -15,6 +15,7 @@ mod error;
 mod join;
 mod key;
 mod lower;
+mod output;
 mod recursive;
 mod rows;
 mod scalar;

@@ -39,7 +39,11 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let cluster = ClusterTables { db: parts.db.clone(), local: parts.local_cells, traffic: parts.traffic };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
-    (router, catalog.run())
+    let sweep = router::catalog_store::sweep_temporary(router.services().clone());
+    let upkeep = async move {
+        tokio::join!(catalog.run(), sweep);
+    };
+    (router, upkeep)
 }
 
 /// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region.

@@ -13,6 +13,7 @@ mod parse;
 mod print;
 mod words;
 pub mod zone;
+pub mod zone_list;
 
 pub use arithmetic::*;
 pub use civil::*;

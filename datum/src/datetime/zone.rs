@@ -38,7 +38,7 @@ pub struct ZoneOffset {
     pub abbreviation: Option<String>,
 }
 
-fn database() -> &'static TimeZoneDatabase {
+pub(super) fn database() -> &'static TimeZoneDatabase {
     static DATABASE: OnceLock<TimeZoneDatabase> = OnceLock::new();
     DATABASE.get_or_init(TimeZoneDatabase::bundled)
 }
@@ -174,7 +174,7 @@ impl Zone {
 }
 
 /// Transitions that are looked through for an abbreviation.
-const TRANSITIONS_MAX: usize = 400;
+pub(super) const TRANSITIONS_MAX: usize = 400;
 
 fn abbreviated(zone: &TimeZone, name: &str, at: Timestamp) -> i32 {
     let now = zone.to_offset_info(at);
@@ -202,7 +202,7 @@ fn folded(micros: i64) -> i64 {
     }
     CYCLE_FROM_MICROS - CYCLE_MICROS + (micros - CYCLE_FROM_MICROS) % CYCLE_MICROS
 }
-fn instant(utc_micros: i64) -> Timestamp {
+pub(super) fn instant(utc_micros: i64) -> Timestamp {
     let micros = folded(utc_micros).saturating_sub(UNIX_EPOCH_MICROS);
     Timestamp::from_microsecond(micros).unwrap_or(Timestamp::MIN)
 }

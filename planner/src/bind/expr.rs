@@ -74,7 +74,7 @@ impl Binder<'_> {
             }
             ExprKind::IsNull { expr, negated } => {
                 let arg = self.expr(expr)?;
-                let arg = self.settle(arg, expr.at)?;
+                let arg = if self.null_tests_untyped { arg } else { self.settle(arg, expr.at)? };
                 Ok(Scalar::IsNull { arg: Box::new(arg), negated: *negated })
             }
             ExprKind::IsBool { expr, value, negated } => {

@@ -14,11 +14,13 @@ mod recursive;
 mod residency;
 pub mod resolve;
 mod scope;
+mod shown_default;
 mod statement;
 mod target_reads;
 mod types;
 
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
+pub use shown_default::shown_default;
 pub use statement::{bind, constant, execute_arguments};
 
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -52,6 +54,8 @@ pub struct Binder<'a> {
     selects: Vec<aggregate::SelectState>,
     /// The next SELECT may leave literals and parameters without a type: its reader knows one (`give_types`).
     untyped: bool,
+    /// IS NULL does not make text of a parameter without a type.
+    null_tests_untyped: bool,
     /// Names and types of the fields of columns that hold a function's records, by the column's identity.
     record_fields: HashMap<usize, Vec<(&'static str, SqlType)>>,
 }
@@ -83,6 +87,7 @@ impl<'a> Binder<'a> {
             versions: vec![],
             selects: vec![],
             untyped: false,
+            null_tests_untyped: false,
             record_fields: HashMap::new(),
         }
     }

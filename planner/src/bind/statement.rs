@@ -25,14 +25,14 @@ pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlTy
     let parameters = std::mem::take(&mut b.parameters)
         .into_iter()
         .enumerate()
-        .map(|(i, t)| {
-            t.ok_or_else(|| {
-                let what = format!("could not determine data type of parameter ${}", i + 1);
-                PlanError::new(PlanErrorKind::IndeterminateDatatype(what))
-            })
-        })
+        .map(|(i, t)| t.ok_or_else(|| indeterminate(i)))
         .collect::<Result<Vec<_>>>()?;
     rules::finish(b, kind, parameters)
+}
+
+fn indeterminate(index: usize) -> PlanError {
+    let what = format!("could not determine data type of parameter ${}", index + 1);
+    PlanError::new(PlanErrorKind::IndeterminateDatatype(what))
 }
 
 /// The arguments of EXECUTE, cast to the prepared statement's parameter types.
@@ -123,12 +123,13 @@ impl Binder<'_> {
             StatementKind::Session(session) => {
                 let mut session = session.clone();
                 match session.as_mut() {
-                    Session::Prepare { types, type_names, .. } => {
+                    Session::Prepare { types, type_names, statement, .. } => {
                         // The parameters of a PREPAREd statement are its own.
                         self.parameters.clear();
                         let resolve =
                             |t: &Option<TypeName>| t.as_ref().map(|t| self.resolve_type(t)).transpose();
                         *types = type_names.iter().map(resolve).collect::<Result<_>>()?;
+                        self.require_types(statement, types)?;
                     }
                     // A name that fails here is looked up again in the newest catalog.
                     Session::LockTable { tables, .. } => {
@@ -141,6 +142,21 @@ impl Binder<'_> {
             }
         })
     }
+
+    /// PREPARE refuses a parameter that only IS NULL asks about. In the protocol it is text: drivers send NULL without a type.
+    fn require_types(&self, statement: &Statement, types: &[Option<SqlType>]) -> Result<()> {
+        let mut parameters = types.to_vec();
+        parameters.resize(types.len().max(statement.parameters as usize), None);
+        let mut strict = Binder { null_tests_untyped: true, ..Binder::new(self.view, parameters) };
+
+        // Other errors are reported when the statement is planned.
+        let is_bound = strict.statement(statement, types).is_ok();
+        match strict.parameters.iter().position(Option::is_none) {
+            Some(index) if is_bound => Err(indeterminate(index)),
+            _ => Ok(()),
+        }
+    }
+
     /// Defaults must fit their columns, and checks be conditions over them; what is wrong with them is said now.
     fn check_ddl(&mut self, d: &Ddl) -> Result<()> {
         match d {

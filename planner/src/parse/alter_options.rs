@@ -17,6 +17,9 @@ impl Parser<'_> {
             &["replica", "identity", "full"],
             &["replica", "identity", "nothing"],
         ];
+        if self.are(&["cluster", "on"]) {
+            self.ignore_cluster();
+        }
         if self.eat_all(&["cluster", "on"]) || self.eat_all(&["replica", "identity", "using", "index"]) {
             return Ok(Some(AlterTable::NoEffect { column: None, index: Some(self.name()?) }));
         }

@@ -17,6 +17,8 @@ pub struct Statement {
     pub parameters: u32,
     /// AS OF SYSTEM TIME: when the statement reads.
     pub as_of: Option<Expr>,
+    /// Clauses that are accepted without effect, worded for the client.
+    pub warnings: Vec<String>,
 }
 
 #[derive(Clone, Debug)]

@@ -248,6 +248,10 @@ impl Parser<'_> {
             out.options.format = CopyFormat::Binary;
         }
         given.apply(&mut out.options).map_err(|e| e.at(at))?;
+        if out.options.header_match && !out.from {
+            let what = "cannot use \"match\" with HEADER in COPY TO".to_owned();
+            return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)));
+        }
         if self.is("where") {
             return Err(PlanError::not_supported("COPY FROM ... WHERE").at(self.at()));
         }

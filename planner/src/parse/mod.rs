@@ -9,6 +9,7 @@ mod dml;
 mod expr;
 mod foreign_key;
 mod grant;
+mod ignored;
 mod lexer;
 mod parser;
 mod policy;
@@ -37,7 +38,7 @@ use crate::error::{PlanError, Result};
 /// The first error; nothing is returned then, as PostgreSQL runs nothing of a text that does not parse.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
     let tokens = lexer::tokenize(text)?;
-    let mut p = Parser { text, tokens, pos: 0, depth: 0, parameters: 0, queries: 0, read_times: vec![] };
+    let mut p = Parser::new(text, tokens);
     let mut out = Vec::new();
     loop {
         while p.eat_punct(';') {}
@@ -58,6 +59,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
             kind,
             parameters: p.parameters,
             as_of,
+            warnings: std::mem::take(&mut p.warnings),
         });
     }
 }
@@ -68,7 +70,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 /// As `parse`.
 pub fn parse_expr(text: &str) -> Result<ast::Expr> {
     let tokens = lexer::tokenize(text)?;
-    let mut p = Parser { text, tokens, pos: 0, depth: 0, parameters: 0, queries: 0, read_times: vec![] };
+    let mut p = Parser::new(text, tokens);
     let expr = p.expr()?;
     if *p.peek() != Tok::End {
         return p.unexpected();
@@ -82,7 +84,7 @@ pub fn parse_expr(text: &str) -> Result<ast::Expr> {
 /// As `parse`; `UndefinedObject` for a type that does not exist.
 pub fn parse_type(text: &str) -> Result<datum::SqlType> {
     let tokens = lexer::tokenize(text)?;
-    let mut p = Parser { text, tokens, pos: 0, depth: 0, parameters: 0, queries: 0, read_times: vec![] };
+    let mut p = Parser::new(text, tokens);
     let ty = p.type_name()?;
     if *p.peek() != Tok::End {
         return p.unexpected();
@@ -121,6 +123,7 @@ impl Parser<'_> {
                 kind: StatementKind::Query(Box::new(query)),
                 parameters: self.parameters,
                 as_of: None,
+                warnings: Vec::new(),
             });
             let (if_not_exists, column_names, with_data) = (false, vec![], true);
             let create = ddl::CreateTableAs { name, if_not_exists, column_names, query, with_data };

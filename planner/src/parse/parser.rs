@@ -19,6 +19,23 @@ pub struct Parser<'a> {
     pub queries: usize,
     /// What clauses AS OF SYSTEM TIME of the statement at hand say.
     pub read_times: Vec<super::as_of::ReadTime>,
+    /// For `Statement::warnings` of the statement at hand.
+    pub warnings: Vec<String>,
+}
+
+impl<'a> Parser<'a> {
+    pub fn new(text: &'a str, tokens: Vec<Token>) -> Parser<'a> {
+        Parser {
+            text,
+            tokens,
+            pos: 0,
+            depth: 0,
+            parameters: 0,
+            queries: 0,
+            read_times: vec![],
+            warnings: vec![],
+        }
+    }
 }
 
 impl Parser<'_> {

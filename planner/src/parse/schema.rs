@@ -127,6 +127,7 @@ impl Parser<'_> {
                     },
                     _ => return Err(self.unexpected_at(self.pos - 1)),
                 };
+                self.ignore_database_option(&option, &value);
                 match option.as_str() {
                     "owner" => owner = Some(value),
                     "encoding" => encoding = Some(value),
@@ -340,6 +341,9 @@ impl Parser<'_> {
         let columns = self.paren_list(|p| {
             let at = p.at();
             let expr = p.restricted_expr()?;
+            if let ExprKind::Collate { collation, .. } = &expr.kind {
+                p.ignore_collation(collation.last().map_or("", String::as_str));
+            }
             let name = match expr.kind {
                 ExprKind::Column(mut parts) if parts.len() == 1 => parts.remove(0),
                 ExprKind::Collate { expr, .. } => match expr.kind {
@@ -374,7 +378,7 @@ impl Parser<'_> {
         self.eat_all(&["nulls", "distinct"]);
         self.storage_parameters()?;
         if self.eat("tablespace") {
-            self.name()?;
+            self.tablespace()?;
         }
         if self.is("where") {
             return Err(PlanError::not_supported("a partial index").at(self.at()));

@@ -387,6 +387,7 @@ impl Parser<'_> {
             kind,
             parameters: self.parameters,
             as_of,
+            warnings: Vec::new(),
         })
     }
 }

@@ -95,7 +95,7 @@ impl Parser<'_> {
             }
         }
         if self.eat("tablespace") {
-            self.name()?;
+            self.tablespace()?;
         }
         loop {
             if table.shard_by.is_none() && self.eat_all(&["shard", "by"]) {
@@ -185,7 +185,7 @@ impl Parser<'_> {
                 let include = if self.eat("include") { self.paren_names()? } else { vec![] };
                 self.storage_parameters()?;
                 if self.eat_all(&["using", "index", "tablespace"]) {
-                    self.name()?;
+                    self.tablespace()?;
                 }
                 if primary {
                     TableConstraint::PrimaryKey { name, columns, include }

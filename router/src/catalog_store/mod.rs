@@ -28,10 +28,12 @@ mod rewrite_tables;
 mod regions;
 mod errands;
 mod erase;
+mod abandoned;
 mod past;
 mod upgrade;
 mod store;
 
+pub use abandoned::sweep_temporary;
 pub use ddl::{CACHE_DEFAULT, check_by_row};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::{CatalogOptions, DomicileMaker, KvCatalogStore, Premises};

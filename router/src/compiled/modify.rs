@@ -112,11 +112,19 @@ pub struct Progress {
     pub moved: MovedEntries,
     /// Keys that this statement has written: of arbiters (INSERT ... ON CONFLICT), or of target rows.
     seen: HashSet<Key>,
+    /// Keys of arbiters that updated rows have given up.
+    freed: HashSet<Key>,
 }
 
 impl Progress {
     pub fn new(changes: Changes) -> Progress {
-        Progress { count: 0, changes, moved: MovedEntries::default(), seen: HashSet::new() }
+        Progress {
+            count: 0,
+            changes,
+            moved: MovedEntries::default(),
+            seen: HashSet::new(),
+            freed: HashSet::new(),
+        }
     }
 }
 
@@ -340,7 +348,9 @@ impl Write {
         let mut rekeyed = Rekeyed::default();
         for (n, full) in rows.iter().enumerate() {
             let mine = &keys[n];
-            let is_taken = |k: &&(usize, Key)| found.contains_key(&k.1) || progress.seen.contains(&k.1);
+            let is_taken = |k: &&(usize, Key)| {
+                (found.contains_key(&k.1) && !progress.freed.contains(&k.1)) || progress.seen.contains(&k.1)
+            };
             if let Some((arbiter, key)) = mine.iter().find(is_taken) {
                 let ConflictAction::Update { assignments, filter } = &conflict.action else { continue };
                 let index = &self.codec.indexes[*arbiter];
@@ -348,9 +358,6 @@ impl Write {
                     return Err(twice());
                 };
                 let Some(existing) = self.existing(cx, index, key, value).await? else { continue };
-                if !progress.seen.insert(key.clone()) {
-                    return Err(twice());
-                }
                 let both = [self.gather(&existing), self.gather(full)].concat();
                 if !passes(filter.as_ref(), &both, cx.env())? {
                     continue;
@@ -364,6 +371,7 @@ impl Write {
                 self.check(cx, checks, &new, &new_full)?;
                 self.codec.update(&cx.txn, &existing, &new_full).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;
+                self.move_arbiters(conflict, &existing, &new_full, progress)?;
                 progress.changes.updated(&existing, &new_full)?;
                 self.codec.show_written(&new_full, &cx.eval);
                 progress.count += 1;
@@ -378,6 +386,23 @@ impl Write {
             give(returning, &self.gather(full), cx, returned)?;
         }
         rekeyed.lock(&cx.txn).await
+    }
+
+    /// Later rows of the statement find an updated row at its new keys, and its old ones free.
+    fn move_arbiters(
+        &self,
+        conflict: &Conflict,
+        old: &[Datum],
+        new: &[Datum],
+        progress: &mut Progress,
+    ) -> SqlResult<()> {
+        for at in &conflict.arbiters {
+            let codec = &self.codec.indexes[*at].codec;
+            let (old, new) = (codec.encode_key(old)?, codec.encode_key(new)?);
+            progress.freed.extend((old != new).then_some(old));
+            progress.seen.insert(new);
+        }
+        Ok(())
     }
 
     /// Locks, for each arbiter of each row, the one key that decides: where the row is, or in the row's own region if it is nowhere.

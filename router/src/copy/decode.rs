@@ -32,6 +32,14 @@ impl Record {
     }
 }
 
+/// The first line of the data says how all lines end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LineEnd {
+    Lf,
+    CrLf,
+    Cr,
+}
+
 /// See the module.
 pub struct Decoder {
     options: CopyOptions,
@@ -40,6 +48,7 @@ pub struct Decoder {
     /// Bytes of the buffer that were searched for the end of the record, and whether that lies within quotes.
     searched: usize,
     in_quotes: bool,
+    line_end: Option<LineEnd>,
     header_pending: bool,
     ended: bool,
     /// Of the record that was read last, from 1; of text and csv counted in lines of the data.
@@ -61,6 +70,7 @@ impl Decoder {
             buffer: BytesMut::new(),
             searched: 0,
             in_quotes: false,
+            line_end: None,
             header_pending,
             ended: false,
             line: 0,
@@ -72,7 +82,8 @@ impl Decoder {
             self.buffer.extend_from_slice(data);
         }
     }
-    /// The next record; `false` if there is none yet (or, with `last`, none any more).
+    /// The next record; `false` if there is none yet (or, with `last`, none any more). It may have too few fields: a wrong
+    /// value among them is to be reported first.
     ///
     /// # Errors
     /// 22P04, for the client.
@@ -106,24 +117,25 @@ impl Decoder {
             if record.bytes.contains(&0) || std::str::from_utf8(&record.bytes).is_err() {
                 return Err(NotUtf8.into());
             }
-            self.check_count(record)?;
+            if record.len() > self.names.len() {
+                return Err(bad("extra data after last expected column"));
+            }
             return Ok(true);
         }
     }
-    fn check_count(&self, record: &Record) -> SqlResult<()> {
-        match record.len() {
-            n if n > self.names.len() => Err(bad("extra data after last expected column")),
-            n if n < self.names.len() => Err(bad(format!("missing data for column \"{}\"", self.names[n]))),
-            _ => Ok(()),
-        }
-    }
+
     fn check_header(&mut self, line: &BytesMut, record: &mut Record) -> SqlResult<()> {
         if self.options.format == CopyFormat::Csv {
             self.split_csv(line, record)?;
         } else {
             self.split_text(line, record)?;
         }
-        self.check_count(record)?;
+        if record.len() != self.names.len() {
+            let (got, expected) = (record.len(), self.names.len());
+            return Err(bad(format!(
+                "wrong number of fields in header line: got {got}, expected {expected}"
+            )));
+        }
         for (at, name) in self.names.iter().enumerate() {
             if record.field(at) != Some(name.as_bytes()) {
                 let got = String::from_utf8_lossy(record.field(at).unwrap_or_default()).into_owned();
@@ -153,8 +165,12 @@ impl Decoder {
             }
             match b {
                 b if csv && b == quote => self.in_quotes = !self.in_quotes,
-                b'\n' if csv && self.in_quotes => self.lines_within += 1,
-                b'\n' => break Some(at),
+                b'\n' | b'\r' if self.in_quotes => {
+                    self.lines_within += u64::from((b == b'\r') == (self.line_end == Some(LineEnd::Cr)))
+                }
+                // A line feed may follow in the next piece.
+                b'\r' if at + 1 == self.buffer.len() && !last => break None,
+                b'\n' | b'\r' => break Some(at),
                 b'\\' if !csv => {
                     if at + 1 >= self.buffer.len() {
                         break None;
@@ -181,18 +197,41 @@ impl Decoder {
                 return Ok(None);
             }
             if self.in_quotes {
+                self.line += 1 + self.lines_within;
                 return Err(bad("unterminated CSV quoted field"));
             }
             return Ok(Some(self.finish_line(self.buffer.len(), 0)));
         };
-        Ok(Some(self.finish_line(end, 1)))
+        let terminator = self.terminator_len(end)?;
+        Ok(Some(self.finish_line(end, terminator)))
     }
-    fn finish_line(&mut self, end: usize, terminator: usize) -> BytesMut {
-        let mut line = self.buffer.split_to(end);
-        self.buffer.advance(terminator);
-        if line.last() == Some(&b'\r') {
-            line.truncate(line.len() - 1);
+
+    /// The length of the line end at `at`. One of another kind than the first is data that lacks its quotes or its backslash.
+    fn terminator_len(&mut self, at: usize) -> SqlResult<usize> {
+        let found = match self.buffer[at..] {
+            [b'\n', ..] => LineEnd::Lf,
+            [_, b'\n', ..] if self.line_end != Some(LineEnd::Cr) => LineEnd::CrLf,
+            _ => LineEnd::Cr,
+        };
+        if *self.line_end.get_or_insert(found) == found {
+            return Ok(if found == LineEnd::CrLf { 2 } else { 1 });
         }
+
+        self.line += 1 + self.lines_within;
+        let (name, escaped) =
+            if found == LineEnd::Lf { ("newline", "\\n") } else { ("carriage return", "\\r") };
+        Err(if self.options.format == CopyFormat::Csv {
+            bad(format!("unquoted {name} found in data"))
+                .with_hint(format!("Use quoted CSV field to represent {name}."))
+        } else {
+            bad(format!("literal {name} found in data"))
+                .with_hint(format!("Use \"{escaped}\" to represent {name}."))
+        })
+    }
+
+    fn finish_line(&mut self, end: usize, terminator: usize) -> BytesMut {
+        let line = self.buffer.split_to(end);
+        self.buffer.advance(terminator);
         (self.searched, self.in_quotes) = (0, false);
         self.line += 1 + std::mem::take(&mut self.lines_within);
         line
@@ -459,7 +498,7 @@ mod tests {
 
     #[test]
     fn pieces_may_end_anywhere() {
-        let data = b"1\ta\\\nb\n22\t\\N\r\n333\tx";
+        let data = b"1\ta\\\nb\r\n22\t\\N\r\n333\tx";
         let whole = decode(CopyOptions::default(), 2, &[data]).unwrap();
         assert_eq!(whole, [vec![s("1"), s("a\nb")], vec![s("22"), None], vec![s("333"), s("x")]]);
         for cut in 0..data.len() {
@@ -479,10 +518,6 @@ mod tests {
 
     #[test]
     fn wrong_numbers_of_columns_are_named() {
-        assert_eq!(
-            decode(CopyOptions::default(), 2, &[b"1\t2\n1\n"]).unwrap_err(),
-            "missing data for column \"c1\" line 2"
-        );
         assert_eq!(
             decode(csv(), 1, &[b"1,2\n"]).unwrap_err(),
             "extra data after last expected column line 1"

@@ -122,8 +122,8 @@ impl<'a> Asking<'a> {
 
     fn restart_identity(&mut self, name: &ObjectName, children: Dependents) -> SqlResult<()> {
         let tables = target::truncated(self.catalog, name, children, &mut self.restarted)?;
-        let columns = tables.iter().flat_map(|table| &table.descriptor.columns);
-        for sequence in columns.filter_map(|column| self.catalog.snapshot.guarded(column.owned_sequence)) {
+        let owned = tables.iter().flat_map(|table| self.catalog.snapshot.sequences_of(table.id));
+        for sequence in owned.filter_map(|id| self.catalog.snapshot.guarded(id)) {
             self.catalog.may(Need::Own(sequence))?;
         }
         Ok(())

@@ -337,6 +337,7 @@ impl Session {
                     kind: StatementKind::Empty,
                     parameters: 0,
                     as_of: None,
+                    warnings: Vec::new(),
                 });
                 let declared =
                     type_oids.iter().map(|oid| declared_type(*oid)).collect::<SqlResult<Vec<_>>>()?;

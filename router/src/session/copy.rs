@@ -293,6 +293,10 @@ impl CopyJob<'_> {
     async fn row(&mut self, record: &Record, line: u64) -> SqlResult<()> {
         let mut input = Vec::with_capacity(record.len());
         for (at, (name, ty)) in self.columns.iter().enumerate() {
+            if at == record.len() {
+                let text = format!("missing data for column \"{name}\"");
+                return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, text));
+            }
             let value = match record.field(at) {
                 None => Ok(Datum::Null),
                 Some(bytes) if self.plan.options.format == CopyFormat::Binary => {

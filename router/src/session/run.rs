@@ -294,6 +294,9 @@ impl Session {
                 Ok(done.map_or(Finished::Written, Finished::Tag))
             }
             (PlanKind::Ddl(ddl), _) => {
+                for warning in &bound.prepared.statement.warnings {
+                    self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
+                }
                 self.use_catalog(&catalog.snapshot).await?;
                 let tag = match ddl.as_ref() {
                     Ddl::CreateTableAs(create) => {

@@ -1,6 +1,5 @@
 //! Temporary tables. They are tables as others are, in a schema of the session's own that is searched first (`pg_temp`)
-//! and is dropped when the session ends. What a killed router leaves behind, its successor drops with the first
-//! temporary table that it makes.
+//! and is dropped when the session ends. If that fails or the router dies, `catalog_store::abandoned` drops it later.
 
 use super::Session;
 use super::transaction::Block;
@@ -11,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the end of a session may take to drop its temporary tables.
-const DROP_TIMEOUT: Duration = Duration::from_secs(10);
+const DROP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Session {
     /// Before a schema change: the catalog with the session's temporary schema, if the change is to make a table there.
@@ -84,7 +83,8 @@ impl Session {
             }
         });
         if done.await.is_err() {
-            tracing::warn!(schema = self.temporary_schema.as_deref(), "temporary tables are left behind");
+            self.rollback().await;
+            tracing::info!(schema = self.temporary_schema.as_deref(), "temporary tables are dropped later");
         }
     }
 }

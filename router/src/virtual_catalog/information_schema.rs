@@ -303,6 +303,42 @@ pub fn table_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
 }
+
+/// column_privileges and role_column_grants: a privilege on a table holds for each of its columns.
+pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    const OF_COLUMNS: u32 = privilege::SELECT | privilege::INSERT | privilege::UPDATE | privilege::REFERENCES;
+    let role = |id| if id == 0 { "PUBLIC".to_owned() } else { names::role_name(&catalog.snapshot, id) };
+    let is_mine = |id| id == 0 || catalog.may(Need::Inherit(id)).is_ok();
+
+    for (schema, t) in seen_tables(catalog) {
+        let grants = rights::Acl::of(rights::Object::table(t)).into_listed(privilege::TABLE_ALL);
+        for g in grants.iter().filter(|g| is_mine(g.grantee) || is_mine(g.grantor)) {
+            let granted = print::PRIVILEGES.iter().filter(|p| g.privileges & OF_COLUMNS & p.0 != 0);
+            for ((bit, _, name), column) in granted.flat_map(|p| t.visible_columns().map(move |c| (p, c))) {
+                row!(rows, {
+                    grantor: role(g.grantor), grantee: role(g.grantee), table_catalog: &catalog.database,
+                    table_schema: &schema, table_name: &t.name, column_name: &column.name, privilege_type: *name,
+                    is_grantable: yes(g.grant_options & bit != 0 || g.grantee == t.owner),
+                });
+            }
+        }
+    }
+}
+
+pub fn routines(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for r in super::routines::all() {
+        row!(rows, {
+            specific_catalog: &catalog.database, specific_schema: "pg_catalog", specific_name: format!("{}_{}", r.name, r.oid),
+            routine_catalog: &catalog.database, routine_schema: "pg_catalog", routine_name: r.name,
+            routine_type: (r.kind == b'f').then_some("FUNCTION"), data_type: type_name(r.result),
+            type_udt_catalog: &catalog.database, type_udt_schema: "pg_catalog", type_udt_name: r.result.info().map(|i| i.name),
+            routine_body: "EXTERNAL", external_language: "INTERNAL", parameter_style: "GENERAL",
+            is_deterministic: yes(r.volatility == datum::function::Volatility::Immutable), is_null_call: yes(r.strict),
+            security_type: "INVOKER",
+        });
+    }
+}
+
 pub fn catalog_name(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     row!(rows, { catalog_name: &catalog.database });
 }

@@ -16,6 +16,7 @@
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
 //! sequences           where they stand
 //! sessions            cursors, prepared statements, TLS, counters of databases
+//! time_zones          their names and abbreviations
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
 //! privileges          has_*_privilege
@@ -47,6 +48,7 @@ mod roles;
 mod routines;
 mod sequences;
 mod sessions;
+mod time_zones;
 mod types;
 
 #[cfg(test)]
@@ -180,6 +182,8 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),
         "pg_stat_ssl" => sessions::pg_stat_ssl(rows, catalog),
         "pg_stat_database" => sessions::pg_stat_database(rows, catalog),
+        "pg_timezone_names" => time_zones::pg_timezone_names(rows, catalog),
+        "pg_timezone_abbrevs" => time_zones::pg_timezone_abbrevs(rows, catalog),
         "pg_enum" => types::pg_enum(rows, catalog),
         "pg_proc" => types::pg_proc(rows),
         "pg_operator" => types::pg_operator(rows),
@@ -208,6 +212,8 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "constraint_table_usage" => information_schema::constraint_table_usage(rows, catalog),
         "table_privileges" | "role_table_grants" => information_schema::table_privileges(rows, catalog),
         "information_schema_catalog_name" => information_schema::catalog_name(rows, catalog),
+        "column_privileges" | "role_column_grants" => information_schema::column_privileges(rows, catalog),
+        "routines" => information_schema::routines(rows, catalog),
         "enabled_roles" => information_schema::enabled_roles(rows, catalog),
         "applicable_roles" | "administrable_role_authorizations" => {
             roles::applicable_roles(rows, catalog);

@@ -114,9 +114,16 @@ fn identity(column: &ColumnDescriptor) -> u8 {
         _ => 0,
     }
 }
-/// Identity columns show no default, as in PostgreSQL.
+
+/// As in PostgreSQL, an identity column shows no default, and DEFAULT NULL is none unless the type has a modifier.
+fn has_default(column: &ColumnDescriptor) -> bool {
+    let is_kept = |sql: &String| !sql.eq_ignore_ascii_case("null") || column.typmod >= 0;
+    column.identity == 0 && column.default_sql.as_ref().is_some_and(is_kept)
+}
+
 pub fn shown_default(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
-    defaults::shown(catalog, column).filter(|_| column.identity == 0)
+    let written = defaults::shown(catalog, column).filter(|_| has_default(column))?;
+    Some(planner::bind::shown_default(&written, column.sql_type().id, catalog).unwrap_or(written))
 }
 /// `pg_attrdef.adbin`: of a default, or of a generated column.
 fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
@@ -144,7 +151,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 name: &c.name,
                 number: attnum(c.id),
                 not_null: c.not_null,
-                has_default: shown_expression(catalog, c).is_some(),
+                has_default: has_default(c) || c.generated_sql.is_some(),
                 identity: identity(c),
                 generated: if c.generated_sql.is_some() { b's' } else { 0 },
             };
@@ -291,7 +298,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 });
             }
         }
-        for c in t.visible_columns().filter(|c| shown_expression(catalog, c).is_some()) {
+        for c in t.visible_columns().filter(|c| has_default(c) || c.generated_sql.is_some()) {
             let generated = c.generated_sql.as_deref();
             row!(rows, {
                 classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,

@@ -8,7 +8,7 @@ use catalog::EnumDescriptor;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use datum::function::{CastContext, Volatility};
 use datum::operator_class::{self, OperatorClass};
-use datum::types::TYPES;
+use datum::types::{TYPES, TypeInfo};
 use datum::{Datum, TypeId as T, aggregates, cast, operators};
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -86,7 +86,7 @@ fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
     let l = layout(ty);
     let [subscript, input, output, receive, send, modin, modout, analyze] = l.functions;
     let (element, array) = match ty.info() {
-        Some(t) => (t.element, t.array),
+        Some(t) => (t.element, listed_array(t)),
         None => (ty.element().unwrap_or(T(0)), ty.array().unwrap_or(T(0))),
     };
     row!(rows, {
@@ -98,6 +98,25 @@ fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
         typalign: l.align, typstorage: l.storage, typtypmod: -1, typcollation: l.collation,
     });
 }
+
+/// `pg_type.typarray`.
+fn listed_array(ty: &TypeInfo) -> T {
+    const RECORD_ARRAY: T = T(2287);
+    if ty.id == T::RECORD { RECORD_ARRAY } else { ty.array }
+}
+
+/// Lists an array type that no value has here. Drivers follow `typarray` of every type when they connect.
+fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo, kind: u8) {
+    let [subscript, input, output, receive, send, _, _, analyze] = ENUM_ARRAY.functions;
+    row!(rows, {
+        oid: listed_array(element), typname: format!("_{}", element.name), typnamespace: PG_CATALOG_OID,
+        typowner: ROOT_ROLE_ID, typlen: ENUM_ARRAY.len, typtype: kind, typcategory: if kind == b'p' { b'P' } else { b'A' },
+        typisdefined: true, typdelim: b',', typsubscript: subscript, typelem: element.id, typinput: input,
+        typoutput: output, typreceive: receive, typsend: send, typanalyze: analyze, typalign: layout(element.id).align,
+        typstorage: ENUM_ARRAY.storage, typtypmod: -1,
+    });
+}
+
 /// The enum types of the session's database.
 fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)> {
     catalog.snapshot.entries().filter_map(move |e| match &e.object {
@@ -110,6 +129,9 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let kind = if matches!(t.category, 'P' | 'X') { b'p' } else { b'b' };
         let named = Named { name: t.name, schema: PG_CATALOG_OID, owner: ROOT_ROLE_ID, kind };
         type_row(rows, t.id, &named);
+        if listed_array(t).0 != 0 && t.id.array().is_none() {
+            array_without_values(rows, t, kind);
+        }
     }
     for (ty, d) in enums(catalog) {
         type_row(rows, ty, &Named { name: &d.name, schema: d.schema_id, owner: d.owner, kind: b'e' });

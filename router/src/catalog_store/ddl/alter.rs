@@ -1,5 +1,6 @@
 //! The actions of ALTER TABLE. What an older version of the table would misread goes through states by a job; the rest is one edit.
 
+use super::defaults::{self, Dropped};
 use super::foreign_key::{self, Occasion};
 use super::index::{self, Rows};
 use super::{draft, keys, locality, policy_column, references, sequence, table as create_table};
@@ -457,7 +458,8 @@ async fn drop_column(
     }
     references::release_column(edit, id, table.columns[position(&table, name)?].id, Dependents::of(cascade))
         .await?;
-    droppable(&table, name)?;
+    let column = droppable(&table, name)?.id;
+    defaults::release(edit, Dropped::Column { table: id, column }, Dependents::of(cascade)).await?;
     let (of_table, readers) = (&table.name, generated_from(&table, name)?);
     if !readers.is_empty() && !cascade {
         let depends = |r: &String| {

@@ -3,6 +3,7 @@
 
 mod database;
 pub use database::{public_database, public_schema};
+mod defaults;
 mod moving;
 mod references;
 mod foreign_key;
@@ -246,16 +247,16 @@ pub async fn execute(
             return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")));
         }
         Ddl::DropExtension { .. } => return Err(SqlError::unsupported("DROP EXTENSION is not supported")),
+        Ddl::Truncate { names, cascade, .. } => {
+            truncate::restart_identities(edit, names, Dependents::of(*cascade)).await?;
+            "TRUNCATE TABLE"
+        }
         // See `truncate`; CREATE TABLE AS is the session's.
-        Ddl::CreateTableAs(_)
-        | Ddl::Truncate { .. }
-        | Ddl::Vacuum { .. }
-        | Ddl::Analyze { .. }
-        | Ddl::Reindex
-        | Ddl::Cluster => {
+        Ddl::CreateTableAs(_) | Ddl::Vacuum { .. } | Ddl::Analyze { .. } | Ddl::Reindex | Ddl::Cluster => {
             return Err(SqlError::internal("this statement does not change the catalog"));
         }
     };
+    defaults::check_names(edit, ddl)?;
     foreign_key_regions::check_confinement(edit)?;
     edit.outcome.tag = tag.to_owned();
     Ok(())

@@ -1,5 +1,6 @@
 //! Schemas.
 
+use super::defaults::{self, Dropped};
 use super::references;
 use super::{enums, table};
 use crate::catalog_store::editor::Editor;
@@ -89,6 +90,7 @@ pub async fn drop_all(
         }
         let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
         references::release_tables(edit, &ids, Dependents::Cascade).await?;
+        defaults::release(edit, Dropped::Relations(&ids), Dependents::Cascade).await?;
         for (object, what) in inside {
             edit.notice(format!("drop cascades to {what}"));
             table::forget(edit, object).await?;

@@ -1,5 +1,6 @@
 //! CREATE TABLE and DROP TABLE.
 
+use super::defaults::{self, Dropped};
 use super::references;
 use super::{foreign_key, index, locality, policy_column, sequence};
 use crate::catalog_store::editor::{Editor, undefined_table};
@@ -247,6 +248,7 @@ pub async fn drop_all(
     }
 
     references::release_tables(edit, &ids, dependents).await?;
+    defaults::release(edit, Dropped::Relations(&ids), dependents).await?;
     for id in ids {
         forget(edit, id).await?;
     }

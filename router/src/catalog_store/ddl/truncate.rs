@@ -1,20 +1,20 @@
-//! TRUNCATE, VACUUM and ANALYZE: statements that name tables like schema changes do, and change no descriptor.
+//! TRUNCATE, VACUUM and ANALYZE: statements that name tables like schema changes do, and change no table's descriptor.
 //!
 //! TRUNCATE deletes every entry of every index inside the transaction: it is serializable with all other statements and can
 //! be rolled back, as in PostgreSQL, at the price of one tombstone for each row.
 
-use crate::catalog_store::editor::undefined_table;
+use crate::catalog_store::editor::{Editor, undefined_table};
 use crate::compiled::rewrite::draft::Pages;
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::seam::DdlSession;
+use crate::snapshot::{CatalogSnapshot, Entry, Object};
+use catalog::SequenceDescriptor;
 use catalog::descriptor::ElementState;
-use catalog::reserved;
 use catalog::rewrite::RewriteStage;
 use catalog::rights::Dependents;
 use datum::Datum;
-use kv::DomicileId;
-use planner::parse::ddl::{Ddl, ObjectName};
+use planner::parse::ddl::{Ddl, ObjectName, SequenceOptions};
 use planner::{CatalogView, Relation, TableRef};
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
@@ -34,7 +34,7 @@ fn must_exist(session: &DdlSession, name: &ObjectName, columns: &[String]) -> Sq
     columns.iter().try_for_each(|column| super::alter::position(&table.descriptor, column).map(drop))
 }
 
-/// Runs the statement if it is of this kind; the command's tag.
+/// Runs the statement if it is of this kind; the command's tag. There is none yet if `restart_identities` has to follow.
 ///
 /// # Errors
 /// 42P01, 42501; as writes of the transaction.
@@ -48,14 +48,14 @@ pub async fn run(
         Ddl::Truncate { names, restart_identity, cascade } => {
             let allowed = session.catalog.allow_change(statement)?;
             let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
-            for table in with_children(session, named, Dependents::of(*cascade), notices)? {
+            let tables = with_children(session, named, Dependents::of(*cascade), notices)?;
+            for table in &tables {
                 allowed.covers(&session.catalog.snapshot, table.id)?;
-                truncate(txn, &table).await?;
-                if *restart_identity {
-                    restart(txn, session, &table).await?;
-                }
+                truncate(txn, table).await?;
             }
-            Ok(Some("TRUNCATE TABLE"))
+            let restarts =
+                *restart_identity && !owned_sequences(&session.catalog.snapshot, &tables).is_empty();
+            Ok((!restarts).then_some("TRUNCATE TABLE"))
         }
         Ddl::Vacuum { tables, .. } => {
             tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
@@ -159,12 +159,30 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
     Ok(())
 }
 
-async fn restart(txn: &Transaction, session: &DdlSession, table: &TableRef) -> SqlResult<()> {
-    for id in table.descriptor.columns.iter().map(|c| c.owned_sequence).filter(|id| *id != 0) {
-        if let Some((_, sequence)) = session.catalog.snapshot.sequence(id) {
-            let before = sequence.start.wrapping_sub(sequence.increment).to_be_bytes().to_vec();
-            txn.put(reserved::sequence_key(DomicileId(sequence.domicile_id), id), before).await?;
+fn owned_sequences(catalog: &CatalogSnapshot, tables: &[TableRef]) -> Vec<(u32, SequenceDescriptor)> {
+    let owned = |entry: &Entry| match &entry.object {
+        Object::Sequence(s) if tables.iter().any(|t| t.id == s.owned_by_table) => {
+            Some((entry.id, (**s).clone()))
         }
+        _ => None,
+    };
+    catalog.entries().filter_map(owned).collect()
+}
+
+/// RESTART IDENTITY. It changes the catalog, since every session has to give up the values that it holds.
+pub async fn restart_identities(
+    edit: &mut Editor<'_>,
+    names: &[ObjectName],
+    children: Dependents,
+) -> SqlResult<()> {
+    let session = edit.session;
+    let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
+    let tables = with_children(session, named, children, &mut edit.outcome.notices)?;
+
+    let restart = SequenceOptions { restart: Some(None), ..Default::default() };
+    for (id, sequence) in owned_sequences(edit.snapshot(), &tables) {
+        edit.covered(id)?;
+        super::sequence::set_options(edit, id, sequence, &restart).await?;
     }
     Ok(())
 }

@@ -1,0 +1,43 @@
+//! Warns of clauses that ask for something which does not happen. Released versions accept them, so they are no errors.
+
+use super::parser::Parser;
+use crate::error::Result;
+
+impl Parser<'_> {
+    /// Takes the name after TABLESPACE.
+    pub(super) fn tablespace(&mut self) -> Result<()> {
+        let name = self.name()?;
+        self.ignore_tablespace(&name);
+        Ok(())
+    }
+
+    fn ignore_tablespace(&mut self, name: &str) {
+        if !matches!(name, "pg_default" | "default") {
+            self.warnings.push(format!(
+                "tablespace \"{name}\" is ignored: a table's locality says where its rows lie"
+            ));
+        }
+    }
+
+    pub(super) fn ignore_collation(&mut self, name: &str) {
+        if !matches!(name, "default" | "C" | "POSIX" | "ucs_basic" | "C.UTF-8" | "C.utf8") {
+            self.warnings.push(format!("collation \"{name}\" is ignored: text compares by bytes"));
+        }
+    }
+
+    pub(super) fn ignore_cluster(&mut self) {
+        self.warnings.push("CLUSTER ON is ignored: rows lie in the order of the primary key".to_owned());
+    }
+
+    /// Warns of an option of CREATE DATABASE, unless its value says what holds anyway.
+    pub(super) fn ignore_database_option(&mut self, option: &str, value: &str) {
+        match (option, value.to_ascii_lowercase().as_str()) {
+            ("tablespace", _) => self.ignore_tablespace(value),
+            ("lc_collate" | "locale" | "icu_locale", _) => self.ignore_collation(value),
+            ("allow_connections", "false" | "off" | "0") | ("is_template", "true" | "on" | "1") => {
+                self.warnings.push(format!("{} {value} is ignored", option.to_ascii_uppercase()));
+            }
+            _ => {}
+        }
+    }
+}
