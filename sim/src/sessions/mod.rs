@@ -130,12 +130,16 @@ impl Sessions {
                 let Ok(outcome) = timeout(soon, txn.commit()).await else { return Ok(Told::Unknown) };
                 outcome
             }
+            1..5 if self.planted == Planted::CancelWithoutSettling => {
+                timeout(soon, txn.commit()).await.unwrap_or(Err(TxnError::Cancelled))
+            }
+            1..5 => txn.commit_unless(sleep(soon)).await,
             _ => txn.commit().await,
         };
 
         match outcome.map_err(Stop::from) {
             Ok(commit) => Ok(Told::Committed(commit.commit_ts)),
-            Err(Stop::Failed(TxnError::StatementTimeout { .. })) => Ok(Told::Cancelled),
+            Err(Stop::Failed(TxnError::Cancelled | TxnError::StatementTimeout { .. })) => Ok(Told::Cancelled),
             Err(Stop::Failed(error)) if error.kind() == TxnErrorKind::Ambiguous => Ok(Told::Unknown),
             Err(Stop::Failed(_)) => Ok(Told::Failed),
             Err(stop) => Err(stop),

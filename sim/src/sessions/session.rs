@@ -230,7 +230,11 @@ impl Session {
     /// A fetch that fails closes the cursor.
     async fn fetch(&mut self, table: Span) -> Result<(), Stop> {
         let cursor = self.cursor.take().unwrap_or_else(|| Cursor {
-            view: self.txn.clone(),
+            view: if self.planted == Planted::CursorWithoutView {
+                self.txn.clone()
+            } else {
+                self.txn.cursor()
+            },
             rest: table,
             writes: self.effects.writes.clone(),
             depth: self.savepoints.len(),
@@ -250,10 +254,7 @@ impl Session {
                 }
             }
         }
-        self.cursor = page
-            .resume
-            .filter(|_| self.planted == Planted::CursorWithoutView)
-            .map(|rest| Cursor { rest, ..cursor });
+        self.cursor = page.resume.map(|rest| Cursor { rest, ..cursor });
         Ok(())
     }
 }

@@ -63,6 +63,11 @@ fn finds_commands_that_grow_with_the_square_of_the_updates() {
 }
 
 #[test]
+fn finds_a_commit_after_its_cancellation() {
+    assert_found(Planted::CancelWithoutSettling, Mix::Churn, Strain::None, &["a cancelled transaction"]);
+}
+
+#[test]
 fn finds_write_skew_after_a_rollback_to_a_savepoint() {
     assert_found(Planted::WriteBelowOwnRead, Mix::Conflicts, Strain::None, &["not serializable"]);
 }
