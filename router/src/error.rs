@@ -542,7 +542,7 @@ impl From<txn::TxnError> for SqlError {
             }
             E::Deadlock { .. } => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
                 .with_detail(text)
-                .with_hint("Lock rows in the same order everywhere, and try again."),
+                .with_hint("Lock rows in the same order everywhere, and try again.").with_retry(Retry::Restart(kv::Timestamp::ZERO)),
             // Whoever attached the tag knows the constraint; see `compiled::conflict`.
             E::ConditionFailed { .. } => {
                 let mut error = SqlError::internal(text);
@@ -559,6 +559,7 @@ impl From<txn::TxnError> for SqlError {
             E::StatementTimeout { .. } => {
                 SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")
             }
+E::Cancelled => SqlError::new(SqlState::QUERY_CANCELED, text),
             E::Ambiguous { .. } => SqlError::new(
                 SqlState::STATEMENT_COMPLETION_UNKNOWN,
                 "the transaction may or may not have committed: its outcome could not be learnt",

@@ -48,7 +48,8 @@ pub async fn fill(store: &Arc<KvCatalogStore>, job: &Job, build: &BuildIndex) ->
         steps::step(store, build.table_id, |_| true).await?;
     }
     for target in over_regions {
-        fill.check_over_regions(&store.db, target).await?;
+        let now = store.db.clock().now().to_timestamp();
+        txn::history::keep(&store.db, now, Box::pin(fill.check_over_regions(&store.db, target))).await?;
     }
     Ok(())
 }

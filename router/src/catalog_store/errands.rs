@@ -91,7 +91,8 @@ pub async fn everywhere(store: &Arc<KvCatalogStore>, job: &Job, domiciles: Vec<D
             false => Ok(()),
         }
     });
-    tokio::try_join!(try_join_all(own), have_done(&store.db, &elsewhere))?;
+    let all = async { tokio::try_join!(try_join_all(own), have_done(&store.db, &elsewhere)) };
+    txn::history::keep(&store.db, read_at, Box::pin(all)).await?;
     let asked = elsewhere.into_iter().map(|e| e.key).collect();
     tokio::try_join!(jobs::end_pass(&store.db, job.id, read_at, Some(&pass)), forget(&store.db, asked))?;
     tracing::debug!(job = job.id, whole = ?begun.elapsed(), "a job is done with all rows");
@@ -146,6 +147,8 @@ async fn have_done(db: &Db, errands: &[Elsewhere]) -> SqlResult<()> {
             shown.clone_from(&missing);
         }
         if !missing.is_empty() && jobs::is_past(*read_at, now) {
+            // A region without a router must not keep the whole cluster from collecting for ever.
+            txn::history::give_up(db, *read_at).await?;
             return Err(SqlError::new(SqlState::CANNOT_CONNECT_NOW, missing));
         }
         sleep(if begun.elapsed() < EXPECT { LOOK_AGAIN } else { LOOK }).await;

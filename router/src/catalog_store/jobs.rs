@@ -24,7 +24,7 @@ use txn::{Db, ScanOptions, Transaction, TxnError};
 pub(super) const CLAIM_NS: u64 = 10_000_000_000;
 /// How often a worker renews its claim and looks for wishes; for those that its own router was told, at once.
 const RENEW: Duration = Duration::from_secs(2);
-/// A job that has rested longer begins its pass anew: cells keep what rows were for four hours.
+/// An older pass begins anew if its hold has expired: cells keep what rows were for four hours.
 const READABLE_NS: u64 = 3 * 3_600 * 1_000_000_000;
 /// How often a router looks for jobs whose worker died; for those that it was told to resume, at once.
 const ADOPT: Duration = Duration::from_secs(10);
@@ -224,8 +224,10 @@ pub(super) fn is_past(read_at: Timestamp, now: Timestamp) -> bool {
 /// The job has no row any more; others of the store.
 pub(super) async fn begin_pass(db: &Db, job: &Job) -> SqlResult<Job> {
     let now = db.clock().now().to_timestamp();
+    let is_old = !job.read_at.is_zero() && is_past(job.read_at, now);
+    let kept = (is_old && txn::history::is_kept(db, job.read_at).await?).then_some(job.read_at);
     let begin = move |job: &mut Job| {
-        let is_new = job.read_at.is_zero() || is_past(job.read_at, now);
+        let is_new = job.read_at.is_zero() || (is_past(job.read_at, now) && kept != Some(job.read_at));
         if is_new {
             (job.read_at, job.done_domiciles) = (now, Vec::new());
         }

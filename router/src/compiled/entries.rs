@@ -8,6 +8,7 @@
 //! ```
 //! The second rests on keys being unique over the regions: only complete keys of unique indexes come as keys.
 
+use super::skip_locked::SEARCH;
 use super::span::Target;
 use crate::error::SqlResult;
 use catalog::row::IndexCodec;
@@ -131,6 +132,17 @@ impl Entries {
     pub fn values_of(&self, columns: &ColumnIds) -> Values {
         if self.are_far { Values::Columns(columns.clone()) } else { Values::All }
     }
+
+    /// Whether a read can take its locks: all entries lie in one region.
+    pub fn is_one_part(&self) -> bool {
+        self.lanes.len() <= 1
+    }
+
+    /// Whether only complete keys are read.
+    pub fn are_keys(&self) -> bool {
+        self.lanes.iter().all(|lane| lane.spans.is_empty())
+    }
+
     pub fn guarded(self, guard: Option<Guard>) -> Entries {
         Entries { guard, ..self }
     }
@@ -210,7 +222,8 @@ impl Entries {
 
     /// Reads a page of each region that has nothing at hand, then gives out what can be given.
     async fn next_of_all(&mut self, txn: &Transaction, options: PageOptions) -> SqlResult<Option<Page>> {
-        let options = PageOptions { lock_keys: None, lock_spans: None, ..options };
+        let lock_spans = options.lock_spans.filter(|lock| *lock == SEARCH);
+        let options = PageOptions { lock_keys: None, lock_spans, ..options };
         let limits = limits(self.reverse, self.page_rows, &self.values, options);
         self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);
         for lane in self.lanes.iter().filter(|l| l.entries.is_empty() && !l.spans.is_empty()) {

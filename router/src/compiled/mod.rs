@@ -10,6 +10,7 @@ pub mod generate;
 pub mod modify;
 pub mod pipeline;
 pub mod rewrite;
+mod skip_locked;
 pub mod span;
 pub mod stored;
 pub mod table;

@@ -1,7 +1,8 @@
 //! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
 
-use super::entries::{Entries, PageOptions, get};
+use super::entries::{Entries, Entry, PageOptions, get};
 use super::eval::{Env, eval, is_compilable, passes};
+use super::skip_locked::{SEARCH, Search};
 use super::span;
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
@@ -13,6 +14,7 @@ use kv::request::ColumnIds;
 use kv::{Bytes, Key};
 use planner::Scalar;
 use planner::plan::{IndexSpan, Rel, RelKind, RowLock};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use txn::Transaction;
 
@@ -161,6 +163,29 @@ impl ScanOp {
 }
 
 impl ScanOp {
+    /// The primary keys of the rows of entries. `full`: room for a row.
+    fn row_keys(&self, entries: &[Entry], full: &mut [Datum]) -> SqlResult<Vec<Key>> {
+        let row_key = |(key, value): &Entry| {
+            if !self.index_join {
+                return Ok(key.clone());
+            }
+            self.codec.indexes[self.index].codec.decode(key, value, &self.entry_wanted, full)?;
+            Ok(self.codec.primary().encode_key(full)?)
+        };
+        entries.iter().map(row_key).collect()
+    }
+
+    /// The rows of the primary index that pass the filter.
+    fn admitted(&self, rows: Vec<Entry>, full: &mut [Datum], env: Env<'_>) -> SqlResult<Vec<Entry>> {
+        let mut out = Vec::new();
+        for (key, value) in rows {
+            if self.admits(self.codec.primary(), &key, &value, full, env)? {
+                out.push((key, value));
+            }
+        }
+        Ok(out)
+    }
+
     /// Whether a row passes the filter. `full`: room for it.
     fn admits(
         &self,
@@ -190,6 +215,7 @@ pub struct Cursor {
     scan_left: u64,
     /// The error that follows the rows which were given out last.
     failure: Option<SqlError>,
+    search: Option<Search>,
 }
 
 enum State {
@@ -223,6 +249,7 @@ impl Cursor {
             limits: Vec::new(),
             scan_left: u64::MAX,
             failure: None,
+            search: None,
         }
     }
 
@@ -241,6 +268,13 @@ impl Cursor {
         let pipeline = self.pipeline.clone();
         if matches!(self.state, State::Start) {
             self.start(&pipeline)?;
+            if let (Source::Scan(op), State::Reading(Some(entries))) = (&pipeline.source, &self.state)
+                && let Some(lock) = op.lock
+                && !entries.are_keys()
+                && (op.index_join || op.filter.is_some() || !entries.is_one_part())
+            {
+                self.search = Box::pin(Search::begin(&self.txn, lock)).await?;
+            }
         }
         loop {
             if matches!(self.state, State::Done) {
@@ -249,6 +283,9 @@ impl Cursor {
             let mut batch = RowBatch::new();
             let read = match &pipeline.source {
                 Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
+                Source::Scan(op) if self.search.is_some() => {
+                    Box::pin(self.searched_page(&pipeline, op, &mut batch)).await
+                }
                 Source::Scan(op) => self.page(&pipeline, op, &mut batch).await,
             };
             match read {
@@ -378,11 +415,7 @@ impl Cursor {
         let mut full = vec![Datum::Null; op.codec.columns_len()];
         let mut primary_rows = rows;
         if op.index_join {
-            let mut primary_keys = Vec::with_capacity(primary_rows.len());
-            for (key, value) in &primary_rows {
-                index.decode(key, value, &op.entry_wanted, &mut full)?;
-                primary_keys.push(op.codec.primary().encode_key(&full)?);
-            }
+            let primary_keys = op.row_keys(&primary_rows, &mut full)?;
             let direct = op.lock.filter(|_| op.filter.is_none());
             locked = direct.is_some();
             primary_rows = get(&self.txn, primary_keys, &of_rows, direct).await?;
@@ -412,8 +445,68 @@ impl Cursor {
             }
             primary_rows = granted;
         }
-        out.reserve(primary_rows.len().min(1024));
-        for (key, value) in &primary_rows {
+        self.give(pipeline, op, &primary_rows, env, out)
+    }
+
+    /// Reads one page of candidates for SKIP LOCKED, and locks as many of them as are wanted.
+    async fn searched_page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+        let (State::Reading(Some(entries)), Some(search)) = (&mut self.state, &mut self.search) else {
+            return Ok(());
+        };
+        let (of_entries, of_rows) =
+            (entries.values_of(&op.entry_columns), entries.values_of(&op.row_columns));
+        let Some(page) =
+            entries.next(&self.txn, PageOptions { lock_spans: Some(SEARCH), ..PageOptions::all() }).await?
+        else {
+            self.state = State::Done;
+            return Ok(());
+        };
+
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+        let mut full = vec![Datum::Null; op.codec.columns_len()];
+        let mut candidates = op.row_keys(&page.entries, &mut full)?;
+        let entry_of: HashMap<Key, Key> =
+            candidates.iter().cloned().zip(page.entries.iter().map(|entry| entry.0.clone())).collect();
+        if op.filter.is_some() {
+            let rows = match op.index_join {
+                true => get(&self.txn, candidates, &of_rows, Some(SEARCH)).await?,
+                false => page.entries,
+            };
+            candidates = op.admitted(rows, &mut full, env)?.into_iter().map(|row| row.0).collect();
+        }
+
+        let mut granted = Vec::new();
+        while !candidates.is_empty() && (granted.len() as u64) < self.scan_left {
+            let wanted = self.scan_left - granted.len() as u64;
+            let mut rows = search.lock_next(&self.txn, &mut candidates, wanted, &of_rows).await?;
+            if op.index_join && search.may_be_stale(&self.txn) {
+                // The conditions that chose the entry hold only if the row still has it.
+                let keys = rows.iter().filter_map(|row| entry_of.get(&row.0).cloned()).collect();
+                let still: HashSet<Key> = op
+                    .row_keys(&get(&self.txn, keys, &of_entries, None).await?, &mut full)?
+                    .into_iter()
+                    .collect();
+                rows.retain(|row| still.contains(&row.0));
+            }
+            granted.extend(op.admitted(rows, &mut full, env)?);
+        }
+        self.give(pipeline, op, &granted, env, out)
+    }
+
+    /// Takes the rows of a page through the filter and the stages.
+    fn give(
+        &mut self,
+        pipeline: &Pipeline,
+        op: &ScanOp,
+        rows: &[Entry],
+        env: Env<'_>,
+        out: &mut RowBatch,
+    ) -> SqlResult<()> {
+        let codec = if op.index_join { op.codec.primary() } else { &op.codec.indexes[op.index].codec };
+        let mut full = vec![Datum::Null; op.codec.columns_len()];
+        out.reserve(rows.len().min(1024));
+        for (key, value) in rows {
             codec.decode(key, value, &op.wanted, &mut full)?;
             // The last use of a column takes it, earlier ones copy.
             let fetched: Vec<Datum> = op.fetch.iter().map(|p| full[*p].clone()).collect();

@@ -22,6 +22,7 @@ use crate::wire::{Bind, Frontend, Wire, WireError};
 use datum::{Datum, SqlType, TypeId};
 use planner::parse::ast::StatementKind;
 use planner::plan::PlanKind;
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -221,8 +222,9 @@ impl Session {
             Frontend::Flush => wire.flush().await?,
             Frontend::Sync => {
                 *skipping = false;
-                let result = self.end_implicit().await;
+                let result = self.end_implicit(wire).await;
                 if let Err(e) = result {
+                    self.rollback().await;
                     self.report(wire, &e);
                 }
                 self.ready(wire);
@@ -239,9 +241,9 @@ impl Session {
     }
 
     /// The end of the statements between two Syncs, or of one simple query.
-    async fn end_implicit(&mut self) -> SqlResult<()> {
+    async fn end_implicit(&mut self, wire: &Wire) -> SqlResult<()> {
         match self.txn.block {
-            Block::Implicit => self.commit().await,
+            Block::Implicit => self.interrupts(wire, None).guard(pin!(self.commit())).await,
             _ => Ok(()),
         }
     }
@@ -303,7 +305,7 @@ impl Session {
             let mode = Mode { describe: true, rows_max: 0, autocommit, discard: false };
             self.run(wire, &bound, mode).await?;
         }
-        self.end_implicit().await
+        self.end_implicit(wire).await
     }
 
     async fn parse(
@@ -438,6 +440,7 @@ impl Session {
             })
         });
         let portal = Portal {
+            view: self.portal_view(&compiled.plan),
             prepared,
             catalog,
             compiled,
@@ -569,6 +572,7 @@ impl Session {
             params: portal.params.clone(),
             formats: portal.formats.clone(),
         };
+        self.txn.opening = portal.view.take();
         let suspended =
             self.run(wire, &bound, Mode { describe: false, rows_max, autocommit, discard: false }).await?;
         if let Some(s) = suspended {

@@ -7,7 +7,7 @@ use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
 use super::{Session, identity, planning};
 use crate::compiled::Compiled;
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::rights::Allowed;
 use crate::seam::SessionCatalog;
 use crate::virtual_catalog::create_statements;
@@ -331,7 +331,8 @@ impl Session {
             ));
         }
         let done = if commit && !failed {
-            self.commit().await.map(|()| "COMMIT")
+            // Another attempt would find no transaction, and succeed.
+            self.commit().await.map(|()| "COMMIT").map_err(|error| error.with_retry(Retry::Never))
         } else {
             self.rollback().await;
             Ok("ROLLBACK")

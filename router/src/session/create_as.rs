@@ -28,7 +28,8 @@ impl Session {
         bound: &Bound,
         types: &[SqlType],
     ) -> SqlResult<String> {
-        let before = (self.transaction().savepoint(), self.txn.catalog_changed, self.txn.jobs.len());
+        let before =
+            (self.transaction().savepoint_keeping_locks(), self.txn.catalog_changed, self.txn.jobs.len());
         let result = self.create_and_fill(wire, catalog, create, bound, types).await;
         if result.is_err() {
             let (savepoint, catalog_changed, jobs) = before;

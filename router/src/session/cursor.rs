@@ -83,6 +83,7 @@ impl Session {
         // A transaction of its own reads at the time of DECLARE.
         self.transaction();
         let portal = Portal {
+            view: self.portal_view(&compiled.plan),
             prepared,
             catalog: catalog.clone(),
             compiled,
@@ -120,6 +121,9 @@ impl Session {
         if let Err(error) = &result {
             let starts_over = was_ready && error.retry() != Retry::Never && !wire.sent_since_mark();
             portal.state = if starts_over { PortalState::Ready } else { PortalState::Failed };
+        }
+        if !matches!(portal.state, PortalState::Ready) {
+            portal.view = None;
         }
         self.portals.insert(name.to_owned(), portal);
         let count = result.map_err(|e| if was_ready { e } else { e.with_retry(Retry::Never) })?;
@@ -177,7 +181,9 @@ impl Session {
         let bound =
             Bound { prepared: portal.prepared.clone(), params: portal.params.clone(), formats: Vec::new() };
         let ctx = self.eval_context();
+        self.txn.opening = portal.view.clone();
         let source = self.open(compiled, rel, reader, &bound, catalog, &ctx, &token).await?;
+        self.txn.opening = None;
         let writer = RowWriter::new(&compiled.fields, &portal.formats);
         Ok(Box::new(Suspended {
             compiled: compiled.clone(),
@@ -219,6 +225,7 @@ impl Session {
                 let catalog = self.load_catalog(None).await?;
                 portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
             }
+            portal.view = None;
             if let PortalState::Suspended(rest) = &mut portal.state {
                 let mut rows: RowBatch = std::mem::take(&mut rest.left).into_iter().rev().collect();
                 let mut bytes: usize = rows.iter().map(|r| row_bytes(r)).sum();

@@ -12,6 +12,8 @@
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! listing      what pg_cursors and pg_prepared_statements show
+//! interrupt    cancel requests, time-outs, and what they do to a commit
+//! portal_view  what a cursor sees of its own transaction
 //! long_read    the snapshot of pg_dump, LOCK TABLE
 //! statistics   what pg_stat_database shows
 //! temporary    temporary tables
@@ -28,10 +30,12 @@ mod copy;
 mod create_as;
 mod cursor;
 pub mod identity;
+mod interrupt;
 pub mod listing;
 mod long_read;
 pub mod parameter;
 mod planning;
+mod portal_view;
 mod prepared;
 mod rewrite;
 mod run;
@@ -75,6 +79,7 @@ pub struct Session {
     database_id: u32,
     database: Arc<str>,
     txn: TxnContext,
+    shield: Arc<interrupt::CommitShield>,
     prepared: HashMap<String, Named>,
     portals: HashMap<String, Portal>,
     plans: PlanCache,
@@ -157,6 +162,7 @@ impl Session {
             database_id,
             database,
             txn: TxnContext::default(),
+            shield: Arc::default(),
             prepared: HashMap::new(),
             portals: HashMap::new(),
             plans: PlanCache::default(),

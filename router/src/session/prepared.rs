@@ -1,6 +1,7 @@
 //! Prepared statements, portals and the session's plans.
 
 use super::listing::{CursorRow, Listed, StatementRow};
+use super::portal_view::PortalView;
 use super::source::Source;
 use crate::compiled::Compiled;
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -142,6 +143,8 @@ pub struct Portal {
     pub params: Arc<[Datum]>,
     pub formats: Vec<i16>,
     pub state: PortalState,
+    /// Of a query, until it has begun to give rows.
+    pub view: Option<PortalView>,
     /// A cursor WITH HOLD: it stays when its transaction commits.
     pub hold: bool,
     /// How many of the transaction's savepoints are older than the portal; `None` once it has outlived its transaction.

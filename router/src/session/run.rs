@@ -3,7 +3,7 @@
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
-use super::{Session, cancelled, slots};
+use super::{Session, slots};
 use crate::catalog_store::check_by_row;
 use crate::compiled::modify::{Progress, WriteContext};
 use crate::compiled::pipeline::Cursor;
@@ -20,6 +20,7 @@ use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{Ddl, ObjectName};
 use planner::plan::{Plan, PlanKind, Rel};
 use planner::{CatalogView, Relation};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -93,7 +94,9 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.now_micros(), block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
-        let result = self.run_attempts(wire, bound, mode, timed_from).await;
+        let result =
+            self.interrupts(wire, Some(timed_from)).guard(pin!(self.run_attempts(wire, bound, mode))).await;
+        self.txn.opening = None;
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
@@ -121,24 +124,14 @@ impl Session {
         wire: &mut Wire,
         bound: &Bound,
         mode: Mode,
-        started: Instant,
     ) -> SqlResult<Option<Box<Suspended>>> {
         wire.set_mark();
-        let timeout = self.shared.settings.lock().derived().statement_timeout;
-        let deadline = timeout.map(|t| started + t);
-        let handle = self.handle.clone();
         let mut attempt = 1;
         loop {
             let token = CancellationToken::new();
             // The query goes on behind a portal whose rows are not all given out.
             let guard = Some(token.clone().drop_guard());
-            let outcome = tokio::select! {
-                biased;
-                () = handle.cancelled() => Err(cancelled()),
-                () = until(deadline) => Err(timed_out()),
-                r = self.attempt(wire, bound, mode, &token) => r,
-            };
-            let error = match outcome {
+            let error = match self.attempt(wire, bound, mode, &token).await {
                 Ok(Finished::Tag(tag)) => {
                     self.take_notices(wire);
                     backend::command_complete(&mut wire.out, &tag);
@@ -167,38 +160,22 @@ impl Session {
                 }
                 Retry::Sleep(micros) => {
                     self.take_back_statement()?;
-                    tokio::select! {
-                        biased;
-                        () = handle.cancelled() => return Err(cancelled()),
-                        () = until(deadline) => return Err(timed_out()),
-                        () = tokio::time::sleep(Duration::from_micros(micros)) => {}
-                    }
+                    tokio::time::sleep(Duration::from_micros(micros)).await;
                     continue;
                 }
                 _ if attempt >= ATTEMPTS_MAX => return Err(error),
                 _ => attempt += 1,
             }
-            let recovered = tokio::select! {
-                biased;
-                () = handle.cancelled() => Err(cancelled()),
-                () = until(deadline) => Err(timed_out()),
-                r = self.recover(error, true) => r,
-            };
-            recovered?;
+            self.recover(error, true).await?;
             self.services.metrics.retries.inc();
-            tokio::select! {
-                biased;
-                () = handle.cancelled() => return Err(cancelled()),
-                () = until(deadline) => return Err(timed_out()),
-                () = pause_before(attempt) => {}
-            }
+            pause_before(attempt).await;
         }
     }
 
     /// Marks the point to which another attempt returns. What the transaction has read and written before it stays.
     fn begin_statement(&mut self) {
         let Some(txn) = &self.txn.txn else { return };
-        if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint()) {
+        if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint_keeping_locks()) {
             txn.release(earlier);
         }
         txn.begin_statement();
@@ -418,6 +395,7 @@ impl Session {
             txn.allow_weak_locks();
         }
         self.begin_statement();
+        let txn = self.reading_handle(txn, &compiled.plan);
         let query = QueryContext {
             params: bound.params.clone(),
             eval: ctx.clone(),
@@ -491,14 +469,11 @@ impl Session {
         wire.set_mark();
         rest.count = 0;
         let ctx = self.eval_context();
-        let deadline = self.shared.settings.lock().derived().statement_timeout.map(|t| Instant::now() + t);
-        let handle = self.handle.clone();
-        let done = tokio::select! {
-            biased;
-            () = handle.cancelled() => Err(cancelled()),
-            () = until(deadline) => Err(timed_out()),
-            r = rest.give(Some(&mut *wire), &ctx, rows_max) => r,
-        };
+        self.begin_statement();
+        let done = self
+            .interrupts(wire, Some(Instant::now()))
+            .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
+            .await;
         match done {
             Ok(true) => {
                 backend::command_complete(&mut wire.out, &rest.verb.tag(rest.count));

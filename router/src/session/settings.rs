@@ -22,6 +22,7 @@ pub struct Derived {
     pub lock_timeout: Option<Duration>,
     pub idle_in_transaction_timeout: Option<Duration>,
     pub idle_session_timeout: Option<Duration>,
+    pub connection_check_interval: Option<Duration>,
     pub time_zone: Arc<str>,
     pub date_style: DateStyle,
     pub date_order: DateOrder,
@@ -268,6 +269,7 @@ impl Settings {
             lock_timeout: timeout("lock_timeout"),
             idle_in_transaction_timeout: timeout("idle_in_transaction_session_timeout"),
             idle_session_timeout: timeout("idle_session_timeout"),
+            connection_check_interval: timeout("client_connection_check_interval"),
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,

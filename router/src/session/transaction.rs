@@ -1,15 +1,17 @@
 //! A session's transaction: implicit or explicit, its savepoints, and what its commit has to see to.
 
 use super::Session;
+use super::portal_view::PortalView;
 use crate::compiled::foreign_key::Deferred;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::seam::CatalogPin;
 use crate::snapshot::CatalogSnapshot;
 use crate::wire::backend::TxnState;
+use futures::FutureExt;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
 use std::sync::Arc;
-use txn::{Savepoint, Transaction, TxnOptions};
+use txn::{Savepoint, Transaction, TxnError, TxnOptions};
 
 /// Whose block it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -40,6 +42,8 @@ pub struct TxnContext {
     savepoints: Vec<NamedSavepoint>,
     /// Before the first write of the statement that runs.
     pub statement_start: Option<Savepoint>,
+    /// Of the portal that the statement opens.
+    pub opening: Option<PortalView>,
     /// The catalog with this transaction's own changes.
     pub overlay: Option<Arc<CatalogSnapshot>>,
     pub jobs: Vec<u64>,
@@ -123,12 +127,13 @@ impl Session {
             return Ok(());
         }
         let pin = self.services.catalog.pin(snapshot.version);
-        self.txn.used.push((snapshot.version, pin));
         if let Some(txn) = &self.txn.txn
             && !snapshot.uncommitted
         {
             txn.refresh("the schema has changed since the transaction began").await?;
         }
+        // Only now: after a failed refresh and ROLLBACK TO, the next statement must try it again.
+        self.txn.used.push((snapshot.version, pin));
         Ok(())
     }
     pub(super) fn begin_block(&mut self, block: Block) {
@@ -143,32 +148,18 @@ impl Session {
     /// # Errors
     /// 40001, 40003, 23505 of a buffered write, 23503 of a deferred foreign key; a failed job of a schema change.
     pub(super) async fn commit(&mut self) -> SqlResult<()> {
-        if self.portals.values().any(|p| p.hold && !p.is_held())
-            && let Err(e) = Box::pin(self.hold_cursors()).await
-        {
+        let shield = self.shield.clone();
+        shield.raise();
+        let prepared = tokio::select! {
+            biased;
+            prepared = self.prepare_commit() => prepared,
+            cause = shield.interrupted() => Err(cause),
+        };
+        if let Err(error) = prepared {
             self.rollback().await;
-            return Err(e.with_retry(Retry::Never));
+            return Err(shield.lower(error));
         }
-        if self.txn.deferred.is_pending()
-            && let Err(e) = Box::pin(self.check_deferred()).await
-        {
-            self.rollback().await;
-            return Err(e.with_retry(Retry::Never));
-        }
-        if self.txn.catalog_changed
-            && let Err(e) = Box::pin(self.publish_restarts()).await
-        {
-            let retry = if self.txn.block == Block::Explicit { Retry::Never } else { e.retry() };
-            self.rollback().await;
-            return Err(e.with_retry(retry));
-        }
-        if !self.txn.drop_at_commit.is_empty() {
-            let names = std::mem::take(&mut self.txn.drop_at_commit);
-            if let Err(e) = Box::pin(self.drop_at_commit(names)).await {
-                self.rollback().await;
-                return Err(e.with_retry(Retry::Never));
-            }
-        }
+
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
@@ -176,7 +167,7 @@ impl Session {
         let result = match &txn {
             Some(txn) => {
                 self.bound_by_leases(txn, &used);
-                txn.commit().await.map(|_| ())
+                txn.commit_unless(shield.interrupted().map(drop)).await.map(|_| ())
             }
             None => Ok(()),
         };
@@ -190,19 +181,41 @@ impl Session {
         }
         self.portals.retain(|_, p| p.savepoints.is_none());
         if let Err(e) = result {
-            let error = self.name_conflict(e.into());
+            let error = match e {
+                TxnError::Ambiguous { .. } => e.into(),
+                e => shield.lower(self.name_conflict(e.into())),
+            };
             return Err(if block == Block::Explicit { error.with_retry(Retry::Never) } else { error });
         }
         if let Some(txn) = txn.filter(|_| catalog_changed) {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
-            let done = self.services.catalog.committed(txn.id(), &jobs).await;
+            let done = Box::pin(self.await_schema_change(txn.id(), jobs)).await;
             done.map_err(|e| match block {
-                Block::None => e.with_retry(Retry::Never),
-                _ => e.with_retry(Retry::Never).with_context(
+                Block::None => e,
+                _ => e.with_context(
                     "The transaction has committed. This is about a change of the schema that it began.",
                 ),
             })?;
+        }
+        Ok(())
+    }
+
+    /// The reads and writes that were left for the end of the transaction.
+    async fn prepare_commit(&mut self) -> SqlResult<()> {
+        let no_retry = |error: SqlError| error.with_retry(Retry::Never);
+        if self.portals.values().any(|p| p.hold && !p.is_held()) {
+            Box::pin(self.hold_cursors()).await.map_err(no_retry)?;
+        }
+        if self.txn.deferred.is_pending() {
+            Box::pin(self.check_deferred()).await.map_err(no_retry)?;
+        }
+        if self.txn.catalog_changed {
+            Box::pin(self.publish_restarts()).await?;
+        }
+        if !self.txn.drop_at_commit.is_empty() {
+            let names = std::mem::take(&mut self.txn.drop_at_commit);
+            Box::pin(self.drop_at_commit(names)).await.map_err(no_retry)?;
         }
         Ok(())
     }
@@ -290,6 +303,13 @@ impl Session {
         self.txn.deferred.push_savepoint();
         self.shared.settings.lock().push_savepoint();
     }
+
+    /// Ends the savepoints from `first` on, so that the transaction need not keep values for them.
+    fn forget_savepoints(&mut self, first: usize) {
+        let txn = self.transaction();
+        self.txn.savepoints.drain(first..).rev().for_each(|savepoint| txn.release(savepoint.writes));
+    }
+
     fn find_savepoint(&self, name: &str) -> SqlResult<usize> {
         self.txn.savepoints.iter().rposition(|s| s.name == name).ok_or_else(|| {
             SqlError::new(SqlState::SAVEPOINT_EXCEPTION, format!("savepoint \"{name}\" does not exist"))
@@ -301,7 +321,7 @@ impl Session {
         let at = self.find_savepoint(name)?;
         self.portals.values_mut().for_each(|p| p.savepoints = p.savepoints.min(Some(at)));
         let read_only = self.txn.savepoints[at].read_only;
-        self.txn.savepoints.truncate(at);
+        self.forget_savepoints(at);
         self.txn.deferred.release_savepoints(at);
         self.shared.settings.lock().release_savepoints(at);
 
@@ -317,7 +337,7 @@ impl Session {
         let at = self.find_savepoint(name)?;
         let NamedSavepoint { writes: savepoint, read_only, .. } = self.txn.savepoints[at];
         self.transaction().rollback_to(savepoint)?;
-        self.txn.savepoints.truncate(at + 1);
+        self.forget_savepoints(at + 1);
         self.txn.deferred.rollback_to_savepoint(at);
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;

@@ -5,6 +5,7 @@
 pub mod backend;
 pub mod encryption;
 pub mod frontend;
+pub mod hangup;
 pub mod row;
 pub mod scram;
 pub mod socket;

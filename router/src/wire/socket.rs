@@ -4,6 +4,7 @@
 //! dropped (a cancel), because `write_buf` moves the buffer on only by what the socket took.
 
 use super::encryption::Encryption;
+use super::hangup::Hangup;
 use super::{Frontend, MESSAGE_BYTES_MAX, OUTPUT_BYTES_FLUSH};
 use bytes::{Buf, Bytes, BytesMut};
 use std::pin::Pin;
@@ -94,6 +95,15 @@ impl Wire {
             mark: Mark::default(),
         }
     }
+
+    /// Checks at intervals whether the client has gone.
+    pub fn hangup(&self, every: std::time::Duration) -> Hangup {
+        match &self.socket {
+            Socket::Plain(tcp) => Hangup::new(tcp, every),
+            Socket::Tls(tls) => Hangup::new(tls.get_ref().0, every),
+        }
+    }
+
     /// Gives the stream back for a TLS handshake.
     ///
     /// # Errors

@@ -1,0 +1,142 @@
+//! What cuts a statement off: a cancel request, `statement_timeout`, the session's termination, or a client that has gone.
+//!
+//! ```text
+//! before its commit   the statement is dropped                                    57014
+//! during its commit   the commit is forbidden | has happened | cannot be asked    57014 | success | 40003
+//! after its commit    a schema change stops waiting: for other routers | a job    success with a warning | 40003
+//! ```
+//! So after 57014 nothing has happened.
+
+use super::run::{timed_out, until};
+use super::{Session, cancelled};
+use crate::error::{Retry, SqlError, SqlResult, SqlState};
+use crate::server::SessionHandle;
+use crate::wire::hangup::Hangup;
+use crate::wire::{Wire, WireError};
+use kv::TxnId;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::watch;
+use tokio::time::{Duration, Instant, sleep, timeout};
+
+/// How long a terminated session may take to settle its commit and to send the result.
+const TERMINATION_DELAY_MAX: Duration = Duration::from_secs(10);
+/// How long an interrupted schema change waits until its own router has the new catalog.
+const OWN_CATALOG_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Passes an interruption to a commit, which must not be dropped.
+#[derive(Default)]
+pub(super) struct CommitShield {
+    is_raised: AtomicBool,
+    cause: watch::Sender<Option<SqlError>>,
+}
+
+impl CommitShield {
+    /// From now on the statement is told of an interruption, and not dropped.
+    pub fn raise(&self) {
+        self.is_raised.store(true, Ordering::Relaxed);
+    }
+
+    /// The commit has certainly failed with `error`. An interruption takes its place, so that nothing is tried again.
+    pub fn lower(&self, error: SqlError) -> SqlError {
+        self.is_raised.store(false, Ordering::Relaxed);
+        self.cause.borrow().clone().unwrap_or(error)
+    }
+
+    /// Ends with the error for the client when the statement is interrupted.
+    pub async fn interrupted(&self) -> SqlError {
+        let mut cause = self.cause.subscribe();
+        cause.wait_for(Option::is_some).await.ok().and_then(|cause| cause.clone()).unwrap_or_else(cancelled)
+    }
+}
+
+/// All that can interrupt one statement.
+pub(super) struct Interrupts {
+    handle: Arc<SessionHandle>,
+    shield: Arc<CommitShield>,
+    deadline: Option<Instant>,
+    hangup: Hangup,
+}
+
+impl Interrupts {
+    /// Runs `work` until it ends or is interrupted.
+    pub async fn guard<T>(self, mut work: Pin<&mut impl Future<Output = SqlResult<T>>>) -> SqlResult<T> {
+        let Interrupts { handle, shield, deadline, hangup } = self;
+        shield.is_raised.store(false, Ordering::Relaxed);
+        let cause = tokio::select! {
+            biased;
+            () = handle.cancelled() => cancelled(),
+            () = until(deadline) => timed_out(),
+            done = &mut work => return done,
+            () = hangup.noticed() => WireError::Closed.into(),
+        };
+        if !shield.is_raised.load(Ordering::Relaxed) {
+            return Err(cause);
+        }
+
+        shield.cause.send_replace(Some(cause));
+        let overdue = async {
+            handle.terminated().await;
+            sleep(TERMINATION_DELAY_MAX).await;
+        };
+        let done = tokio::select! {
+            biased;
+            done = work => done,
+            () = overdue => Err(WireError::Closed.into()),
+        };
+        shield.cause.send_replace(None);
+        done
+    }
+}
+
+impl Session {
+    /// `started`: from when `statement_timeout` counts, if it applies.
+    pub(super) fn interrupts(&self, wire: &Wire, started: Option<Instant>) -> Interrupts {
+        let settings = self.shared.settings.lock();
+        let derived = settings.derived();
+        Interrupts {
+            handle: self.handle.clone(),
+            shield: self.shield.clone(),
+            deadline: started.zip(derived.statement_timeout).map(|(started, limit)| started + limit),
+            hangup: derived.connection_check_interval.map(|every| wire.hangup(every)).unwrap_or_default(),
+        }
+    }
+
+    /// Waits until a committed schema change has taken effect everywhere. It goes on if the wait is interrupted.
+    ///
+    /// # Errors
+    /// Why a job has failed; 40003 if one still runs.
+    pub(super) async fn await_schema_change(&mut self, txn: TxnId, jobs: Vec<u64>) -> SqlResult<()> {
+        let names: Vec<String> = jobs.iter().map(u64::to_string).collect();
+        let store = self.services.catalog.clone();
+        let change = tokio::spawn(async move { store.committed(txn, &jobs).await });
+        let cause = tokio::select! {
+            biased;
+            done = change => {
+                let done = done.map_err(|e| SqlError::internal(format!("the wait for a schema change ended: {e}")))?;
+                return done.map_err(|e| e.with_retry(Retry::Never));
+            }
+            cause = self.shield.interrupted() => cause,
+        };
+
+        // If this fails, the router finds the new catalog at its next poll.
+        let _ = timeout(OWN_CATALOG_WAIT_MAX, self.services.catalog.refresh()).await;
+        let detail = format!("The wait was interrupted: {}.", cause.0.message);
+        let goes_on = match &names[..] {
+            [] => {
+                let text = "the schema change has committed, but other sessions may not go by it yet";
+                self.notice(SqlError::warning(SqlState::WARNING, text).with_detail(detail));
+                return Ok(());
+            }
+            [job] => format!("job {job} goes on"),
+            _ => format!("jobs {} go on", names.join(", ")),
+        };
+        Err(SqlError::new(
+            SqlState::STATEMENT_COMPLETION_UNKNOWN,
+            format!("the transaction has committed, and {goes_on} with its schema change"),
+        )
+        .with_detail(detail)
+        .with_hint("SHOW JOBS tells how it ends, and CANCEL JOB takes the change back."))
+    }
+}

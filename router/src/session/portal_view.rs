@@ -1,0 +1,39 @@
+//! A cursor or portal reads its transaction's own writes as they were at DECLARE or Bind.
+
+use super::Session;
+use planner::plan::{Plan, PlanKind};
+use std::sync::Arc;
+use txn::Transaction;
+
+/// The moment at which a query was declared or bound.
+#[derive(Clone)]
+pub struct PortalView {
+    /// `None`: the transaction had not begun.
+    declared: Option<Transaction>,
+    plan: Arc<Plan>,
+}
+
+impl Session {
+    /// The present moment, for a query. Other statements read when they are executed.
+    pub(super) fn portal_view(&self, plan: &Arc<Plan>) -> Option<PortalView> {
+        matches!(plan.kind, PlanKind::Query(_)).then(|| PortalView {
+            declared: self.txn.txn.as_ref().map(Transaction::cursor),
+            plan: plan.clone(),
+        })
+    }
+
+    /// The handle with which the current statement reads `plan`.
+    pub(super) fn reading_handle(&self, txn: Transaction, plan: &Plan) -> Transaction {
+        let Some(view) = &self.txn.opening else { return txn };
+
+        // A schema change of this transaction may have written the rows or entries of this plan after that moment.
+        let is_rewritten = self.txn.catalog_changed
+            && (plan.versions != view.plan.versions
+                || plan.versions.iter().any(|table| self.txn.copied_drafts.contains(table)));
+        if is_rewritten {
+            txn.open_cursor(Some(&txn.cursor()))
+        } else {
+            txn.open_cursor(view.declared.as_ref())
+        }
+    }
+}
