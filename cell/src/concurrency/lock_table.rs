@@ -429,6 +429,21 @@ mod tests {
     }
 
     #[test]
+    fn a_holder_that_has_ended_since_it_was_met_is_not_waited_for_and_gets_no_lock() {
+        let table = Arc::new(LockTable::default());
+        table.note_finished(
+            TxnId([1; 16]),
+            &TxnReply { status: TxnStatus::Committed as i32, ..Default::default() },
+        );
+        for replicated in [false, true] {
+            let met = Conflict { key: key(), holder: Some(holder(1, replicated)) };
+            assert_eq!(table.enqueue(&met, asker(2, 2), WRITE).unwrap().look(), Turn::Go);
+        }
+        table.acquired(&key(), holder(1, false));
+        assert!(table.is_empty());
+    }
+
+    #[test]
     fn unreplicated_locks_are_bounded() {
         let table = Arc::new(LockTable::default());
         for n in 0..UNREPLICATED_MAX + 10 {

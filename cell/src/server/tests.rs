@@ -69,7 +69,11 @@ impl RaftHandler for Handler {
 impl KvHandler for Handler {
     fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
         let principal = batch.header.principal;
+        let permit = (principal == "stuck").then(|| self.gate.clone().try_acquire_owned());
         Box::pin(async move {
+            if let Some(_held) = permit {
+                return std::future::pending().await;
+            }
             if principal == "full" {
                 return Err(KvError::StoreFull(Text { text: principal }));
             }
@@ -181,6 +185,30 @@ async fn until_answered(transport: &StreamPeers) -> Bytes {
         }
     })
     .await
+}
+
+#[tokio::test]
+async fn a_batch_is_dropped_at_the_cell_when_its_caller_stops_waiting() {
+    let server = listen_at("127.0.0.1:0", None, CLUSTER).await;
+    let cells =
+        txn::RemoteCells::new(peers(Arc::new(TcpDial), None, CLUSTER, &server.address), None, clock());
+    let send = |principal: &str| {
+        cells.send(
+            StoreId(2),
+            BatchRequest::new(Header { principal: principal.into(), ..Default::default() }, []),
+        )
+    };
+    let gate = &server.handler.gate;
+    gate.add_permits(1);
+
+    let mut stuck = send("stuck");
+    assert!(futures::FutureExt::now_or_never(&mut stuck).is_none());
+    soon("a later batch", send("root")).await.unwrap();
+    assert_eq!(gate.available_permits(), 0);
+
+    drop(stuck);
+    drop(soon("the end of the batch", gate.acquire()).await);
+    soon("a batch on the same stream", send("root")).await.unwrap();
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ mod applications;
 mod cluster;
 mod column_types;
 mod cost;
+mod cut_off;
 mod definitions;
 mod demo;
 mod drivers;
@@ -26,6 +27,7 @@ mod past;
 mod pauses;
 mod schema_changes;
 mod sql;
+mod turns;
 
 use std::cell::RefCell;
 use std::rc::Rc;

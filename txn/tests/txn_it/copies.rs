@@ -286,7 +286,7 @@ async fn commit_and_die(cells: &Cells, n: u64, domiciles: &[u32]) -> Transaction
     txn.commit().await.unwrap();
     txn
 }
-async fn records(db: &Db, domicile: u32) -> usize {
+pub async fn records(db: &Db, domicile: u32) -> usize {
     let span = key::index_span(DomicileId(domicile), key::TABLE_TXN, 1);
     db.scan(span, ScanOptions::default()).await.unwrap().rows.len()
 }

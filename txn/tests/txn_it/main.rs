@@ -1,20 +1,24 @@
 //! The client half against a reference server in memory, with faults between them.
 
+mod bounds;
 mod cells;
 mod clocks;
 mod commit;
 mod concurrency;
 mod copies;
+mod cut_off;
 mod faults;
 mod near;
 mod presence;
 mod recovery;
 mod routing;
+mod savepoints;
 mod server;
 mod statements;
 mod strengths;
 mod tasks;
 mod travel;
+mod turns;
 mod watch;
 
 use faults::Faults;
