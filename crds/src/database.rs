@@ -227,6 +227,19 @@ pub struct Routers {
     /// CPU and memory of each.
     #[serde(default = "router_amounts")]
     pub resources: Amounts,
+    /// Sessions that each router serves, 503 if not set. The last three are kept for superusers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 4, max = 100_000))]
+    pub max_connections: Option<i32>,
+    /// Refuses clients that do not use TLS. Needs an image of 0.3 or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub require_tls: Option<bool>,
+    /// A superuser must show the certificate of the Secret `NAME-operator-tls` besides the password. Needs an image of 0.3 or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub require_superuser_certificate: Option<bool>,
+    /// Logs each log-in. Refused ones are always logged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_connections: Option<bool>,
 }
 
 fn two() -> i32 {
@@ -234,7 +247,15 @@ fn two() -> i32 {
 }
 impl Default for Routers {
     fn default() -> Routers {
-        Routers { replicas: two(), service_type: ServiceType::default(), resources: router_amounts() }
+        Routers {
+            replicas: two(),
+            service_type: ServiceType::default(),
+            resources: router_amounts(),
+            max_connections: None,
+            require_tls: None,
+            require_superuser_certificate: None,
+            log_connections: None,
+        }
     }
 }
 

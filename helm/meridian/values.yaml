@@ -7,6 +7,9 @@ image:
 # Secrets for pulling it: [{ name: ... }]
 imagePullSecrets: []
 
+# The namespaces whose Databases the operator looks after; they must exist. It gets no rights in others. Empty: all namespaces.
+namespaces: []
+
 # Operators: one works, the others take over within seconds.
 replicas: 1
 resources:

@@ -1,5 +1,6 @@
 //! `meridian cell`: a storage process; with --listen-sql it carries a router too.
 
+use crate::clients::ClientOptions;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::traffic::{Counted, Meter};
@@ -51,7 +52,9 @@ pub async fn command(command: Command, stop: CancellationToken) -> anyhow::Resul
     }
 }
 
+// clap leaves the group of a struct with a flattened field empty, and `Command::cell` would then always be `None`.
 #[derive(Args)]
+#[group(args = ["store"])]
 pub struct Options {
     /// Directory of the store; an empty one becomes a new store
     #[arg(long)]
@@ -86,6 +89,8 @@ pub struct Options {
     /// How long transactions may take after a request to stop, in seconds
     #[arg(long, default_value_t = 10)]
     drain_timeout: u64,
+    #[command(flatten)]
+    clients: ClientOptions,
     /// Room that must be left on the disk: below it writes are refused, and an alarm comes at twice as much
     /// [default: 512, or a quarter of a disk below 2 GiB]
     #[arg(long, value_name = "MIB")]
@@ -118,6 +123,7 @@ pub struct Options {
 /// The store, an address or the certificates cannot be used, or the cell does not fit the cluster.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
     let (dialer, tls) = remote::dialer(&options.certs)?;
+    tls.claims().may_stand_in(&options.region).context("--region does not fit --certs")?;
     let traffic = Traffic::default();
     wan::apply(&traffic, options.wan_ms, options.tap_file.as_deref())?;
     let dialer = dialer.within(&options.region, traffic.clone());
@@ -295,9 +301,8 @@ async fn serve_sql(
     let router_options = RouterOptions {
         router_id: node.cell().map_or(0, |c| c.store_id().0),
         region: options.region.clone(),
-        tls: Some(tls.sql_server()?),
         drain_timeout: Duration::from_secs(options.drain_timeout),
-        ..Default::default()
+        ..options.clients.router_options(tls.clone(), &node.peers.cluster_id())
     };
     let (router, upkeep) = sql::router(parts, router_options);
     router.services().metrics.register(metrics)?;

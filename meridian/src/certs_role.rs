@@ -1,8 +1,10 @@
 //! `meridian certs`: a CA, and a certificate for each process.
 
 use clap::{Args, Subcommand, ValueEnum};
+use proto::identity::{Claims, Scope};
 use proto::{Identity, certs};
 use std::path::PathBuf;
+use std::time::Duration;
 
 #[derive(Args)]
 pub struct Options {
@@ -32,6 +34,18 @@ enum What {
         /// Host names and addresses that SQL clients may check, separated by commas
         #[arg(long, value_delimiter = ',', default_value = "localhost,127.0.0.1")]
         names: Vec<String>,
+        /// A name for the cluster: the process then talks only to certificates with the same name
+        #[arg(long, value_parser = plain_name)]
+        cluster: Option<String>,
+        /// The only --region in which the process may run
+        #[arg(long, requires = "cluster", value_parser = plain_name)]
+        region: Option<String>,
+        /// Also accepts certificates without a cluster, while those of a running cluster are being replaced
+        #[arg(long, requires = "cluster")]
+        transitional: bool,
+        /// Days until it expires; without this it never does
+        #[arg(long, value_parser = clap::value_parser!(u64).range(1..=36_500))]
+        valid_days: Option<u64>,
     },
 }
 
@@ -43,6 +57,12 @@ enum Role {
     Admin,
 }
 
+/// Accepts a name that needs no escapes in a URI.
+fn plain_name(text: &str) -> Result<String, &'static str> {
+    let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    is_plain.then(|| text.to_owned()).ok_or("use letters, digits, hyphens, dots and underscores")
+}
+
 /// Makes what is asked for.
 ///
 /// # Errors
@@ -50,13 +70,19 @@ enum Role {
 pub fn run(options: &Options) -> anyhow::Result<()> {
     match &options.what {
         What::Ca { dir } => certs::make_ca(dir)?,
-        What::Node { ca, dir, role, names } => {
+        What::Node { ca, dir, role, names, cluster, region, transitional, valid_days } => {
             let identity = match role {
                 Role::Cell => Identity::Cell,
                 Role::Router => Identity::Router,
                 Role::Admin => Identity::Admin,
             };
-            certs::make_node(ca, dir, identity, names)?;
+            let scope = cluster.clone().map(|cluster| Scope {
+                cluster,
+                region: region.clone(),
+                transitional: *transitional,
+            });
+            let valid = valid_days.map(|days| Duration::from_secs(days * 86_400));
+            certs::make_node(ca, dir, &Claims { role: Some(identity), scope }, names, valid)?;
         }
     }
     Ok(())

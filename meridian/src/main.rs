@@ -7,6 +7,7 @@ mod remote;
 mod domiciles;
 mod local;
 mod traffic;
+mod clients;
 mod cluster_info;
 mod queries;
 mod sql;
@@ -118,6 +119,10 @@ fn main() -> ExitCode {
         };
     let done = runtime.block_on(async {
         let _telemetry = telemetry::init(&cli.telemetry, cli.role.name())?;
+        // A storm of connections must not take the descriptors that the store needs; the usual soft limit is 1,024.
+        if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
+            tracing::warn!(%error, "the limit of open files could not be raised");
+        }
         let stop = CancellationToken::new();
         tokio::spawn(stop_on_signal(stop.clone()));
         cli.role.run(stop).await

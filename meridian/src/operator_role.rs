@@ -15,6 +15,9 @@ pub struct Options {
     /// The operator's own namespace, which holds its lease
     #[arg(long, env = "POD_NAMESPACE", default_value = "meridian-system")]
     namespace: String,
+    /// Looks after Databases only in these namespaces, separated by commas; without it, in all
+    #[arg(long, value_delimiter = ',')]
+    watch_namespaces: Vec<String>,
     /// The operator's own pod
     #[arg(long, env = "POD_NAME", default_value = "operator")]
     pod: String,
@@ -31,8 +34,9 @@ pub struct Options {
 /// # Errors
 /// Kubernetes cannot be reached, or another operator has taken over.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
+    let watched = options.watch_namespaces.into_iter().collect();
     if options.check {
-        return operator::check(&options.namespace).await;
+        return operator::check(&options.namespace, &watched).await;
     }
     anyhow::ensure!(!options.image.is_empty(), "--image: name the container image of this program");
     let registry = Registry::new();
@@ -43,6 +47,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let ready = Arc::new(move || shown.check());
     let bound = health::serve(options.listen_http, vec![registry.clone()], ready, closing).await?;
     tracing::info!(address = %bound, "serving metrics");
-    let work = operator::Options { namespace: options.namespace, pod: options.pod, image: options.image };
+    let work =
+        operator::Options { namespace: options.namespace, watched, pod: options.pod, image: options.image };
     operator::run(work, &registry, || readiness.lasts(), stop).await
 }

@@ -1,6 +1,7 @@
 //! `meridian router`: SQL without state of its own.
 
 use crate::cell_role::serve_router;
+use crate::clients::ClientOptions;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::traffic::{Counted, Meter};
@@ -54,6 +55,8 @@ pub struct Options {
     /// How long transactions may take after a request to stop, in seconds
     #[arg(long, default_value_t = 10)]
     drain_timeout: u64,
+    #[command(flatten)]
+    clients: ClientOptions,
     /// Round trip between regions, in milliseconds: as if they lay that far apart
     #[arg(long, value_name = "MS", default_value_t = 0, hide = true,
         value_parser = clap::value_parser!(u64).range(..=wan::ROUND_TRIP_MS_MAX))]
@@ -69,6 +72,7 @@ pub struct Options {
 /// An address or the certificates cannot be used, or this binary does not fit the cluster.
 pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()> {
     let (dialer, tls) = remote::dialer(&options.certs)?;
+    tls.claims().may_stand_in(&options.region).context("--region does not fit --certs")?;
     let traffic = Traffic::default();
     wan::apply(&traffic, options.wan_ms, options.tap_file.as_deref())?;
     let dialer = dialer.within(&options.region, traffic.clone());
@@ -112,9 +116,8 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         // Unlike any other's, also of an earlier start: the leases of that one end by themselves.
         router_id: rand::random::<u64>() >> 1,
         region: options.region.clone(),
-        tls: Some(tls.sql_server()?),
         drain_timeout: Duration::from_secs(options.drain_timeout),
-        ..Default::default()
+        ..options.clients.router_options(tls.clone(), &peers.cluster_id())
     };
     if let Some(directory) = options.policy_cache {
         router::policy::keep_compiled_in(directory);

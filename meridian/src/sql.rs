@@ -5,7 +5,7 @@ use crate::domiciles::CatalogDomiciles;
 use crate::queries::Queries;
 use crate::traffic::Counted;
 use control::view::LocalCells;
-use proto::{certs, tls};
+use proto::{TlsFiles, certs};
 use router::catalog_store::{CatalogOptions, KvCatalogStore};
 use router::compiled::foreign_key::ForeignKeyTasks;
 use router::virtual_catalog::Virtuals;
@@ -55,9 +55,9 @@ pub fn task_host(db: Db) -> Arc<TaskHost> {
 ///
 /// # Errors
 /// The certificate could not be made.
-pub fn self_signed_tls() -> anyhow::Result<Arc<rustls::ServerConfig>> {
-    let (cert, key) = certs::self_signed(&["localhost".to_owned()])?;
-    Ok(tls::sql_server(&cert, &key)?)
+pub fn self_signed_tls() -> anyhow::Result<Arc<TlsFiles>> {
+    let own = certs::self_signed(&["localhost".to_owned()])?;
+    Ok(TlsFiles::from_pem(&own.cert, &own)?)
 }
 
 #[cfg(test)]

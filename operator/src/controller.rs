@@ -5,17 +5,18 @@ use crate::leader::Leader;
 use crate::metrics::Metrics;
 use crate::modules;
 use crate::names::{LABEL_DATABASE, OPERATOR_NAME};
+use crate::reach::Reach;
 use crate::reconcile::{Context, reconcile};
 use crds::{Database, PolicyModule};
 use futures::StreamExt;
 use k8s_openapi::api::{
     apps::v1::{Deployment, StatefulSet},
-    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
+    core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service, ServiceAccount},
     networking::v1::NetworkPolicy,
     policy::v1::PodDisruptionBudget,
 };
 use kube::{
-    Api, Client, Resource, ResourceExt,
+    Client, Resource, ResourceExt,
     core::PartialObjectMeta,
     runtime::{
         Controller,
@@ -25,6 +26,7 @@ use kube::{
         watcher,
     },
 };
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -43,6 +45,8 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 pub struct Options {
     /// The operator's own namespace.
     pub namespace: String,
+    /// The namespaces whose Databases it looks after; all, if this is empty.
+    pub watched: BTreeSet<String>,
     /// Its pod.
     pub pod: String,
     /// For databases that name none.
@@ -59,7 +63,10 @@ pub async fn run(
     ready: impl Fn(),
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let client = Client::try_default().await?;
+    // The library would repeat a refused eviction for minutes, long after it was judged safe. The next reconcile is the retry.
+    let mut config = kube::Config::infer().await?;
+    config.default_retry = false;
+    let client = Client::try_from(config)?;
     let version = client.apiserver_version().await?;
     tracing::info!(kubernetes = version.git_version, image = options.image, "the operator starts");
     let metrics = Metrics::register(registry)?;
@@ -74,15 +81,19 @@ pub async fn run(
     tracing::info!("this operator works now");
     metrics.leads.set(1);
     let reporter = Reporter { controller: OPERATOR_NAME.to_owned(), instance: Some(options.pod.clone()) };
+    let reaches = Reach::each(&client, &options.watched);
     let context = Arc::new(Context::new(client.clone(), options, reporter.clone(), metrics));
-    // A reconcile that has begun comes to its end; none can be cut off half way by a wish to stop.
-    let ending = stop.clone();
-    let databases = controller(&client)
-        .graceful_shutdown_on(async move { ending.cancelled().await })
-        .run(watched, retry, context)
-        .for_each(|_| std::future::ready(()));
+
+    let work = |reach: Reach| {
+        // A reconcile that has begun comes to its end; none can be cut off half way by a wish to stop.
+        let databases = controller(&reach)
+            .graceful_shutdown_on(stop.clone().cancelled_owned())
+            .run(watched, retry, context.clone())
+            .for_each(|_| std::future::ready(()));
+        futures::future::join(databases, modules::run(reach, reporter.clone(), stop.clone()))
+    };
     let outcome = tokio::select! {
-        _ = futures::future::join(databases, modules::run(client, reporter, stop)) => Ok(()),
+        _ = futures::future::join_all(reaches.into_iter().map(work)) => Ok(()),
         lost = leader.keep() => Err(lost.into()),
     };
     if outcome.is_ok() {
@@ -100,7 +111,7 @@ where
     Some(ObjectRef::new(&name).within(&object.namespace()?))
 }
 
-fn watch<K>(controller: Controller<Database>, client: &Client) -> Controller<Database>
+fn watch<K>(controller: Controller<Database>, reach: &Reach) -> Controller<Database>
 where
     K: Resource<DynamicType = (), Scope = kube::core::NamespaceResourceScope>
         + Clone
@@ -109,29 +120,29 @@ where
         + 'static,
 {
     let labelled = watcher::Config::default().labels(LABEL_DATABASE);
-    controller.watches(Api::<PartialObjectMeta<K>>::all(client.clone()), labelled, owner::<K>)
+    controller.watches(reach.api::<PartialObjectMeta<K>>(), labelled, owner::<K>)
 }
 
-fn controller(client: &Client) -> Controller<Database> {
-    let controller = Controller::new(Api::<Database>::all(client.clone()), watcher::Config::default())
+/// Secrets are not watched, because that needs the right to list them all. Each reconcile reads its own by name.
+fn controller(reach: &Reach) -> Controller<Database> {
+    let controller = Controller::new(reach.api::<Database>(), watcher::Config::default())
         .with_config(Config::default().concurrency(AT_ONCE).debounce(GATHER));
-    let controller = watch::<StatefulSet>(controller, client);
-    let controller = watch::<Deployment>(controller, client);
-    let controller = watch::<Pod>(controller, client);
-    let controller = watch::<Service>(controller, client);
-    let controller = watch::<Secret>(controller, client);
-    let controller = watch::<ServiceAccount>(controller, client);
-    let controller = watch::<PersistentVolumeClaim>(controller, client);
-    let controller = watch::<NetworkPolicy>(controller, client);
-    let controller = watch::<PodDisruptionBudget>(controller, client);
+    let controller = watch::<StatefulSet>(controller, reach);
+    let controller = watch::<Deployment>(controller, reach);
+    let controller = watch::<Pod>(controller, reach);
+    let controller = watch::<Service>(controller, reach);
+    let controller = watch::<ServiceAccount>(controller, reach);
+    let controller = watch::<PersistentVolumeClaim>(controller, reach);
+    let controller = watch::<NetworkPolicy>(controller, reach);
+    let controller = watch::<PodDisruptionBudget>(controller, reach);
     // Tables may wait for a module.
-    let modules = Api::<PolicyModule>::all(client.clone());
+    let modules = reach.api::<PolicyModule>();
     let controller = controller.watches(modules, watcher::Config::default(), |module: PolicyModule| {
         Some(ObjectRef::new(&module.spec.database_ref).within(&module.namespace()?))
     });
     // ConfigMaps with scripts are their authors': they are found by the databases that name them.
     let databases = controller.store();
-    let scripts = Api::<PartialObjectMeta<ConfigMap>>::all(client.clone());
+    let scripts = reach.api::<PartialObjectMeta<ConfigMap>>();
     controller.watches(scripts, watcher::Config::default(), move |map: PartialObjectMeta<ConfigMap>| {
         let (name, namespace) = (map.name_any(), map.namespace());
         let names_it = |d: &Arc<Database>| {

@@ -12,10 +12,11 @@ use crate::sql::{self, Server, SqlProblem, Text};
 use crds::{Database, DatabaseSpec};
 use kube::{Client, ResourceExt};
 use parking_lot::Mutex;
-use proto::{Dialer, wire};
+use proto::{Dialer, TlsFiles, wire};
 use serde_json::json;
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 
@@ -71,7 +72,7 @@ struct Work {
     kubernetes: Client,
     names: Names,
     spec: DatabaseSpec,
-    ca: String,
+    tls: Arc<TlsFiles>,
     password: String,
     logins: Vec<Login>,
     texts: Vec<Text>,
@@ -91,7 +92,7 @@ struct Outcome {
 }
 
 async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
-    let server = Server::new(&work.names, &work.ca, &work.password)?;
+    let server = Server::new(&work.names, &work.tls, &work.password);
     let admin = server.admin().await?;
     if work.all {
         sql::make_databases(&server, &admin, &work.spec, &work.logins).await?;
@@ -127,7 +128,7 @@ async fn work(mut work: Work) -> Result<Outcome, SqlProblem> {
 /// The databases of each region; `None`: SQL does not answer in time.
 pub async fn homes(names: &Names, keys: &Keys) -> Homes {
     let asked = async {
-        let admin = Server::new(names, &keys.certificates.ca, &keys.password)?.admin().await?;
+        let admin = Server::new(names, &keys.admin, &keys.password).admin().await?;
         places::homes(&admin).await.map_err(|e| SqlProblem::Busy(sql::explain(&e)))
     };
     let late = |_| Err(SqlProblem::Busy(format!("no answer within {} s", HOMES.as_secs())));
@@ -197,10 +198,10 @@ impl Converging {
                         state.refusals = (wanted, Refusals::new());
                     }
                     let (names, spec, refusals) = (names.clone(), spec.clone(), state.refusals.1.clone());
-                    let (ca, password) = (keys.certificates.ca.clone(), keys.password.clone());
+                    let (tls, password) = (keys.admin.clone(), keys.password.clone());
                     let kubernetes = client.clone();
                     let task =
-                        work(Work { kubernetes, names, spec, ca, password, logins, texts, all, refusals });
+                        work(Work { kubernetes, names, spec, tls, password, logins, texts, all, refusals });
                     (state.running, state.running_for) = (Some(tokio::spawn(task)), wanted);
                     let serves = served("roles and databases are being made");
                     return Ok(Sql { serves, is_changing, is_running: true });

@@ -149,11 +149,16 @@ pub fn decide(
         }
         Cluster::Running(overview) => {
             let (step, operation) = view.change(spec, overview);
-            let calm = overview.cells.iter().all(|c| c.why_not_stop.is_empty() && c.state != "silent");
-            (step, operation, calm && overview.under_replicated == 0)
+            (step, operation, may_evict(overview))
         }
     };
     Decision { step, operation, rolled, may_evict }
+}
+
+/// Whether the disruption budget allows an eviction. It cannot tell cells apart, so every cell must be free to stop.
+fn may_evict(overview: &OverviewReply) -> bool {
+    overview.under_replicated == 0
+        && overview.cells.iter().all(|c| c.why_not_stop.is_empty() && c.state != "silent")
 }
 
 /// Cells that a cluster begins with, at least: replicas of its first range.
@@ -315,20 +320,15 @@ impl View<'_> {
         if i32::try_from(self.observed.cells.len()).is_ok_and(|n| n < there) {
             return Some((Step::Nothing, tell("waiting for a cell to come back".to_owned())));
         }
-        let mut why = "the cells do not know it yet";
-        for pod in &outdated {
-            match self.store(overview, &pod.name) {
-                Some(cell) if cell.why_not_stop.is_empty() => {
-                    return Some((
-                        Step::Restart { pod: pod.name.clone(), gently: true },
-                        tell(format!("{} restarts", pod.name)),
-                    ));
-                }
-                Some(cell) => why = &cell.why_not_stop,
-                None => {}
-            }
+        if may_evict(overview)
+            && let Some(pod) = outdated.iter().find(|pod| self.store(overview, &pod.name).is_some())
+        {
+            let step = Step::Restart { pod: pod.name.clone(), gently: true };
+            return Some((step, tell(format!("{} restarts", pod.name))));
         }
+
         // Numbers of ranges would change the text all the time.
+        let why = overview.cells.iter().map(|cell| &cell.why_not_stop).find(|why| !why.is_empty());
         tracing::debug!(why, "no cell may stop now");
         Some((Step::Nothing, tell("waiting until a cell may stop".to_owned())))
     }

@@ -3,10 +3,11 @@
 //!
 //! ```text
 //! controller  who is watched; one reconcile at a time for each database
+//! reach       all namespaces, or some
 //! leader      one operator works, others wait
 //! reconcile   the steps, by name:
 //!   observe     what Kubernetes has                        (observe)
-//!   secrets     CA, certificates, passwords                (secrets)
+//!   secrets     CA, certificates, passwords                (secrets, certificates)
 //!   ask         what the cells say                         (cells)
 //!   decide      the one next step                          (decide, pure)
 //!   build       every object as it should be               (build, pure)
@@ -31,6 +32,7 @@ mod zones;
 pub mod build;
 mod apply;
 mod observe;
+mod certificates;
 mod secrets;
 mod cells;
 mod decide;
@@ -43,6 +45,7 @@ mod events;
 mod finalize;
 mod metrics;
 mod reconcile;
+mod reach;
 mod modules;
 mod leader;
 mod controller;

@@ -17,6 +17,7 @@ use crate::apply::params;
 use crate::error::{OperatorError, Problem};
 use crate::events::publish;
 use crate::names::{Names, module_name};
+use crate::reach::Reach;
 use crate::secrets;
 use crate::sql::{Server, SqlProblem, explain};
 use crds::{Database, PolicyModule, PolicyModuleStatus};
@@ -70,11 +71,11 @@ struct Modules {
 }
 
 /// Works until `stop`.
-pub async fn run(client: Client, reporter: Reporter, stop: CancellationToken) {
-    let controller = Controller::new(Api::<PolicyModule>::all(client.clone()), watcher::Config::default())
+pub async fn run(reach: Reach, reporter: Reporter, stop: CancellationToken) {
+    let controller = Controller::new(reach.api::<PolicyModule>(), watcher::Config::default())
         .with_config(Config::default().concurrency(AT_ONCE).debounce(GATHER));
     let all = controller.store();
-    let maps = Api::<PartialObjectMeta<ConfigMap>>::all(client.clone());
+    let maps = reach.api::<PartialObjectMeta<ConfigMap>>();
     let users = move |map: PartialObjectMeta<ConfigMap>| {
         let (name, namespace) = (map.name_any(), map.namespace());
         let names_it = |m: &Arc<PolicyModule>| {
@@ -83,6 +84,7 @@ pub async fn run(client: Client, reporter: Reporter, stop: CancellationToken) {
         let users = all.state().into_iter().filter(names_it);
         users.map(|m| ObjectRef::from_obj(&*m)).collect::<Vec<_>>()
     };
+    let client = reach.client;
     let ending = stop.clone();
     let recorder = Recorder::new(client.clone(), reporter);
     controller
@@ -142,14 +144,10 @@ impl Modules {
             tracing::info!(module = module.name_any(), why, "the database is asked again soon");
             waits("DatabaseSilent", format!("Database {} does not answer now", names.database))
         };
-        let Some((ca, password)) = secrets::own_login(&self.client, &names).await? else {
+        let Some((tls, password)) = secrets::own_login(&self.client, &names).await? else {
             return Ok(silent("it has no Secrets yet".to_owned()));
         };
-        let server = match Server::new(&names, &ca, &password) {
-            Ok(server) => server,
-            Err(SqlProblem::Operator(error)) => return Err(error),
-            Err(other) => return Ok(silent(other.to_string())),
-        };
+        let server = Server::new(&names, &tls, &password);
         let mut sql = match server.connect_as_operator(&spec.database).await {
             Ok(sql) => sql,
             Err(e) if e.code() == Some(&SqlState::INVALID_CATALOG_NAME) => {
@@ -219,7 +217,7 @@ impl Modules {
         match &done {
             Err(SqlProblem::Refused { reason, message }) => {
                 tracing::info!(module = name, why = message, "refused");
-                let problem = Problem { reason: *reason, message: message.clone() };
+                let problem = Problem { reason, message: message.clone() };
                 refused.insert(uid, (wanted, Instant::now(), problem));
             }
             Ok(found) => tracing::info!(module = name, sha256 = found.sha256, "loaded"),

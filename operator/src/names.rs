@@ -53,15 +53,29 @@ impl Names {
     pub fn ca_secret(&self) -> String {
         self.with("ca")
     }
-    pub fn cell_tls(&self) -> String {
-        self.with("cell-tls")
+
+    /// The cluster's name in certificates.
+    pub fn cluster(&self) -> String {
+        format!("{}.{}", self.database, self.namespace)
     }
+
+    /// The certificate of a region's cells. Before 0.3 all regions shared one (`None`).
+    pub fn cell_tls(&self, region: Option<&str>) -> String {
+        self.of_region("cell-tls", region)
+    }
+
+    /// With a dot, which the Secrets that are named after databases and users cannot have.
+    fn of_region(&self, suffix: &str, region: Option<&str>) -> String {
+        let name = self.with(suffix);
+        region.map(|region| format!("{name}.{region}")).unwrap_or(name)
+    }
+
     /// The operator's own certificate, with which cells take its orders.
     pub fn operator_tls(&self) -> String {
         self.with("operator-tls")
     }
-    pub fn router_tls(&self) -> String {
-        self.with("router-tls")
+    pub fn router_tls(&self, region: Option<&str>) -> String {
+        self.of_region("router-tls", region)
     }
     /// What applications need for a database. SQL's names have underscores, Kubernetes' have hyphens.
     pub fn database_secret(&self, database: &str) -> String {

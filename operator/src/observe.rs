@@ -50,6 +50,8 @@ pub struct Observed {
     pub cells: Vec<CellPod>,
     /// Also those that the spec wants no more.
     pub routers: Vec<RouterPods>,
+    /// The Secrets that pods, and the templates of future pods, have as volumes.
+    pub mounted: BTreeSet<String>,
 }
 
 impl Observed {
@@ -75,9 +77,10 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     let routers = Api::<Deployment>::namespaced(client.clone(), &names.namespace);
     let of_routers = ListParams::default().labels(&names.selector_text("router"));
     let claims = Api::<PersistentVolumeClaim>::namespaced(client.clone(), &names.namespace);
-    let (sets, pods, routers, claims) = futures::try_join!(
+    let (sets, pods, router_pods, routers, claims) = futures::try_join!(
         sets.list(&of_cells),
         pods.list(&of_cells),
+        pods.list(&of_routers),
         routers.list(&of_routers),
         claims.list(&of_cells)
     )?;
@@ -96,7 +99,15 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
     }
     let image =
         |set: &StatefulSet| set.spec.as_ref()?.template.spec.as_ref()?.containers.first()?.image.clone();
+
+    let of_pods =
+        pods.iter().chain(&router_pods).filter(|pod| !has_ended(pod)).filter_map(|pod| pod.spec.as_ref());
+    let of_sets = sets.iter().filter_map(|set| set.spec.as_ref()?.template.spec.as_ref());
+    let of_deployments = routers.iter().filter_map(|routers| routers.spec.as_ref()?.template.spec.as_ref());
+    let all_volumes =
+        of_pods.chain(of_sets).chain(of_deployments).flat_map(|pod| pod.volumes.iter().flatten());
     Ok(Observed {
+        mounted: all_volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect(),
         volumes,
         cell_images: sets.iter().filter_map(image).collect(),
         sets: sets
@@ -107,6 +118,11 @@ pub async fn observe(client: &Client, names: &Names) -> Result<Observed, Operato
         cells: pods.iter().filter_map(|p| cell(p, &revisions)).collect(),
         routers: routers.iter().filter(|r| r.metadata.deletion_timestamp.is_none()).map(router).collect(),
     })
+}
+
+/// Kubernetes keeps an evicted pod for a long time.
+fn has_ended(pod: &Pod) -> bool {
+    matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Failed" | "Succeeded"))
 }
 
 fn cell(pod: &Pod, revisions: &BTreeMap<String, String>) -> Option<CellPod> {

@@ -113,7 +113,7 @@ fn changes(wanted: &[&str], database: &LogicalDatabase, found: &Found) -> Vec<St
         out.push(RESTRICTED.to_owned());
     }
     let is_there = |region: &str| found.regions.iter().any(|r| r == region);
-    let missing = wanted.iter().filter(|r| !is_there(r) && !(is_new && **r == primary));
+    let missing = wanted.iter().filter(|r| !(is_there(r) || is_new && **r == primary));
     out.extend(missing.map(|r| format!("ADD REGION {}", quoted(r))));
     if found.primary.as_deref().is_some_and(|p| p != primary) {
         out.push(format!("SET PRIMARY REGION {}", quoted(primary)));
@@ -204,7 +204,7 @@ pub async fn place_databases(
         // SQL would refuse a region whose cells have not come yet.
         let is_awaited =
             |region: &&str| !found.regions.iter().any(|r| r == region) && !has_cells(spec, &live, region);
-        if found.changing || wanted.iter().any(|r| is_awaited(r)) {
+        if found.changing || wanted.iter().any(is_awaited) {
             out.waiting.insert(database.name.clone());
             continue;
         }

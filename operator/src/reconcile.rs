@@ -51,6 +51,8 @@ pub struct Context {
     /// Failures in a row, by the database's uid.
     pub failures: Mutex<HashMap<Option<String>, u32>>,
     converging: Converging,
+    /// The certificates that were in use when the others were last deleted, by the database's uid. Only spares work.
+    in_use: Mutex<HashMap<Option<String>, Vec<String>>>,
     has_pod_monitors: tokio::sync::OnceCell<bool>,
 }
 
@@ -62,10 +64,21 @@ impl Context {
             options,
             metrics,
             failures: Mutex::default(),
+            in_use: Mutex::default(),
             converging: Converging::default(),
             has_pod_monitors: tokio::sync::OnceCell::new(),
         }
     }
+
+    async fn delete_unused_certificates(&self, database: &Database, keys: &Keys) -> kube::Result<()> {
+        let in_use: Vec<String> = keys.certificates.pairs.keys().cloned().collect();
+        if self.in_use.lock().get(&database.uid()) != Some(&in_use) {
+            secrets::delete_certificates_except(&self.client, &Names::of(database), &in_use).await?;
+            self.in_use.lock().insert(database.uid(), in_use);
+        }
+        Ok(())
+    }
+
     async fn has_pod_monitors(&self) -> bool {
         let ask = || async {
             let found = self.client.list_api_group_resources("monitoring.coreos.com/v1").await;
@@ -84,6 +97,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     if database.metadata.deletion_timestamp.is_some() {
         finalize::finalize(client, database).await?;
         context.converging.forget(&database.uid());
+        context.in_use.lock().remove(&database.uid());
         return Ok(Action::await_change());
     }
     if database.spec.paused {
@@ -93,7 +107,7 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
     let names = Names::of(database);
     let mut problems = Vec::new();
     let observed = observe(client, &names).await?;
-    let keys = match secrets::keys(client, &names, &database.spec).await {
+    let keys = match secrets::keys(client, &names, &database.spec, &observed.mounted).await {
         Err(OperatorError::Missing { reason, message }) => {
             return wait_for_person(database, context, Problem { reason, message }).await;
         }
@@ -144,10 +158,18 @@ pub async fn reconcile(database: &Database, context: &Context) -> Result<Action,
             Err(error) => return Err(error),
         }
     }
+    context.delete_unused_certificates(database, &keys).await?;
     grow_claims(database, client, &names, &observed, &mut problems).await?;
     // A template that was just written makes pods outdated only when Kubernetes has seen it.
     if !wrote {
-        act(&decision.step, client, &names, &dialer, &addresses, &keys, &mut problems).await?;
+        match act(&decision.step, client, &names, &dialer, &addresses, &keys, &mut problems).await {
+            // A second budget or an admission policy may refuse a step for good. The rest goes on, and the status says why.
+            Err(OperatorError::Kube(kube::Error::Api(status))) => {
+                let message = format!("Kubernetes refuses the next step: {}", status.message);
+                problems.push(Problem { reason: "StepRefused", message });
+            }
+            other => other?,
+        }
     }
     let can_ask = matches!(cluster, Cluster::Running(_)) && observed.routers_ready() > 0;
     let cells = (&dialer, addresses.as_slice());

@@ -1,10 +1,8 @@
 //! CA, certificates and passwords. What is random is made once and kept in a Secret that outlives the Database.
-//!
-//! A new CA (the Secret was changed or deleted) is trusted first, beside the old one, and signs certificates only when every
-//! process has had time to read that: so nobody is refused meanwhile.
 
 use crate::apply::apply;
 use crate::build::Certificates;
+use crate::certificates::{self, CA_VALID, Stored};
 use crate::error::OperatorError;
 use crate::names::{Names, OPERATOR_NAME};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -12,24 +10,18 @@ use crds::DatabaseSpec;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{
     Api, Client,
-    api::{Patch, PatchParams, PostParams},
+    api::{DeleteParams, ListParams, Patch, PatchParams, PostParams},
 };
 use proto::{
-    Identity, TlsFiles,
+    TlsFiles,
     certs::{self, CA_CERT, NODE_CERT, NODE_KEY, Pair},
 };
 use rand::RngExt;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-const DAY: Duration = Duration::from_secs(86_400);
-const CA_VALID: Duration = DAY.saturating_mul(3_650);
-const VALID: Duration = DAY.saturating_mul(90);
-/// Certificates with less left are renewed.
-const RENEW_BEFORE: Duration = DAY.saturating_mul(30);
-/// For the kubelet to bring a changed Secret to every pod.
-const SPREAD: Duration = Duration::from_secs(300);
 /// Length of the generated passwords: 24 letters and digits, 142 bits.
 const PASSWORD_CHARS: usize = 24;
 /// In the operator's Secret: a cluster of this name was made.
@@ -97,11 +89,16 @@ async fn read_or_make(
     Ok(api.create(&params, &secret).await?)
 }
 
-/// Reads or makes everything.
+/// Reads or makes everything. `mounted`: the Secrets that pods and their templates name.
 ///
 /// # Errors
 /// `Missing`: the Secret of `spec.tls` is not there, or has no CA.
-pub async fn keys(client: &Client, names: &Names, spec: &DatabaseSpec) -> Result<Keys, OperatorError> {
+pub async fn keys(
+    client: &Client,
+    names: &Names,
+    spec: &DatabaseSpec,
+    mounted: &BTreeSet<String>,
+) -> Result<Keys, OperatorError> {
     let ca = match spec.tls.as_ref().and_then(|t| t.secret_name.as_ref()) {
         Some(name) => {
             let missing = |what: &str| OperatorError::Missing {
@@ -131,96 +128,55 @@ pub async fn keys(client: &Client, names: &Names, spec: &DatabaseSpec) -> Result
         reason: "SecretDamaged",
         message: format!("Secret {name} lacks the password of role {ROLE}"),
     })?;
-    let secrets = api(client, names);
-    let (cell_name, router_name, admin_name) = (names.cell_tls(), names.router_tls(), names.operator_tls());
-    let (cell, router, admin) = futures::try_join!(
-        secrets.get_opt(&cell_name),
-        secrets.get_opt(&router_name),
-        secrets.get_opt(&admin_name)
-    )?;
+
     let regions: Vec<&str> = spec.regions.iter().map(|r| r.name.as_str()).collect();
-    let certificates = certificates(&ca, names, &regions, [cell.as_ref(), router.as_ref(), admin.as_ref()])?;
+    let holders = certificates::holders(names, &regions, mounted);
+    let mut there = BTreeMap::new();
+    for name in holders.keys() {
+        there.extend(stored(client, names, name).await?.map(|stored| (name.clone(), stored)));
+    }
+    let certificates = certificates::issue(&ca, names, &holders, &there)?;
     Ok(Keys {
-        admin: TlsFiles::from_pem(&certificates.ca, &certificates.admin)?,
+        admin: TlsFiles::from_pem(&certificates.ca, &certificates.pairs[&names.operator_tls()])?,
         certificates,
         password,
         is_known: text(&own, KNOWN).is_some(),
     })
 }
 
-/// The CA that routers show and the password of [`ROLE`], to log in beside a reconcile; `None`: they have not been made yet.
+/// The operator's certificate and the password of [`ROLE`], to log in beside a reconcile; `None`: they have not been made yet.
 ///
 /// # Errors
 /// Kubernetes does not answer.
-pub async fn own_login(client: &Client, names: &Names) -> Result<Option<(String, String)>, OperatorError> {
-    let (secrets, tls, own) = (api(client, names), names.operator_tls(), names.operator_secret());
-    let (tls, own) = futures::try_join!(secrets.get_opt(&tls), secrets.get_opt(&own))?;
-    let ca = tls.and_then(|s| text(&s, CA_CERT));
-    Ok(ca.zip(own.and_then(|s| text(&s, "password"))))
-}
-
-fn certificates(
-    ca: &Pair,
+pub async fn own_login(
+    client: &Client,
     names: &Names,
-    regions: &[&str],
-    there: [Option<&Secret>; 3],
-) -> Result<Certificates, OperatorError> {
-    let trusted = there.into_iter().flatten().find_map(|s| text(s, CA_CERT)).unwrap_or_default();
-    let is_trusted = trusted.contains(ca.cert.trim());
-    let since = there.into_iter().flatten().filter_map(last_change).max();
-    let has_spread = since.is_none_or(|t| SystemTime::now().duration_since(t).is_ok_and(|s| s > SPREAD));
-    let may_switch = is_trusted && has_spread;
-    let services = std::iter::once(names.database.clone()).chain(regions.iter().map(|r| names.routers_of(r)));
-    let in_cluster = services.flat_map(|service| {
-        let (short, host) = (format!("{service}.{}", names.namespace), names.host_of(&service));
-        [format!("{host}.cluster.local"), host, short, service]
-    });
-    let sql: Vec<String> = in_cluster.chain(["localhost".to_owned(), "127.0.0.1".to_owned()]).collect();
-    let [cell, router, admin] = there;
-    let issuer = certs::facts(&ca.cert).and_then(|f| f.key_id);
-    let is_new = |s: &Secret| {
-        text(s, NODE_CERT).and_then(|c| certs::facts(&c)).is_some_and(|f| f.issuer_key_id == issuer)
+) -> Result<Option<(Arc<TlsFiles>, String)>, OperatorError> {
+    let tls = stored(client, names, &names.operator_tls()).await?;
+    let tls = tls.map(|stored| TlsFiles::from_pem(&stored.trusted, &stored.pair)).transpose()?;
+    let own = api(client, names).get_opt(&names.operator_secret()).await?;
+    Ok(tls.zip(own.and_then(|s| text(&s, "password"))))
+}
+
+async fn stored(client: &Client, names: &Names, name: &str) -> kube::Result<Option<Stored>> {
+    let read = |s: Secret| {
+        Some(Stored {
+            trusted: text(&s, CA_CERT)?,
+            pair: pair(&s, NODE_CERT, NODE_KEY)?,
+            changed: last_change(&s),
+        })
     };
-    let is_over = has_spread && there.iter().all(|s| s.is_some_and(is_new));
-    Ok(Certificates {
-        cell: current(ca, Identity::Cell, &[], cell, may_switch)?,
-        router: current(ca, Identity::Router, &sql, router, may_switch)?,
-        admin: current(ca, Identity::Admin, &[], admin, may_switch)?,
-        ca: match () {
-            // Nobody shows a certificate of an older CA any more.
-            () if trusted.is_empty() || is_over => ca.cert.clone(),
-            () if is_trusted => trusted,
-            () => format!("{}\n{}", ca.cert.trim(), first_certificate(&trusted)),
-        },
-    })
+    Ok(api(client, names).get_opt(name).await?.and_then(read))
 }
 
-/// The certificate that is there, if it still does.
-fn current(
-    ca: &Pair,
-    identity: Identity,
-    sql: &[String],
-    secret: Option<&Secret>,
-    may_switch: bool,
-) -> Result<Pair, OperatorError> {
-    let mut names: Vec<String> =
-        std::iter::once(identity.name().to_owned()).chain(sql.iter().cloned()).collect();
-    names.sort();
-    let there = secret.and_then(|s| pair(s, NODE_CERT, NODE_KEY));
-    if let Some((there, facts)) = there.and_then(|p| certs::facts(&p.cert).map(|f| (p, f))) {
-        let lasts = facts.until > SystemTime::now() + RENEW_BEFORE && facts.names == names;
-        let issuer = certs::facts(&ca.cert).and_then(|f| f.key_id);
-        let is_ours = facts.issuer_key_id == issuer;
-        if lasts && is_ours || !is_ours && !may_switch {
-            return Ok(there);
-        }
-    }
-    Ok(certs::node(ca, identity, sql, Some(VALID))?)
-}
-
-fn first_certificate(pem: &str) -> &str {
-    const END: &str = "-----END CERTIFICATE-----";
-    pem.find(END).map_or(pem, |at| &pem[..at + END.len()])
+/// Deletes the certificates of this Database but the named ones.
+///
+/// # Errors
+/// Kubernetes does not answer.
+pub async fn delete_certificates_except(client: &Client, names: &Names, kept: &[String]) -> kube::Result<()> {
+    let others: Vec<String> = kept.iter().map(|name| format!("metadata.name!={name}")).collect();
+    let unused = ListParams::default().labels(&names.selector_text("tls")).fields(&others.join(","));
+    api(client, names).delete_collection(&DeleteParams::default(), &unused).await.map(drop)
 }
 
 fn last_change(secret: &Secret) -> Option<SystemTime> {
@@ -308,53 +264,4 @@ async fn given_password(client: &Client, names: &Names, name: &str) -> Result<St
 fn escape(text: &str) -> String {
     let plain = |b: u8| b.is_ascii_alphanumeric() || b"-._~".contains(&b);
     text.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn names() -> Names {
-        Names { database: "shop".to_owned(), namespace: "default".to_owned() }
-    }
-    fn secret(certificates: &Certificates, pair: &Pair) -> Secret {
-        let data = [(CA_CERT, &*certificates.ca), (NODE_CERT, &*pair.cert), (NODE_KEY, &*pair.key)];
-        serde_json::from_value(kept(&names(), "tls", &data)).unwrap()
-    }
-
-    /// What the Secrets are after one look.
-    fn look(ca: &Pair, before: Option<&[Secret; 3]>) -> (Certificates, [Secret; 3]) {
-        let there = before.map_or([None; 3], |[a, b, c]| [Some(a), Some(b), Some(c)]);
-        let made = certificates(ca, &names(), &["eu"], there).unwrap();
-        let secrets = [secret(&made, &made.cell), secret(&made, &made.router), secret(&made, &made.admin)];
-        (made, secrets)
-    }
-
-    #[test]
-    fn certificates_stay_until_they_must_be_renewed() {
-        let ca = certs::ca(Some(CA_VALID)).unwrap();
-        let (first, mut secrets) = look(&ca, None);
-        let (second, _) = look(&ca, Some(&secrets));
-        assert_eq!((&second.cell.cert, &second.ca), (&first.cell.cert, &ca.cert));
-        assert_eq!((&second.router.cert, &second.admin.cert), (&first.router.cert, &first.admin.cert));
-
-        let short = certs::node(&ca, Identity::Cell, &[], Some(DAY)).unwrap();
-        secrets[0] = secret(&first, &short);
-        assert_ne!(look(&ca, Some(&secrets)).0.cell.cert, short.cert);
-    }
-
-    #[test]
-    fn a_new_ca_is_trusted_before_it_signs_and_the_old_one_is_forgotten_last() {
-        let (old, new) = (certs::ca(None).unwrap(), certs::ca(None).unwrap());
-        let (first, secrets) = look(&old, None);
-        let (both, secrets) = look(&new, Some(&secrets));
-        assert!(both.ca.contains(new.cert.trim()) && both.ca.contains(old.cert.trim()));
-        assert_eq!(both.cell.cert, first.cell.cert, "cells that have not read the new CA still know it");
-        assert_eq!(both.admin.cert, first.admin.cert);
-        // Without a time of the last change it is taken for long ago.
-        let (switched, secrets) = look(&new, Some(&secrets));
-        assert_ne!(switched.cell.cert, first.cell.cert);
-        assert_eq!(switched.ca, both.ca, "others may still show a certificate of the old one");
-        assert_eq!(look(&new, Some(&secrets)).0.ca, new.cert);
-    }
 }

@@ -136,6 +136,16 @@ pub fn passes(error: &tokio_postgres::Error) -> bool {
     error.code().is_none_or(is_fleeting)
 }
 
+/// Whether a log-in was refused although its password is right: NOLOGIN, no CONNECT privilege, or a limit of connections.
+fn is_shut_out(error: &tokio_postgres::Error) -> bool {
+    let codes = [
+        SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        SqlState::TOO_MANY_CONNECTIONS,
+    ];
+    error.code().is_some_and(|code| codes.contains(code))
+}
+
 /// What went wrong, as a person should read it.
 pub fn explain(error: &tokio_postgres::Error) -> String {
     match error.as_db_error() {
@@ -164,19 +174,17 @@ pub struct Server<'a> {
 }
 
 impl<'a> Server<'a> {
-    /// # Errors
-    /// `Operator`: the CA does not read.
-    pub fn new(names: &'a Names, ca: &str, password: &'a str) -> Result<Server<'a>, SqlProblem> {
-        let tls = proto::tls::sql_client(ca).map_err(OperatorError::from)?;
-        Ok(Server { names, tls: MakeRustlsConnect::new(tls), password })
+    pub fn new(names: &'a Names, tls: &proto::TlsFiles, password: &'a str) -> Server<'a> {
+        Server { names, tls: MakeRustlsConnect::new(tls.sql_client()), password }
     }
+
     /// As the operator, to the database that every cluster has.
     ///
     /// # Errors
     /// `NotServing`, `PasswordRefused`.
     pub async fn admin(&self) -> Result<Client, SqlProblem> {
         self.connect_as_operator(MAINTENANCE).await.map_err(|e| match e.code() {
-            Some(code) if code.code().starts_with("28") => SqlProblem::PasswordRefused,
+            Some(code) if *code == SqlState::INVALID_PASSWORD => SqlProblem::PasswordRefused,
             _ => SqlProblem::NotServing(explain(&e)),
         })
     }
@@ -238,17 +246,20 @@ pub async fn make_databases(
         // Who can log in needs nothing.
         let wrong = match server.connect(&login.role, &login.password, MAINTENANCE).await {
             Ok(_) => false,
-            // The server checks CONNECT after the password, and the role need not have it on this database.
-            Err(e) if e.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE) => false,
-            Err(e) if e.code().is_some_and(|c| c.code().starts_with("28")) => true,
+            Err(e) if is_shut_out(&e) => false,
+            Err(e) if e.code() == Some(&SqlState::INVALID_PASSWORD) => true,
             Err(e) => return Err(SqlProblem::NotServing(explain(&e))),
         };
         if wrong {
             let what = || format!("role {}", login.role);
             let found = admin.query_opt("select 1 from pg_roles where rolname = $1", &[&login.role]).await;
-            let verb = if found.map_err(refused(what()))?.is_some() { "alter" } else { "create" };
-            let (role, password) = (quoted(&login.role), literal(&login.password));
-            let sql = format!("{verb} role {role} login password {password}");
+            // An administrator who has said NOLOGIN means it.
+            let (verb, attribute) =
+                if found.map_err(refused(what()))?.is_some() { ("alter", "") } else { ("create", "login") };
+            // Other sessions can see the statement, so it holds only the verifier.
+            let verifier = postgres_protocol::password::scram_sha_256(login.password.as_bytes());
+            let sql =
+                format!("{verb} role {} {attribute} password {}", quoted(&login.role), literal(&verifier));
             admin.batch_execute(&sql).await.map_err(refused(what()))?;
             tracing::info!(role = login.role, verb, "role");
         }
@@ -303,8 +314,10 @@ pub async fn run_scripts(
             return failed(format!("it has `{statement}`, and each script is one transaction: remove that"));
         }
         let Some(login) = logins.iter().find(|l| l.role == text.owner) else { continue };
-        let owner = server.connect(&login.role, &login.password, &text.database).await;
-        let owner = owner.map_err(|e| SqlProblem::NotServing(explain(&e)))?;
+        let owner = match server.connect(&login.role, &login.password, &text.database).await {
+            Err(e) if is_shut_out(&e) => return failed(explain(&e)),
+            other => other.map_err(|e| SqlProblem::NotServing(explain(&e)))?,
+        };
         let (database, name) = (quoted(&text.database), literal(&text.name));
         let record = format!("alter database {database} record script {name} hash '{hash}'");
         let whole = format!("begin;\n{}\n;{record};\ncommit", text.sql);

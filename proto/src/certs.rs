@@ -2,14 +2,14 @@
 //!
 //! ```text
 //! DIR/ca.crt, DIR/ca.key      the CA; the key is needed only to make more certificates
-//! DIR/node.crt, DIR/node.key  of one process; its names say what it is (see tls::Identity)
+//! DIR/node.crt, DIR/node.key  of one process; its names say what it is (see `identity`)
 //! ```
 //! Keys are written readable by their owner only.
 
-use crate::tls::Identity;
+use crate::identity::{Claims, Identity};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
+    KeyUsagePurpose, SanType,
 };
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use std::{
@@ -99,13 +99,18 @@ pub fn ca(valid: Option<Duration>) -> Result<Pair, CertsError> {
 /// `ca` is not the certificate and key of a CA.
 pub fn node(
     ca: &Pair,
-    identity: Identity,
+    claims: &Claims,
     names: &[String],
     valid: Option<Duration>,
 ) -> Result<Pair, CertsError> {
     let issuer = Issuer::from_ca_cert_pem(&ca.cert, KeyPair::from_pem(&ca.key)?)?;
-    let all = std::iter::once(identity.name().to_owned()).chain(names.iter().cloned()).collect();
-    let mut params = params(all, identity.name(), valid)?;
+    let role = claims.role.map(Identity::name);
+    let all = role.map(str::to_owned).into_iter().chain(names.iter().cloned()).collect();
+    let mut params = params(all, role.unwrap_or("Meridian"), valid)?;
+    if let Some(scope) = &claims.scope {
+        params.subject_alt_names.push(SanType::URI(scope.to_string().try_into()?));
+    }
+
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -122,6 +127,7 @@ pub struct Facts {
     pub until: SystemTime,
     /// Host names and addresses, sorted.
     pub names: Vec<String>,
+    pub claims: Claims,
     /// Identifies its key.
     pub key_id: Option<Vec<u8>>,
     /// Identifies the key that signed it.
@@ -130,12 +136,21 @@ pub struct Facts {
 
 /// Reads a certificate; `None`: it does not read.
 pub fn facts(pem: &str) -> Option<Facts> {
-    let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
-    let (_, cert) = x509_parser::parse_x509_certificate(&der).ok()?;
+    facts_of(&CertificateDer::from_pem_slice(pem.as_bytes()).ok()?)
+}
+
+/// What the first certificate of a chain says about its holder.
+pub(crate) fn claims(chain: &[CertificateDer<'_>]) -> Claims {
+    chain.first().and_then(facts_of).map(|facts| facts.claims).unwrap_or_default()
+}
+
+fn facts_of(der: &CertificateDer<'_>) -> Option<Facts> {
+    let (_, cert) = x509_parser::parse_x509_certificate(der).ok()?;
     let time = |t: x509_parser::time::ASN1Time| {
         UNIX_EPOCH + Duration::from_secs(u64::try_from(t.timestamp()).unwrap_or(0))
     };
-    let names = cert.subject_alternative_name().ok().flatten();
+
+    let all = cert.subject_alternative_name().ok().flatten().map_or(&[][..], |n| &n.value.general_names);
     let text = |name: &GeneralName<'_>| match name {
         GeneralName::DNSName(name) => Some((*name).to_owned()),
         GeneralName::IPAddress([a, b, c, d]) => Some(std::net::Ipv4Addr::new(*a, *b, *c, *d).to_string()),
@@ -144,9 +159,14 @@ pub fn facts(pem: &str) -> Option<Facts> {
         }
         _ => None,
     };
-    let mut names: Vec<String> =
-        names.map(|n| n.value.general_names.iter().filter_map(text).collect()).unwrap_or_default();
+    let mut names: Vec<String> = all.iter().filter_map(text).collect();
     names.sort();
+    let uris = all.iter().filter_map(|name| match name {
+        GeneralName::URI(uri) => Some(*uri),
+        _ => None,
+    });
+    let claims = Claims::from_names(&names, &uris.collect::<Vec<_>>());
+
     let (mut key_id, mut issuer_key_id) = (None, None);
     for extension in cert.extensions() {
         match extension.parsed_extension() {
@@ -159,7 +179,7 @@ pub fn facts(pem: &str) -> Option<Facts> {
     }
     let validity = cert.validity();
     let (from, until) = (time(validity.not_before), time(validity.not_after));
-    Some(Facts { from, until, names, key_id, issuer_key_id })
+    Some(Facts { from, until, names, claims, key_id, issuer_key_id })
 }
 
 /// Makes `ca.crt` and `ca.key` in `dir`.
@@ -183,10 +203,16 @@ pub fn make_ca(dir: &Path) -> Result<(), CertsError> {
 ///
 /// # Errors
 /// `Exists` if there is one: remove it first to renew it. `Io` if `ca_dir` has no CA.
-pub fn make_node(ca_dir: &Path, dir: &Path, identity: Identity, names: &[String]) -> Result<(), CertsError> {
+pub fn make_node(
+    ca_dir: &Path,
+    dir: &Path,
+    claims: &Claims,
+    names: &[String],
+    valid: Option<Duration>,
+) -> Result<(), CertsError> {
     fs::create_dir_all(dir).map_err(|source| CertsError::Io { path: dir.to_owned(), source })?;
     let ca = Pair { cert: read(ca_dir.join(CA_CERT))?, key: read(ca_dir.join(CA_KEY))? };
-    let made = node(&ca, identity, names, None)?;
+    let made = node(&ca, claims, names, valid)?;
     for name in [NODE_CERT, NODE_KEY] {
         if dir.join(name).exists() {
             return Err(CertsError::Exists(dir.join(name)));
@@ -201,12 +227,12 @@ pub fn make_node(ca_dir: &Path, dir: &Path, identity: Identity, names: &[String]
 }
 
 /// Certificate and key, as PEM, for a listener of SQL that was given none. Clients can use it with `sslmode=require`.
-pub fn self_signed(names: &[String]) -> Result<(String, String), CertsError> {
+pub fn self_signed(names: &[String]) -> Result<Pair, CertsError> {
     let key = KeyPair::generate()?;
     let mut params = params(names.to_vec(), "Meridian SQL", None)?;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     let cert = params.self_signed(&key)?;
-    Ok((cert.pem(), key.serialize_pem()))
+    Ok(Pair { cert: cert.pem(), key: key.serialize_pem() })
 }
 
 #[cfg(test)]
@@ -217,7 +243,9 @@ mod tests {
     fn a_certificate_tells_its_names_and_its_end() {
         let ca = ca(Some(Duration::from_secs(10_000_000))).unwrap();
         let names = ["shop.default.svc".to_owned(), "127.0.0.1".to_owned()];
-        let made = node(&ca, Identity::Router, &names, Some(Duration::from_secs(1_000_000))).unwrap();
+        let made =
+            node(&ca, &Claims::unscoped(Identity::Router), &names, Some(Duration::from_secs(1_000_000)))
+                .unwrap();
         let facts = facts(&made.cert).unwrap();
         assert!(
             facts.issuer_key_id.is_some() && facts.issuer_key_id == super::facts(&ca.cert).unwrap().key_id

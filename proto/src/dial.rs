@@ -41,7 +41,7 @@ impl Dial for TcpDial {
     }
 }
 
-/// Dials and, with certificates, speaks mutual TLS; the peer must be a cell. Knows where it stands, and where its peers do.
+/// Dials and, with certificates, speaks mutual TLS; the peer must be a cell of our cluster. Knows where it stands, and where its peers do.
 #[derive(Clone)]
 pub struct Dialer {
     dial: Arc<dyn Dial>,
@@ -81,7 +81,9 @@ impl Dialer {
             None => Ok(socket),
             Some(tls) => {
                 let connector = TlsConnector::from(tls.client());
-                Ok(Box::new(connector.connect(TlsFiles::cell_name(), socket).await?))
+                let stream = connector.connect(TlsFiles::cell_name(), socket).await?;
+                tls.admit(stream.get_ref().1.peer_certificates()).map_err(io::Error::other)?;
+                Ok(Box::new(stream))
             }
         }
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! wire     generated: frames, envelopes, services
 //! certs    makes a CA and certificates
+//! identity what a certificate says, and which calls that allows
 //! tls      mutual TLS from a directory, read again when its files change; a peer is its certificate's name
 //! dial     sockets: TCP in the product, simulated in the simulator
 //! traffic  what goes from region to region: counted, delayed, recorded
@@ -20,6 +21,7 @@ pub mod wire {
 pub mod admin;
 pub mod certs;
 pub mod dial;
+pub mod identity;
 pub mod peers;
 pub mod stream;
 pub mod tls;
@@ -27,9 +29,10 @@ pub mod traffic;
 
 pub use admin::AdminClient;
 pub use dial::{Dial, Dialer, Socket, TcpDial};
+pub use identity::Identity;
 pub use peers::Peers;
 pub use stream::{Class, Reply, StreamClient};
-pub use tls::{Identity, TlsError, TlsFiles};
+pub use tls::{TlsError, TlsFiles};
 pub use traffic::{CallError, Link, Traffic, TrafficClass};
 
 use std::time::Duration;

@@ -4,13 +4,10 @@
 //! needs no restart; files that do not read keep the old ones in use, with a warning.
 
 use crate::certs::{self, Pair};
+use crate::identity::{Claims, Identity, Refusal};
 use parking_lot::Mutex;
 use rustls::{
-    ClientConfig, RootCertStore, ServerConfig,
-    client::verify_server_name,
-    crypto::CryptoProvider,
-    server::{ClientHello, ParsedCertificate, ResolvesServerCert, WebPkiClientVerifier},
-    sign::CertifiedKey,
+    ClientConfig, RootCertStore, ServerConfig, crypto::CryptoProvider, server::WebPkiClientVerifier,
 };
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject};
 use std::{
@@ -20,34 +17,8 @@ use std::{
     time::SystemTime,
 };
 
-/// What a process is, by a name in its certificate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Identity {
-    Cell,
-    Router,
-    /// `meridian init` and other tools, and the operator.
-    Admin,
-}
-
-impl Identity {
-    pub const ALL: [Identity; 3] = [Identity::Cell, Identity::Router, Identity::Admin];
-
-    /// The DNS name that stands for it.
-    pub fn name(self) -> &'static str {
-        match self {
-            Identity::Cell => "meridian-cell",
-            Identity::Router => "meridian-router",
-            Identity::Admin => "meridian-admin",
-        }
-    }
-    fn of(cert: &CertificateDer<'_>) -> Option<Identity> {
-        let parsed = ParsedCertificate::try_from(cert).ok()?;
-        Identity::ALL.into_iter().find(|i| {
-            let name = ServerName::try_from(i.name()).expect("the names above are DNS names");
-            verify_server_name(&parsed, &name).is_ok()
-        })
-    }
-}
+/// PostgreSQL 17's direct TLS demands this name.
+const SQL_PROTOCOL: &[u8] = b"postgresql";
 
 /// Why TLS cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -68,7 +39,19 @@ pub fn install_provider() -> Arc<CryptoProvider> {
 struct Configs {
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
-    own: Arc<CertifiedKey>,
+    sql: SqlServer,
+    claims: Claims,
+}
+
+/// What a SQL listener offers at one moment. A renewal replaces all of it together.
+#[derive(Clone)]
+pub struct SqlServer {
+    /// Asks clients for no certificate.
+    pub anonymous: Arc<ServerConfig>,
+    /// Asks for a certificate of our CA, and also lets clients without any in.
+    pub asking: Arc<ServerConfig>,
+    /// The certificate that both show, as PEM.
+    pub certificate: Arc<str>,
 }
 
 struct Loaded {
@@ -86,16 +69,6 @@ pub struct TlsFiles {
 impl fmt::Debug for TlsFiles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TlsFiles").field("dir", &self.dir).finish_non_exhaustive()
-    }
-}
-
-/// SQL clients, who show no certificate themselves, see the process's own, as it is now.
-#[derive(Debug)]
-struct OwnCertificate(Arc<TlsFiles>);
-
-impl ResolvesServerCert for OwnCertificate {
-    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.current().own)
     }
 }
 
@@ -117,22 +90,24 @@ impl TlsFiles {
         let configs = configs(ca, &own.cert, &own.key).map_err(failed)?;
         Ok(Arc::new(TlsFiles { dir: None, loaded: Mutex::new(Loaded { changed: [None; 3], configs }) }))
     }
-    /// For a SQL listener: clients show no certificate, and see this one, also after it was renewed.
-    ///
-    /// # Errors
-    /// The provider lacks what TLS needs.
-    pub fn sql_server(self: &Arc<Self>) -> Result<Arc<ServerConfig>, TlsError> {
-        let failed = |e: rustls::Error| TlsError::Config {
-            dir: self.dir.clone().unwrap_or_default(),
-            why: e.to_string(),
-        };
-        let config = ServerConfig::builder_with_provider(install_provider())
-            .with_safe_default_protocol_versions()
-            .map_err(failed)?
-            .with_no_client_auth()
-            .with_cert_resolver(Arc::new(OwnCertificate(self.clone())));
-        Ok(Arc::new(config))
+
+    /// For one connection of a SQL client.
+    pub fn sql_server(&self) -> SqlServer {
+        self.current().sql
     }
+
+    /// For a SQL client that checks the server's name, and shows this certificate if the server asks for one.
+    pub fn sql_client(&self) -> ClientConfig {
+        let mut config = ClientConfig::clone(&self.client());
+        config.alpn_protocols = vec![SQL_PROTOCOL.to_vec()];
+        config
+    }
+
+    /// What this process's own certificate says.
+    pub fn claims(&self) -> Claims {
+        self.current().claims
+    }
+
     /// For accepting: the client must show a certificate of our CA.
     pub fn server(&self) -> Arc<ServerConfig> {
         self.current().server
@@ -160,9 +135,15 @@ impl TlsFiles {
     pub fn cell_name() -> ServerName<'static> {
         ServerName::try_from(Identity::Cell.name()).expect("it is a DNS name")
     }
-    /// What the peer of an accepted connection is; `None`: its certificate has none of our names.
-    pub fn peer_identity(certs: Option<&[CertificateDer<'_>]>) -> Option<Identity> {
-        certs.and_then(|c| c.first()).and_then(Identity::of)
+
+    /// What the verified certificate of a peer says, if the peer belongs to this process's cluster.
+    ///
+    /// # Errors
+    /// As `Claims::admit`.
+    pub fn admit(&self, chain: Option<&[CertificateDer<'_>]>) -> Result<Claims, Refusal> {
+        let peer = certs::claims(chain.unwrap_or_default());
+        self.claims().admit(&peer)?;
+        Ok(peer)
     }
 }
 
@@ -186,21 +167,34 @@ fn configs(ca: &str, cert: &str, key: &str) -> Result<Configs, String> {
     let roots = Arc::new(roots(ca)?);
     let chain = certificates(cert).map_err(|e| format!("the certificate: {e}"))?;
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|e| format!("the key: {e}"))?;
-    let own = CertifiedKey::from_der(chain.clone(), key.clone_key(), &provider).map_err(text)?;
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
-        .build()
-        .map_err(|e| e.to_string())?;
-    let mut server = ServerConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()
-        .and_then(|b| b.with_client_cert_verifier(verifier).with_single_cert(chain.clone(), key.clone_key()))
-        .map_err(text)?;
-    server.alpn_protocols = vec![b"h2".to_vec()];
+    let claims = certs::claims(&chain);
+
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
+    let optional = verifier.clone().allow_unauthenticated().build().map_err(|e| e.to_string())?;
+    let required = verifier.build().map_err(|e| e.to_string())?;
+    let server = |verifier, protocol: &[u8]| {
+        let mut config = ServerConfig::builder_with_provider(provider.clone())
+            .with_safe_default_protocol_versions()
+            .and_then(|b| {
+                b.with_client_cert_verifier(verifier).with_single_cert(chain.clone(), key.clone_key())
+            })
+            .map_err(text)?;
+        config.alpn_protocols = vec![protocol.to_vec()];
+        Ok::<_, String>(Arc::new(config))
+    };
+    let sql = SqlServer {
+        anonymous: server(WebPkiClientVerifier::no_client_auth(), SQL_PROTOCOL)?,
+        asking: server(optional, SQL_PROTOCOL)?,
+        certificate: cert.into(),
+    };
+    let server = server(required, b"h2")?;
+
     let mut client = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .and_then(|b| b.with_root_certificates(roots).with_client_auth_cert(chain, key))
         .map_err(text)?;
     client.alpn_protocols = vec![b"h2".to_vec()];
-    Ok(Configs { server: Arc::new(server), client: Arc::new(client), own: Arc::new(own) })
+    Ok(Configs { server, client: Arc::new(client), sql, claims })
 }
 
 fn roots(ca: &str) -> Result<RootCertStore, String> {
@@ -215,33 +209,4 @@ fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let found = found.map_err(|e| e.to_string())?;
     if found.is_empty() { Err("no certificate in it".to_owned()) } else { Ok(found) }
-}
-
-/// For a SQL client that checks the server's certificate and name against a CA (PEM).
-///
-/// # Errors
-/// The text is damaged.
-pub fn sql_client(ca: &str) -> Result<ClientConfig, TlsError> {
-    let failed = |why| TlsError::Config { dir: PathBuf::from("memory"), why };
-    let roots = roots(ca).map_err(failed)?;
-    let builder =
-        ClientConfig::builder_with_provider(install_provider()).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|e| failed(e.to_string()))?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
-}
-
-/// A server's configuration for SQL clients, who show no certificate. `cert` and `key` are PEM.
-///
-/// # Errors
-/// The texts are damaged or do not fit together.
-pub fn sql_server(cert: &str, key: &str) -> Result<Arc<ServerConfig>, TlsError> {
-    let failed = |why: String| TlsError::Config { dir: PathBuf::from("the SQL listener"), why };
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(cert.as_bytes()).collect();
-    let chain = chain.map_err(|e| failed(e.to_string()))?;
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|e| failed(e.to_string()))?;
-    let config = ServerConfig::builder_with_provider(install_provider())
-        .with_safe_default_protocol_versions()
-        .and_then(|b| b.with_no_client_auth().with_single_cert(chain, key))
-        .map_err(|e| failed(e.to_string()))?;
-    Ok(Arc::new(config))
 }

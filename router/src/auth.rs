@@ -1,23 +1,36 @@
 //! From a fresh connection to a session: TLS, start-up parameters, SCRAM-SHA-256, role and database.
 
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::admission::{Limit, Limits, Slot};
+use crate::error::{Severity, SqlError, SqlResult, SqlState};
 use crate::server::{Endpoints, Registration, Services};
 use crate::session::settings::Settings;
 use crate::session::{LogIn, identity};
+use crate::snapshot::CatalogSnapshot;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
+use proto::Identity;
 use std::sync::Arc;
 use tokio::net::TcpStream;
 
 pub use crate::wire::scram::{is_verifier, make_verifier};
 
 /// Brings a connection to a session; `None` when it has ended (a cancel request, a refusal, a client that went).
-pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, Registration, LogIn)> {
+pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, Registration, LogIn, Slot)> {
     let options = &services.options;
     let endpoints = Endpoints::of(&stream);
-    let (mut wire, startup) = match startup::open(stream, options.tls.clone(), options.tls_required).await {
+    // libpq shows any certificate that it has when it is asked, also one of another CA; so clients are asked only if need be.
+    let (config, certificate) = options
+        .tls
+        .as_ref()
+        .map(|tls| tls.sql_server())
+        .map(|tls| {
+            (if options.superuser_certificate_required { tls.asking } else { tls.anonymous }, tls.certificate)
+        })
+        .unzip();
+
+    let (mut wire, startup) = match startup::open(stream, config).await {
         Ok((mut wire, Opening::Cancel { pid, secret })) => {
             services.cancel(pid, &secret);
             // In order: a client over TLS takes a bare end for a failed cancel.
@@ -25,24 +38,42 @@ pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, 
             return None;
         }
         Ok((wire, Opening::Session(startup))) => (wire, startup),
+        Ok((wire, Opening::Malformed(error))) => {
+            startup::refuse(wire, &SqlError::protocol(error.to_string()).with_severity(Severity::Fatal))
+                .await;
+            return None;
+        }
         Err(e) => {
             tracing::debug!(error = %e, "connection ended before its start-up packet");
             return None;
         }
     };
-    match log_in(services, &mut wire, &startup).await {
-        Ok(log_in) => {
+
+    let offer = scram::Offer::new(certificate.as_deref().filter(|_| startup.tls));
+    let client = endpoints.map(|ends| ends.client.to_string());
+    let (role, database) = (startup.parameters.get("user"), startup.parameters.get("database"));
+    match log_in(services, &mut wire, &startup, &offer).await {
+        Ok((log_in, slot)) => {
+            if options.log_connections {
+                tracing::info!(client, role, database, tls = startup.tls, "a client has logged in");
+            }
+            wire.keep_alive(log_in.settings.derived().keepalive);
+
             let registration = services.register(log_in.user_id, startup.minor, endpoints);
             for (name, value) in log_in.settings.reported() {
                 backend::parameter_status(&mut wire.out, name, &value);
             }
             let handle = &registration.handle;
             startup::backend_key(&mut wire.out, handle.pid, handle.secret());
-            Some((wire, registration, log_in))
+            Some((wire, registration, log_in, slot))
         }
         Err(Refusal::Sql(error)) => {
+            tracing::warn!(client, role, database, why = error.0.message, "a log-in was refused");
+            if error.code() == SqlState::TOO_MANY_CONNECTIONS {
+                services.metrics.connections_refused.inc();
+            }
             services.metrics.errors.with_label_values(&[error.code().0]).inc();
-            startup::refuse(wire, &error.with_severity(crate::error::Severity::Fatal)).await;
+            startup::refuse(wire, &error.with_severity(Severity::Fatal)).await;
             None
         }
         Err(Refusal::Gone) => None,
@@ -67,7 +98,21 @@ impl From<WireError> for Refusal {
     }
 }
 
-async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) -> Result<LogIn, Refusal> {
+async fn log_in(
+    services: &Arc<Services>,
+    wire: &mut Wire,
+    startup: &Startup,
+    offer: &scram::Offer,
+) -> Result<(LogIn, Slot), Refusal> {
+    let options = &services.options;
+    if options.tls_required && !startup.tls {
+        let error = SqlError::new(
+            SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+            "no encryption: this server requires TLS",
+        );
+        return Err(error.with_hint("Connect with sslmode=require.").into());
+    }
+
     let parameter = |name: &str| startup.parameters.get(name).filter(|v| !v.is_empty());
     let user = parameter("user").ok_or_else(|| {
         SqlError::new(
@@ -77,7 +122,7 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
     })?;
     let role = services.catalog.role_for_login(user).await?;
     let verifier = role.as_ref().map(|r| r.1.scram_verifier.as_str()).filter(|v| !v.is_empty());
-    authenticate(wire, user, verifier).await?;
+    authenticate(wire, user, offer, scram::Secret::of(user, verifier, &options.salt_seed)).await?;
     let (user_id, role) = role.ok_or_else(|| wrong_password(user))?;
     if !role.login {
         return Err(SqlError::new(
@@ -86,6 +131,7 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
         )
         .into());
     }
+
     let database = parameter("database").unwrap_or(user);
     let mut snapshot = match services.catalog.current() {
         Some(s) => s,
@@ -95,6 +141,10 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
         // It may have been made a moment ago, elsewhere.
         snapshot = services.catalog.refresh().await?;
     }
+    if options.superuser_certificate_required && can_become_superuser(&snapshot, user_id) {
+        require_admin_certificate(services, wire, user)?;
+    }
+
     let (database_id, descriptor) = snapshot.database(database).ok_or_else(|| {
         SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{database}\" does not exist"))
     })?;
@@ -106,28 +156,50 @@ async fn log_in(services: &Arc<Services>, wire: &mut Wire, startup: &Startup) ->
         .with_detail("User does not have CONNECT privilege.")
         .into());
     }
+    let slot = services.admission.admit(&Limits {
+        role: Limit { id: user_id, name: user, sessions_max: role.connection_limit },
+        database: Limit { id: database_id, name: database, sessions_max: -1 },
+        is_superuser: snapshot.may(user_id, Need::Superuser).is_ok(),
+    })?;
+
     let mut settings = settings(startup, user)?;
+    settings.set_initial("max_connections", options.connections_max.to_string());
     identity::log_in(&mut settings, &snapshot, user_id)?;
     settings.take_changed();
-    Ok(LogIn {
-        user_id,
-        user: Arc::from(user.as_str()),
-        database_id,
-        database: Arc::from(database.as_str()),
-        settings,
-        snapshot,
+    let (user, database) = (Arc::from(user.as_str()), Arc::from(database.as_str()));
+    Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, slot))
+}
+
+/// Whether the role is a superuser, or can SET ROLE to one.
+fn can_become_superuser(snapshot: &CatalogSnapshot, user_id: u32) -> bool {
+    snapshot.roles().any(|(id, _)| {
+        snapshot.may(id, Need::Superuser).is_ok() && snapshot.may(user_id, Need::Become(id)).is_ok()
     })
 }
 
-async fn authenticate(wire: &mut Wire, user: &str, verifier: Option<&str>) -> Result<(), Refusal> {
-    let mut mechanisms = scram::MECHANISM.as_bytes().to_vec();
-    mechanisms.extend_from_slice(&[0, 0]);
-    startup::authentication(&mut wire.out, startup::AUTH_SASL, &mechanisms);
+fn require_admin_certificate(services: &Services, wire: &Wire, user: &str) -> SqlResult<()> {
+    let claims = services.options.tls.as_ref().and_then(|tls| tls.admit(wire.client_certificates()).ok());
+    if claims.is_some_and(|claims| claims.role == Some(Identity::Admin)) {
+        return Ok(());
+    }
+    let message =
+        format!("role \"{user}\" can act as a superuser and must show an admin certificate of this cluster");
+    Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
+        .with_hint("Connect with sslcert=DIR/node.crt and sslkey=DIR/node.key."))
+}
+
+async fn authenticate(
+    wire: &mut Wire,
+    user: &str,
+    offer: &scram::Offer,
+    secret: scram::Secret,
+) -> Result<(), Refusal> {
+    startup::authentication(&mut wire.out, startup::AUTH_SASL, &offer.mechanisms());
     wire.flush().await?;
     let Frontend::Password(first) = wire.next_auth().await? else {
         return Err(SqlError::protocol("expected SASL response").into());
     };
-    let (reply, exchange) = scram::begin(&first, verifier, user).map_err(SqlError::protocol)?;
+    let (reply, exchange) = offer.begin(&first, secret).map_err(SqlError::protocol)?;
     startup::authentication(&mut wire.out, startup::AUTH_SASL_CONTINUE, &reply);
     wire.flush().await?;
     let Frontend::Password(last) = wire.next_auth().await? else {

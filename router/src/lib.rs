@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! server    connections, cancel requests, stopping
+//! admission limits of connections
 //! auth      from a connection to a session
 //! session   statements, transactions, settings
 //! compiled  plans -> key-value requests of a transaction
@@ -14,6 +15,7 @@
 //! seam      what `meridian` wires: queries, catalog, virtual tables
 //! ```
 
+pub mod admission;
 pub mod auth;
 pub mod catalog_store;
 pub mod compiled;

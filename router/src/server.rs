@@ -1,8 +1,8 @@
 //! The router: accepts connections, knows its sessions, cancels statements, stops in order.
 
+use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::compiled::modify::RowIds;
-use crate::error::{SqlError, SqlState};
 use crate::metrics::Metrics;
 use crate::policy::Monitor;
 use crate::seam::{CatalogStore, QueryRunner, VirtualCatalog};
@@ -10,7 +10,6 @@ use crate::session::Session;
 use crate::session::activity::ActivityRow;
 use crate::session::shared::SessionShared;
 use crate::session::statistics::Statistics;
-use crate::wire::startup::{self, Opening};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,7 +17,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 use txn::Db;
 
@@ -29,9 +28,15 @@ pub struct RouterOptions {
     /// Where it stands (`gateway_region()`); empty: not told.
     pub region: String,
     /// Absent: no TLS.
-    pub tls: Option<Arc<rustls::ServerConfig>>,
+    pub tls: Option<Arc<proto::TlsFiles>>,
     /// Refuse clients without TLS.
     pub tls_required: bool,
+    /// A superuser must show an admin certificate of this cluster besides the password.
+    pub superuser_certificate_required: bool,
+    pub log_connections: bool,
+    /// Unknown to clients and the same in all routers of a cluster: roles that do not exist get their salts from it.
+    pub salt_seed: Vec<u8>,
+    /// Sessions at most, the slots that are kept for superusers included.
     pub connections_max: usize,
     /// From the connection to the end of authentication.
     pub authentication_timeout: Duration,
@@ -46,7 +51,10 @@ impl Default for RouterOptions {
             region: String::new(),
             tls: None,
             tls_required: false,
-            connections_max: 500,
+            superuser_certificate_required: false,
+            log_connections: false,
+            salt_seed: rand::random::<[u8; 16]>().to_vec(),
+            connections_max: 500 + RESERVED_SLOTS,
             authentication_timeout: Duration::from_secs(60),
             drain_timeout: Duration::from_secs(10),
         }
@@ -63,6 +71,7 @@ pub struct Services {
     pub monitor: Monitor,
     pub statistics: Statistics,
     pub row_ids: Arc<RowIds>,
+    pub admission: Admission,
     pub options: RouterOptions,
     /// Microseconds since 2000-01-01.
     pub started_micros: i64,
@@ -285,6 +294,7 @@ impl Router {
                 monitor,
                 statistics: Statistics::default(),
                 row_ids,
+                admission: Admission::new(options.connections_max),
                 options,
                 started_micros,
                 sessions: Mutex::new(HashMap::new()),
@@ -319,8 +329,8 @@ impl Router {
                     Err(e) => return Err(e),
                 },
             };
-            let services = services.clone();
-            tokio::spawn(async move { connection(services, stream).await });
+            let logging_in = services.admission.begin_log_in().await;
+            tokio::spawn(connection(services.clone(), stream, logging_in));
         }
         drop(listener);
         self.drained().await;
@@ -359,29 +369,25 @@ fn is_transient(e: &std::io::Error) -> bool {
     matches!(e.raw_os_error(), Some(23 | 24 | 103 | 104)) || e.kind() == std::io::ErrorKind::Interrupted
 }
 
-/// One connection from its first byte to its last.
-async fn connection(services: Arc<Services>, stream: TcpStream) {
+/// One connection from its first byte to its last. It holds `logging_in` until it is a session.
+async fn connection(services: Arc<Services>, stream: TcpStream, logging_in: OwnedSemaphorePermit) {
     services.metrics.connections_total.inc();
     let _ = stream.set_nodelay(true);
-    if services.sessions_len() >= services.options.connections_max {
-        services.metrics.connections_refused.inc();
-        // A cancel request must get through also then; it is read below, within the same time.
-        let error = SqlError::fatal(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already");
-        let open = startup::open(stream, services.options.tls.clone(), false);
-        match tokio::time::timeout(Duration::from_secs(5), open).await {
-            Ok(Ok((mut wire, Opening::Cancel { pid, secret }))) => {
-                services.cancel(pid, &secret);
-                wire.shutdown().await;
-            }
-            Ok(Ok((wire, Opening::Session(_)))) => startup::refuse(wire, &error).await,
-            _ => {}
+
+    let opening =
+        tokio::time::timeout(services.options.authentication_timeout, auth::open(&services, stream));
+    let opened = tokio::select! {
+        opened = opening => opened.ok().flatten(),
+        () = services.admission.crowded_out() => {
+            services.metrics.connections_refused.inc();
+            None
         }
-        return;
-    }
-    let authenticated =
-        tokio::time::timeout(services.options.authentication_timeout, auth::open(&services, stream)).await;
-    let Ok(Some((wire, registration, log_in))) = authenticated else { return };
+    };
+    drop(logging_in);
+    let Some((wire, registration, log_in, _slot)) = opened else { return };
+
+    // On the heap, so that a connection that never logs in does not pay for a session's state.
     let session = Session::new(services, registration.handle.clone(), log_in);
-    session.serve(wire).await;
+    Box::pin(session.serve(wire)).await;
     drop(registration);
 }

@@ -1,8 +1,10 @@
 //! Accepts sockets and speaks TLS on them, many at a time, so that a slow handshake holds up nobody else.
 
+use super::peer::PeerInfo;
 use futures::future::BoxFuture;
-use proto::{Identity, Socket, TlsFiles};
+use proto::{Socket, TlsFiles};
 use std::{
+    collections::VecDeque,
     io,
     pin::Pin,
     sync::Arc,
@@ -11,32 +13,18 @@ use std::{
 };
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
-    sync::{Semaphore, mpsc},
+    sync::mpsc,
+    task::JoinHandle,
 };
 use tokio_rustls::TlsAcceptor;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::server::Connected;
 
-/// Handshakes at a time; more wait in the kernel's queue.
-const HANDSHAKES_MAX: usize = 64;
+/// Handshakes at a time; one more ends the oldest, so that silent sockets keep nobody out.
+pub(super) const HANDSHAKES_MAX: usize = 256;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// After a failed accept (no file descriptors left), before the next.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-
-/// Who is on the other side.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PeerInfo {
-    /// By its certificate; `None` if that has none of our names, or if there is no TLS.
-    pub identity: Option<Identity>,
-    /// No TLS: one process on loopback, or the simulator. Everyone may do everything.
-    pub plain: bool,
-}
-
-impl PeerInfo {
-    pub(super) fn is_one_of(self, allowed: &[Identity]) -> bool {
-        self.plain || self.identity.is_some_and(|i| allowed.contains(&i))
-    }
-}
 
 /// An accepted connection.
 pub struct ServerSocket {
@@ -47,7 +35,7 @@ pub struct ServerSocket {
 impl Connected for ServerSocket {
     type ConnectInfo = PeerInfo;
     fn connect_info(&self) -> PeerInfo {
-        self.info
+        self.info.clone()
     }
 }
 impl AsyncRead for ServerSocket {
@@ -88,10 +76,9 @@ pub fn accept(
     tls: Option<Arc<TlsFiles>>,
 ) -> ReceiverStream<io::Result<ServerSocket>> {
     let (ready, sockets) = mpsc::channel(HANDSHAKES_MAX);
-    let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
+    let mut handshakes: VecDeque<JoinHandle<()>> = VecDeque::new();
     tokio::spawn(async move {
         loop {
-            let permit = handshakes.clone().acquire_owned().await.expect("it is never closed");
             let accepted = tokio::select! {
                 biased;
                 () = ready.closed() => return,
@@ -105,16 +92,23 @@ pub fn accept(
                     continue;
                 }
             };
+
+            handshakes.retain(|handshake| !handshake.is_finished());
+            if handshakes.len() >= HANDSHAKES_MAX
+                && let Some(oldest) = handshakes.pop_front()
+            {
+                oldest.abort();
+            }
+
             let (tls, ready) = (tls.clone(), ready.clone());
-            tokio::spawn(async move {
+            handshakes.push_back(tokio::spawn(async move {
                 match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake(socket, tls)).await {
                     // The receiver is gone only when the server stops.
                     Ok(Ok(socket)) => drop(ready.send(Ok(socket)).await),
                     Ok(Err(e)) => tracing::info!(error = %e, "refused a connection"),
                     Err(_) => tracing::info!("refused a connection: handshake took too long"),
                 }
-                drop(permit);
-            });
+            }));
         }
     });
     ReceiverStream::new(sockets)
@@ -122,9 +116,10 @@ pub fn accept(
 
 async fn handshake(socket: Socket, tls: Option<Arc<TlsFiles>>) -> io::Result<ServerSocket> {
     let Some(tls) = tls else {
-        return Ok(ServerSocket { socket, info: PeerInfo { identity: None, plain: true } });
+        return Ok(ServerSocket { socket, info: PeerInfo::Plain });
     };
     let stream = TlsAcceptor::from(tls.server()).accept(socket).await?;
-    let identity = TlsFiles::peer_identity(stream.get_ref().1.peer_certificates());
-    Ok(ServerSocket { socket: Box::new(stream), info: PeerInfo { identity, plain: false } })
+    let info =
+        tls.admit(stream.get_ref().1.peer_certificates()).map_or_else(PeerInfo::Stranger, PeerInfo::Member);
+    Ok(ServerSocket { socket: Box::new(stream), info })
 }

@@ -1,10 +1,13 @@
 //! The Admin service over a trait of typed calls.
 
-use super::accept::PeerInfo;
+use super::peer::PeerInfo;
 use async_trait::async_trait;
+use kv::CellDescriptor;
+use prost::Message;
 use proto::{
-    Identity,
+    Peers,
     admin::AdminError,
+    identity::Call,
     wire::{self, admin_server::Admin},
 };
 use std::sync::Arc;
@@ -55,7 +58,7 @@ fn no_registry() -> AdminError {
     AdminError::Refused("this cell has no registry".into())
 }
 
-pub(super) struct AdminService(pub(super) Arc<dyn AdminHandler>);
+pub(super) struct AdminService(pub(super) Arc<dyn AdminHandler>, pub(super) Arc<Peers>);
 
 fn status(e: AdminError) -> Status {
     match e {
@@ -66,40 +69,38 @@ fn status(e: AdminError) -> Status {
 }
 
 /// The message, if the peer may send it.
-fn from<T>(request: Request<T>, allowed: &[Identity]) -> Result<T, Status> {
-    let peer = request.extensions().get::<PeerInfo>().copied();
-    let peer = peer.ok_or_else(|| Status::internal("the connection has no peer"))?;
-    if !peer.is_one_of(allowed) {
-        let is = peer.identity.map_or("of another kind", Identity::name);
-        return Err(Status::permission_denied(format!("the certificate is {is}")));
-    }
+fn from<T>(request: Request<T>, call: Call) -> Result<T, Status> {
+    PeerInfo::allowed(&request, call)?;
     Ok(request.into_inner())
 }
 
 #[tonic::async_trait]
 impl Admin for AdminService {
     async fn status(&self, r: Request<wire::StatusRequest>) -> Result<Response<wire::StatusReply>, Status> {
-        from(r, &Identity::ALL)?;
+        from(r, Call::Status)?;
         self.0.status().await.map(Response::new).map_err(status)
     }
     async fn init(&self, r: Request<wire::InitRequest>) -> Result<Response<wire::InitReply>, Status> {
-        let request = from(r, &[Identity::Admin, Identity::Cell])?;
+        let request = from(r, Call::Init)?;
         self.0.init(request).await.map(Response::new).map_err(status)
     }
     async fn join(&self, r: Request<wire::JoinRequest>) -> Result<Response<wire::JoinReply>, Status> {
-        let request = from(r, &[Identity::Cell])?;
+        let peer = PeerInfo::allowed(&r, Call::Join)?;
+        let request = r.into_inner();
+        let region = CellDescriptor::decode(request.cell.clone()).unwrap_or_default().region;
+        peer.check(|claims| claims.may_stand_in(&region))?;
         self.0.join(request).await.map(Response::new).map_err(status)
     }
     async fn peers(&self, r: Request<wire::PeersRequest>) -> Result<Response<wire::PeersReply>, Status> {
-        from(r, &Identity::ALL)?;
+        from(r, Call::Peers)?;
         self.0.peers().await.map(Response::new).map_err(status)
     }
     async fn create_range(
         &self,
         r: Request<wire::CreateRangeRequest>,
     ) -> Result<Response<wire::CreateRangeReply>, Status> {
-        // A router that makes a database seeds its domicile's first range.
-        let request = from(r, &[Identity::Cell, Identity::Router])?;
+        let is_waiting = self.1.cluster_id().is_empty();
+        let request = from(r, if is_waiting { Call::Enlist } else { Call::CreateRange })?;
         self.0.create_range(request).await.map_err(status)?;
         Ok(Response::new(wire::CreateRangeReply {}))
     }
@@ -107,21 +108,21 @@ impl Admin for AdminService {
         &self,
         r: Request<wire::DecommissionRequest>,
     ) -> Result<Response<wire::DecommissionReply>, Status> {
-        let request = from(r, &[Identity::Admin, Identity::Cell])?;
+        let request = from(r, Call::Decommission)?;
         self.0.decommission(request).await.map(Response::new).map_err(status)
     }
     async fn overview(
         &self,
         r: Request<wire::OverviewRequest>,
     ) -> Result<Response<wire::OverviewReply>, Status> {
-        from(r, &[Identity::Admin, Identity::Cell])?;
+        from(r, Call::Overview)?;
         self.0.overview().await.map(Response::new).map_err(status)
     }
     async fn configure(
         &self,
         r: Request<wire::ConfigureRequest>,
     ) -> Result<Response<wire::ConfigureReply>, Status> {
-        let request = from(r, &[Identity::Admin])?;
+        let request = from(r, Call::Configure)?;
         self.0.configure(request).await.map_err(status)?;
         Ok(Response::new(wire::ConfigureReply {}))
     }
@@ -129,7 +130,7 @@ impl Admin for AdminService {
         &self,
         r: Request<wire::SetPasswordRequest>,
     ) -> Result<Response<wire::SetPasswordReply>, Status> {
-        let request = from(r, &[Identity::Admin])?;
+        let request = from(r, Call::SetPassword)?;
         self.0.set_password(request).await.map_err(status)?;
         Ok(Response::new(wire::SetPasswordReply {}))
     }
@@ -137,7 +138,7 @@ impl Admin for AdminService {
         &self,
         r: Request<wire::FinishUpgradeRequest>,
     ) -> Result<Response<wire::FinishUpgradeReply>, Status> {
-        from(r, &[Identity::Admin])?;
+        from(r, Call::FinishUpgrade)?;
         self.0.finish_upgrade().await.map_err(status)?;
         Ok(Response::new(wire::FinishUpgradeReply {}))
     }
@@ -145,12 +146,12 @@ impl Admin for AdminService {
         &self,
         r: Request<wire::AdoptVersionRequest>,
     ) -> Result<Response<wire::AdoptVersionReply>, Status> {
-        from(r, &[Identity::Cell])?;
+        from(r, Call::AdoptVersion)?;
         self.0.adopt_version().await.map_err(status)?;
         Ok(Response::new(wire::AdoptVersionReply {}))
     }
     async fn drain(&self, r: Request<wire::DrainRequest>) -> Result<Response<wire::DrainReply>, Status> {
-        from(r, &[Identity::Admin])?;
+        from(r, Call::Drain)?;
         self.0.drain().await.map_err(status)?;
         Ok(Response::new(wire::DrainReply {}))
     }

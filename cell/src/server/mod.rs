@@ -1,6 +1,7 @@
 //! What a cell listens with: streams and admin calls over mutual TLS, handed to the traits of `transport`.
 //!
 //! ```text
+//! peer        who calls, and what its certificate allows
 //! accept      sockets, handshakes (bounded)
 //! dispatch    one stream: frames in, calls in order, answers in batches
 //! callers     the versions of those who have a stream open, and which are admitted
@@ -9,6 +10,7 @@
 //! peers       the way out: PeerTransport over streams, or by function call within the process
 //! ```
 
+mod peer;
 mod accept;
 mod admin;
 mod callers;
@@ -16,9 +18,10 @@ mod dispatch;
 mod peers;
 mod service;
 
-pub use accept::{Accept, PeerInfo, ServerSocket, accept};
+pub use accept::{Accept, ServerSocket, accept};
 pub use admin::AdminHandler;
 pub use callers::Callers;
+pub use peer::PeerInfo;
 pub use peers::StreamPeers;
 pub use service::CellServer;
 pub use tokio_util::sync::CancellationToken;

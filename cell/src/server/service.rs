@@ -1,10 +1,11 @@
 //! The two streams of a cell: who may open which, and how payloads become calls.
 
 use super::{
-    accept::{PeerInfo, ServerSocket},
+    accept::ServerSocket,
     admin::{AdminHandler, AdminService},
     callers::Callers,
     dispatch::{self, Answer, Handle, OUTBOUND_FRAMES_MAX},
+    peer::PeerInfo,
 };
 use crate::raft::codec;
 use crate::transport::{KvHandler, RaftHandler, RaftRequest, TransportError};
@@ -16,8 +17,9 @@ use kv::{
 };
 use prost::Message;
 use proto::{
-    CONNECTION_WINDOW_BYTES, Class, FRAME_BYTES_MAX, Identity, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT,
-    Peers, STREAM_WINDOW_BYTES,
+    CONNECTION_WINDOW_BYTES, Class, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, Peers,
+    STREAM_WINDOW_BYTES,
+    identity::Call,
     wire::{Frame, Hello, RaftMessage, admin_server::AdminServer, cell_server},
 };
 use std::{io, pin::Pin, sync::Arc, time::Duration};
@@ -53,9 +55,10 @@ impl CellServer {
         closing: CancellationToken,
     ) -> Result<(), String> {
         let streams = Streams {
-            kv: Arc::new(KvCalls { handler: self.kv, clock: self.clock }),
+            kv: self.kv,
+            clock: self.clock,
             raft: Arc::new(RaftCalls(self.raft)),
-            peers: self.peers,
+            peers: self.peers.clone(),
             callers: self.callers,
             closing: closing.clone(),
         };
@@ -68,7 +71,7 @@ impl CellServer {
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .add_service(streams)
-            .add_service(AdminServer::new(AdminService(self.admin)))
+            .add_service(AdminServer::new(AdminService(self.admin, self.peers)))
             .serve_with_incoming_shutdown(sockets, closing.cancelled_owned())
             .await
             .map_err(|e| e.to_string())
@@ -76,7 +79,8 @@ impl CellServer {
 }
 
 struct Streams {
-    kv: Arc<dyn Handle>,
+    kv: Arc<dyn KvHandler>,
+    clock: Arc<txn::Clock>,
     raft: Arc<dyn Handle>,
     peers: Arc<Peers>,
     callers: Callers,
@@ -89,16 +93,8 @@ fn hex(id: &[u8]) -> String {
 
 impl Streams {
     /// Refuses by name what does not belong here.
-    fn check(&self, class: Class, hello: &Hello, peer: PeerInfo) -> Result<(), Status> {
+    fn check(&self, hello: &Hello) -> Result<(), Status> {
         let refuse = |text: String| Err(Status::failed_precondition(text));
-        let allowed: &[Identity] = match class {
-            Class::Raft | Class::Snapshot => &[Identity::Cell],
-            Class::Kv => &[Identity::Cell, Identity::Router],
-        };
-        if !peer.is_one_of(allowed) {
-            let is = peer.identity.map_or("of another kind", Identity::name);
-            return Err(Status::permission_denied(format!("{class:?} stream: the certificate is {is}")));
-        }
         if hello.wire_version != kv::WIRE_VERSION {
             return refuse(format!(
                 "wire version {}, this cell speaks {}",
@@ -110,7 +106,7 @@ impl Streams {
         if cluster.is_empty() {
             return refuse("this cell is not part of a cluster yet".into());
         }
-        if hello.cluster_id != cluster && (class != Class::Kv || !hello.cluster_id.is_empty()) {
+        if hello.cluster_id != cluster {
             return refuse(format!(
                 "cluster {}, this cell is of cluster {}",
                 hex(&hello.cluster_id),
@@ -125,20 +121,24 @@ impl Streams {
         class: Class,
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Frames>, Status> {
-        let peer = request.extensions().get::<PeerInfo>().copied();
-        let peer = peer.ok_or_else(|| Status::internal("the connection has no peer"))?;
+        let call = match class {
+            Class::Raft | Class::Snapshot => Call::Raft,
+            Class::Kv => Call::Kv,
+        };
+        let peer = PeerInfo::allowed(&request, call)?;
+
         let mut inbound = request.into_inner();
         let first = tokio::time::timeout(HELLO_TIMEOUT, inbound.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame"))??;
         let hello = first.and_then(|f| f.hello).ok_or_else(|| Status::failed_precondition("no hello"))?;
-        self.check(class, &hello, peer)?;
+        self.check(&hello)?;
         let closing = self.closing.child_token();
         let admitted = self.callers.admit(hello, closing.clone()).map_err(Status::failed_precondition)?;
 
         let (outbound, frames) = mpsc::channel(OUTBOUND_FRAMES_MAX);
         let handler = match class {
             Class::Raft | Class::Snapshot => self.raft.clone(),
-            Class::Kv => self.kv.clone(),
+            Class::Kv => Arc::new(KvCalls { handler: self.kv.clone(), clock: self.clock.clone(), peer }),
         };
         tokio::spawn(async move {
             dispatch::run(handler, inbound, outbound, closing).await;
@@ -169,6 +169,7 @@ impl cell_server::Cell for Streams {
 
 struct KvCalls {
     handler: Arc<dyn KvHandler>,
+    peer: PeerInfo,
     clock: Arc<txn::Clock>,
 }
 
@@ -180,7 +181,11 @@ impl Handle for KvCalls {
     fn handle(&self, payload: Bytes) -> BoxFuture<'static, Answer> {
         let clock = self.clock.clone();
         match BatchRequest::decode(payload) {
-            Ok(batch) => {
+            Ok(mut batch) => {
+                if let Err(error) = self.peer.certify_region(&mut batch.header) {
+                    return Box::pin(async move { kv_answer(error, &clock) });
+                }
+
                 let is_admin = batch.iter().any(kv::Request::is_admin);
                 let mut answer = self.handler.handle(batch);
                 if is_admin {

@@ -1,5 +1,7 @@
 //! Streams over real loopback sockets with mutual TLS.
 
+mod scopes;
+
 use super::*;
 use crate::transport::{KvHandler, LocalPeers, PeerTransport, RaftHandler, RaftRequest, TransportError};
 use async_trait::async_trait;
@@ -13,7 +15,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use proto::{
     AdminClient, CallError, Class, Dial, Dialer, Identity, Peers, Socket, TcpDial, TlsFiles, Traffic,
-    TrafficClass, admin::AdminError, certs, traffic::Crossing, wire,
+    TrafficClass, admin::AdminError, certs, identity::Claims, traffic::Crossing, wire,
 };
 use std::{io, path::Path, sync::Arc, time::Duration};
 use tokio::sync::{Notify, Semaphore};
@@ -114,8 +116,14 @@ impl AdminHandler for Handler {
 fn certificates(dir: &Path) {
     certs::make_ca(&dir.join("ca")).unwrap();
     for identity in Identity::ALL {
-        certs::make_node(&dir.join("ca"), &dir.join(identity.name()), identity, &["localhost".into()])
-            .unwrap();
+        certs::make_node(
+            &dir.join("ca"),
+            &dir.join(identity.name()),
+            &Claims::unscoped(identity),
+            &["localhost".into()],
+            None,
+        )
+        .unwrap();
     }
 }
 fn tls(dir: &Path, identity: Identity) -> Arc<TlsFiles> {
@@ -501,12 +509,12 @@ async fn renewed_certificates_are_used_without_a_restart() {
     std::fs::remove_file(cell.join(certs::NODE_CERT)).unwrap();
     assert!(Arc::ptr_eq(&before, &files.server()), "half a renewal keeps the old ones");
     std::fs::remove_file(cell.join(certs::NODE_KEY)).unwrap();
-    certs::make_node(&dir.path().join("ca"), &cell, Identity::Cell, &[]).unwrap();
+    certs::make_node(&dir.path().join("ca"), &cell, &Claims::unscoped(Identity::Cell), &[], None).unwrap();
     assert!(!Arc::ptr_eq(&before, &files.server()));
-    let again = certs::make_node(&dir.path().join("ca"), &cell, Identity::Cell, &[]);
+    let again = certs::make_node(&dir.path().join("ca"), &cell, &Claims::unscoped(Identity::Cell), &[], None);
     assert!(matches!(again, Err(certs::CertsError::Exists(_))));
-    let (cert, key) = certs::self_signed(&["localhost".into()]).unwrap();
-    proto::tls::sql_server(&cert, &key).unwrap();
+    let own = certs::self_signed(&["localhost".into()]).unwrap();
+    TlsFiles::from_pem(&own.cert, &own).unwrap();
 }
 
 /// Prints what the streams carry: `cargo test -p cell --lib -- --ignored --nocapture streams_carry`.

@@ -14,3 +14,6 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
+{{- define "meridian.watch" -}}
+{{ with .Values.namespaces }}, "--watch-namespaces={{ join "," . }}"{{ end }}
+{{- end }}

@@ -28,7 +28,7 @@ spec:
         - name: operator
           image: {{ include "meridian.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [operator]
+          args: [operator{{ include "meridian.watch" . }}]
           env:
             - { name: MERIDIAN_IMAGE, value: {{ include "meridian.image" . | quote }} }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }

@@ -5,7 +5,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "meridian.labels" . | nindent 4 }}
 ---
-# What the operator makes for databases, in any namespace.
+# What the operator makes for databases, in the namespaces where this role is bound.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -17,10 +17,13 @@ rules:
     verbs: [get, list, watch, patch]
   - apiGroups: [meridiandb.dev]
     resources: [policymodules]
-    verbs: [get, list, watch]
+    verbs: [list, watch]
   - apiGroups: [meridiandb.dev]
-    resources: [databases/status, databases/finalizers, policymodules/status]
-    verbs: [get, patch, update]
+    resources: [databases/status, policymodules/status]
+    verbs: [patch]
+  - apiGroups: [meridiandb.dev]
+    resources: [databases/finalizers]
+    verbs: [update]
   - apiGroups: [""]
     resources: [serviceaccounts]
     verbs: [get, list, watch, create, patch]
@@ -29,19 +32,19 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [secrets]
-    verbs: [get, list, watch, create, patch, deletecollection]
+    verbs: [get, create, patch, deletecollection]
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [list, watch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [get, list, watch, patch, delete, deletecollection]
+    verbs: [list, watch, patch, delete, deletecollection]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete, deletecollection]
@@ -60,6 +63,18 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+{{- range .Values.namespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ include "meridian.name" $ }}-databases
+  namespace: {{ . | quote }}
+  labels: {{- include "meridian.labels" $ | nindent 4 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "meridian.name" $ }} }
+subjects:
+  - { kind: ServiceAccount, name: {{ include "meridian.name" $ }}, namespace: {{ $.Release.Namespace }} }
+{{- else }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -69,6 +84,7 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ include "meridian.name" . }} }
 subjects:
   - { kind: ServiceAccount, name: {{ include "meridian.name" . }}, namespace: {{ .Release.Namespace }} }
+{{- end }}
 ---
 # One operator works at a time.
 apiVersion: rbac.authorization.k8s.io/v1

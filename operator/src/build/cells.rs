@@ -127,7 +127,7 @@ pub fn stateful_set(input: &Input<'_>, names: &Names, zone: &Zone<'_>) -> Value 
                             { "name": "certs", "mountPath": "/certs", "readOnly": true },
                         ],
                     }],
-                    "volumes": [{ "name": "certs", "secret": { "secretName": names.cell_tls() } }],
+                    "volumes": [{ "name": "certs", "secret": { "secretName": names.cell_tls(Some(&region.name)) } }],
                 },
             },
             "volumeClaimTemplates": [{

@@ -34,27 +34,25 @@ pub struct Input<'a> {
 pub struct Certificates {
     /// What they trust, as PEM.
     pub ca: String,
-    pub cell: Pair,
-    pub router: Pair,
-    /// The operator's own.
-    pub admin: Pair,
+    /// By the names of their Secrets.
+    pub pairs: BTreeMap<String, Pair>,
 }
 
 /// All objects, in the order in which to apply them.
 pub fn objects(input: &Input<'_>) -> Vec<Value> {
     let names = Names::of(input.database);
-    let mut out = vec![
-        access::service_account(input, &names),
-        access::tls_secret(input, &names, &names.cell_tls(), &input.certificates.cell),
-        access::tls_secret(input, &names, &names.router_tls(), &input.certificates.router),
-        access::tls_secret(input, &names, &names.operator_tls(), &input.certificates.admin),
+    let mut out = vec![access::service_account(input, &names)];
+    out.extend(
+        input.certificates.pairs.iter().map(|(name, pair)| access::tls_secret(input, &names, name, pair)),
+    );
+    out.extend([
         cells::service(input, &names),
         cells::budget(input, &names),
         routers::service(input, &names),
         routers::budget(input, &names),
         access::cell_policy(input, &names),
         access::router_policy(input, &names),
-    ];
+    ]);
     out.extend(zones(&input.database.spec).iter().map(|zone| cells::stateful_set(input, &names, zone)));
     for (region, replicas) in routers(&input.database.spec) {
         out.push(routers::region_service(input, &names, region));

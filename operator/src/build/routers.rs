@@ -4,7 +4,7 @@
 use super::{Input, container_security, nodes_of, owned, pod_security, probe};
 use crate::names::{LABEL_REGION, Names};
 use crate::ports;
-use crds::{Region, ServiceType};
+use crds::{Region, Routers, ServiceType};
 use serde_json::{Value, json};
 
 const COMPONENT: &str = "router";
@@ -55,6 +55,19 @@ pub fn budget(input: &Input<'_>, names: &Names) -> Value {
         "metadata": owned(input, names, &names.routers(), COMPONENT),
         "spec": { "maxUnavailable": 1, "selector": { "matchLabels": names.selector(COMPONENT) } },
     })
+}
+
+/// Options that are no arguments, because an older image does not know them.
+fn environment(routers: &Routers) -> Vec<Value> {
+    let switch = |value: Option<bool>| value.map(|is_on| is_on.to_string());
+    let variables = [
+        ("MERIDIAN_POLICY_CACHE", Some("/tmp/policy-cache".to_owned())),
+        ("MERIDIAN_MAX_CONNECTIONS", routers.max_connections.map(|count| count.to_string())),
+        ("MERIDIAN_REQUIRE_TLS", switch(routers.require_tls)),
+        ("MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE", switch(routers.require_superuser_certificate)),
+        ("MERIDIAN_LOG_CONNECTIONS", switch(routers.log_connections)),
+    ];
+    variables.into_iter().filter_map(|(name, value)| Some(json!({ "name": name, "value": value? }))).collect()
 }
 
 pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i32) -> Value {
@@ -108,8 +121,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                             "--spill-dir=/tmp/spill",
                             format!("--drain-timeout={DRAIN_SECONDS}"),
                         ],
-                        // Not an argument: an older image does not know it.
-                        "env": [{ "name": "MERIDIAN_POLICY_CACHE", "value": "/tmp/policy-cache" }],
+                        "env": environment(&spec.routers),
                         "ports": [
                             { "name": "postgresql", "containerPort": ports::SQL },
                             { "name": "http", "containerPort": ports::HTTP },
@@ -127,7 +139,7 @@ pub fn deployment(input: &Input<'_>, names: &Names, region: &Region, replicas: i
                     }],
                     "volumes": [
                         { "name": "tmp", "emptyDir": {} },
-                        { "name": "certs", "secret": { "secretName": names.router_tls() } },
+                        { "name": "certs", "secret": { "secretName": names.router_tls(Some(&region.name)) } },
                     ],
                 },
             },

@@ -105,7 +105,7 @@ fn cells_restart_one_after_the_other_when_the_others_can_do_without() {
     world.observed.cells.iter_mut().for_each(|c| c.outdated = true);
     assert_eq!(step(&world), restart("shop-eu-0", true));
     world.cell("shop-eu-0").why_not_stop = "range r1 would keep 1 of 3 replicas".to_owned();
-    assert_eq!(step(&world), restart("shop-eu-1", true));
+    assert_eq!(step(&world), Step::Nothing, "the budget would refuse the eviction of any cell");
     world.observed.cells[1].terminating = true;
     assert_eq!(step(&world), Step::Nothing, "one at a time");
     world.observed.cells[1] =

@@ -14,9 +14,7 @@ fn every_object_of_a_database_is_as_it_was() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
     let certificates = Certificates {
         ca: "ca".to_owned(),
-        cell: pair("cell"),
-        router: pair("router"),
-        admin: pair("admin"),
+        pairs: BTreeMap::from([("shop-operator-tls".to_owned(), pair("admin"))]),
     };
     let mut seen = 0;
     for entry in std::fs::read_dir(&dir).unwrap() {

@@ -123,6 +123,7 @@ impl Session {
         let (deadline, timeout_error) = {
             let settings = self.shared.settings.lock();
             let d = settings.derived();
+            wire.keep_alive(d.keepalive);
             if state == TxnState::Idle {
                 let e = SqlError::fatal(
                     SqlState::IDLE_SESSION_TIMEOUT,

@@ -182,12 +182,13 @@ parameters! {
     "ssl" = "on", Kind::Fixed, false, "Enables SSL connections.";
     "standard_conforming_strings" = "on", Kind::Only, true, "Causes '...' strings to treat backslashes literally.";
     "statement_timeout" = "0", MS, false, "Sets the maximum allowed duration of any statement.";
-    "superuser_reserved_connections" = "0", Kind::Fixed, false, "Sets the number of connection slots reserved for superusers.";
+    "superuser_reserved_connections" = "3", Kind::Fixed, false, "Sets the number of connection slots reserved for superusers.";
     "synchronize_seqscans" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "synchronous_commit" = "on", Kind::Enum(&["on", "local", "remote_write", "remote_apply", "off"]), false, "Every commit is durable on a quorum, whatever this says.";
-    "tcp_keepalives_count" = "0", COUNT, false, "Accepted; of no effect.";
-    "tcp_keepalives_idle" = "0", SECONDS, false, "Accepted; of no effect.";
-    "tcp_keepalives_interval" = "0", SECONDS, false, "Accepted; of no effect.";
+    "tcp_keepalives_count" = "0", COUNT, false, "Unanswered TCP keep-alives that end the connection; 0 means 4.";
+    "tcp_keepalives_idle" = "0", SECONDS, false, "Silence before the first TCP keep-alive; 0 means 60 s.";
+    "tcp_keepalives_interval" = "0", SECONDS, false, "Time between TCP keep-alives; 0 means 15 s.";
+    "tcp_user_timeout" = "0", MS, false, "Time for the client to acknowledge sent data; 0 leaves it to the kernel.";
     "temp_buffers" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "temp_tablespaces" = "", Kind::Text, false, "Accepted; of no effect.";
     "transaction_deferrable" = "off", Kind::Bool, false, "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures.";

@@ -7,6 +7,7 @@ use super::parameter::{self, Kind, PARAMETERS, Parameter};
 use super::statement_log::LogLevel;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::seam::SettingRow;
+use crate::wire::keepalive::Keepalive;
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub struct Derived {
     pub idle_in_transaction_timeout: Option<Duration>,
     pub idle_session_timeout: Option<Duration>,
     pub connection_check_interval: Option<Duration>,
+    pub keepalive: Keepalive,
     pub time_zone: Arc<str>,
     pub date_style: DateStyle,
     pub date_order: DateOrder,
@@ -263,6 +265,7 @@ impl Settings {
             0 => None,
             ms => Some(Duration::from_millis(ms.unsigned_abs())),
         };
+        let count = |name: &str| u32::try_from(int(name)).unwrap_or(0);
         let style = get("datestyle");
         self.derived = Derived {
             statement_timeout: timeout("statement_timeout"),
@@ -270,6 +273,12 @@ impl Settings {
             idle_in_transaction_timeout: timeout("idle_in_transaction_session_timeout"),
             idle_session_timeout: timeout("idle_session_timeout"),
             connection_check_interval: timeout("client_connection_check_interval"),
+            keepalive: Keepalive {
+                idle_seconds: count("tcp_keepalives_idle"),
+                interval_seconds: count("tcp_keepalives_interval"),
+                count: count("tcp_keepalives_count"),
+                user_timeout: timeout("tcp_user_timeout"),
+            },
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,

@@ -6,6 +6,7 @@ pub mod backend;
 pub mod encryption;
 pub mod frontend;
 pub mod hangup;
+pub mod keepalive;
 pub mod row;
 pub mod scram;
 pub mod socket;

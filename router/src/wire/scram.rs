@@ -8,7 +8,8 @@ use pgwire::api::auth::sasl::scram::{
 
 /// Bytes of salt in a verifier, as PostgreSQL's.
 const SALT_BYTES: usize = 16;
-pub const MECHANISM: &str = "SCRAM-SHA-256";
+const MECHANISM: &str = "SCRAM-SHA-256";
+const MECHANISM_BOUND: &str = "SCRAM-SHA-256-PLUS";
 
 /// Makes the verifier of a password: `SCRAM-SHA-256$4096:salt$stored:server`. The password itself is never stored.
 pub fn make_verifier(password: &str) -> String {
@@ -55,31 +56,61 @@ fn parse_verifier(text: &str) -> Option<ScramSecret> {
 /// The server between the client's first and final message.
 pub struct Exchange(ScramServerAuthWaitingForClientFinal);
 
-/// Takes the client's SASLInitialResponse (mechanism, length, first message); gives the server's first message.
-/// `verifier` absent (no such role, or no password): the exchange runs to its end against a made-up one, so that the
-/// answer does not tell which roles exist.
-///
-/// # Errors
-/// What is wrong with the message.
-pub fn begin(message: &Bytes, verifier: Option<&str>, role: &str) -> Result<(Vec<u8>, Exchange), String> {
-    let end = message.iter().position(|b| *b == 0).ok_or("malformed SASLInitialResponse")?;
-    if &message[..end] != MECHANISM.as_bytes() {
-        return Err("client selected an invalid SASL authentication mechanism".to_owned());
+/// The mechanisms that one connection is offered.
+pub struct Offer(ScramServerAuth);
+
+impl Offer {
+    /// With the certificate that the connection has shown (PEM), the client may bind its proof to it. Source: RFC 5929, section 4.
+    pub fn new(certificate: Option<&str>) -> Offer {
+        let mut server = ScramServerAuth::new();
+        if let Some(Err(error)) = certificate.map(|pem| server.configure_certificate(pem.as_bytes())) {
+            tracing::debug!(%error, "this certificate allows no channel binding");
+        }
+        Offer(server)
     }
-    let first = message.get(end + 5..).ok_or("malformed SASLInitialResponse")?;
-    let secret = verifier.and_then(parse_verifier).unwrap_or_else(|| made_up(role));
-    let (reply, waiting) = ScramServerAuth::new()
-        .on_client_first_message_with_secret(first, secret)
-        .map_err(|e| e.to_string())?;
-    Ok((reply.into_bytes(), Exchange(waiting)))
+
+    /// The body of AuthenticationSASL.
+    pub fn mechanisms(&self) -> Vec<u8> {
+        match self.0.supports_channel_binding() {
+            true => format!("{MECHANISM_BOUND}\0{MECHANISM}\0\0").into_bytes(),
+            false => format!("{MECHANISM}\0\0").into_bytes(),
+        }
+    }
+
+    /// Takes the client's SASLInitialResponse (mechanism, length, first message) and gives the server's first message.
+    ///
+    /// # Errors
+    /// What is wrong with the message.
+    pub fn begin(&self, message: &Bytes, secret: Secret) -> Result<(Vec<u8>, Exchange), String> {
+        let end = message.iter().position(|b| *b == 0).ok_or("malformed SASLInitialResponse")?;
+        let first = message.get(end + 5..).ok_or("malformed SASLInitialResponse")?;
+        let mechanism = if first.starts_with(b"p=") { MECHANISM_BOUND } else { MECHANISM };
+        if &message[..end] != mechanism.as_bytes() {
+            return Err("client selected an invalid SASL authentication mechanism".to_owned());
+        }
+
+        let (reply, waiting) =
+            self.0.on_client_first_message_with_secret(first, secret.0).map_err(|e| e.to_string())?;
+        Ok((reply.into_bytes(), Exchange(waiting)))
+    }
 }
 
-/// A verifier that no password fits; its salt depends on the role alone, so that asking twice tells nothing.
-fn made_up(role: &str) -> ScramSecret {
+/// What a client's proof is checked against.
+pub struct Secret(ScramSecret);
+
+impl Secret {
+    /// Without a verifier (no such role, or no password) the exchange runs to its end against a made-up one, so that the answer
+    /// does not tell which roles exist.
+    pub fn of(role: &str, verifier: Option<&str>, salt_seed: &[u8]) -> Secret {
+        Secret(verifier.and_then(parse_verifier).unwrap_or_else(|| made_up(role, salt_seed)))
+    }
+}
+
+/// A verifier that no password fits. All routers with one seed give a role the same salt, as they do for a real role.
+fn made_up(role: &str, salt_seed: &[u8]) -> ScramSecret {
     use sha2::Digest;
-    static PROCESS_SECRET: std::sync::LazyLock<[u8; 32]> = std::sync::LazyLock::new(rand::random);
     let mut hash = sha2::Sha256::new();
-    hash.update(*PROCESS_SECRET);
+    hash.update(salt_seed);
     hash.update(role.as_bytes());
     let salt = hash.finalize()[..SALT_BYTES].to_vec();
     ScramSecret::Verifier {
@@ -127,7 +158,9 @@ mod tests {
             b"OTHER\0\0\0\0\x01n",
             b"SCRAM-SHA-256\0\0\0\0\x01n",
         ] {
-            assert!(begin(&Bytes::copy_from_slice(bad), None, "r").is_err());
+            assert!(
+                Offer::new(None).begin(&Bytes::copy_from_slice(bad), Secret::of("r", None, b"")).is_err()
+            );
         }
     }
 }

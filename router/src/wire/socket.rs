@@ -5,6 +5,7 @@
 
 use super::encryption::Encryption;
 use super::hangup::Hangup;
+use super::keepalive::Keepalive;
 use super::{Frontend, MESSAGE_BYTES_MAX, OUTPUT_BYTES_FLUSH};
 use bytes::{Buf, Bytes, BytesMut};
 use std::pin::Pin;
@@ -76,6 +77,7 @@ pub struct Wire {
     /// How often output has left for the client.
     sendings: u64,
     mark: Mark,
+    keepalive: Option<Keepalive>,
 }
 
 /// A place in the output: what comes after it can be taken back until some of it is sent.
@@ -93,14 +95,37 @@ impl Wire {
             out: BytesMut::with_capacity(8 << 10),
             sendings: 0,
             mark: Mark::default(),
+            keepalive: None,
         }
     }
 
     /// Checks at intervals whether the client has gone.
     pub fn hangup(&self, every: std::time::Duration) -> Hangup {
+        Hangup::new(self.tcp(), every)
+    }
+
+    fn tcp(&self) -> &TcpStream {
         match &self.socket {
-            Socket::Plain(tcp) => Hangup::new(tcp, every),
-            Socket::Tls(tls) => Hangup::new(tls.get_ref().0, every),
+            Socket::Plain(tcp) => tcp,
+            Socket::Tls(tls) => tls.get_ref().0,
+        }
+    }
+
+    /// Applies the settings to the socket if they have changed.
+    pub fn keep_alive(&mut self, wanted: Keepalive) {
+        if self.keepalive.replace(wanted) == Some(wanted) {
+            return;
+        }
+        if let Err(error) = wanted.apply(self.tcp()) {
+            tracing::warn!(%error, "TCP keep-alives could not be set");
+        }
+    }
+
+    /// The verified certificates that the client has shown.
+    pub fn client_certificates(&self) -> Option<&[rustls::pki_types::CertificateDer<'static>]> {
+        match &self.socket {
+            Socket::Plain(_) => None,
+            Socket::Tls(stream) => stream.get_ref().1.peer_certificates(),
         }
     }
 

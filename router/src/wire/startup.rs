@@ -4,7 +4,6 @@ use super::{Socket, Wire, WireError, backend};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 const CODE_SSL: u32 = 80_877_103;
@@ -17,7 +16,12 @@ const MINOR_MAX: u16 = 2;
 /// What a client wants of a new connection.
 pub enum Opening {
     Session(Startup),
-    Cancel { pid: i32, secret: Bytes },
+    Cancel {
+        pid: i32,
+        secret: Bytes,
+    },
+    /// A start-up packet that cannot be used; the client is told why.
+    Malformed(WireError),
 }
 
 /// A start-up packet.
@@ -35,7 +39,6 @@ pub struct Startup {
 pub async fn open(
     stream: TcpStream,
     tls: Option<Arc<rustls::ServerConfig>>,
-    tls_required: bool,
 ) -> Result<(Wire, Opening), WireError> {
     let mut is_tls = false;
     let mut first = [0u8; 1];
@@ -80,13 +83,9 @@ pub async fn open(
                 return Ok((wire, Opening::Cancel { pid, secret: packet.slice(8..) }));
             }
             _ => {
-                let startup = parse(&packet, is_tls, &mut wire.out)?;
-                if tls_required && !is_tls {
-                    return Err(WireError::Protocol(
-                        "no encryption: this server requires TLS (sslmode=require)".to_owned(),
-                    ));
-                }
-                return Ok((wire, Opening::Session(startup)));
+                let opening =
+                    parse(&packet, is_tls, &mut wire.out).map_or_else(Opening::Malformed, Opening::Session);
+                return Ok((wire, opening));
             }
         }
     }
@@ -176,13 +175,6 @@ pub async fn refuse(mut wire: Wire, error: &crate::error::SqlError) {
     backend::error(&mut wire.out, error);
     let _ = wire.flush().await;
     wire.shutdown().await;
-}
-/// As `refuse`, for a connection that is not even read.
-pub async fn refuse_stream(mut stream: TcpStream, error: &crate::error::SqlError) {
-    let mut out = BytesMut::new();
-    backend::error(&mut out, error);
-    let _ = stream.write_all(&out).await;
-    let _ = stream.shutdown().await;
 }
 
 #[cfg(test)]

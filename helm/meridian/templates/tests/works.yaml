@@ -21,7 +21,7 @@ spec:
     - name: check
       image: {{ include "meridian.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      args: [operator, --check]
+      args: [operator, --check{{ include "meridian.watch" . }}]
       env:
         - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
       securityContext:

@@ -1,0 +1,41 @@
+//! Options that say which SQL clients get in. Routers and cells with `--listen-sql` share them.
+
+use clap::Args;
+use proto::TlsFiles;
+use router::RouterOptions;
+use router::admission::RESERVED_SLOTS;
+use std::sync::Arc;
+
+const CONNECTIONS_MAX: u64 = 100_000;
+
+/// The operator sets these by the environment, which an older image ignores.
+#[derive(Args)]
+pub struct ClientOptions {
+    /// SQL sessions at most; the last three are kept for superusers
+    #[arg(long, value_name = "N", env = "MERIDIAN_MAX_CONNECTIONS", default_value_t = RouterOptions::default().connections_max,
+        value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(RESERVED_SLOTS as u64 + 1..=CONNECTIONS_MAX))]
+    max_connections: usize,
+    /// Refuses SQL clients that do not use TLS
+    #[arg(long, env = "MERIDIAN_REQUIRE_TLS")]
+    require_tls: bool,
+    /// A superuser must show an admin certificate of this cluster besides the password
+    #[arg(long, env = "MERIDIAN_REQUIRE_SUPERUSER_CERTIFICATE")]
+    require_superuser_certificate: bool,
+    /// Logs each log-in; refused ones are always logged
+    #[arg(long, env = "MERIDIAN_LOG_CONNECTIONS")]
+    log_connections: bool,
+}
+
+impl ClientOptions {
+    pub fn router_options(&self, tls: Arc<TlsFiles>, cluster_id: &[u8]) -> RouterOptions {
+        RouterOptions {
+            tls: Some(tls),
+            tls_required: self.require_tls,
+            superuser_certificate_required: self.require_superuser_certificate,
+            log_connections: self.log_connections,
+            connections_max: self.max_connections,
+            salt_seed: cluster_id.to_vec(),
+            ..Default::default()
+        }
+    }
+}
