@@ -30,8 +30,9 @@ sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
 
-test-upgrade: bin/meridian ## rolls three cells and a router from the previous release to this one and back, under load
-	@scripts/test-upgrade.sh
+test-upgrade: bin/meridian ## rolls three cells and a router from 0.1 and from 0.2 to this release and back, under load
+	@scripts/test-upgrade.sh e9ab9c8
+	@scripts/test-upgrade.sh 939b409
 
 test-apps: bin/meridian ## five real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Prints the path of the previous release's binary. The first call builds it from the git history into the cache.
+# previous-release.sh COMMIT: prints the path of that release's binary. The first call builds it from the git history into the cache.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-commit=e9ab9c8
+commit=$1
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/meridian/releases
 binary=$cache/$commit/meridian
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Rolls three cells and a router from the previous release to this one, back, and forward again under load; then finishes the upgrade.
+# test-upgrade.sh COMMIT: rolls three cells and a router from that release to this one, back, and forward again under load. Then it
+# finishes the upgrade and replaces the certificates.
 #   MERIDIAN_PREVIOUS   the previous release's binary; without it, previous-release.sh builds one
 #   MERIDIAN            the new binary (bin/meridian)
 # Ends only what it started.
@@ -7,8 +8,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/checks.sh
 scripts/packages.sh psql=postgresql-client-15 curl=curl
-old=${MERIDIAN_PREVIOUS:-$(scripts/previous-release.sh)}
+old=${MERIDIAN_PREVIOUS:-$(scripts/previous-release.sh "$1")}
 new=${MERIDIAN:-bin/meridian}
+version_of() { "$1" --version | grep -o '[0-9]*\.[0-9]*' | head -1; }
+from=$(version_of "$old") to=$(version_of "$new")
 
 work=$(mktemp -d)
 dir=$work/three
@@ -81,6 +84,9 @@ all_serve() { # CHANGER NAME
 
 # What the previous release would misread.
 gated=(
+  "grant pg_monitor to keeper"
+)
+[ "$from" != 0.1 ] || gated+=(
   "create table children (id int primary key, parent int references parents)"
   "alter table parents alter column size type bigint"
   "create table hosts (address inet)"
@@ -103,19 +109,19 @@ transfer "$(url cell1)" &
 all_serve router "a cluster of $("$old" --version)"
 
 # --- forward and back
-refused "a cluster of old cells cannot finish" "cell 1 at .* runs 0.1" admin upgrade finish
+refused "a cluster of old cells cannot finish" "cell 1 at .* runs $from" admin upgrade finish
 roll "$new" cell1
-refused "an old cell holds the upgrade up" "cell 3 at .* runs 0.1" admin upgrade finish
+refused "an old cell holds the upgrade up" "cell 3 at .* runs $from" admin upgrade finish
 roll "$new" cell2 cell3 router
-is "the version is not raised by itself" "0.1|0.2" "$(on router "select * from meridian_catalog.cluster")"
+is "the version is not raised by itself" "$from|$to" "$(on router "select * from meridian_catalog.cluster")"
 for statement in "${gated[@]}"; do
-  refused "refused before the finish: $statement" "until the upgrade to version 0.2 is finished" on router "$statement"
+  refused "refused before the finish: $statement" "until the upgrade to version .* is finished" on router "$statement"
 done
 roll "$old" router cell3 cell2 cell1
 
 # --- forward for good
 roll "$new" cell1 cell2 cell3
-refused "an old router holds the upgrade up" "a router that runs 0.1" admin upgrade finish
+refused "an old router holds the upgrade up" "a router that runs $from" admin upgrade finish
 stop cell3
 refused "a cell that is down holds the upgrade up" "cell 3 at .* does not answer" admin upgrade finish
 start "$new"
@@ -124,14 +130,14 @@ start "$new"
 kill -STOP "$(pid router)"
 until_true "the upgrade is finished" 120 admin upgrade finish
 kill -CONT "$(pid router)"
-is "finishing again changes nothing" "the cluster is at version 0.2" "$(admin upgrade finish)"
-shut_out="0.1.0 does not fit a cluster of version 0.2"
+is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
+shut_out="$from.0 does not fit a cluster of version $to"
 refused "an old router that slept through the finish serves nobody" "$shut_out" on router "select * from parents"
 stop router
 refused "an old router does not start" "$shut_out" \
   timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
 stop cell3
-refused "an old cell does not open its store" "store of version 2" timeout 60 "$old" cell --store "$dir/cell3" \
+refused "an old cell does not open its store" "store of version 3" timeout 60 "$old" cell --store "$dir/cell3" \
   --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
 start "$new"
 all_serve router "the upgrade is finished"
@@ -139,9 +145,25 @@ all_serve router "the upgrade is finished"
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
 done
+on cell1 "create table if not exists children (id int primary key, parent int references parents)"
 for name in "${processes[@]}"; do
   refused "$name enforces the foreign key" "violates foreign key constraint" on "$name" "insert into children values (1, 2)"
 done
+
+# --- certificates get the cluster's name, as docs/security.md says
+reissue() { # OPTION...
+  local name
+  for name in "${processes[@]}" admin; do
+    rm "$dir/certs/$name"/node.{crt,key}
+    "$new" certs node --ca "$dir/certs/ca" --dir "$dir/certs/$name" --role "${name%[0-9]}" --cluster three "$@"
+    admin cell list >/dev/null || fail "the cells answer after $name has got a new certificate"
+  done
+}
+cp -r "$dir/certs/admin" "$work/old-admin"
+reissue --transitional
+reissue
+refused "a certificate without the cluster's name opens nothing" "names no cluster" "$new" cell list --join "$join" --certs "$work/old-admin"
+roll "$new" cell3 router
 
 # --- nothing is lost
 touch "$work/enough"

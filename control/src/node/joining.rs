@@ -55,7 +55,7 @@ impl Node {
             if address == self.options.address {
                 continue;
             }
-            let reply = match self.network.join(&address, request.clone()).await {
+            let reply = match self.ask_to_join(&address, request.clone()).await {
                 Ok(reply) => reply,
                 Err(error) => {
                     tracing::debug!(address, %error, "no place in a cluster");
@@ -94,7 +94,7 @@ impl Node {
         let all = addresses.iter().map(|address| {
             let request = request.clone();
             async move {
-                match self.network.join(address, request).await {
+                match self.ask_to_join(address, request).await {
                     Ok(reply) => {
                         if let Err(error) = self.learn(&reply.cells, &reply.root_range) {
                             tracing::warn!(address, %error, "the answer does not decode");
@@ -108,6 +108,23 @@ impl Node {
             }
         });
         futures::future::join_all(all).await;
+    }
+
+    /// Cells of 0.1 admit no binary beyond 0.2. This one keeps to the same gate as 0.2 does, so it asks them again under that version.
+    /// Its heartbeats in the registry carry the true one.
+    async fn ask_to_join(
+        &self,
+        address: &str,
+        request: wire::JoinRequest,
+    ) -> Result<wire::JoinReply, AdminError> {
+        match self.network.join(address, request.clone()).await {
+            Err(AdminError::Refused(why)) if why.contains("does not fit a cluster of version 0.1;") => {
+                let own = CellDescriptor::decode(request.cell).expect("the caller has encoded it");
+                let cell = CellDescriptor { version: "0.2.0".to_owned(), ..own }.encode_to_vec().into();
+                self.network.join(address, wire::JoinRequest { cell, ..request }).await
+            }
+            answer => answer,
+        }
     }
 
     /// Answers a cell that joins or is back.

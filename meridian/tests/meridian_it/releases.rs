@@ -8,7 +8,15 @@ use workload::postgres::connect;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_of_format_1_is_read_whole_and_upgraded() {
-    let release = Path::new("tests/releases/format-1");
+    is_read_whole_and_upgraded(Path::new("tests/releases/format-1")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn data_of_format_2_is_read_whole_and_upgraded() {
+    is_read_whole_and_upgraded(Path::new("tests/releases/format-2")).await;
+}
+
+async fn is_read_whole_and_upgraded(release: &Path) {
     let expected = std::fs::read_to_string(release.join("read.expected")).expect("the expected answers");
     let dir = tempfile::tempdir().expect("a temporary directory");
     let unpacked =
