@@ -71,6 +71,20 @@ wait $demo || true
 refused "a store of another cluster is refused" "is a store of cluster [0-9a-f]{32}, and .* is of cluster" \
   $(cell_on "$work/demo/eu-west/eu-west-a" --region eu-west --zone eu-west-a)
 
+# --- who gets in
+bin/meridian certs node --ca "$dir/certs/ca" --dir "$work/abroad" --role router --cluster three --region us-east
+refused "a router does not start outside the region of its certificate" 'is for region "us-east", not for "local"' \
+  bin/meridian router --join "$join" --certs "$work/abroad" --region local --listen-sql 127.0.0.1:0
+bin/meridian router --join "$join" --certs "$dir/certs/router" --listen-sql "127.0.0.1:$((BASE_PORT + 25))" --max-connections 8 \
+  --require-tls --require-superuser-certificate --log-connections >"$work/strict.log" 2>&1 &
+strict=$!
+until_true "a router with strict rules starts" 60 grep -q "serving SQL" "$work/strict.log"
+/usr/bin/python3 scripts/programs/log_ins.py "$url" "${url/:$((BASE_PORT + 20))/:$((BASE_PORT + 25))}" "$dir/certs" || fail "log-ins"
+ok "limits of connections, TLS, certificates of superusers, a client that vanishes"
+is "log-ins are logged with address and role" 5 "$(grep -c 'has logged in.*127.0.0.1.*guest' "$work/strict.log")"
+is "so are refused ones" 1 "$(grep -c 'log-in was refused.*127.0.0.1.*deputy' "$work/strict.log")"
+kill $strict
+
 # --- kills under load
 pgbench -i -q -s "$scale" "$url" >"$work/pgbench.log" 2>&1 || fail "pgbench -i -s $scale"
 # under_load NAME LIMIT SECONDS COMMAND...: the command comes 2 s into a run of pgbench, and nobody may wait longer than LIMIT.

@@ -23,11 +23,14 @@ trap cleanup EXIT
 on_fail "$work"/{cell1,cell4,router}.log "$work/pgbench.log"
 
 bin/meridian certs ca --dir "$work/ca" >/dev/null
-for name in cell router admin; do bin/meridian certs node --ca "$work/ca" --dir "$work/$name" --role "$name" >/dev/null; done
+certify() { bin/meridian certs node --ca "$work/ca" --cluster regions --dir "$work/$1" "${@:2}"; }
+certify admin --role admin
+certify router --role router --region us-east
+for region in "${regions[@]}"; do certify "$region" --role cell --region "$region"; done
 region_of() { echo "${regions[$((($1 - 1) / 3))]}"; }
 start_cell() {
   bin/meridian cell --store "$work/store$1" --region "$(region_of "$1")" --zone "$(region_of "$1")-$((($1 - 1) % 3))" --join "$join" \
-    --certs "$work/cell" --listen "127.0.0.1:$((base + $1))" --listen-http "127.0.0.1:$((base + 10 + $1))" \
+    --certs "$work/$(region_of "$1")" --listen "127.0.0.1:$((base + $1))" --listen-http "127.0.0.1:$((base + 10 + $1))" \
     --memory $((256 << 20)) >>"$work/cell$1.log" 2>&1 &
   echo $! >"$work/cell$1.pid"
 }

@@ -5,15 +5,17 @@ helm lint helm/meridian --quiet >/dev/null || fail "the chart is well-formed"
 helm template meridian helm/meridian --namespace $system --kube-version 1.34 --skip-tests | diff -q - helm/kustomize/operator.yaml >/dev/null ||
   fail "helm/kustomize/operator.yaml is what the chart makes: run e2e-kind/generate"
 at=$SECONDS
-operator
+operator --set "namespaces={$ns}"
 ok "helm install: the operator works after $((SECONDS - at)) s"
 helm test meridian --namespace $system >/dev/null || fail "helm test"
 ok "helm test"
+may() { kubectl auth can-i --as "system:serviceaccount:$system:meridian-operator" "$@" || true; }
+is "the operator gets Secrets by name, and only in its namespaces" "yes no no" "$(may get secrets) $(may list secrets) $(may get secrets -n default)"
 
 at=$SECONDS
 if [ "${E2E_SMALL:-}" = 1 ]; then
   kubectl create configmap shop-schema --from-literal=001.sql='create table books (id int primary key); insert into books values (1), (2)' >/dev/null
-  database shop "${small%\}}, schema: [{configMapName: shop-schema}]}"
+  database shop "${small%\}}, schema: [{configMapName: shop-schema}], routers: {requireTls: true, requireSuperuserCertificate: true}}"
 else
   kubectl apply -f helm/samples/regions.yaml >/dev/null
 fi
@@ -34,5 +36,22 @@ PGPASSWORD=$(secret shop-app password)
 export PGPASSWORD
 is "psql through kubectl port-forward" "app" "$(psql -h localhost -p 15432 -U app -X -A -t -c 'select current_user' app)"
 
+# A new password in the Secret makes the operator look at the role.
+mkdir "$E2E_LOGS/admin"
+(umask 077 && for file in crt key; do secret shop-operator-tls "node\\.$file" >"$E2E_LOGS/admin/$file"; done)
+as_admin() {
+  PGPASSWORD=$(secret shop-operator password) sql \
+    "host=localhost port=15432 user=meridian dbname=app sslcert=$E2E_LOGS/admin/crt sslkey=$E2E_LOGS/admin/key" "$1"
+}
+as_admin "alter role app nologin; revoke connect on database postgres from public"
+kubectl patch secret shop-app -p '{"stringData": {"password": "changed"}}' >/dev/null
+is_locked() { [[ $(in_pod "${url/$PGPASSWORD/changed}" "select 1" 2>&1) = *"not permitted to log in"* ]]; }
+until_true "a locked role gets its new password" 60 is_locked
+settled shop 60
+ok "the operator leaves NOLOGIN alone"
+
 kubectl get databases | sed 's/^/     /'
 kubectl explain database.spec.regions | grep -q "Where rows may live" && ok "kubectl explain" || fail "kubectl explain"
+
+# The other scenarios have namespaces of their own.
+operator

@@ -20,13 +20,17 @@ ok "$(wc -l <<<"$before") objects keep their versions for a minute"
 
 uid() { kubectl get "$1" -o jsonpath='{.metadata.uid}' 2>/dev/null; }
 comes_back() { local new; new=$(uid "$1"); [ -n "$new" ] && [ "$new" != "$2" ]; }
+# The operator does not watch Secrets: without this, each would wait up to 15 s for its next look.
+hurry() { [[ $1 != secret/* ]] || kubectl annotate database shop "looked=$RANDOM" --overwrite >/dev/null; }
 count=0
 for object in $(kubectl get "$owned" -l meridiandb.dev/database=shop -o name); do
   kubectl label "$object" app.kubernetes.io/managed-by=somebody --overwrite >/dev/null
+  hurry "$object"
   restored() { [ "$(kubectl get "$object" -o jsonpath='{.metadata.labels.app\.kubernetes\.io/managed-by}')" = meridian-operator ]; }
   until_true "$object is put back" 30 restored
   old=$(uid "$object")
   kubectl delete "$object" --cascade=orphan --wait=false >/dev/null
+  hurry "$object"
   until_true "$object comes back" 60 comes_back "$object" "$old"
   count=$((count + 1))
 done

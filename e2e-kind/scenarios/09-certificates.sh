@@ -20,7 +20,7 @@ kubectl apply -f - >/dev/null <<T
 apiVersion: v1
 kind: Secret
 metadata: {name: foreign}
-data: $(kubectl -n "$ns-b" get secret shop-cell-tls -o jsonpath='{.data}')
+data: $(kubectl -n "$ns-b" get secret shop-cell-tls.local -o jsonpath='{.data}')
 ---
 apiVersion: v1
 kind: Pod
@@ -40,9 +40,9 @@ refused=$(kubectl exec client -- sh -c "echo GET / | nc -w 3 shop-cells.$ns.svc 
 is "a client without a certificate gets no answer" 0 "$refused"
 
 ledger renewed 110 shop-app
-old=$(kubectl get secret shop-router-tls -o jsonpath='{.data.node\.crt}')
-kubectl delete secret shop-router-tls shop-cell-tls >/dev/null
-renewed() { new=$(kubectl get secret shop-router-tls -o jsonpath='{.data.node\.crt}' 2>/dev/null) && [ -n "$new" ] && [ "$new" != "$old" ]; }
+old=$(kubectl get secret shop-router-tls.local -o jsonpath='{.data.node\.crt}')
+kubectl delete secret shop-router-tls.local shop-cell-tls.local >/dev/null
+renewed() { new=$(kubectl get secret shop-router-tls.local -o jsonpath='{.data.node\.crt}' 2>/dev/null) && [ -n "$new" ] && [ "$new" != "$old" ]; }
 until_true "certificates are made anew" 30 renewed
 shown() { kubectl exec client -- sh -c "psql '$url' -X -c 'select 1'" >/dev/null 2>&1 && served; }
 served() { [ "$(openssl s_client -starttls postgres -connect "$(kubectl get service shop -o jsonpath='{.spec.clusterIP}'):5432" </dev/null 2>/dev/null | openssl x509 -outform pem | base64 -w0)" = "$(openssl x509 -outform pem <<<"$(base64 -d <<<"$new")" | base64 -w0)" ]; }

@@ -158,7 +158,11 @@ async fn log_in(
     }
     let slot = services.admission.admit(&Limits {
         role: Limit { id: user_id, name: user, sessions_max: role.connection_limit },
-        database: Limit { id: database_id, name: database, sessions_max: -1 },
+        database: Limit {
+            id: database_id,
+            name: database,
+            sessions_max: descriptor.connection_limit.unwrap_or(-1),
+        },
         is_superuser: snapshot.may(user_id, Need::Superuser).is_ok(),
     })?;
 
