@@ -1,21 +1,37 @@
-//! The two engines behind a regular expression: one in linear time for all that allows it, and one that backtracks, within
-//! a bound, for expressions that refer back to a group or look around.
+//! A compiled regular expression, and the search for its matches in a text.
 
+use super::automaton::{Automaton, Builder};
+use super::divide::Divider;
+use super::parts::Part;
+use super::regex::Flags;
+use super::scan::{Ends, Positions, Scanner};
+use super::syntax::{Atom, Direction, Preference};
+use super::translate::Translated;
 use crate::DatumError;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-/// Bytes of one compiled program.
+/// Bytes of one program of the `regex` crate.
 const PROGRAM_BYTES_MAX: usize = 8 << 20;
 /// Bytes of the lazy DFA that a match may use.
 const DFA_BYTES_MAX: usize = 4 << 20;
-/// Steps back that one match may take.
-const BACKTRACKS_MAX: usize = 1_000_000;
 
 /// A compiled expression. Cheap to clone.
 #[derive(Clone)]
-pub enum Engine {
-    Linear(regex::Regex),
-    Backtracking(Arc<fancy_regex::Regex>),
+pub struct Engine(Arc<Expression>);
+
+struct Expression {
+    syntax: Atom,
+    flags: Flags,
+    /// Finds where a match begins. Absent for back references, lookarounds and what is too large for the `regex` crate.
+    finder: Option<regex::Regex>,
+    /// Compiled at its first use, since `finder` alone tells whether there is a match.
+    program: OnceLock<Result<Program, DatumError>>,
+}
+
+struct Program {
+    automaton: Automaton,
+    root: Part,
+    groups: usize,
 }
 
 /// Where a match and its groups lie in the text; group 0 is the whole match.
@@ -40,53 +56,99 @@ impl<'t> Groups<'t> {
     }
 }
 
-fn too_complex() -> DatumError {
-    DatumError::InvalidRegularExpression("regular expression is too complex".into())
-}
-
 impl Engine {
-    /// Compiles an expression in the syntax that both engines read.
-    ///
-    /// # Errors
-    /// `InvalidRegularExpression`: it is larger than the bounds.
-    pub fn new(pattern: &str, ignore_case: bool, backtracks: bool) -> Result<Engine, DatumError> {
-        if backtracks {
-            let pattern = if ignore_case { format!("(?i:{pattern})") } else { pattern.to_string() };
-            let mut builder = fancy_regex::RegexBuilder::new(&pattern);
-            builder.backtrack_limit(BACKTRACKS_MAX);
-            builder.delegate_size_limit(PROGRAM_BYTES_MAX).delegate_dfa_size_limit(DFA_BYTES_MAX);
-            return builder.build().map(|r| Engine::Backtracking(Arc::new(r))).map_err(|_| too_complex());
-        }
-        let mut builder = regex::RegexBuilder::new(pattern);
-        builder.case_insensitive(ignore_case).size_limit(PROGRAM_BYTES_MAX).dfa_size_limit(DFA_BYTES_MAX);
-        builder.build().map(Engine::Linear).map_err(|_| too_complex())
+    pub(super) fn new(Translated { syntax, linear, flags }: Translated) -> Engine {
+        let finder = linear.and_then(|pattern| {
+            let mut builder = regex::RegexBuilder::new(&pattern);
+            builder
+                .case_insensitive(flags.ignore_case)
+                .size_limit(PROGRAM_BYTES_MAX)
+                .dfa_size_limit(DFA_BYTES_MAX);
+            builder.build().ok()
+        });
+        Engine(Arc::new(Expression { syntax, flags, finder, program: OnceLock::new() }))
     }
+
     /// # Errors
-    /// `InvalidRegularExpression`: it stepped back too often.
+    /// `InvalidRegularExpression`: the expression is too large, or takes too many steps for this text.
     pub fn is_match(&self, text: &str) -> Result<bool, DatumError> {
-        match self {
-            Engine::Linear(r) => Ok(r.is_match(text)),
-            Engine::Backtracking(r) => r.is_match(text).map_err(|_| too_complex()),
+        match &self.0.finder {
+            Some(finder) => Ok(finder.is_match(text)),
+            None => Ok(self.find_at(text, 0)?.is_some()),
         }
     }
+
     /// The first match from byte `start` on.
     ///
     /// # Errors
     /// As `is_match`.
     pub fn find_at<'t>(&self, text: &'t str, start: usize) -> Result<Option<Groups<'t>>, DatumError> {
-        let spans = match self {
-            Engine::Linear(r) => r.captures_at(text, start).map(|c| {
-                let span = |i| c.get(i).map(|m| (m.start(), m.end()));
-                (0..c.len()).map(span).collect()
-            }),
-            Engine::Backtracking(r) => {
-                let found = r.captures_from_pos(text, start).map_err(|_| too_complex())?;
-                found.map(|c| {
-                    let span = |i| c.get(i).map(|m| (m.start(), m.end()));
-                    (0..c.len()).map(span).collect()
-                })
-            }
+        self.search(text)?.find_at(start)
+    }
+
+    pub(super) fn search<'e, 't: 'e>(&'e self, text: &'t str) -> Result<Search<'e, 't>, DatumError> {
+        let Expression { syntax, flags, finder, program } = &*self.0;
+        let compiled = program.get_or_init(|| {
+            let mut builder = Builder::new(syntax, *flags);
+            let whole = builder.detached();
+            let root = builder.part(syntax, whole)?;
+            Ok(Program { root, groups: builder.groups.len(), automaton: builder.automaton })
+        });
+        let program = compiled.as_ref().map_err(Clone::clone)?;
+
+        // The finder would read on to the end of its own match each time, which may lie far behind the shortest one.
+        let traits = program.root.traits;
+        let overshoots = traits.mixed && traits.preference == Some(Preference::Shortest);
+        let mut scanner = Scanner::new(&program.automaton, text)?;
+        let starts = match finder {
+            Some(finder) if !overshoots => Starts::Finder(finder),
+            _ => Starts::Known(scanner.matches_from(program.root.fragment, Direction::Forward)?),
         };
-        Ok(spans.map(|spans| Groups { text, spans }))
+        Ok(Search { text, program, starts, divider: Divider { scanner, flags: *flags, spans: Vec::new() } })
+    }
+}
+
+/// Where matches may begin.
+enum Starts<'e> {
+    Finder(&'e regex::Regex),
+    Known(Positions),
+}
+
+/// The matches in one text. They share one budget of steps, and what is known about the text.
+pub(super) struct Search<'e, 't> {
+    text: &'t str,
+    program: &'e Program,
+    starts: Starts<'e>,
+    divider: Divider<'e>,
+}
+
+impl<'t> Search<'_, 't> {
+    pub fn find_at(&mut self, mut from: usize) -> Result<Option<Groups<'t>>, DatumError> {
+        let root = &self.program.root;
+        self.divider.spans = vec![None; self.program.groups + 1];
+
+        // Only a back reference can refute the first start and the preferred end.
+        while let Some(start) = self.next_start(from) {
+            let mut ends = Ends::new(root.fragment, root.traits.preference, start, self.text.len());
+            while let Some(end) = ends.next(&mut self.divider.scanner, |_| true)? {
+                if self.divider.divide(root, (start, end))? {
+                    self.divider.spans[0] = Some((start, end));
+                    return Ok(Some(Groups {
+                        text: self.text,
+                        spans: std::mem::take(&mut self.divider.spans),
+                    }));
+                }
+            }
+            from = start + 1;
+        }
+        Ok(None)
+    }
+
+    fn next_start(&self, from: usize) -> Option<usize> {
+        match &self.starts {
+            _ if from > self.text.len() => None,
+            Starts::Finder(finder) => finder.find_at(self.text, from).map(|found| found.start()),
+            Starts::Known(starts) => (from..=self.text.len()).find(|at| starts.contains(*at)),
+        }
     }
 }

@@ -1,13 +1,19 @@
 //! Pattern matching: LIKE, SIMILAR TO and POSIX regular expressions.
 //!
-//! Regular expressions are translated to the `regex` crate's syntax, which matches in linear time; back-references and
-//! look-around go to an engine that backtracks within a bound (`engine`). What differs from PostgreSQL, and stays so:
-//! - of alternatives the first that matches wins (`foo|foobar` finds `foo`), where POSIX takes the longest; whether
-//!   something matches at all is the same;
-//! - greediness belongs to each quantifier, where PostgreSQL gives a whole expression the greediness of its first one.
+//! The `regex` crate tells quickly whether and where a match begins, but it ends matches as Perl does: the first alternative
+//! that fits wins. PostgreSQL takes the longest match, or the shortest if the first quantifier is not greedy, and divides it
+//! among the groups by the same rule (manual 9.7.3.5). So ends and groups are found here:
+//!
+//! `translate` reads a pattern into `syntax`; `automaton` and `parts` compile it; `scan` runs a fragment of the automaton over a
+//! text; `divide` finds the groups; `engine` puts these together.
 
-pub mod like;
+mod automaton;
+mod divide;
 pub mod engine;
+pub mod like;
+mod parts;
 pub mod regex;
+mod scan;
 pub mod similar;
+mod syntax;
 mod translate;

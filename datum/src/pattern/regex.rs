@@ -93,8 +93,7 @@ pub fn compile(pattern: &str, flags: Flags) -> Result<Engine, DatumError> {
     if let Some(regex) = cached {
         return Ok(regex);
     }
-    let translated = translate(pattern, flags)?;
-    let regex = Engine::new(&translated.pattern, translated.flags.ignore_case, translated.backtracks)?;
+    let regex = Engine::new(translate(pattern, flags)?);
     CACHE.with_borrow_mut(|cache| {
         if cache.len() >= CACHE_ENTRIES_MAX {
             cache.remove(0);
@@ -115,9 +114,10 @@ pub fn each_match<'t>(
     start: usize,
     mut visit: impl FnMut(&Groups<'t>) -> std::ops::ControlFlow<()>,
 ) -> Result<(), DatumError> {
+    let mut search = regex.search(text)?;
     let mut at = start;
     while at <= text.len() {
-        let Some(groups) = regex.find_at(text, at)? else { break };
+        let Some(groups) = search.find_at(at)? else { break };
         let (from, to) = groups.whole();
         at = if from == to {
             match text[to..].chars().next() {
@@ -258,8 +258,7 @@ mod tests {
             let why = DatumError::InvalidRegularExpression("invalid backreference number".into());
             assert_eq!(e, Some(why), "{pattern}");
         }
-        // What would step back for ever is given up.
-        assert!(compile("^(a*)*\\1b$", Flags::default()).is_ok_and(|r| r.is_match(&"a".repeat(40)).is_err()));
+        assert!(!is_match(&"a".repeat(40), "^(a*)*\\1b$"));
     }
 
     #[test]

@@ -1,10 +1,11 @@
-//! PostgreSQL's advanced regular expressions, rewritten in the syntax of the `regex` crate.
+//! PostgreSQL's advanced regular expressions, read into a tree and rewritten in the syntax of the `regex` crate.
 //!
 //! A recursive descent over alternatives, branches and quantified atoms that writes the other syntax as it goes. Every
 //! construct is written out explicitly (`\x{..}` for characters that could mean something), so that nothing of the
 //! target's own syntax leaks in.
 
 use super::regex::Flags;
+use super::syntax::{Atom, Count, Direction, Piece, Preference};
 use crate::DatumError;
 
 /// Groups may nest this deep.
@@ -12,17 +13,19 @@ const NESTING_MAX: usize = 200;
 /// PostgreSQL's `DUPMAX`: the largest count in braces.
 const REPEAT_MAX: u32 = 255;
 
+const WORD_START: &str = "\\b{start}";
+const WORD_END: &str = "\\b{end}";
+
 fn invalid(why: &str) -> DatumError {
     DatumError::InvalidRegularExpression(why.into())
 }
 
-/// An expression in the syntax of the engines.
 pub(super) struct Translated {
-    pub pattern: String,
+    pub syntax: Atom,
+    /// The expression for the `regex` crate, unless it refers back or looks around.
+    pub linear: Option<String>,
     /// With the embedded options.
     pub flags: Flags,
-    /// It refers back or looks around.
-    pub backtracks: bool,
 }
 
 /// Translates an expression.
@@ -31,9 +34,9 @@ pub(super) struct Translated {
 /// For the client: what PostgreSQL rejects.
 pub(super) fn translate(pattern: &str, mut flags: Flags) -> Result<Translated, DatumError> {
     let plain = |text: &str, flags| Translated {
-        pattern: text.chars().map(literal).collect(),
+        syntax: Atom::Alternatives(vec![text.chars().map(|c| Piece::once(Atom::Leaf(literal(c)))).collect()]),
+        linear: Some(text.chars().map(literal).collect()),
         flags,
-        backtracks: false,
     };
     let mut pattern = pattern;
     if let Some(rest) = pattern.strip_prefix("***=") {
@@ -60,13 +63,8 @@ pub(super) fn translate(pattern: &str, mut flags: Flags) -> Result<Translated, D
             return Ok(plain(pattern, flags));
         }
     }
-    let linear = translate_for(pattern, flags, false)?;
-    if linear.backtracks { translate_for(pattern, flags, true) } else { Ok(linear) }
-}
 
-fn translate_for(pattern: &str, flags: Flags, for_backtracking: bool) -> Result<Translated, DatumError> {
     let mut t = Translation {
-        for_backtracking,
         input: pattern.chars().collect(),
         at: 0,
         out: String::with_capacity(pattern.len() * 2),
@@ -74,13 +72,13 @@ fn translate_for(pattern: &str, flags: Flags, for_backtracking: bool) -> Result<
         depth: 0,
         closed: Vec::new(),
         looking_around: false,
-        backtracks: false,
+        is_linear: true,
     };
-    t.alternatives()?;
+    let syntax = t.alternatives()?;
     if t.at < t.input.len() {
         return Err(invalid("parentheses () not balanced"));
     }
-    Ok(Translated { pattern: t.out, flags, backtracks: t.backtracks })
+    Ok(Translated { syntax, linear: t.is_linear.then_some(t.out), flags })
 }
 
 /// One character that stands for itself.
@@ -89,8 +87,6 @@ fn literal(c: char) -> String {
 }
 
 struct Translation {
-    /// The engine that backtracks knows no ends of words.
-    for_backtracking: bool,
     input: Vec<char>,
     at: usize,
     out: String,
@@ -99,12 +95,12 @@ struct Translation {
     /// For each group so far, whether its parenthesis has closed.
     closed: Vec<bool>,
     looking_around: bool,
-    backtracks: bool,
+    is_linear: bool,
 }
 
 /// What an atom allows after it.
 #[derive(PartialEq)]
-enum Atom {
+enum Role {
     Quantifiable,
     /// `^`, `$`, `\y`: a quantifier has nothing to repeat.
     Constraint,
@@ -136,25 +132,27 @@ impl Translation {
         }
     }
 
-    fn alternatives(&mut self) -> Result<(), DatumError> {
+    fn alternatives(&mut self) -> Result<Atom, DatumError> {
         if self.depth > NESTING_MAX {
             return Err(invalid("regular expression is too complex"));
         }
+        let mut branches = Vec::new();
         loop {
-            self.branch()?;
+            branches.push(self.branch()?);
             if self.peek() != Some('|') {
-                return Ok(());
+                return Ok(Atom::Alternatives(branches));
             }
             self.at += 1;
             self.out.push('|');
         }
     }
 
-    fn branch(&mut self) -> Result<(), DatumError> {
+    fn branch(&mut self) -> Result<Vec<Piece>, DatumError> {
+        let mut pieces = Vec::new();
         loop {
             self.skip_expanded();
             match self.peek() {
-                None | Some('|') | Some(')') => return Ok(()),
+                None | Some('|') | Some(')') => return Ok(pieces),
                 Some(_) => {}
             }
             if self.looking_at("(?#") {
@@ -165,10 +163,9 @@ impl Translation {
                 }
                 continue;
             }
-            let start = self.out.len();
-            let atom = self.atom()?;
+            let (atom, role) = self.atom()?;
             self.skip_expanded();
-            self.quantifier(start, &atom)?;
+            pieces.push(self.quantified(atom, &role)?);
         }
     }
 
@@ -180,61 +177,50 @@ impl Translation {
         }
     }
 
-    fn quantifier(&mut self, start: usize, atom: &Atom) -> Result<(), DatumError> {
+    fn quantified(&mut self, atom: Atom, role: &Role) -> Result<Piece, DatumError> {
         if !self.at_quantifier() {
-            return Ok(());
+            return Ok(Piece::once(atom));
         }
-        if *atom == Atom::Constraint {
+        if *role == Role::Constraint {
             return Err(invalid("quantifier operand invalid"));
         }
-        let mut repeat = String::new();
-        let mut bounded = false;
-        match self.bump() {
-            Some('{') => {
-                bounded = true;
-                let low = self.number()?;
-                let high = match self.bump() {
-                    Some('}') => Some(low),
-                    Some(',') if self.peek() == Some('}') => {
-                        self.at += 1;
-                        None
-                    }
-                    Some(',') => {
-                        let high = self.number()?;
-                        if self.bump() != Some('}') {
-                            return Err(invalid("invalid repetition count(s)"));
-                        }
-                        Some(high)
-                    }
-                    None => return Err(invalid("braces {} not balanced")),
-                    _ => return Err(invalid("invalid repetition count(s)")),
-                };
-                if high.is_some_and(|high| high < low) {
-                    return Err(invalid("invalid repetition count(s)"));
-                }
-                repeat = match high {
-                    Some(high) => format!("{{{low},{high}}}"),
-                    None => format!("{{{low},}}"),
-                };
-            }
-            Some(c) => repeat.push(c),
-            None => {}
-        }
+
+        let greedy = Some(Preference::Longest);
+        let (count, mut preference) = match self.bump() {
+            Some('{') => self.bounds()?,
+            Some('+') => (Count { min: 1, max: None }, greedy),
+            Some('?') => (Count { min: 0, max: Some(1) }, greedy),
+            _ => (Count::ANY, greedy),
+        };
+        let max = count.max.map(|max| max.to_string()).unwrap_or_default();
+        self.out.push_str(&format!("{{{},{max}}}", count.min));
         if self.peek() == Some('?') {
             self.at += 1;
-            if bounded && repeat == "{1,1}" {
-                // PostgreSQL's way to make a group prefer the shortest match: swap the greediness inside.
-                self.out.insert_str(start, "(?U:");
-                self.out.push(')');
-            }
-            repeat.push('?');
+            self.out.push('?');
+            preference = preference.and(Some(Preference::Shortest));
         }
-        self.out.push_str(&repeat);
+
         self.skip_expanded();
         if self.at_quantifier() {
             return Err(invalid("quantifier operand invalid"));
         }
-        Ok(())
+        Ok(Piece { atom, count, preference })
+    }
+
+    /// `m}`, `m,}` or `m,n}`. Only the forms with a comma have a preference of their own.
+    fn bounds(&mut self) -> Result<(Count, Option<Preference>), DatumError> {
+        let min = self.number()? as usize;
+        let max = match self.bump() {
+            Some('}') => return Ok((Count { min, max: Some(min) }, None)),
+            Some(',') if self.peek() == Some('}') => None,
+            Some(',') => Some(self.number()? as usize),
+            None => return Err(invalid("braces {} not balanced")),
+            _ => return Err(invalid("invalid repetition count(s)")),
+        };
+        if self.bump() != Some('}') || max.is_some_and(|max| max < min) {
+            return Err(invalid("invalid repetition count(s)"));
+        }
+        Ok((Count { min, max }, Some(Preference::Longest)))
     }
 
     fn number(&mut self) -> Result<u32, DatumError> {
@@ -258,46 +244,59 @@ impl Translation {
         Ok(value)
     }
 
-    fn atom(&mut self) -> Result<Atom, DatumError> {
+    fn atom(&mut self) -> Result<(Atom, Role), DatumError> {
+        if self.peek() == Some('(') {
+            self.at += 1;
+            return self.parenthesised();
+        }
+        if let Some(group) = self.back_reference()? {
+            return Ok((Atom::BackReference(group), Role::Quantifiable));
+        }
+
+        let start = self.out.len();
+        let role = self.leaf()?;
+        Ok((Atom::Leaf(self.out[start..].to_owned()), role))
+    }
+
+    /// A group or a lookaround whose `(` is taken.
+    fn parenthesised(&mut self) -> Result<(Atom, Role), DatumError> {
+        let kind = ["?:", "?=", "?!", "?<=", "?<!"].into_iter().find(|kind| self.looking_at(kind));
+        self.at += kind.map_or(0, str::len);
+        let around = kind.filter(|kind| *kind != "?:");
+        // Groups within a lookaround do not capture.
+        let group = (kind.is_none() && !self.looking_around).then(|| {
+            self.closed.push(false);
+            self.closed.len()
+        });
+
+        let outside = self.looking_around;
+        self.looking_around |= around.is_some();
+        self.depth += 1;
+        self.out.push_str("(?:");
+        let inner = self.alternatives()?;
+        self.out.push(')');
+        self.depth -= 1;
+        self.looking_around = outside;
+        if self.bump() != Some(')') {
+            return Err(invalid("parentheses () not balanced"));
+        }
+
+        if let Some(kind) = around {
+            self.is_linear = false;
+            let direction = if kind.contains('<') { Direction::Backward } else { Direction::Forward };
+            return Ok((
+                Atom::Lookaround { direction, negated: kind.ends_with('!'), inner: Box::new(inner) },
+                Role::Constraint,
+            ));
+        }
+        let Some(number) = group else { return Ok((inner, Role::Quantifiable)) };
+        self.closed[number - 1] = true;
+        Ok((Atom::Group(number, Box::new(inner)), Role::Quantifiable))
+    }
+
+    /// Writes a character, a class or an anchor.
+    fn leaf(&mut self) -> Result<Role, DatumError> {
         match self.bump() {
-            Some('(') => {
-                let around = ["?=", "?!", "?<=", "?<!"].into_iter().find(|kind| self.looking_at(kind));
-                let mut group = None;
-                if let Some(kind) = around {
-                    self.at += kind.len();
-                    self.out.push('(');
-                    self.out.push_str(kind);
-                } else if self.looking_at("?:") {
-                    self.at += 2;
-                    self.out.push_str("(?:");
-                } else if self.looking_at("?") {
-                    return Err(invalid("quantifier operand invalid"));
-                } else if self.looking_around {
-                    // Groups of what only looks do not count.
-                    self.out.push_str("(?:");
-                } else {
-                    group = Some(self.closed.len());
-                    self.closed.push(false);
-                    self.out.push('(');
-                }
-                let outside = self.looking_around;
-                self.looking_around |= around.is_some();
-                self.depth += 1;
-                self.alternatives()?;
-                self.depth -= 1;
-                self.looking_around = outside;
-                if self.bump() != Some(')') {
-                    return Err(invalid("parentheses () not balanced"));
-                }
-                self.out.push(')');
-                if let Some(group) = group {
-                    self.closed[group] = true;
-                }
-                if around.is_some() {
-                    self.backtracks = true;
-                    return Ok(Atom::Constraint);
-                }
-            }
             Some('*' | '+' | '?') => return Err(invalid("quantifier operand invalid")),
             Some('{') if self.peek().is_some_and(|c| c.is_ascii_digit()) => {
                 return Err(invalid("quantifier operand invalid"));
@@ -305,18 +304,18 @@ impl Translation {
             Some('.') => self.out.push_str(if self.flags.newline_stops_dot { "[^\\n]" } else { "(?s:.)" }),
             Some('^') => {
                 self.out.push_str(if self.flags.newline_anchors { "(?m:^)" } else { "\\A" });
-                return Ok(Atom::Constraint);
+                return Ok(Role::Constraint);
             }
             Some('$') => {
                 self.out.push_str(if self.flags.newline_anchors { "(?m:$)" } else { "\\z" });
-                return Ok(Atom::Constraint);
+                return Ok(Role::Constraint);
             }
             Some('[') => {
-                for (form, word) in [("[:<:]]", self.word_start()), ("[:>:]]", self.word_end())] {
+                for (form, word) in [("[:<:]]", WORD_START), ("[:>:]]", WORD_END)] {
                     if self.looking_at(form) {
                         self.at += form.len();
                         self.out.push_str(word);
-                        return Ok(Atom::Constraint);
+                        return Ok(Role::Constraint);
                     }
                 }
                 self.bracket()?;
@@ -325,62 +324,51 @@ impl Translation {
             Some(c) => self.out.push_str(&literal(c)),
             None => {}
         }
-        Ok(Atom::Quantifiable)
+        Ok(Role::Quantifiable)
     }
 
-    fn word_start(&self) -> &'static str {
-        if self.for_backtracking { "(?<!\\w)(?=\\w)" } else { "\\b{start}" }
-    }
-    fn word_end(&self) -> &'static str {
-        if self.for_backtracking { "(?<=\\w)(?!\\w)" } else { "\\b{end}" }
-    }
-
-    fn escape(&mut self) -> Result<Atom, DatumError> {
+    fn escape(&mut self) -> Result<Role, DatumError> {
         let Some(c) = self.bump() else { return Err(invalid("invalid escape \\ sequence")) };
         let constraint = match c {
             'A' => Some("\\A"),
             'Z' => Some("\\z"),
-            'm' => Some(self.word_start()),
-            'M' => Some(self.word_end()),
+            'm' => Some(WORD_START),
+            'M' => Some(WORD_END),
             'y' => Some("\\b"),
             'Y' => Some("\\B"),
             _ => None,
         };
         if let Some(constraint) = constraint {
             self.out.push_str(constraint);
-            return Ok(Atom::Constraint);
+            return Ok(Role::Constraint);
         }
         if let Some(class) = shorthand(c) {
             self.out.push_str(&format!("[{class}]"));
-        } else if c.is_ascii_digit() && c != '0' {
-            self.back_reference(c)?;
+        } else if let Some(digit) = c.to_digit(8) {
+            let value = self.octal(digit)?;
+            self.out.push_str(&literal(value));
         } else {
             let value = self.escaped_char(c)?;
             self.out.push_str(&literal(value));
         }
-        Ok(Atom::Quantifiable)
+        Ok(Role::Quantifiable)
     }
 
     /// `\1`; of several digits only if there are so many groups, else an octal character.
-    fn back_reference(&mut self, first: char) -> Result<(), DatumError> {
-        let digits = 1 + self.input[self.at..].iter().take_while(|c| c.is_ascii_digit()).count();
-        let text: String = self.input[self.at - 1..self.at - 1 + digits].iter().collect();
-        let mut number: usize = text.parse().unwrap_or(usize::MAX);
-        if digits > 1 && number > self.closed.len() {
-            if first < '8' {
-                let value = self.octal(first.to_digit(8).unwrap_or(0))?;
-                self.out.push_str(&literal(value));
-                return Ok(());
-            }
-            number = usize::MAX;
+    fn back_reference(&mut self) -> Result<Option<usize>, DatumError> {
+        let ['\\', first @ '1'..='9', ..] = self.input[self.at..] else { return Ok(None) };
+        let digits: String = self.input[self.at + 1..].iter().take_while(|c| c.is_ascii_digit()).collect();
+        let number: usize = digits.parse().unwrap_or(usize::MAX);
+        if digits.len() > 1 && number > self.closed.len() && first < '8' {
+            return Ok(None);
         }
-        if self.looking_around || number.checked_sub(1).and_then(|n| self.closed.get(n)) != Some(&true) {
+
+        if self.looking_around || self.closed.get(number - 1) != Some(&true) {
             return Err(invalid("invalid backreference number"));
         }
-        self.at += digits - 1;
-        self.backtracks = true;
-        self.out.push_str(&format!("(?:\\{number})"));
-        Ok(())
+        self.at += 1 + digits.len();
+        self.is_linear = false;
+        Ok(Some(number))
     }
 
     /// The character of an escape whose letter is already taken.
