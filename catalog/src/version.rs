@@ -34,6 +34,8 @@ pub enum Feature {
     IndexOnNewColumn,
     /// Functions and syntax in a stored expression, which every router that writes the table must be able to bind.
     NewExpressions,
+    /// As `NewExpressions`, for what 0.3 added.
+    ExpressionsOf0_3,
     NetworkTypes,
     OperatorClasses,
 }
@@ -56,6 +58,7 @@ impl Feature {
                 (ClusterVersion::V0_2, "an index on a column that is still being added")
             }
             Feature::NewExpressions => (ClusterVersion::V0_2, "this expression in a table's definition"),
+            Feature::ExpressionsOf0_3 => (ClusterVersion::V0_3, "this expression in a table's definition"),
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
         }

@@ -245,7 +245,7 @@ fn interval_fields(mask: i32) -> String {
         [("year", 2), ("month", 1), ("day", 3), ("hour", 10), ("minute", 11), ("second", 12)];
     let mut named =
         BITS.iter().filter(|(_, bit)| mask != ALL && mask & (1 << bit) != 0).map(|(name, _)| *name);
-    match (named.next(), named.last()) {
+    match (named.next(), named.next_back()) {
         (Some(first), Some(last)) => format!(" {first} to {last}"),
         (Some(only), None) => format!(" {only}"),
         _ => String::new(),

@@ -1,6 +1,6 @@
 //! A value of any type.
 
-use crate::{Array, EnumValue, Inet, Interval, Numeric, TypeId};
+use crate::{Array, EnumValue, Inet, Interval, Numeric, Record, TypeId};
 use std::sync::Arc;
 
 /// One SQL value. Cheap to clone: what is long is shared.
@@ -38,7 +38,7 @@ pub enum Datum {
     Array(Arc<Array>),
     Enum(EnumValue),
     /// A row value: of ROW(...), comparisons of rows, and whole-row references.
-    Record(Arc<[Datum]>),
+    Record(Record),
     /// The result of a function that returns nothing.
     Void,
 }

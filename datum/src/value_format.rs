@@ -49,6 +49,8 @@ const INET: u8 = 0x1C;
 const CIDR: u8 = 0x1D;
 const MACADDR: u8 = 0x1E;
 const MACADDR8: u8 = 0x1F;
+/// Never stored.
+const RECORD_NAMED: u8 = 0x20;
 
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
@@ -155,8 +157,10 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
             }
         }
         Datum::Record(fields) => {
-            out.push(RECORD);
+            let names = fields.names().filter(|_| named);
+            out.push(if names.is_some() { RECORD_NAMED } else { RECORD });
             put_varint(out, fields.len() as u64);
+            names.into_iter().flatten().for_each(|name| bytes(out, name.as_bytes()));
             for v in fields.iter() {
                 write(out, v, named);
             }
@@ -319,7 +323,7 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         MACADDR => Datum::Macaddr(fixed(input)?),
         MACADDR8 => Datum::Macaddr8(fixed(input)?),
         OID => Datum::Oid(take_u32(input)?),
-        ARRAY | RECORD if depth == 0 => return Err(corrupt("nested too deep")),
+        ARRAY | RECORD | RECORD_NAMED if depth == 0 => return Err(corrupt("nested too deep")),
         ARRAY => {
             let element = TypeId(take_u32(input)?);
             let lower_bound = take_i32(input)?;
@@ -330,6 +334,13 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         RECORD => {
             let count = take_count(input)?;
             Datum::Record((0..count).map(|_| read(input, depth - 1)).collect::<Result<Vec<_>, _>>()?.into())
+        }
+        RECORD_NAMED => {
+            let count = take_count(input)?;
+            let names =
+                (0..count).map(|_| take_text(input).map(Arc::<str>::from)).collect::<Result<_, _>>()?;
+            let values = (0..count).map(|_| read(input, depth - 1)).collect::<Result<_, _>>()?;
+            Datum::Record(crate::Record::named(names, values))
         }
         ENUM => Datum::Enum(EnumValue::from_text(TypeId::UNKNOWN, take_text(input)?)),
         ENUM_NAMED => {

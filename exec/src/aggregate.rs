@@ -173,7 +173,11 @@ fn arguments(scope: &Scope, c: &AggregateCall, row: &[Datum]) -> Result<Option<R
     if f.skips_null && args.iter().any(Datum::is_null) {
         return Ok(None);
     }
-    let mut keys = c.order_by.iter().map(|k| scope.eval(&k.expr, row)).collect::<Result<Row, _>>()?;
+    let mut keys: Row = match f.direct_args {
+        // An ordered set is sorted by its arguments, which may be volatile.
+        Some(direct) => args.iter().skip(direct.into()).take(c.order_by.len()).cloned().collect(),
+        None => c.order_by.iter().map(|k| scope.eval(&k.expr, row)).collect::<Result<_, _>>()?,
+    };
     if c.distinct && keys.is_empty() {
         keys = args.clone();
     }

@@ -21,6 +21,7 @@ mod rows;
 mod scalar;
 mod scope;
 mod set;
+mod set_functions;
 mod source;
 mod window;
 

@@ -3,6 +3,7 @@
 use crate::rows::{BATCH_ROWS, Op, RowExec, RowStream, chunks, each, later};
 use crate::scalar::physical;
 use crate::scope::{Materialised, Row, Scope};
+use crate::set_functions::{Opened, project_set, set_rows};
 use crate::{ExecError, ScanEnv, aggregate, apply, join, key, recursive, set, window};
 use arrow::compute::SortOptions;
 use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
@@ -10,7 +11,6 @@ use datafusion_physical_plan::ExecutionPlan;
 use datafusion_physical_plan::filter::FilterExec;
 use datafusion_physical_plan::projection::ProjectionExec;
 use datafusion_physical_plan::sorts::sort::SortExec;
-use datum::table_functions::Rows;
 use datum::{Datum, SqlType};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::*;
@@ -132,16 +132,9 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
             Ok(Arc::new(ProjectionExec::try_new(exprs, child).map_err(scope.fail())?))
         }
         RelKind::ProjectSet { input, exprs } => {
-            let exprs = exprs.clone();
+            let items: Arc<[ProjectItem]> = exprs.as_slice().into();
             scope.node("ProjectSet", rel, &[input], move |inputs| {
-                let (s, exprs) = (s.clone(), exprs.clone());
-                each(only(inputs), move |batch| {
-                    let mut out = Vec::new();
-                    for row in batch {
-                        project_set(&s, &exprs, &row, &mut out)?;
-                    }
-                    Ok(out)
-                })
+                project_set(s.clone(), items.clone(), only(inputs))
             })
         }
         RelKind::Join(j) => join::lower(rel, j, scope),
@@ -274,120 +267,6 @@ fn without_outer(rel: &Rel, scan: &Scan, scope: &Scope) -> Result<Scan, ExecErro
         (Some(e), _) => Err(e),
         (None, RelKind::Scan(scan)) => Ok(*scan),
         _ => Err(ExecError::Internal("a scan became something else".into())),
-    }
-}
-
-/// One call of a set-returning function that is being read.
-struct Opened {
-    rows: Option<Box<dyn Rows>>,
-    once: Option<Row>,
-    width: usize,
-}
-
-impl Opened {
-    fn new(call: &SetCall, scope: &Scope, row: &[Datum]) -> Result<Opened, ExecError> {
-        let args = call.args.iter().map(|a| scope.eval(a, row)).collect::<Result<Row, _>>()?;
-        let mut open = Opened { rows: None, once: None, width: call.types.len() };
-        match call.function {
-            SetFunction::Table(f) => {
-                if !(f.strict && args.iter().any(Datum::is_null)) {
-                    open.rows = Some((f.open)(&scope.run.ctx.eval, &args)?);
-                }
-            }
-            SetFunction::Scalar => {
-                open.once = Some(match (args.into_iter().next(), open.width) {
-                    (Some(Datum::Record(r)), width) if width == r.len() && width != 1 => r.to_vec(),
-                    (value, width) => {
-                        let mut row = vec![Datum::Null; width];
-                        row.iter_mut().zip(value).for_each(|(slot, v)| *slot = v);
-                        row
-                    }
-                });
-            }
-        }
-        Ok(open)
-    }
-    fn next(&mut self) -> Result<Option<Row>, ExecError> {
-        if let Some(row) = self.once.take() {
-            return Ok(Some(row));
-        }
-        let next = match &mut self.rows {
-            Some(rows) => rows.next()?,
-            None => None,
-        };
-        if next.is_none() {
-            self.rows = None;
-        }
-        Ok(next)
-    }
-}
-
-/// Rows of several calls side by side; shorter ones end in NULLs.
-fn set_rows(mut open: Vec<Opened>, ordinality: bool) -> RowStream {
-    let mut number = 0;
-    let mut batch = move || -> Result<Vec<Row>, ExecError> {
-        let mut out = Vec::new();
-        while out.len() < BATCH_ROWS {
-            let (mut row, mut any) = (Vec::new(), false);
-            for o in &mut open {
-                let next = o.next()?;
-                any |= next.is_some();
-                row.extend(next.unwrap_or_else(|| vec![Datum::Null; o.width]));
-            }
-            if !any {
-                break;
-            }
-            number += 1;
-            if ordinality {
-                row.push(Datum::Int8(number));
-            }
-            out.push(row);
-        }
-        Ok(out)
-    };
-    let batches = std::iter::from_fn(move || match batch() {
-        Ok(b) => (!b.is_empty()).then_some(Ok(b)),
-        Err(e) => Some(Err(e)),
-    });
-    stream::iter(batches).boxed()
-}
-
-fn project_set(
-    scope: &Scope,
-    exprs: &[ProjectItem],
-    row: &[Datum],
-    out: &mut Vec<Row>,
-) -> Result<(), ExecError> {
-    let mut open = Vec::new();
-    for e in exprs {
-        open.push(match e {
-            ProjectItem::Set(call) => Some(Opened::new(call, scope, row)?),
-            ProjectItem::Scalar(_) => None,
-        });
-    }
-    loop {
-        let (mut made, mut any) = (Vec::with_capacity(exprs.len()), false);
-        for o in &mut open {
-            let next = match o {
-                Some(o) => o.next()?,
-                None => None,
-            };
-            any |= next.is_some();
-            made.push(match next {
-                Some(mut r) if r.len() == 1 => r.pop().unwrap_or(Datum::Null),
-                Some(r) => Datum::Record(r.into()),
-                None => Datum::Null,
-            });
-        }
-        if !any {
-            return Ok(());
-        }
-        for (e, slot) in exprs.iter().zip(&mut made) {
-            if let ProjectItem::Scalar(e) = e {
-                *slot = scope.eval(e, row)?;
-            }
-        }
-        out.push(made);
     }
 }
 

@@ -187,16 +187,15 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             }
             Ok(Datum::Null)
         }
-        Scalar::NullIf { equal, left, right, compare_left, .. } => {
-            let pair = [go(compare_left)?, go(right)?];
-            if !pair[0].is_null()
-                && !pair[1].is_null()
-                && matches!((equal.eval)(env.ctx, &pair)?, Datum::Bool(true))
-            {
-                return Ok(Datum::Null);
-            }
-            go(left)
+        Scalar::NullIf { equal, left, right, .. } => {
+            let pair = [go(left)?, go(right)?];
+            let is_equal = strict_pair(equal.eval, &pair, env)?.as_bool() == Some(true);
+            let [left, _] = pair;
+            Ok(if is_equal { Datum::Null } else { left })
         }
+        // The operand travels as one more column at the end of the row.
+        Scalar::Let { value, body } => eval_in(body, &[row, &[go(value)?]].concat(), env),
+        Scalar::Operand { .. } => row.last().cloned().ok_or_else(|| missing("operand", 0)),
         Scalar::MinMax { greatest, less, args, .. } => {
             let mut best = Datum::Null;
             for a in args {
@@ -275,6 +274,11 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             Ok(Datum::array(a.element, values))
         }
         Scalar::Row(items) => Ok(Datum::Record(items.iter().map(go).collect::<Result<Vec<_>>>()?.into())),
+        Scalar::WholeRow { witness: Some(witness), .. } if go(witness)?.is_null() => Ok(Datum::Null),
+        Scalar::WholeRow { names, fields, .. } => {
+            let values = fields.iter().map(go).collect::<Result<_>>()?;
+            Ok(Datum::Record(datum::Record::named(names.clone(), values)))
+        }
         Scalar::SetPart { array, lower, upper, value, ty } => {
             let subscript = |s: &Scalar| match go(s)?.as_i64().map(i32::try_from) {
                 Some(Ok(i)) => Ok(i),

@@ -473,7 +473,9 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
             let bound = |b: &Option<Box<Scalar>>| b.as_ref().map_or(String::new(), |b| show(b, row));
             format!("{}[{}:{}]", s(array), bound(lower), bound(upper))
         }
-        Scalar::Row(items) => format!("ROW({})", all(items)),
+        Scalar::Let { value, body } => format!("({} WITH operand = {})", s(body), s(value)),
+        Scalar::Operand { .. } => "operand".into(),
+        Scalar::Row(items) | Scalar::WholeRow { fields: items, .. } => format!("ROW({})", all(items)),
         Scalar::SetPart { array, lower, value, .. } => format!("{} [{}] := {}", s(array), s(lower), s(value)),
         Scalar::Field { arg, index, .. } => format!("({}).f{}", s(arg), index + 1),
         Scalar::RowCompare { comparison, left, right, .. } => {

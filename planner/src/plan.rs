@@ -340,6 +340,17 @@ pub struct AggregateCall {
     pub ty: SqlType,
 }
 
+impl AggregateCall {
+    /// Its arguments, filter and sort keys.
+    pub fn scalars(&self) -> impl Iterator<Item = &Scalar> {
+        self.args.iter().chain(&self.filter).chain(self.order_by.iter().map(|k| &k.expr))
+    }
+
+    pub fn scalars_mut(&mut self) -> impl Iterator<Item = &mut Scalar> {
+        self.args.iter_mut().chain(&mut self.filter).chain(self.order_by.iter_mut().map(|k| &mut k.expr))
+    }
+}
+
 #[derive(Clone)]
 pub enum AggregateFunction {
     Registered(&'static Aggregate),
@@ -611,6 +622,8 @@ pub struct Plan {
     /// new are covered by the catalog's own version.
     pub versions: Vec<(u32, u64)>,
     pub road: Road,
+    /// The error of a constant expression (`1 / 0`). Executing the statement raises it, even if there are no rows.
+    pub failure: Option<datum::DatumError>,
 }
 
 #[derive(Clone)]
@@ -684,6 +697,17 @@ impl Rel {
     pub fn one_row() -> Rel {
         Rel { kind: RelKind::Values(vec![Vec::new()]), columns: Vec::new(), rows: 1.0 }
     }
+
+    /// Yields these of its columns, followed by computed ones.
+    pub fn project(self, mut columns: Vec<Column>, computed: Vec<(Column, Scalar)>) -> Rel {
+        let mut exprs: Vec<Scalar> = columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
+        for (column, expr) in computed {
+            columns.push(column);
+            exprs.push(expr);
+        }
+        Rel::new(RelKind::Project { input: Box::new(self), exprs }, columns)
+    }
+
     pub fn inputs(&self) -> Vec<&Rel> {
         match &self.kind {
             RelKind::Values(_)

@@ -5,6 +5,7 @@
 //! the input row. Whoever executes a plan sees positions only.
 
 use crate::plan::Rel;
+use datum::record::FieldNames;
 use datum::{Cast, Datum, Function, Operator, SqlType, TypeId};
 
 /// One bound expression. Clone is deep; plans are built once and shared.
@@ -106,6 +107,15 @@ pub enum Scalar {
         otherwise: Box<Scalar>,
         ty: SqlType,
     },
+    /// Evaluates `value` once, then `body`, in which `Operand` stands for it.
+    Let {
+        value: Box<Scalar>,
+        body: Box<Scalar>,
+    },
+    /// The value of the nearest enclosing `Let`.
+    Operand {
+        ty: SqlType,
+    },
     Coalesce {
         args: Vec<Scalar>,
         ty: SqlType,
@@ -114,7 +124,7 @@ pub enum Scalar {
         equal: &'static Operator,
         left: Box<Scalar>,
         right: Box<Scalar>,
-        compare_left: Box<Scalar>,
+
         ty: SqlType,
     },
     /// GREATEST and LEAST: NULLs are left out.
@@ -163,8 +173,14 @@ pub enum Scalar {
         value: Box<Scalar>,
         ty: SqlType,
     },
-    /// ROW(...), and a whole row of a table.
+    /// ROW(...).
     Row(Vec<Scalar>),
+    /// A table's row with the names of its columns. It is NULL where `witness` is: an outer join found no row there.
+    WholeRow {
+        names: FieldNames,
+        fields: Vec<Scalar>,
+        witness: Option<Box<Scalar>>,
+    },
     /// One value out of a row value, by position.
     Field {
         arg: Box<Scalar>,
@@ -202,6 +218,8 @@ pub enum RowComparison {
 /// A subquery in an expression.
 #[derive(Clone)]
 pub struct Subquery {
+    /// Copies of one subquery share this number, and are evaluated once for a row.
+    pub id: usize,
     pub kind: SubqueryKind,
     pub rel: Rel,
     pub ty: SqlType,
@@ -262,9 +280,11 @@ impl Scalar {
             | Scalar::Slice { ty, .. }
             | Scalar::Field { ty, .. }
             | Scalar::SetPart { ty, .. }
+            | Scalar::Operand { ty }
             | Scalar::Placeholder { ty, .. } => *ty,
+            Scalar::Let { body, .. } => body.ty(),
             Scalar::Subquery(s) => s.ty,
-            Scalar::Row(_) => TypeId::RECORD.plain(),
+            Scalar::Row(_) | Scalar::WholeRow { .. } => TypeId::RECORD.plain(),
             Scalar::And(_)
             | Scalar::Or(_)
             | Scalar::Not(_)
@@ -295,6 +315,7 @@ impl Scalar {
             | Scalar::Outer { .. }
             | Scalar::Param { .. }
             | Scalar::Slot { .. }
+            | Scalar::Operand { .. }
             | Scalar::Placeholder { .. } => {}
             Scalar::Call { args, .. }
             | Scalar::Operator { args, .. }
@@ -313,10 +334,10 @@ impl Scalar {
             | Scalar::IsNull { arg, .. }
             | Scalar::Field { arg, .. }
             | Scalar::IsBool { arg, .. } => out.push(arg.as_ref()),
-            Scalar::IsDistinct { left, right, .. } => out.extend([left.as_ref(), right.as_ref()]),
-            Scalar::NullIf { left, right, compare_left, .. } => {
-                out.extend([left.as_ref(), right.as_ref(), compare_left.as_ref()]);
-            }
+            Scalar::IsDistinct { left, right, .. }
+            | Scalar::NullIf { left, right, .. }
+            | Scalar::Let { value: left, body: right } => out.extend([left.as_ref(), right.as_ref()]),
+            Scalar::WholeRow { fields, witness, .. } => out.extend(fields.iter().chain(witness.as_deref())),
             Scalar::Case { whens, otherwise, .. } => {
                 whens.iter().for_each(|(c, r)| out.extend([c, r]));
                 out.push(otherwise);
@@ -357,6 +378,7 @@ impl Scalar {
             | Scalar::Outer { .. }
             | Scalar::Param { .. }
             | Scalar::Slot { .. }
+            | Scalar::Operand { .. }
             | Scalar::Placeholder { .. } => {}
             Scalar::Call { args, .. }
             | Scalar::Operator { args, .. }
@@ -375,14 +397,14 @@ impl Scalar {
             | Scalar::IsNull { arg, .. }
             | Scalar::Field { arg, .. }
             | Scalar::IsBool { arg, .. } => f(arg),
-            Scalar::IsDistinct { left, right, .. } => {
+            Scalar::IsDistinct { left, right, .. }
+            | Scalar::NullIf { left, right, .. }
+            | Scalar::Let { value: left, body: right } => {
                 f(left);
                 f(right);
             }
-            Scalar::NullIf { left, right, compare_left, .. } => {
-                f(left);
-                f(right);
-                f(compare_left);
+            Scalar::WholeRow { fields, witness, .. } => {
+                fields.iter_mut().chain(witness.as_deref_mut()).for_each(f)
             }
             Scalar::Case { whens, otherwise, .. } => {
                 whens.iter_mut().for_each(|(c, r)| {
@@ -440,6 +462,11 @@ impl Scalar {
     pub fn any(&self, f: &mut dyn FnMut(&Scalar) -> bool) -> bool {
         f(self) || self.children().into_iter().any(|c| c.any(f))
     }
+
+    pub fn has_subquery(&self) -> bool {
+        self.any(&mut |s| matches!(s, Scalar::Subquery(_)))
+    }
+
     /// The conjuncts of a condition.
     pub fn conjuncts(self) -> Vec<Scalar> {
         match self {

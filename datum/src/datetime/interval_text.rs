@@ -283,6 +283,25 @@ fn decode(text: &str, range: i32, sql_standard: bool) -> Result<Sum, DateError> 
     Ok(sum)
 }
 
+/// As `number`, with an optional exponent.
+fn iso_number(text: &str) -> Result<(i64, f64, &str), DateError> {
+    /// The whole part of a larger value would not be exact.
+    const MAGNITUDE_MAX: f64 = 1e15;
+
+    let (value, fraction, rest) = number(text)?;
+    let exponent = crate::numeric::exponent_length(rest);
+    if exponent == 0 {
+        return Ok((value, fraction, rest));
+    }
+
+    let (written, rest) = text.split_at(text.len() - rest.len() + exponent);
+    let value = written.parse::<f64>().ok().filter(|v| v.is_finite()).ok_or(DateError::Format)?;
+    if value.abs() > MAGNITUDE_MAX {
+        return Err(DateError::FieldOverflow);
+    }
+    Ok((value.trunc() as i64, value.fract(), rest))
+}
+
 /// How many digits the whole part has, without its sign.
 fn whole_digits(text: &str) -> usize {
     text.strip_prefix('-').unwrap_or(text).bytes().take_while(u8::is_ascii_digit).count()
@@ -300,7 +319,7 @@ fn decode_iso8601(text: &str) -> Result<Sum, DateError> {
             continue;
         }
         let start = rest;
-        let (value, fraction, after) = number(rest)?;
+        let (value, fraction, after) = iso_number(rest)?;
         let mark = after.chars().next();
         rest = mark.map_or("", |c| &after[c.len_utf8()..]);
         match (date, mark) {
@@ -326,7 +345,7 @@ fn decode_iso8601(text: &str) -> Result<Sum, DateError> {
                     if mark != Some('-') {
                         break;
                     }
-                    let (value, fraction, after) = number(rest)?;
+                    let (value, fraction, after) = iso_number(rest)?;
                     sum.add_unit(unit, value, fraction)?;
                     mark = after.chars().next();
                     rest = mark.map_or("", |c| &after[c.len_utf8()..]);
@@ -360,7 +379,7 @@ fn decode_iso8601(text: &str) -> Result<Sum, DateError> {
                     if mark != Some(':') {
                         break;
                     }
-                    let (value, fraction, after) = number(rest)?;
+                    let (value, fraction, after) = iso_number(rest)?;
                     sum.add_unit(unit, value, fraction)?;
                     mark = after.chars().next();
                     rest = mark.map_or("", |c| &after[c.len_utf8()..]);

@@ -72,17 +72,7 @@ impl Zone {
             .or_else(|_| TimeZone::posix(name))
             .ok()
             .map(Zone::Rules)
-            .or_else(|| {
-                // A rule whose name is shorter than POSIX wants.
-                let offset = name.trim_start_matches(|c: char| c.is_ascii_alphabetic());
-                let digits = offset.trim_start_matches(['+', '-']).bytes();
-                if digits.take_while(u8::is_ascii_digit).count() > 2 {
-                    return None;
-                }
-                let signed =
-                    if offset.starts_with(['+', '-']) { offset.to_string() } else { format!("+{offset}") };
-                parse_displacement(&signed).ok().map(|west| Zone::Fixed(-west))
-            })
+            .or_else(|| lenient_rule(name))
     }
 
     /// An abbreviation that the zone `name` explains.
@@ -170,6 +160,35 @@ impl Zone {
     /// The instant of a reading.
     pub fn to_utc(&self, local: i64) -> i64 {
         local.saturating_sub(i64::from(self.offset_for_local(local)) * SECOND_MICROS)
+    }
+}
+
+/// A POSIX rule with PostgreSQL's liberties: a name may be short or hold anything between `<` and `>` (`<+05:30>-05:30`), and
+/// daylight-saving time without dates follows those of the United States.
+fn lenient_rule(text: &str) -> Option<Zone> {
+    let (standard, rest) = split_name(text)?;
+    let (offset, rest) =
+        rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && !"+-:".contains(c)).unwrap_or(rest.len()));
+    if offset.trim_start_matches(['+', '-']).bytes().take_while(u8::is_ascii_digit).count() > 2 {
+        return None;
+    }
+    if rest.is_empty() {
+        let sign = if offset.starts_with(['+', '-']) { "" } else { "+" };
+        return parse_displacement(&format!("{sign}{offset}")).ok().map(|west| Zone::Fixed(-west));
+    }
+
+    let (daylight, rest) = split_name(rest).filter(|(name, _)| !name.is_empty())?;
+    let dates = if rest.contains(',') { "" } else { ",M3.2.0,M11.1.0" };
+    let strict = |name: &str| format!("<{:-<3}>", name.replace(':', ""));
+    let rule = format!("{}{offset}{}{rest}{dates}", strict(standard), strict(daylight));
+    TimeZone::posix(&rule.to_ascii_uppercase()).ok().map(Zone::Rules)
+}
+
+/// The name that a part of a POSIX rule begins with, and the rest.
+fn split_name(text: &str) -> Option<(&str, &str)> {
+    match text.strip_prefix('<') {
+        Some(quoted) => quoted.split_once('>'),
+        None => Some(text.split_at(text.bytes().take_while(u8::is_ascii_alphabetic).count())),
     }
 }
 

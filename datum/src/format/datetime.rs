@@ -449,7 +449,9 @@ fn one(v: &Values, key: Key, fill: bool) -> Result<String, DatumError> {
             if v.month == 0 && v.year == 0 {
                 return Ok(String::new());
             }
-            let month = ROMAN_MONTHS[(v.month - 1).rem_euclid(12) as usize];
+            // A negative interval counts back from the end of the year.
+            let index = if v.month < 0 || (v.month == 0 && v.year < 0) { v.month } else { v.month - 1 };
+            let month = ROMAN_MONTHS[index.rem_euclid(12) as usize];
             let month = if upper { month.to_string() } else { month.to_lowercase() };
             if fill { month } else { format!("{month:<4}") }
         }

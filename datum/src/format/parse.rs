@@ -32,6 +32,8 @@ struct Read {
     minute: i64,
     second: i64,
     micros: i64,
+    /// The digits after the point that `FF1` to `FF6` ask for.
+    precision: Option<i32>,
     second_of_day: Option<i64>,
     twelve: bool,
     afternoon: Option<bool>,
@@ -271,7 +273,10 @@ fn field(r: &mut Read, input: &mut Input, key: Key, free: bool) -> Result<(), Da
             input.at += usize::from(input.peek() == Some(','));
             r.year = Some(thousands * 1000 + input.number(3, false, "Y,YYY")?.0);
         }
-        Key::Fraction(digits) => fraction(r, input, digits.into(), free, 6)?,
+        Key::Fraction(digits) => {
+            r.precision = Some(digits.into());
+            fraction(r, input, digits.into(), free, 6)?;
+        }
         Key::Microsecond => fraction(r, input, 6, free, 6)?,
         Key::Millisecond => fraction(r, input, 3, free, 3)?,
         Key::Hour24 => r.hour = input.number(2, free, "HH24")?.0,
@@ -424,11 +429,16 @@ pub(crate) fn to_date(text: &str, template: &str) -> Result<i32, DatumError> {
 /// # Errors
 /// For the client.
 pub(crate) fn to_timestamp(text: &str, template: &str, zone: &Zone) -> Result<i64, DatumError> {
-    let (local, offset) = resolve(text, &read(text, template)?)?;
-    checked_timestamp(match offset {
+    let fields = read(text, template)?;
+    let (local, offset) = resolve(text, &fields)?;
+    let exact = checked_timestamp(match offset {
         Some(seconds) => Zone::Fixed(seconds).to_utc(local),
         None => zone.to_utc(local),
-    })
+    })?;
+
+    // Halves round away from the year 2000, as for a type's modifier.
+    let unit = 10i64.pow(fields.precision.map_or(0, |digits| digits.abs_diff(6)));
+    Ok(exact.signum() * ((exact.abs() + unit / 2) / unit * unit))
 }
 
 #[cfg(test)]

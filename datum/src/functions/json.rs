@@ -43,7 +43,10 @@ fn write(ctx: &EvalContext, out: &mut String, value: &Datum) {
             out.push('{');
             for (i, field) in fields.iter().enumerate() {
                 out.push_str(if i > 0 { "," } else { "" });
-                quote(out, &format!("f{}", i + 1));
+                match fields.names() {
+                    Some(names) => quote(out, &names[i]),
+                    None => quote(out, &format!("f{}", i + 1)),
+                }
                 out.push(':');
                 write(ctx, out, field);
             }
@@ -90,6 +93,10 @@ fn build_object(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> 
             let what = format!("argument {}: key must not be null", 2 * i + 1);
             return Err(DatumError::NullValueNotAllowed(what));
         }
+        if matches!(pair[0], Datum::Array(_) | Datum::Record(_) | Datum::Json(_)) {
+            let what = "key value must be scalar, not array, composite, or json".to_string();
+            return Err(DatumError::InvalidParameterValue(what));
+        }
         out.push_str(if i > 0 { ", " } else { "" });
         quote(&mut out, &super::output::cast_to_text(ctx, &pair[0]));
         out.push_str(" : ");
@@ -116,6 +123,7 @@ pub static FUNCTIONS: &[Function] = &[
     variadic(ns(3198, "json_build_array", &[T::ANY], T::JSON, build_array)),
     n(3199, "json_build_array", &[], T::JSON, build_array),
     ns(3176, "to_json", &[T::ANYELEMENT], T::JSON, to_json),
+    ns(3155, "row_to_json", &[T::RECORD], T::JSON, to_json),
     ns(3153, "array_to_json", &[T::ANYARRAY], T::JSON, to_json),
 ];
 

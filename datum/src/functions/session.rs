@@ -123,6 +123,7 @@ fn size_bytes(text: &str) -> Result<i64, DatumError> {
         .char_indices()
         .find(|(i, c)| !(c.is_ascii_digit() || *c == '.' || *i == 0 && matches!(c, '+' | '-')))
         .map_or(trimmed.len(), |(i, _)| i);
+    let at = at + crate::numeric::exponent_length(&trimmed[at..]);
     let number: Numeric = trimmed[..at].parse().map_err(|_| bad())?;
     let unit = trimmed[at..].trim();
     let shift = if unit.is_empty() {

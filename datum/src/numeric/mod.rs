@@ -209,3 +209,13 @@ impl Hash for Numeric {
         }
     }
 }
+
+/// The length of the exponent (`e3`, `E-10`) that a text begins with; 0 if it begins with none.
+pub(crate) fn exponent_length(text: &str) -> usize {
+    let Some(signed) = text.strip_prefix(['e', 'E']) else { return 0 };
+    let digits = signed.strip_prefix(['+', '-']).unwrap_or(signed);
+    match digits.bytes().take_while(u8::is_ascii_digit).count() {
+        0 => 0,
+        count => text.len() - digits.len() + count,
+    }
+}

@@ -3,9 +3,10 @@
 
 use super::call::no_function;
 use super::resolve::{Overload, choose_overload};
+use super::same::{same, same_window};
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{Bound, Call, Expr, OrderItem, Over, WindowSpec};
+use crate::parse::ast::{Bound, Call, Expr, ExprKind, OrderItem, Over, WindowSpec};
 use crate::plan::{
     AggregateCall, AggregateFunction, FrameBound, FrameExclude, FrameUnits, SetCall, SetFunction, SortKey,
     WindowCall, WindowFrame, WindowFunction,
@@ -55,6 +56,14 @@ impl Binder<'_> {
         out
     }
 
+    /// As `plain_expr`, for a default, a check or a generated column.
+    pub(super) fn stored_expr(&mut self, e: &Expr, place: &'static str) -> Result<Scalar> {
+        let before = std::mem::replace(&mut self.is_stored, true);
+        let out = self.plain_expr(e, place);
+        self.is_stored = before;
+        out
+    }
+
     pub(super) fn aggregate_call(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
         let inside = std::mem::replace(&mut self.state().in_aggregate, true);
         let bound = self.bind_aggregate(name, call, at);
@@ -63,18 +72,32 @@ impl Binder<'_> {
     }
     /// Which SELECT computes an aggregate: the innermost of those whose columns it names, as the standard has it; without
     /// any column the one that it stands in.
-    pub(super) fn aggregate_level(&mut self, call: &AggregateCall, at: usize) -> Result<usize> {
+    pub(super) fn aggregate_level<'s>(
+        &mut self,
+        args: impl Iterator<Item = &'s Scalar>,
+        at: usize,
+    ) -> Result<usize> {
         self.state();
         let here = self.selects.len() - 1;
         let mut names = std::collections::HashSet::new();
-        let keys = call.order_by.iter().map(|k| &k.expr);
-        call.args.iter().chain(&call.filter).chain(keys).for_each(|e| crate::rules::used(e, &mut names));
-        let holds = |s: &super::scope::Scope, id: &usize| {
-            let tables = s.tables.iter().flat_map(|t| &t.columns);
-            s.columns.iter().chain(tables).any(|c| c.column.id == *id)
-        };
+        for arg in args {
+            crate::rules::used(arg, &mut names);
+            names.extend(super::direct_arguments::placeholders(arg));
+        }
         let innermost =
-            (0..self.scopes.len()).rev().find(|i| names.iter().any(|n| holds(&self.scopes[*i], n)));
+            (0..self.scopes.len()).rev().find(|i| names.iter().any(|n| self.scopes[*i].holds(*n)));
+
+        // An aggregate may contain only aggregates of a query further out than its own.
+        let contains_own = |s: &SelectState| {
+            Some(s.scope) >= innermost && s.aggregates.iter().any(|(id, _)| names.contains(id))
+        };
+        if self.selects.iter().any(contains_own) {
+            return error(
+                PlanErrorKind::GroupingError("aggregate function calls cannot be nested".into()),
+                at,
+            );
+        }
+
         let Some(scope) = innermost else { return Ok(here) };
         if let Some(level) = (0..=here).rev().find(|l| self.selects[*l].scope == scope) {
             return Ok(level);
@@ -93,6 +116,9 @@ impl Binder<'_> {
             }
             // the ordered arguments are bound already; sort by them
             let direct = function.direct_args.map_or(0, usize::from).min(args.len());
+            for (arg, written) in args[..direct].iter_mut().zip(&call.args) {
+                *arg = self.direct_argument(arg.clone(), written.expr.location());
+            }
             order_by = call
                 .within_group
                 .iter()
@@ -108,10 +134,17 @@ impl Binder<'_> {
             return error(PlanErrorKind::WrongObjectType(what), at);
         }
         if call.distinct {
-            for k in &order_by {
-                // An argument may have been given the type that the aggregate declares.
-                let under = |a: &Scalar| matches!(a, Scalar::Relabel { arg, .. } if same(arg, &k.expr));
-                if !args.iter().any(|a| same(a, &k.expr) || under(a)) {
+            args.iter().try_for_each(|a| super::group::check_equality(a.ty(), at))?;
+            let is_cast = |e: &Expr| matches!(e.kind, ExprKind::Cast { .. });
+            for (k, key) in order_by.iter().zip(&call.order_by) {
+                // The keys must match the arguments as written, before these got the types that the aggregate declares.
+                let is_key = |(a, written): (&Scalar, &Expr)| match a {
+                    Scalar::Relabel { arg, .. } | Scalar::Cast { arg, .. } if !is_cast(written) => {
+                        same(arg, &k.expr) || (!is_cast(&key.expr) && same(a, &k.expr))
+                    }
+                    _ => same(a, &k.expr),
+                };
+                if !args.iter().zip(call.args.iter().map(|a| &a.expr)).any(is_key) {
                     let what =
                         "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
                     return error(PlanErrorKind::InvalidColumnReference(what.into()), at);
@@ -171,15 +204,17 @@ impl Binder<'_> {
         Ok((all[i], args, s.result.plain()))
     }
     pub(super) fn grouping(&mut self, args: &[Expr], at: usize) -> Result<Scalar> {
-        if let Some(place) = self.state().no_aggregates {
+        let bound = args.iter().map(|a| self.plain_expr(a, "GROUPING")).collect::<Result<Vec<_>>>()?;
+        let level = self.aggregate_level(bound.iter(), at)?;
+        if let Some(place) = self.selects[level].no_aggregates {
             return error(
                 PlanErrorKind::GroupingError(format!("grouping operations are not allowed in {place}")),
                 at,
             );
         }
-        let bound = args.iter().map(|a| self.plain_expr(a, "GROUPING")).collect::<Result<Vec<_>>>()?;
+
         let id = self.fresh();
-        self.state().groupings.push((id, bound, at));
+        self.selects[level].groupings.push((id, bound, at));
         Ok(Scalar::Placeholder { index: id, ty: TypeId::INT4.plain() })
     }
 
@@ -297,13 +332,21 @@ impl Binder<'_> {
             .iter()
             .map(|e| {
                 let s = self.expr(e)?;
+                super::group::check_equality(s.ty(), e.at)?;
                 self.settle(s, e.at)
             })
             .collect::<Result<Vec<_>>>()?;
         let order = self.sort_keys(&spec.order_by, "a window's ORDER BY")?;
         let frame = self.window_frame(&spec, &order)?;
-        let id = self.fresh();
         let call = WindowCall { function, args, filter, frame, ty };
+
+        let mut earlier = self.state().windows.iter();
+        if let Some((id, ..)) =
+            earlier.find(|(_, c, p, o)| same_window((c, p, o), (&call, &partition, &order)))
+        {
+            return Ok(Scalar::Placeholder { index: *id, ty });
+        }
+        let id = self.fresh();
         self.state().windows.push((id, call, partition, order));
         Ok(Scalar::Placeholder { index: id, ty })
     }
@@ -331,7 +374,7 @@ impl Binder<'_> {
         let mut bound = |b: &Bound| -> Result<FrameBound> {
             let mut offset = |e: &Expr| -> Result<Scalar> {
                 let s = self.expr(e)?;
-                if s.any(&mut |s| matches!(s, Scalar::Column { .. })) {
+                if self.names_own_column(&s) {
                     let what = format!("argument of {:?} must not contain variables", f.units).to_uppercase();
                     return error(PlanErrorKind::InvalidColumnReference(what), e.at);
                 }
@@ -412,67 +455,4 @@ impl Binder<'_> {
             .at(at)
         })
     }
-}
-
-/// Whether two expressions are the same, as `equal()` says in PostgreSQL.
-pub fn same(a: &Scalar, b: &Scalar) -> bool {
-    use Scalar as S;
-    let shape = match (a, b) {
-        (S::Const { value: x, ty: t }, S::Const { value: y, ty: u }) => {
-            t == u && x.is_null() == y.is_null() && datum::compare::equal(t.id, x, y)
-        }
-        (S::Column { index: x, .. }, S::Column { index: y, .. })
-        | (S::Placeholder { index: x, .. }, S::Placeholder { index: y, .. })
-        | (S::Param { index: x, .. }, S::Param { index: y, .. })
-        | (S::Slot { index: x, .. }, S::Slot { index: y, .. }) => x == y,
-        (S::Outer { level: l, index: x, .. }, S::Outer { level: m, index: y, .. }) => l == m && x == y,
-        (S::Call { function: f, spread: x, .. }, S::Call { function: g, spread: y, .. }) => {
-            std::ptr::eq(*f, *g) && x == y && f.volatility < datum::function::Volatility::Volatile
-        }
-        (S::Operator { operator: f, .. }, S::Operator { operator: g, .. }) => std::ptr::eq(*f, *g),
-        (S::Cast { ty: t, .. }, S::Cast { ty: u, .. })
-        | (S::Relabel { ty: t, .. }, S::Relabel { ty: u, .. })
-        | (S::CastViaText { ty: t, .. }, S::CastViaText { ty: u, .. })
-        | (S::CastArray { ty: t, .. }, S::CastArray { ty: u, .. })
-        | (S::Typmod { ty: t, .. }, S::Typmod { ty: u, .. }) => t == u,
-        (S::And(_), S::And(_))
-        | (S::Or(_), S::Or(_))
-        | (S::Not(_), S::Not(_))
-        | (S::Case { .. }, S::Case { .. })
-        | (S::Coalesce { .. }, S::Coalesce { .. })
-        | (S::Array { .. }, S::Array { .. })
-        | (S::Subscript { .. }, S::Subscript { .. })
-        | (S::Row(_), S::Row(_))
-        | (S::NullIf { .. }, S::NullIf { .. }) => true,
-        (S::IsNull { negated: x, .. }, S::IsNull { negated: y, .. })
-        | (S::IsDistinct { negated: x, .. }, S::IsDistinct { negated: y, .. })
-        | (S::MinMax { greatest: x, .. }, S::MinMax { greatest: y, .. }) => x == y,
-        (S::Field { index: x, .. }, S::Field { index: y, .. }) => x == y,
-        (S::IsBool { value: v, negated: x, .. }, S::IsBool { value: w, negated: y, .. }) => v == w && x == y,
-        (S::InList { operator: f, all: x, .. }, S::InList { operator: g, all: y, .. })
-        | (S::Quantified { operator: f, all: x, .. }, S::Quantified { operator: g, all: y, .. }) => {
-            std::ptr::eq(*f, *g) && x == y
-        }
-        _ => false,
-    };
-    let (x, y) = (a.children(), b.children());
-    shape && x.len() == y.len() && x.into_iter().zip(y).all(|(a, b)| same(a, b))
-}
-
-pub(super) fn same_aggregate(a: &AggregateCall, b: &AggregateCall) -> bool {
-    let function = match (&a.function, &b.function) {
-        (AggregateFunction::Registered(f), AggregateFunction::Registered(g)) => std::ptr::eq(*f, *g),
-        _ => false,
-    };
-    function
-        && a.distinct == b.distinct
-        && a.order_by.is_empty()
-        && b.order_by.is_empty()
-        && a.args.len() == b.args.len()
-        && a.args.iter().zip(&b.args).all(|(x, y)| same(x, y))
-        && match (&a.filter, &b.filter) {
-            (None, None) => true,
-            (Some(x), Some(y)) => same(x, y),
-            _ => false,
-        }
 }

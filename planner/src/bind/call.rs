@@ -93,6 +93,9 @@ impl Binder<'_> {
         if let ("pg_typeof", [arg]) = (name, args.as_slice()) {
             return Ok(Scalar::constant(datum::Datum::Oid(arg.ty().id.0), TypeId::REGTYPE));
         }
+        if let ("pg_collation_for", [arg], [written]) = (name, args.as_slice(), exprs) {
+            return collation_for(arg, written);
+        }
         let functions = datum::functions::by_name(name);
         let overloads: Vec<Overload> = functions
             .iter()
@@ -196,6 +199,30 @@ impl Binder<'_> {
             None => out,
         })
     }
+}
+
+/// `COLLATION FOR (x)`. All collations sort alike here, so only a COLLATE within the expression is remembered.
+fn collation_for(arg: &Scalar, written: &Expr) -> Result<Scalar> {
+    let mut named = None;
+    written.walk(&mut |e| {
+        if let (ExprKind::Collate { collation, .. }, None) = (&e.kind, &named) {
+            named = collation.last().cloned();
+        }
+    });
+
+    let ty = arg.ty().id;
+    let name = match (ty.element().unwrap_or(ty), named.as_deref()) {
+        (TypeId::UNKNOWN, None) => return Ok(Scalar::null(TypeId::TEXT)),
+        (TypeId::NAME | TypeId::UNKNOWN, name) => name.unwrap_or("C"),
+        (element, name) if element.category() == 'S' => name.unwrap_or("default"),
+        _ => {
+            return error(
+                PlanErrorKind::DatatypeMismatch(format!("collations are not supported by type {ty}")),
+                0,
+            );
+        }
+    };
+    Ok(Scalar::constant(datum::Datum::text(datum::functions::string_any::quote_ident(name)), TypeId::TEXT))
 }
 
 /// A call with named arguments as one without.

@@ -5,13 +5,14 @@ use super::generated::retain_changed;
 use super::query::filter;
 use super::resolve::can_coerce;
 use super::scope::{Scope, ScopeColumn, ScopeTable, column_named};
+use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{self, ConflictTarget, Expr, ExprKind, SetExpr};
 use crate::parse::ddl::{CopySource, CopyStatement, ObjectName};
 use crate::plan::*;
 use crate::rules::number_scalar;
-use crate::scalar::{Scalar, SubqueryKind};
+use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::{ElementState, privilege};
@@ -61,14 +62,14 @@ impl Binder<'_> {
             let sql = &crate::parse::stored::rename_relations(sql, by_id);
             let scopes = std::mem::take(&mut self.scopes);
             let bound =
-                crate::parse::parse_expr(sql).and_then(|e| self.plain_expr(&e, "DEFAULT expressions"));
+                crate::parse::parse_expr(sql).and_then(|e| self.stored_expr(&e, "DEFAULT expressions"));
             self.scopes = scopes;
             return self.coerce(bound?, ty, CastContext::Assignment, 0);
         }
         Ok(Scalar::null(ty))
     }
     /// Casts a value for storing it in a column.
-    fn assign(&mut self, value: Scalar, c: &ColumnDescriptor, at: usize) -> Result<Scalar> {
+    pub(super) fn assign(&mut self, value: Scalar, c: &ColumnDescriptor, at: usize) -> Result<Scalar> {
         let (from, to) = (value.ty().id, c.sql_type());
         if !can_coerce(from, to.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
@@ -80,7 +81,12 @@ impl Binder<'_> {
         }
         self.coerce(value, to, CastContext::Assignment, at)
     }
-    fn writable<'c>(&self, table: &'c TableRef, name: &str, at: usize) -> Result<&'c ColumnDescriptor> {
+    pub(super) fn writable<'c>(
+        &self,
+        table: &'c TableRef,
+        name: &str,
+        at: usize,
+    ) -> Result<&'c ColumnDescriptor> {
         match column_named(&table.descriptor, name) {
             Some(c) => Ok(c),
             None => {
@@ -114,8 +120,13 @@ impl Binder<'_> {
         }
         let schema =
             self.view.schema_name(table.descriptor.schema_id).filter(|_| alias == table.descriptor.name);
-        let t =
-            ScopeTable { alias: alias.into(), schema: schema.map(Into::into), oid: table.id, columns: shown };
+        let t = ScopeTable {
+            alias: alias.into(),
+            schema: schema.map(Into::into),
+            presence: Presence::Always,
+            oid: table.id,
+            columns: shown,
+        };
         (Scope::of_table(t), ids)
     }
     pub(super) fn checks(&mut self, table: &TableRef, columns: &[ColumnDescriptor]) -> Result<Vec<Check>> {
@@ -127,7 +138,8 @@ impl Binder<'_> {
         for (name, sql) in checks.chain(policy.map(|sql| (String::new(), sql))) {
             let (scope, ids) = self.row_scope(table, &table.descriptor.name, columns);
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
-            let bound = crate::parse::parse_expr(&sql).and_then(|e| self.plain_expr(&e, "check constraints"));
+            let bound =
+                crate::parse::parse_expr(&sql).and_then(|e| self.stored_expr(&e, "check constraints"));
             self.scopes = scopes;
             let mut condition = self.coerce_bool(bound?, "CHECK", 0)?;
             number_scalar(&mut condition, &ids)?;
@@ -417,153 +429,6 @@ impl Binder<'_> {
         self.scopes.pop();
         out
     }
-    /// SET: positions in `columns`, and values over the scope at hand (columns by identity).
-    fn assignments(
-        &mut self,
-        table: &TableRef,
-        columns: &[ColumnDescriptor],
-        list: &[ast::Assignment],
-    ) -> Result<Vec<(usize, Scalar)>> {
-        let mut out: Vec<(usize, Scalar)> = Vec::new();
-        // Columns of which parts are set: several parts of one may be.
-        let mut parts: Vec<usize> = Vec::new();
-        for a in list {
-            if let (Some(part), [(name, at)]) = (&a.part, a.columns.as_slice()) {
-                let earlier =
-                    out.iter().position(|(i, _)| parts.contains(i) && table_column(columns, *i, name));
-                let old = earlier.map(|e| out.remove(e).1);
-                let (i, c) = self.assigned(table, columns, &out, name, *at)?;
-                Self::check_updatable(&c)?;
-                out.push((i, self.set_part(part, &a.value, &c, old)?));
-                parts.push(i);
-                continue;
-            }
-            let values: Vec<&Expr> = match (&a.value.kind, a.columns.len()) {
-                (_, 1) => vec![&a.value],
-                (ExprKind::Row { items, .. }, n) if items.len() == n => items.iter().collect(),
-                (ExprKind::Row { .. }, _) => {
-                    let what = "number of columns does not match number of values".to_string();
-                    return error(PlanErrorKind::SyntaxError(what), a.value.at);
-                }
-                (ExprKind::ScalarQuery(query), n) => {
-                    let fields = self.row_of_query(query, n, a.value.at)?;
-                    for ((name, at), value) in a.columns.iter().zip(fields) {
-                        let (i, c) = self.assigned(table, columns, &out, name, *at)?;
-                        Self::check_updatable(&c)?;
-                        out.push((i, self.assign(value, &c, a.value.at)?));
-                    }
-                    continue;
-                }
-                _ => {
-                    let what =
-                        "source for a multiple-column UPDATE item must be a sub-SELECT or ROW() expression";
-                    return error(PlanErrorKind::FeatureNotSupported(what.into()), a.value.at);
-                }
-            };
-            for ((name, at), e) in a.columns.iter().zip(values) {
-                let (i, c) = self.assigned(table, columns, &out, name, *at)?;
-                let value = if matches!(e.kind, ExprKind::Default) {
-                    self.default_value(&c)?
-                } else {
-                    Self::check_updatable(&c)?;
-                    let v = self.plain_expr(e, "UPDATE")?;
-                    self.assign(v, &c, e.location())?
-                };
-                out.push((i, value));
-            }
-        }
-        Ok(out)
-    }
-
-    /// `column[i] = value`, `column[i:j] = value` as a new value of the column.
-    fn set_part(
-        &mut self,
-        part: &Expr,
-        value: &Expr,
-        c: &ColumnDescriptor,
-        old: Option<Scalar>,
-    ) -> Result<Scalar> {
-        let ty = c.sql_type();
-        let Some(element) = ty.id.element() else {
-            let what = format!("cannot subscript type {} because it does not support subscripting", ty.id);
-            return error(PlanErrorKind::DatatypeMismatch(what), part.at);
-        };
-        // The target is the first table of the scope.
-        let target = self.scopes.last().and_then(|s| s.tables.first());
-        let own =
-            target.and_then(|t| t.columns.iter().find(|x| *x.column.name == *c.name)).map(|x| x.scalar());
-        let array = old.or(own).ok_or_else(|| PlanError::internal("a column outside its table"))?;
-        let (lower, upper) = match &part.kind {
-            ExprKind::Subscript { index, .. } => (self.subscript_index(index)?, None),
-            ExprKind::Slice { lower: Some(l), upper: Some(u), .. } => {
-                (self.subscript_index(l)?, Some(self.subscript_index(u)?))
-            }
-            _ => {
-                return Err(PlanError::not_supported("assignment to a slice without both bounds").at(part.at));
-            }
-        };
-        let wanted = if upper.is_some() { ty } else { SqlType::new(element, ty.typmod) };
-        let new = self.plain_expr(value, "UPDATE")?;
-        if !can_coerce(new.ty().id, wanted.id, CastContext::Assignment) {
-            return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
-                "subscripted assignment to \"{}\" requires type {} but expression is of type {}",
-                c.name,
-                wanted.id,
-                new.ty().id
-            )))
-            .with_hint("You will need to rewrite or cast the expression.")
-            .at(value.location()));
-        }
-        let new = self.coerce(new, wanted, CastContext::Assignment, value.location())?;
-        Ok(Scalar::SetPart { array: Box::new(array), lower, upper, value: Box::new(new), ty })
-    }
-    /// A column that SET names, and its position in the row.
-    fn assigned(
-        &self,
-        table: &TableRef,
-        columns: &[ColumnDescriptor],
-        earlier: &[(usize, Scalar)],
-        name: &str,
-        at: usize,
-    ) -> Result<(usize, ColumnDescriptor)> {
-        let c = self.writable(table, name, at)?.clone();
-        let Some(i) = columns.iter().position(|x| x.id == c.id) else {
-            return Err(PlanError::internal("a column outside the row"));
-        };
-        if earlier.iter().any(|(o, _)| *o == i) {
-            let what = format!("multiple assignments to same column \"{name}\"");
-            return error(PlanErrorKind::SyntaxError(what), at);
-        }
-        Ok((i, c))
-    }
-    fn check_updatable(c: &ColumnDescriptor) -> Result<()> {
-        let kind = match (&c.generated_sql, c.identity) {
-            (Some(_), _) => "a generated column",
-            (None, 1) => "an identity column defined as GENERATED ALWAYS",
-            _ => return Ok(()),
-        };
-        let name = &c.name;
-        let what = format!("column \"{name}\" can only be updated to DEFAULT");
-        Err(PlanError::new(PlanErrorKind::GeneratedAlways(what))
-            .with_detail(format!("Column \"{name}\" is {kind}.")))
-    }
-    /// The values of a subquery's one row: of its row value, each column by position.
-    fn row_of_query(&mut self, query: &ast::Query, width: usize, at: usize) -> Result<Vec<Scalar>> {
-        let rel = self.subquery(query)?;
-        if rel.columns.len() != width {
-            let what = "number of columns does not match number of values".to_string();
-            return error(PlanErrorKind::SyntaxError(what), at);
-        }
-        let types: Vec<SqlType> = rel.columns.iter().map(|c| c.ty).collect();
-        let row = Scalar::Row(rel.columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect());
-        let ty = row.ty();
-        let column = Column { id: self.fresh(), name: "row".into(), ty, source: None };
-        let rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs: vec![row] }, vec![column]);
-        let row = super::expr::subquery(SubqueryKind::Scalar, rel, ty);
-        let field = |(index, ty)| Scalar::Field { arg: Box::new(row.clone()), index, ty };
-        Ok(types.into_iter().enumerate().map(field).collect())
-    }
-
     /// The target's scan, locked, of all columns that writes touch.
     fn target_scan(
         &mut self,
@@ -794,10 +659,6 @@ fn copied(table: &TableRef, given: &[(String, usize)], at: usize) -> Result<Vec<
 
 fn names_hidden(table: &TableRef, given: &[(String, usize)]) -> bool {
     given.iter().any(|(name, _)| table.descriptor.column_by_name(name).is_some_and(|c| c.hidden))
-}
-
-fn table_column(columns: &[ColumnDescriptor], i: usize, name: &str) -> bool {
-    columns.get(i).is_some_and(|c| c.name == name)
 }
 
 fn positions(names: &[String], columns: &[String]) -> Result<Vec<usize>> {

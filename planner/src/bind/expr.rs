@@ -1,10 +1,11 @@
 //! Binds expressions.
 
-use super::resolve::{can_coerce, category};
+use super::resolve::{can_coerce, category, common_type};
+use super::whole_row::compared_fields;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
-use crate::plan::Rel;
+use crate::plan::{Column, Rel};
 use crate::scalar::{RowComparison, Scalar, Subquery, SubqueryKind};
 use datum::{CastContext, Datum, SqlType, TypeId};
 
@@ -13,14 +14,9 @@ impl Binder<'_> {
         let at = e.at;
         match &e.kind {
             ExprKind::Column(parts) => self.column(parts, at),
-            // `(t.*)::text`, `count(t.*)`: the whole row; NULL for what an outer join has padded
             ExprKind::Star(parts) if !parts.is_empty() => {
-                let fields = self.star_fields(parts, at)?;
-                let null = |f: &Scalar| Scalar::IsNull { arg: Box::new(f.clone()), negated: false };
-                let padded = Scalar::And(fields.iter().map(null).collect());
-                let ty = TypeId::RECORD.plain();
-                let otherwise = Box::new(Scalar::Row(fields));
-                Ok(Scalar::Case { whens: vec![(padded, Scalar::null(ty))], otherwise, ty })
+                let table = self.starred_table(parts, at)?;
+                Ok(self.whole_row(&table))
             }
             ExprKind::Star(_) => {
                 error(PlanErrorKind::SyntaxError("syntax error at or near \"*\"".into()), at)
@@ -89,8 +85,8 @@ impl Binder<'_> {
             }
             ExprKind::IsDistinct { left, right, negated } => {
                 let (l, r) = (self.expr(left)?, self.expr(right)?);
-                if let (Scalar::Row(ls), Scalar::Row(rs)) = (&l, &r) {
-                    return self.rows_distinct(ls.clone(), rs.clone(), *negated, at);
+                if let Some((ls, rs)) = compared_fields(&l, &r) {
+                    return self.rows_distinct(ls, rs, *negated, at);
                 }
                 self.distinct(l, r, *negated, at)
             }
@@ -137,31 +133,18 @@ impl Binder<'_> {
                 let (l, r) = (self.expr(left)?, self.expr(right)?);
                 let (equal, s) =
                     self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
-                let l = if l.ty().id == TypeId::UNKNOWN {
-                    self.coerce(l, s.args[0].plain(), CastContext::Implicit, left.at)?
-                } else {
-                    l
-                };
-                let compare_left =
-                    self.coerce(l.clone(), s.args[0].plain(), CastContext::Implicit, left.at)?;
-                let r = self.coerce(r, s.args[1].plain(), CastContext::Implicit, right.at)?;
-                let ty = l.ty();
-                Ok(Scalar::NullIf {
-                    equal,
-                    left: Box::new(l),
-                    right: Box::new(r),
-                    compare_left: Box::new(compare_left),
-                    ty,
-                })
+                let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, left.at)?);
+                let right = Box::new(self.coerce(r, s.args[1].plain(), CastContext::Implicit, right.at)?);
+                Ok(Scalar::NullIf { equal, ty: left.ty(), left, right })
             }
             ExprKind::Exists(query) => {
                 let rel = self.subquery(query)?;
-                Ok(subquery(SubqueryKind::Exists, rel, TypeId::BOOL.plain()))
+                Ok(self.subquery_value(SubqueryKind::Exists, rel, TypeId::BOOL.plain()))
             }
             ExprKind::ScalarQuery(query) => {
                 let rel = self.subquery(query)?;
                 let ty = one_column(&rel, at)?;
-                Ok(subquery(SubqueryKind::Scalar, rel, ty))
+                Ok(self.subquery_value(SubqueryKind::Scalar, rel, ty))
             }
             ExprKind::ArrayQuery(query) => {
                 let rel = self.subquery(query)?;
@@ -170,18 +153,16 @@ impl Binder<'_> {
                     let what = format!("could not find array type for data type {}", ty.id);
                     return error(PlanErrorKind::UndefinedObject(what), at);
                 };
-                Ok(subquery(SubqueryKind::Array, rel, array.plain()))
+                Ok(self.subquery_value(SubqueryKind::Array, rel, array.plain()))
             }
             ExprKind::Array(items) => self.array(items, None, at),
             ExprKind::Row { items, .. } => {
                 // literals stay unknown: a comparison gives each the type of its partner
                 let mut fields = Vec::new();
                 for item in items {
-                    match &item.kind {
-                        ExprKind::Star(parts) if !parts.is_empty() => {
-                            fields.extend(self.star_fields(parts, item.at)?)
-                        }
-                        _ => fields.push(self.expr(item)?),
+                    match self.spread(item)? {
+                        Some(columns) => fields.extend(columns),
+                        None => fields.push(self.expr(item)?),
                     }
                 }
                 Ok(Scalar::Row(fields))
@@ -243,7 +224,7 @@ impl Binder<'_> {
     }
     /// `(t).column`, `(row(1, 2)).f1`.
     fn field(&mut self, expr: &Expr, name: &str, at: usize) -> Result<Scalar> {
-        if let ExprKind::Column(parts) = &expr.kind
+        if let ExprKind::Column(parts) | ExprKind::Star(parts) = &expr.kind
             && self.scope_table(None, parts.last().map_or("", String::as_str), at).is_ok()
         {
             let parts: Vec<String> = parts.iter().cloned().chain([name.to_string()]).collect();
@@ -268,15 +249,6 @@ impl Binder<'_> {
                 error(PlanErrorKind::WrongObjectType(what), at)
             }
         }
-    }
-
-    /// The columns that `table.*` stands for.
-    fn star_fields(&mut self, parts: &[String], at: usize) -> Result<Vec<Scalar>> {
-        let table = parts.last().map_or("", String::as_str);
-        let schema = parts.len().checked_sub(2).map(|i| parts[i].as_str());
-        let row = self.scope_table(schema, table, at)?.columns;
-        row.iter().for_each(|c| self.note_read(&c.scalar()));
-        Ok(row.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect())
     }
 
     /// A field of a record that a set-returning function has made.
@@ -325,19 +297,52 @@ impl Binder<'_> {
     pub(super) fn subquery(&mut self, query: &Query) -> Result<Rel> {
         self.query(query)
     }
-    fn binary(&mut self, op: &OperatorName, left: &Expr, right: &Expr, at: usize) -> Result<Scalar> {
-        // (a, b) = (SELECT ...)
-        if let (ExprKind::Row { .. }, ExprKind::ScalarQuery(query)) = (&left.kind, &right.kind) {
-            let l = self.expr(left)?;
-            let rel = self.subquery(query)?;
-            return self.quantified_rows(l, op, false, rel, false, at);
+
+    fn subquery_value(&mut self, kind: SubqueryKind, rel: Rel, ty: SqlType) -> Scalar {
+        Scalar::Subquery(Box::new(Subquery { id: self.fresh(), kind, rel, ty }))
+    }
+
+    /// The values of a subquery's one row. The subquery runs once for all of them.
+    pub(super) fn fields_of_query(&mut self, rel: Rel) -> Vec<Scalar> {
+        let types: Vec<SqlType> = rel.columns.iter().map(|c| c.ty).collect();
+        if let [ty] = types[..] {
+            return vec![self.subquery_value(SubqueryKind::Scalar, rel, ty)];
         }
-        let (l, r) = (self.expr(left)?, self.expr(right)?);
-        if let (Scalar::Row(ls), Scalar::Row(rs)) = (&l, &r) {
-            let (ls, rs) = (ls.clone(), rs.clone());
+
+        let row = Scalar::Row(rel.columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect());
+        let ty = row.ty();
+        let column = Column { id: self.fresh(), name: "row".into(), ty, source: None };
+        let row = self.subquery_value(SubqueryKind::Scalar, rel.project(vec![], vec![(column, row)]), ty);
+        let field = |(index, ty)| Scalar::Field { arg: Box::new(row.clone()), index, ty };
+        types.into_iter().enumerate().map(field).collect()
+    }
+
+    fn binary(&mut self, op: &OperatorName, left: &Expr, right: &Expr, at: usize) -> Result<Scalar> {
+        let l = self.expr(left)?;
+        self.binary_with(op, (l, left.at), right, at)
+    }
+
+    /// As `binary`, with a left operand that is already bound.
+    fn binary_with(
+        &mut self,
+        op: &OperatorName,
+        (l, left_at): (Scalar, usize),
+        right: &Expr,
+        at: usize,
+    ) -> Result<Scalar> {
+        // (a, b) = (SELECT ...)
+        if let (Scalar::Row(ls), ExprKind::ScalarQuery(query)) = (&l, &right.kind) {
+            let rel = self.subquery(query)?;
+            check_width(&rel, ls.len(), at)?;
+            let rs = self.fields_of_query(rel);
+            return self.compare_rows(op, ls.clone(), rs, at);
+        }
+
+        let r = self.expr(right)?;
+        if let Some((ls, rs)) = compared_fields(&l, &r) {
             return self.compare_rows(op, ls, rs, at);
         }
-        self.operator_between(op, Some(l), r, at, [left.at, right.at])
+        self.operator_between(op, Some(l), r, at, [left_at, right.at])
     }
     fn distinct(&mut self, l: Scalar, r: Scalar, negated: bool, at: usize) -> Result<Scalar> {
         let (equal, s) = self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
@@ -409,34 +414,34 @@ impl Binder<'_> {
     fn in_list(&mut self, expr: &Expr, list: &[Expr], negated: bool, at: usize) -> Result<Scalar> {
         let arg = self.expr(expr)?;
         let name = OperatorName::plain(if negated { "<>" } else { "=" });
-        let items = list.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
-        // As PostgreSQL: one operator for all if the items have a common type with the argument.
+        let items = list.iter().map(|e| Ok((self.expr(e)?, e.at))).collect::<Result<Vec<_>>>()?;
+
+        // The items that name no column get one type together with the argument, if there is one, and so one operator.
+        let (varying, mut fixed): (Vec<_>, Vec<_>) =
+            items.into_iter().partition(|(item, _)| self.names_own_column(item));
         let types: Vec<TypeId> =
-            std::iter::once(arg.ty().id).chain(items.iter().map(|i| i.ty().id)).collect();
-        let is_row = matches!(arg, Scalar::Row(_));
-        if !is_row
-            && let Some(common) = super::resolve::common_type(&types[1..])
-            && list.len() > 1
-            && super::resolve::common_type(&types).is_some()
-        {
-            let right = if types[1..].iter().all(|t| *t == TypeId::UNKNOWN) { arg.ty().id } else { common };
-            let right = if right == TypeId::UNKNOWN { TypeId::TEXT } else { right };
-            let (operator, s) = self.find_operator(&name, Some(arg.ty().id), right, at)?;
-            let arg = self.coerce(arg, s.args[0].plain(), CastContext::Implicit, expr.at)?;
-            let list = items
-                .into_iter()
-                .zip(list)
-                .map(|(i, e)| self.coerce(i, s.args[1].plain(), CastContext::Implicit, e.at))
-                .collect::<Result<Vec<_>>>()?;
-            return Ok(Scalar::InList { operator, all: negated, arg: Box::new(arg), list });
+            std::iter::once(&arg).chain(fixed.iter().map(|(item, _)| item)).map(|e| e.ty().id).collect();
+        let mut parts = Vec::new();
+        if let Some(common) = common_type(&types).filter(|ty| fixed.len() > 1 && *ty != TypeId::RECORD) {
+            let (operator, s) = self.find_operator(&name, Some(arg.ty().id), common, at)?;
+            let common = if common == TypeId::VARCHAR { s.args[1] } else { common };
+            let arg = self.coerce(arg.clone(), s.args[0].plain(), CastContext::Implicit, expr.at)?;
+            let mut list = Vec::with_capacity(fixed.len());
+            for (item, at) in fixed.drain(..) {
+                let item = self.coerce(item, common.plain(), CastContext::Implicit, at)?;
+                list.push(self.coerce(item, s.args[1].plain(), CastContext::Implicit, at)?);
+            }
+            parts.push(Scalar::InList { operator, all: negated, arg: Box::new(arg), list });
         }
-        let parts = items
-            .into_iter()
-            .map(|item| match (&arg, &item) {
-                (Scalar::Row(ls), Scalar::Row(rs)) => self.compare_rows(&name, ls.clone(), rs.clone(), at),
-                _ => self.operator(&name, Some(arg.clone()), item, at),
-            })
-            .collect::<Result<Vec<_>>>()?;
+
+        for (item, _) in fixed.into_iter().chain(varying) {
+            // The first comparison has given a parameter its type.
+            let arg = if matches!(arg, Scalar::Param { .. }) { self.expr(expr)? } else { arg.clone() };
+            parts.push(match compared_fields(&arg, &item) {
+                Some((ls, rs)) => self.compare_rows(&name, ls, rs, at)?,
+                None => self.operator(&name, Some(arg), item, at)?,
+            });
+        }
         Ok(match parts.len() {
             1 => parts.into_iter().next().unwrap_or(Scalar::bool(false)),
             _ if negated => Scalar::And(parts),
@@ -504,12 +509,12 @@ impl Binder<'_> {
     ) -> Result<Scalar> {
         let lefts = match left {
             Scalar::Row(items) => items,
+            Scalar::WholeRow { fields, .. } if !matches!(&rel.columns[..], [c] if c.ty.id == TypeId::RECORD) => {
+                fields
+            }
             one => vec![one],
         };
-        if lefts.len() != rel.columns.len() {
-            let what = if rel.columns.len() > lefts.len() { "many" } else { "few" };
-            return error(PlanErrorKind::SyntaxError(format!("subquery has too {what} columns")), at);
-        }
+        check_width(&rel, lefts.len(), at)?;
         if lefts.len() > 1 && !matches!(op.name.as_str(), "=" | "<>") {
             return Err(PlanError::not_supported(format!("row comparison by {op} with a subquery")).at(at));
         }
@@ -526,7 +531,7 @@ impl Binder<'_> {
             rs.push(self.coerce(column, s.args[1].plain(), CastContext::Implicit, at)?);
         }
         let kind = SubqueryKind::Quantified { all, negated, tests, left: ls, right: rs };
-        Ok(subquery(kind, rel, TypeId::BOOL.plain()))
+        Ok(self.subquery_value(kind, rel, TypeId::BOOL.plain()))
     }
     fn case(
         &mut self,
@@ -535,10 +540,17 @@ impl Binder<'_> {
         otherwise: Option<&Expr>,
         at: usize,
     ) -> Result<Scalar> {
+        // An operand that may change between evaluations is evaluated once.
+        let mut value = operand.map(|o| self.expr(o)).transpose()?;
+        let once = value.as_mut().filter(|v| crate::rules::is_volatile(v) && !matches!(v, Scalar::Row(_)));
+        let once = once.map(|v| std::mem::replace(v, Scalar::Operand { ty: v.ty() }));
+
+        let equal = OperatorName::plain("=");
         let mut conditions = Vec::new();
         for (condition, _) in whens {
-            conditions.push(match operand {
-                Some(o) => self.binary(&OperatorName::plain("="), o, condition, condition.at)?,
+            conditions.push(match operand.zip(value.clone()) {
+                Some((o, Scalar::Param { .. })) => self.binary(&equal, o, condition, condition.at)?,
+                Some((o, value)) => self.binary_with(&equal, (value, o.at), condition, condition.at)?,
                 None => {
                     let c = self.expr(condition)?;
                     self.coerce_bool(c, "CASE/WHEN", condition.location())?
@@ -560,7 +572,11 @@ impl Binder<'_> {
         let (results, ty) = self.unify(results, "CASE", &ats)?;
         let mut results = results.into_iter();
         let otherwise = Box::new(results.next().unwrap_or(Scalar::null(ty)));
-        Ok(Scalar::Case { whens: conditions.into_iter().zip(results).collect(), otherwise, ty })
+        let case = Scalar::Case { whens: conditions.into_iter().zip(results).collect(), otherwise, ty };
+        Ok(match once {
+            Some(value) => Scalar::Let { value: Box::new(value), body: Box::new(case) },
+            None => case,
+        })
     }
     fn array(&mut self, items: &[Expr], element: Option<SqlType>, at: usize) -> Result<Scalar> {
         if items.iter().any(|i| matches!(i.kind, ExprKind::Array(_))) {
@@ -594,9 +610,15 @@ impl Binder<'_> {
     }
 }
 
-pub(super) fn subquery(kind: SubqueryKind, rel: Rel, ty: SqlType) -> Scalar {
-    Scalar::Subquery(Box::new(Subquery { kind, rel, ty }))
+/// Checks that a subquery has as many columns as the row that it is compared with.
+fn check_width(rel: &Rel, width: usize, at: usize) -> Result<()> {
+    if rel.columns.len() == width {
+        return Ok(());
+    }
+    let what = if rel.columns.len() > width { "many" } else { "few" };
+    error(PlanErrorKind::SyntaxError(format!("subquery has too {what} columns")), at)
 }
+
 fn one_column(rel: &Rel, at: usize) -> Result<SqlType> {
     match rel.columns.as_slice() {
         [c] => Ok(c.ty),

@@ -1,6 +1,7 @@
 //! Binds the FROM clause: tables, joins, subqueries, functions.
 
 use super::scope::{Scope, ScopeColumn, ScopeTable};
+use super::whole_row::Presence;
 use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Alias, ExprKind, FunctionItem, JoinConstraint, JoinType, OperatorName, TableExpr};
@@ -69,8 +70,15 @@ impl Binder<'_> {
                 visible.blocked = matches!(kind, JoinType::Right | JoinType::Full);
                 let (rrel, rscope) = self.table_expr(r, &visible)?;
                 lscope.check_aliases(&rscope, *at)?;
-                let (rel, scope) =
-                    self.join_tables((lrel, lscope), (rrel, rscope), *kind, constraint, *at)?;
+
+                let (mut l, mut r) = ((lrel, lscope), (rrel, rscope));
+                if matches!(kind, JoinType::Right | JoinType::Full) {
+                    l = self.nullable_side(l);
+                }
+                if matches!(kind, JoinType::Left | JoinType::Full) {
+                    r = self.nullable_side(r);
+                }
+                let (rel, scope) = self.join_tables(l, r, *kind, constraint, *at)?;
                 match alias {
                     None => Ok((rel, scope)),
                     Some(a) => {
@@ -138,6 +146,7 @@ impl Binder<'_> {
                     let shared = Scope::of_table(ScopeTable {
                         alias: alias.as_str().into(),
                         schema: None,
+                        presence: Presence::Always,
                         oid: 0,
                         columns: merged.clone(),
                     });
@@ -422,7 +431,7 @@ fn rename(
             c.column.name = name.as_str().into();
         }
     }
-    Ok(Scope::of_table(ScopeTable { alias: label, schema: None, oid, columns }))
+    Ok(Scope::of_table(ScopeTable { alias: label, schema: None, presence: Presence::Always, oid, columns }))
 }
 
 fn at_of(item: &TableExpr) -> usize {

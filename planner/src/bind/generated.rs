@@ -1,6 +1,7 @@
 //! Generated columns: which expressions they may have, and what writes compute for them.
 
 use super::scope::{Scope, ScopeColumn, ScopeTable};
+use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
@@ -40,7 +41,13 @@ impl Binder<'_> {
             let column = Column { id: *id, name: c.name.as_str().into(), ty: c.ty, source: None };
             ScopeColumn { column, hidden: false, expr: None }
         });
-        let scope = ScopeTable { alias: table.into(), schema: None, oid: 0, columns: shown.collect() };
+        let scope = ScopeTable {
+            alias: table.into(),
+            schema: None,
+            presence: Presence::Always,
+            oid: 0,
+            columns: shown.collect(),
+        };
         (Scope::of_table(scope), ids)
     }
 
@@ -59,7 +66,7 @@ impl Binder<'_> {
         }
         let (scope, _) = self.definition_scope(table, columns);
         self.scopes.push(scope);
-        let bound = self.plain_expr(expr, PLACE);
+        let bound = self.stored_expr(expr, PLACE);
         self.scopes.pop();
         let mut bound = bound?;
         if self.is_region(def.ty) {
@@ -85,7 +92,7 @@ impl Binder<'_> {
             let named: Vec<NamedColumn> = columns.iter().map(NamedColumn::from).collect();
             let (scope, ids) = self.definition_scope(&table.descriptor.name, &named);
             let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
-            let bound = crate::parse::parse_expr(sql).and_then(|e| self.plain_expr(&e, PLACE));
+            let bound = crate::parse::parse_expr(sql).and_then(|e| self.stored_expr(&e, PLACE));
             self.scopes = scopes;
             let mut value = self.coerce(bound?, c.sql_type(), CastContext::Assignment, 0)?;
             number_scalar(&mut value, &ids)?;

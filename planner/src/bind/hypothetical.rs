@@ -85,6 +85,7 @@ impl Binder<'_> {
             let value = self.expr(&arg.expr)?;
             let ty = key.expr.ty().id;
             let value = self.coerce(value, ty.plain(), CastContext::Implicit, at)?;
+            let value = self.direct_argument(value, arg.expr.location());
             let name = if key.descending { ">" } else { "<" };
             let less =
                 self.operator(&OperatorName::plain(name), Some(key.expr.clone()), value.clone(), at)?;
@@ -128,7 +129,7 @@ impl Binder<'_> {
     /// # Errors
     /// `GroupingError`: no aggregate may stand there.
     pub(super) fn place_aggregate(&mut self, bound: AggregateCall, at: usize) -> Result<Scalar> {
-        let level = self.aggregate_level(&bound, at)?;
+        let level = self.aggregate_level(bound.scalars(), at)?;
         let refusal = match &self.selects[level] {
             SelectState { no_aggregates: Some(place), .. } => {
                 Some(format!("aggregate functions are not allowed in {place}"))
@@ -143,7 +144,7 @@ impl Binder<'_> {
         }
         let ty = bound.ty;
         let calls = &mut self.selects[level].aggregates;
-        if let Some((id, _)) = calls.iter().find(|(_, a)| super::aggregate::same_aggregate(a, &bound)) {
+        if let Some((id, _)) = calls.iter().find(|(_, a)| super::same::same_aggregate(a, &bound)) {
             return Ok(Scalar::Placeholder { index: *id, ty });
         }
         let index = self.fresh();

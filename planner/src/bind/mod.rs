@@ -2,22 +2,27 @@
 //! PostgreSQL's parse analysis. Columns carry identities unique in the statement; `rules` turns them into positions.
 
 mod aggregate;
+mod assign;
 mod call;
 pub mod conversion;
+mod direct_arguments;
 mod dml;
 mod expr;
 mod from;
 mod generated;
+mod group;
 mod hypothetical;
 mod query;
 mod recursive;
 mod residency;
 pub mod resolve;
+pub(crate) mod same;
 mod scope;
 mod shown_default;
 mod statement;
 mod target_reads;
 mod types;
+mod whole_row;
 
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use shown_default::shown_default;
@@ -58,6 +63,11 @@ pub struct Binder<'a> {
     null_tests_untyped: bool,
     /// Names and types of the fields of columns that hold a function's records, by the column's identity.
     record_fields: HashMap<usize, Vec<(&'static str, SqlType)>>,
+    /// Direct arguments of ordered-set aggregates with their positions in the text, by the number of their placeholder.
+    direct_arguments: HashMap<usize, (Scalar, usize)>,
+    markers: whole_row::Markers,
+    /// The expression at hand belongs to a table's definition, so its literals mean the same in every session.
+    is_stored: bool,
 }
 
 /// A common table expression while it is bound.
@@ -89,6 +99,9 @@ impl<'a> Binder<'a> {
             untyped: false,
             null_tests_untyped: false,
             record_fields: HashMap::new(),
+            direct_arguments: HashMap::new(),
+            markers: whole_row::Markers::Off,
+            is_stored: false,
         }
     }
     pub(crate) fn fresh(&mut self) -> usize {

@@ -1,15 +1,14 @@
 //! Binds queries: SELECT, VALUES, set operations, WITH, ORDER BY, LIMIT.
 
-use super::aggregate::{SelectState, same};
+use super::aggregate::SelectState;
+use super::group::check_equality;
 use super::resolve::{can_coerce, common_type, mismatch};
+use super::same::same;
 use super::scope::Scope;
 use super::{Binder, COLUMNS_MAX, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::*;
-use crate::plan::{
-    AggregateCall, AggregateFunction, AggregateRel, Column, ProjectItem, Rel, RelKind, RowLock, SetCall,
-    SetOpKind, SortKey, WindowRel,
-};
+use crate::plan::{Column, ProjectItem, Rel, RelKind, RowLock, SetCall, SetOpKind, SortKey, WindowRel};
 use crate::scalar::Scalar;
 use catalog::descriptor::privilege;
 use datum::{CastContext, TypeId};
@@ -22,6 +21,8 @@ pub(super) struct Target {
     pub expr: Scalar,
     pub name: String,
     pub at: usize,
+    /// Its position among the groups, if GROUP BY names it.
+    pub group: Option<usize>,
 }
 
 impl Binder<'_> {
@@ -120,11 +121,18 @@ impl Binder<'_> {
                     bound?
                 }
             };
+            self.check_sortable(&expr, o.expr.at)?;
             keys.push(sort_key(expr, o));
         }
         let rel = if keys.is_empty() { rel } else { sort(rel, keys.clone()) };
-        self.limit(rel, q, keys)
+
+        // The counts see the enclosing queries, but this one has no columns of its own.
+        self.scopes.push(Scope::default());
+        let limited = self.limit(rel, q, keys);
+        self.scopes.pop();
+        limited
     }
+
     fn limit(&mut self, rel: Rel, q: &Query, keys: Vec<SortKey>) -> Result<Rel> {
         if q.limit.is_none() && q.offset.is_none() {
             return Ok(rel);
@@ -132,7 +140,7 @@ impl Binder<'_> {
         let mut count = |e: &Option<Expr>, what: &'static str| -> Result<Option<Scalar>> {
             let Some(e) = e else { return Ok(None) };
             let bound = self.plain_expr(e, what)?;
-            if bound.any(&mut |s| matches!(s, Scalar::Column { .. })) {
+            if self.names_own_column(&bound) {
                 let what = format!("argument of {what} must not contain variables");
                 return error(PlanErrorKind::InvalidColumnReference(what), e.at);
             }
@@ -154,16 +162,31 @@ impl Binder<'_> {
     }
 
     fn values(&mut self, rows: &[Vec<Expr>]) -> Result<Rel> {
-        let width = rows.first().map_or(0, Vec::len);
         let mut bound: Vec<Vec<Scalar>> = Vec::with_capacity(rows.len());
+        let mut places = Vec::with_capacity(rows.len());
         for row in rows {
-            bound.push(row.iter().map(|e| self.plain_expr(e, "VALUES")).collect::<Result<_>>()?);
+            let (mut values, mut ats) = (Vec::new(), Vec::new());
+            for e in row {
+                match self.spread(e)? {
+                    Some(fields) => values.extend(fields),
+                    None => values.push(self.plain_expr(e, "VALUES")?),
+                }
+                ats.resize(values.len(), e.location());
+            }
+            if bound.first().is_some_and(|first| first.len() != values.len()) {
+                let what = "VALUES lists must all be the same length".to_string();
+                return error(PlanErrorKind::SyntaxError(what), row[0].at);
+            }
+            bound.push(values);
+            places.push(ats);
         }
+
+        let width = bound.first().map_or(0, Vec::len);
         let mut columns = Vec::with_capacity(width);
         for i in 0..width {
             let column: Vec<Scalar> =
                 bound.iter_mut().map(|r| std::mem::replace(&mut r[i], Scalar::bool(false))).collect();
-            let ats: Vec<usize> = rows.iter().map(|r| r[i].location()).collect();
+            let ats: Vec<usize> = places.iter().map(|row| row[i]).collect();
             let (column, ty) = self.unify(column, "VALUES", &ats)?;
             for (row, value) in bound.iter_mut().zip(column) {
                 row[i] = value;
@@ -215,6 +238,9 @@ impl Binder<'_> {
             let Some(common) = common_type(&[a.ty.id, b.ty.id]) else {
                 return error(mismatch(what, &[a.ty.id, b.ty.id]).0, set_at(right, *at));
             };
+            if !(*all && *op == SetOperator::Union) {
+                check_equality(common.plain(), set_at(left, *at))?;
+            }
             types.push(if a.ty == b.ty && a.ty.id != TypeId::UNKNOWN { a.ty } else { common.plain() });
         }
         let (l, r) =
@@ -284,6 +310,7 @@ impl Binder<'_> {
                         expr: c.scalar(),
                         name: c.column.name.to_string(),
                         at,
+                        group: None,
                     }));
                 }
                 _ => {
@@ -292,7 +319,7 @@ impl Binder<'_> {
                         expr = self.settle(expr, at)?;
                     }
                     let name = item.alias.clone().unwrap_or_else(|| column_name(&item.expr).0);
-                    out.push(Target { expr, name, at });
+                    out.push(Target { expr, name, at, group: None });
                 }
             }
         }
@@ -307,6 +334,13 @@ impl Binder<'_> {
         if let Some(name) = &s.into {
             return error(PlanErrorKind::SyntaxError("SELECT ... INTO is not allowed here".into()), name.at);
         }
+        for (i, (name, window)) in s.windows.iter().enumerate() {
+            if s.windows[..i].iter().any(|(earlier, _)| earlier == name) {
+                let what = format!("window \"{name}\" is already defined");
+                return error(PlanErrorKind::WindowingError(what), window.at);
+            }
+        }
+
         // Only a bare projection can still be given types.
         let bare = s.distinct.is_none() && q.order_by.is_empty() && q.limit.is_none() && q.offset.is_none();
         let untyped = std::mem::take(&mut self.untyped) && bare && s.group_by.is_empty();
@@ -329,7 +363,7 @@ impl Binder<'_> {
             rel = filter(rel, predicate);
         }
         let mut targets = self.targets(&s.items, untyped)?;
-        let (groups, sets) = self.groups(&s.group_by, s.group_distinct, &targets)?;
+        let (groups, sets) = self.groups(&s.group_by, s.group_distinct, &mut targets)?;
         let having = match &s.having {
             Some(h) => {
                 let bound = self.expr(h)?;
@@ -337,59 +371,25 @@ impl Binder<'_> {
             }
             None => None,
         };
-        // ORDER BY: a position, an output name, or an expression over the input
-        let mut order = Vec::new();
-        // The target that a key names, where `same` would not find it again: a subquery or a volatile call.
-        let mut order_targets = Vec::new();
+        let (mut order, mut order_targets) = (Vec::new(), Vec::new());
         for o in &q.order_by {
-            let by_name = match &o.expr.kind {
-                ExprKind::Number(n) => Some(ordinal(n, targets.len(), "ORDER BY", o.expr.at)?),
-                ExprKind::Column(parts) if parts.len() == 1 => {
-                    let mut hits = (0..targets.len()).filter(|i| targets[*i].name == parts[0]);
-                    let first = hits.next();
-                    if let Some(f) = first
-                        && hits.any(|i| !same(&targets[i].expr, &targets[f].expr))
-                    {
-                        let what = format!("ORDER BY \"{}\" is ambiguous", parts[0]);
-                        return error(PlanErrorKind::AmbiguousColumn(what), o.expr.at);
-                    }
-                    first
-                }
-                ExprKind::String(_) | ExprKind::Null | ExprKind::Bool(_) => {
-                    return error(
-                        PlanErrorKind::SyntaxError("non-integer constant in ORDER BY".into()),
-                        o.expr.at,
-                    );
-                }
-                _ => None,
-            };
-            let expr = match by_name {
-                Some(i) => targets[i].expr.clone(),
-                None => {
-                    let e = self.expr(&o.expr)?;
-                    self.settle(e, o.expr.at)?
-                }
-            };
+            let (expr, target) = self.key(&o.expr, &targets, "ORDER BY")?;
             self.check_sortable(&expr, o.expr.at)?;
             order.push((sort_key(expr, o), o.expr.at));
-            order_targets.push(by_name.filter(|i| !same(&targets[*i].expr, &targets[*i].expr)));
+            order_targets.push(target);
         }
-        let mut distinct_on = Vec::new();
-        if let Some(Distinct::On(list)) = &s.distinct {
-            for e in list {
-                distinct_on.push(match &e.kind {
-                    ExprKind::Number(n) => {
-                        targets[ordinal(n, targets.len(), "DISTINCT ON", e.at)?].expr.clone()
-                    }
-                    ExprKind::Column(parts) if parts.len() == 1 => {
-                        match targets.iter().find(|t| t.name == parts[0]) {
-                            Some(t) => t.expr.clone(),
-                            None => self.expr(e)?,
-                        }
-                    }
-                    _ => self.expr(e)?,
-                });
+        let (mut distinct_on, mut distinct_targets) = (Vec::new(), Vec::new());
+        match &s.distinct {
+            Some(Distinct::On(list)) => {
+                for e in list {
+                    let (expr, target) = self.key(e, &targets, "DISTINCT ON")?;
+                    check_equality(expr.ty(), e.at)?;
+                    distinct_on.push(expr);
+                    distinct_targets.push(target);
+                }
             }
+            Some(Distinct::All) => targets.iter().try_for_each(|t| check_equality(t.expr.ty(), t.at))?,
+            None => {}
         }
         let state = match self.selects.last_mut() {
             Some(s) => std::mem::take(s),
@@ -413,6 +413,7 @@ impl Binder<'_> {
             having.iter().for_each(|(e, _)| name(e));
             order.iter().for_each(|(k, _)| name(&k.expr));
             distinct_on.iter().for_each(&mut name);
+            self.direct_arguments.values().for_each(|(e, _)| name(e));
             set_calls.iter().flat_map(|(_, c)| &c.args).for_each(&mut name);
             for (_, call, partition, keys) in &windows {
                 let exprs = call.args.iter().chain(&call.filter).chain(partition);
@@ -423,7 +424,10 @@ impl Binder<'_> {
             rel = aggregate;
             let fix = |e: &mut Scalar, at: usize| rewrite.apply(e, at);
             for t in &mut targets {
-                fix(&mut t.expr, t.at)?;
+                match t.group.map(|group| &rewrite.groups[group].1) {
+                    Some(column) => t.expr = Scalar::column(column.id, column.ty),
+                    None => fix(&mut t.expr, t.at)?,
+                }
             }
             if let Some((h, at)) = &mut having {
                 fix(h, *at)?;
@@ -533,10 +537,19 @@ impl Binder<'_> {
                 exprs.push(e.clone());
                 exprs.len() - 1
             };
+        // Of equal targets the first stands for all, but each volatile one has a value of its own.
+        let position_of = |i: usize| {
+            let e = &targets[i].expr;
+            targets[..i]
+                .iter()
+                .position(|t| same(&t.expr, e) && !crate::rules::calls_volatile(e))
+                .unwrap_or(i)
+        };
         let mut keys = Vec::new();
         let mut key_positions = Vec::new();
         for ((k, at), target) in order.iter().zip(order_targets) {
-            let i = target.unwrap_or_else(|| locate(self, &k.expr, &mut exprs, &mut columns));
+            let i =
+                target.map(position_of).unwrap_or_else(|| locate(self, &k.expr, &mut exprs, &mut columns));
             if i >= width && matches!(s.distinct, Some(Distinct::All)) {
                 let what = "for SELECT DISTINCT, ORDER BY expressions must appear in select list".to_string();
                 return error(PlanErrorKind::InvalidColumnReference(what), *at);
@@ -545,9 +558,8 @@ impl Binder<'_> {
             keys.push(SortKey { expr: Scalar::column(columns[i].id, columns[i].ty), ..k.clone() });
         }
         let mut on = Vec::new();
-        for e in &distinct_on {
-            let i = locate(self, e, &mut exprs, &mut columns);
-            on.push(i);
+        for (e, target) in distinct_on.iter().zip(distinct_targets) {
+            on.push(target.map(position_of).unwrap_or_else(|| locate(self, e, &mut exprs, &mut columns)));
         }
         rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns.clone());
         if !q.locks.is_empty() {
@@ -604,186 +616,13 @@ impl Binder<'_> {
         Ok(rel)
     }
 
-    /// GROUP BY: expressions, and the sets if there are several.
-    fn groups(
-        &mut self,
-        items: &[GroupItem],
-        distinct: bool,
-        targets: &[Target],
-    ) -> Result<(Vec<Scalar>, Option<Vec<Vec<usize>>>)> {
-        let mut exprs: Vec<Scalar> = Vec::new();
-        let mut sets: Vec<Vec<usize>> = vec![vec![]];
-        let mut several = false;
-        for item in items {
-            let own = self.group_sets(item, targets, &mut exprs)?;
-            several |= !matches!(item, GroupItem::Expr(_) | GroupItem::List(_));
-            let mut product = Vec::new();
-            for s in &sets {
-                for o in &own {
-                    let mut joined = s.clone();
-                    joined.extend(o.iter().copied().filter(|i| !s.contains(i)));
-                    product.push(joined);
-                }
-            }
-            if product.len() > 4096 {
-                let what = "too many grouping sets present (maximum 4096)".to_string();
-                return error(PlanErrorKind::StatementTooComplex(what), 0);
-            }
-            sets = product;
+    /// A key of ORDER BY or DISTINCT ON, with the target that it names by position or by name.
+    fn key(&mut self, e: &Expr, targets: &[Target], clause: &str) -> Result<(Scalar, Option<usize>)> {
+        if let Some(i) = named_target(e, targets, clause)? {
+            return Ok((targets[i].expr.clone(), Some(i)));
         }
-        if distinct {
-            let mut seen = HashSet::new();
-            sets.retain(|set| {
-                let mut set = set.clone();
-                set.sort_unstable();
-                seen.insert(set)
-            });
-        }
-        Ok((exprs, several.then_some(sets)))
-    }
-    fn group_sets(
-        &mut self,
-        item: &GroupItem,
-        targets: &[Target],
-        exprs: &mut Vec<Scalar>,
-    ) -> Result<Vec<Vec<usize>>> {
-        let mut list = |b: &mut Self, es: &[Expr]| -> Result<Vec<usize>> {
-            es.iter().map(|e| b.group_expr(e, targets, exprs)).collect()
-        };
-        Ok(match item {
-            GroupItem::Expr(e) => vec![list(self, std::slice::from_ref(e))?],
-            GroupItem::List(es) => vec![list(self, es)?],
-            GroupItem::Empty => vec![vec![]],
-            GroupItem::Rollup(lists) => {
-                let parts = lists.iter().map(|l| list(self, l)).collect::<Result<Vec<_>>>()?;
-                (0..=parts.len()).rev().map(|n| parts[..n].concat()).collect()
-            }
-            GroupItem::Cube(lists) => {
-                if lists.len() > 12 {
-                    let what = "CUBE is limited to 12 elements".to_string();
-                    return error(PlanErrorKind::StatementTooComplex(what), 0);
-                }
-                let parts = lists.iter().map(|l| list(self, l)).collect::<Result<Vec<_>>>()?;
-                (0..1usize << parts.len())
-                    .rev()
-                    .map(|mask| {
-                        let n = parts.len();
-                        (0..n)
-                            .filter(|i| mask & (1 << (n - 1 - i)) != 0)
-                            .flat_map(|i| parts[i].clone())
-                            .collect()
-                    })
-                    .collect()
-            }
-            GroupItem::Sets(items) => {
-                let mut out = Vec::new();
-                for i in items {
-                    out.extend(self.group_sets(i, targets, exprs)?);
-                }
-                out
-            }
-        })
-    }
-    fn group_expr(&mut self, e: &Expr, targets: &[Target], exprs: &mut Vec<Scalar>) -> Result<usize> {
-        let bound = match &e.kind {
-            ExprKind::Number(n) => targets[ordinal(n, targets.len(), "GROUP BY", e.at)?].expr.clone(),
-            ExprKind::Column(parts) if parts.len() == 1 => {
-                // an input column first, then an output name
-                let input =
-                    self.scopes.last().is_some_and(|s| s.columns.iter().any(|c| *c.column.name == *parts[0]));
-                match targets.iter().find(|t| !input && t.name == parts[0]) {
-                    Some(t) => t.expr.clone(),
-                    None => self.plain_expr(e, "GROUP BY")?,
-                }
-            }
-            ExprKind::String(_) | ExprKind::Null | ExprKind::Bool(_) => {
-                return error(PlanErrorKind::SyntaxError("non-integer constant in GROUP BY".into()), e.at);
-            }
-            _ => self.plain_expr(e, "GROUP BY")?,
-        };
-        if bound.any(&mut |s| matches!(s, Scalar::Placeholder { .. })) {
-            let what = "aggregate functions are not allowed in GROUP BY".to_string();
-            return error(PlanErrorKind::GroupingError(what), e.at);
-        }
-        let bound = self.settle(bound, e.at)?;
-        Ok(match exprs.iter().position(|x| same(x, &bound)) {
-            Some(i) => i,
-            None => {
-                exprs.push(bound);
-                exprs.len() - 1
-            }
-        })
-    }
-    fn aggregate(
-        &mut self,
-        input: Rel,
-        mut groups: Vec<Scalar>,
-        sets: Option<Vec<Vec<usize>>>,
-        aggregates: Vec<(usize, AggregateCall)>,
-        groupings: &[(usize, Vec<Scalar>, usize)],
-        named: &HashSet<usize>,
-    ) -> Result<(Rel, Rewrite)> {
-        // Grouping by a whole primary key determines the table's other columns.
-        if sets.is_none() {
-            let mut dependent = Vec::new();
-            for t in self.scopes.last().map(|s| s.tables.clone()).unwrap_or_default() {
-                let Some(table) = self.view.table_by_id(t.oid) else { continue };
-                let grouped = |id: usize| {
-                    groups.iter().any(|g| matches!(g, Scalar::Column { index, .. } if *index == id))
-                };
-                let keyed = !table.descriptor.has_hidden_primary()
-                    && table.descriptor.primary.columns.iter().all(|k| {
-                        t.columns
-                            .iter()
-                            .any(|c| c.column.source == Some((t.oid, k.column_id)) && grouped(c.column.id))
-                    });
-                if keyed {
-                    let wanted = |id: usize| named.contains(&id) && !grouped(id);
-                    dependent.extend(t.columns.iter().filter(|c| wanted(c.column.id)).map(|c| c.scalar()));
-                }
-            }
-            groups.extend(dependent);
-        }
-        let mut columns: Vec<Column> = Vec::new();
-        for g in &groups {
-            columns.push(self.output_column(g, "group", &columns, &input.columns));
-        }
-        let rewrite = Rewrite {
-            groups: groups.iter().cloned().zip(columns.iter().cloned()).collect(),
-            local: input.columns.iter().map(|c| c.id).collect(),
-            names: self.scopes.last().cloned().unwrap_or_default(),
-        };
-        let mut calls = Vec::new();
-        for (id, call) in aggregates {
-            columns.push(Column { id, name: "aggregate".into(), ty: call.ty, source: None });
-            calls.push(call);
-        }
-        for (id, args, at) in groupings {
-            let positions = args
-                .iter()
-                .map(|a| {
-                    groups.iter().position(|g| same(g, a)).ok_or_else(|| {
-                        let what = "arguments to GROUPING must be grouping expressions of the associated query level";
-                        PlanError::new(PlanErrorKind::GroupingError(what.into())).at(*at)
-                    })
-                })
-                .collect::<Result<Vec<_>>>()?;
-            let ty = TypeId::INT4.plain();
-            columns.push(Column { id: *id, name: "grouping".into(), ty, source: None });
-            calls.push(AggregateCall {
-                function: AggregateFunction::Grouping(positions),
-                args: vec![],
-                distinct: false,
-                filter: None,
-                order_by: vec![],
-                ty,
-            });
-        }
-        // One group of which nothing is asked has one row, whatever it is of.
-        let idle = groups.is_empty() && sets.is_none() && calls.is_empty();
-        let input = if idle { Rel::one_row() } else { input };
-        let rel = AggregateRel { input, groups, sets, calls };
-        Ok((Rel::new(RelKind::Aggregate(Box::new(rel)), columns), rewrite))
+        let bound = self.expr(e)?;
+        Ok((self.settle(bound, e.at)?, None))
     }
 
     /// FOR UPDATE and its weaker forms: locks the rows of this query's tables.
@@ -842,43 +681,6 @@ impl Binder<'_> {
     }
 }
 
-/// Turns expressions over the input of an aggregation into ones over its output.
-struct Rewrite {
-    groups: Vec<(Scalar, Column)>,
-    local: Vec<usize>,
-    names: Scope,
-}
-impl Rewrite {
-    fn apply(&self, e: &mut Scalar, at: usize) -> Result<()> {
-        if let Some((_, c)) = self.groups.iter().find(|(g, _)| same(g, e)) {
-            *e = Scalar::column(c.id, c.ty);
-            return Ok(());
-        }
-        if let Scalar::Column { index, .. } = e
-            && self.local.contains(index)
-        {
-            let name = self.names.tables.iter().find_map(|t| {
-                t.columns
-                    .iter()
-                    .find(|c| c.column.id == *index)
-                    .map(|c| format!("{}.{}", t.alias, c.column.name))
-            });
-            let name = name.unwrap_or_else(|| "?column?".into());
-            let what = format!(
-                "column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function"
-            );
-            return error(PlanErrorKind::GroupingError(what), at);
-        }
-        let mut result = Ok(());
-        e.for_each_child_mut(&mut |c| {
-            if result.is_ok() {
-                result = self.apply(c, at);
-            }
-        });
-        result
-    }
-}
-
 pub(super) fn filter(rel: Rel, predicate: Scalar) -> Rel {
     let columns = rel.columns.clone();
     Rel::new(RelKind::Filter { input: Box::new(rel), predicate }, columns)
@@ -898,6 +700,27 @@ fn output_scope(rel: &Rel) -> Scope {
         .collect();
     Scope { tables: vec![], columns, blocked: false }
 }
+
+/// The target that an item of `clause` names by position or by name.
+pub(super) fn named_target(e: &Expr, targets: &[Target], clause: &str) -> Result<Option<usize>> {
+    match &e.kind {
+        ExprKind::Number(n) => ordinal(n, targets.len(), clause, e.at).map(Some),
+        ExprKind::Column(parts) if parts.len() == 1 => {
+            let mut hits = (0..targets.len()).filter(|i| targets[*i].name == parts[0]);
+            let Some(first) = hits.next() else { return Ok(None) };
+            if hits.any(|i| !same(&targets[i].expr, &targets[first].expr)) {
+                let what = format!("{clause} \"{}\" is ambiguous", parts[0]);
+                return error(PlanErrorKind::AmbiguousColumn(what), e.at);
+            }
+            Ok(Some(first))
+        }
+        ExprKind::String(_) | ExprKind::Null | ExprKind::Bool(_) => {
+            error(PlanErrorKind::SyntaxError(format!("non-integer constant in {clause}")), e.at)
+        }
+        _ => Ok(None),
+    }
+}
+
 fn ordinal(text: &str, width: usize, clause: &str, at: usize) -> Result<usize> {
     let Ok(n) = text.parse::<i64>() else {
         return error(PlanErrorKind::SyntaxError(format!("non-integer constant in {clause}")), at);

@@ -4,8 +4,8 @@ use super::query::set_at;
 use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{CommonTable, SetExpr, SetOperator};
-use crate::plan::{Column, Rel, RelKind};
-use crate::rules::for_each_scalar_mut;
+use crate::plan::{Column, JoinKind, Rel, RelKind, SetOpKind};
+use crate::rules::{for_each_rel_mut, node_scalars_mut};
 use crate::scalar::Scalar;
 use datum::{CastContext, SqlType, TypeId};
 
@@ -66,15 +66,11 @@ impl Binder<'_> {
                 "recursive reference to query \"{name}\" must not appear more than once"
             ));
         }
-        let mut inside = false;
-        for_each_scalar_mut(&mut step, &mut |s| {
-            inside |= s.any(&mut |s| matches!(s, Scalar::Subquery(sub) if reads(&sub.rel, number)));
-        });
-        if inside {
-            return invalid(format!(
-                "recursive reference to query \"{name}\" must not appear within a subquery"
-            ));
+        let inner_ctes = self.ctes[number..].iter_mut().filter_map(|cte| cte.rel.as_mut());
+        if let Some(what) = inner_ctes.chain([&mut step]).find_map(|rel| misuse(rel, number, name)) {
+            return invalid(what);
         }
+
         let at = set_at(right, c.at);
         if step.columns.len() != columns.len() {
             let what = "each UNION query must have the same number of columns".to_string();
@@ -96,6 +92,46 @@ impl Binder<'_> {
         let columns = columns.into_iter().map(|c| Column { id: self.fresh(), source: None, ..c }).collect();
         let kind = RelKind::Recursive { number, initial: Box::new(initial), step: Box::new(step), all: *all };
         Ok(Rel::new(kind, columns))
+    }
+}
+
+/// Says what a recursive term must not do with its working table: whatever could make rows out of none, and so never end.
+fn misuse(term: &mut Rel, number: usize, name: &str) -> Option<String> {
+    let mut found = None;
+    for_each_rel_mut(term, &mut |rel| {
+        if let Some(place) = forbidden_place(rel, number) {
+            found = Some(format!("recursive reference to query \"{name}\" must not appear within {place}"));
+        } else if matches!(&rel.kind, RelKind::Aggregate(a) if !a.calls.is_empty() && is_in_from(&a.input, number))
+        {
+            found = Some("aggregate functions are not allowed in a recursive query's recursive term".into());
+        }
+    });
+    found
+}
+
+fn forbidden_place(rel: &mut Rel, number: usize) -> Option<&'static str> {
+    let mut is_reader = |s: &Scalar| matches!(s, Scalar::Subquery(sub) if reads(&sub.rel, number));
+    if node_scalars_mut(rel).iter().any(|s| s.any(&mut is_reader)) {
+        return Some("a subquery");
+    }
+
+    let (part, place): (&Rel, _) = match &rel.kind {
+        RelKind::Join(j) if j.kind == JoinKind::Left => (&j.right, "an outer join"),
+        RelKind::Join(j) if j.kind == JoinKind::Full => (&*rel, "an outer join"),
+        RelKind::SetOp { op: SetOpKind::Intersect, all: true, .. } => (&*rel, "INTERSECT"),
+        RelKind::SetOp { op: SetOpKind::Except, all: true, .. } => (&*rel, "EXCEPT"),
+        RelKind::SetOp { op: SetOpKind::Except, right, .. } => (&**right, "EXCEPT"),
+        _ => return None,
+    };
+    reads(part, number).then_some(place)
+}
+
+/// Whether the working table is an item of this FROM clause itself, not of a derived table.
+fn is_in_from(rel: &Rel, number: usize) -> bool {
+    match &rel.kind {
+        RelKind::WorkingTable { number: n } => *n == number,
+        RelKind::Filter { .. } | RelKind::Join(_) => rel.inputs().into_iter().any(|i| is_in_from(i, number)),
+        _ => false,
     }
 }
 

@@ -5,6 +5,7 @@ use crate::bind::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::OperatorName;
 use crate::scalar::Scalar;
+use datum::context::IntervalStyle;
 use datum::{CastContext, Datum, DatumError, EvalContext, Operator, SqlType, TypeId};
 
 const UNKNOWN: TypeId = TypeId::UNKNOWN;
@@ -366,6 +367,18 @@ fn input_is_immutable(ty: TypeId, text: &str) -> bool {
     }
 }
 
+/// Whether `IntervalStyle` changes what a literal means: in the SQL standard a leading minus applies to all fields.
+fn depends_on_interval_style(ty: SqlType, text: &str) -> bool {
+    let read = |interval_style| {
+        datum::text_format::input(ty, text, &EvalContext { interval_style, ..EvalContext::default() }).ok()
+    };
+    ty.id.element().unwrap_or(ty.id) == TypeId::INTERVAL
+        && text.contains('-')
+        && read(IntervalStyle::Postgres)
+            .zip(read(IntervalStyle::SqlStandard))
+            .is_some_and(|(a, b)| !super::same::identical(&a, &b))
+}
+
 impl Binder<'_> {
     /// Gives an expression a type. `at`: where to point in errors.
     ///
@@ -421,6 +434,12 @@ impl Binder<'_> {
                         s
                     }
                 };
+                if !self.is_stored && depends_on_interval_style(to, &text) {
+                    return Ok(Scalar::CastViaText {
+                        arg: Box::new(Scalar::Const { value: Datum::Text(text), ty }),
+                        ty: to,
+                    });
+                }
                 if to.id == TypeId::INTERVAL || input_is_immutable(to.id, &text) {
                     let ty = if to.id == TypeId::INTERVAL { to } else { input_ty };
                     let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };

@@ -1,5 +1,6 @@
 //! Names in force: the tables of a FROM clause and their columns, inside those of enclosing queries.
 
+use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::plan::Column;
@@ -31,6 +32,7 @@ pub struct ScopeTable {
     pub schema: Option<Arc<str>>,
     /// OID in pg_class; 0: none.
     pub oid: u32,
+    pub presence: Presence,
     pub columns: Vec<ScopeColumn>,
 }
 
@@ -44,6 +46,12 @@ pub struct Scope {
 }
 
 impl Scope {
+    /// Whether the column of this identity belongs to the scope.
+    pub fn holds(&self, id: usize) -> bool {
+        let of_tables = self.tables.iter().flat_map(|t| &t.columns);
+        self.columns.iter().chain(of_tables).any(|c| c.column.id == id)
+    }
+
     pub fn merge(&mut self, other: Scope) {
         self.tables.extend(other.tables);
         self.columns.extend(other.columns);
@@ -81,6 +89,11 @@ pub fn column_named<'t>(table: &'t TableDescriptor, name: &str) -> Option<&'t Co
 }
 
 impl Binder<'_> {
+    /// Whether an expression names a column of the query at hand, as opposed to an enclosing one.
+    pub(super) fn names_own_column(&self, e: &Scalar) -> bool {
+        self.scopes.last().is_some_and(|scope| crate::rules::used_by(e).into_iter().any(|id| scope.holds(id)))
+    }
+
     pub(super) fn column(&mut self, parts: &[String], at: usize) -> Result<Scalar> {
         let found = self.column_as_named(parts, at);
         match (&found, parts.split_last()) {
@@ -122,10 +135,8 @@ impl Binder<'_> {
         }
         for scope in self.scopes.iter().rev().filter(|s| !s.blocked) {
             // a whole row, by the table's name
-            if let Some(t) = scope.tables.iter().find(|t| *t.alias == *name) {
-                return Ok(Scalar::Row(
-                    t.columns.iter().filter(|c| !c.hidden).map(ScopeColumn::scalar).collect(),
-                ));
+            if let Some(t) = scope.tables.iter().find(|t| *t.alias == *name).cloned() {
+                return Ok(self.whole_row(&t));
             }
             if name == "tableoid"
                 && let [t] = scope.tables.as_slice()

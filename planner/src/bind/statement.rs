@@ -2,6 +2,7 @@
 
 use super::Binder;
 use super::generated::NamedColumn;
+use super::whole_row::Markers;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, Statement, StatementKind, TypeName};
 use crate::parse::ddl::{AlterTable, ColumnDef, CreateTableAs, Ddl, PolicyCode, Session, TableConstraint};
@@ -20,8 +21,13 @@ pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlTy
     let mut parameters: Vec<Option<SqlType>> =
         types.iter().map(|t| t.filter(|t| t.id.0 != 0 && t.id != TypeId::UNKNOWN)).collect();
     parameters.resize(parameters.len().max(statement.parameters as usize), None);
-    let mut b = Binder::new(view, parameters);
-    let kind = b.statement(statement, types)?;
+    let mut b = Binder::new(view, parameters.clone());
+    let mut kind = b.statement(statement, types)?;
+    if b.markers == Markers::Missed {
+        b = Binder { markers: Markers::On, ..Binder::new(view, parameters) };
+        kind = b.statement(statement, types)?;
+    }
+
     let parameters = std::mem::take(&mut b.parameters)
         .into_iter()
         .enumerate()
@@ -225,7 +231,7 @@ impl Binder<'_> {
             let TableConstraint::Check { expr, .. } = constraint else { continue };
             let (scope, _) = self.definition_scope(table, columns);
             self.scopes.push(scope);
-            let bound = self.plain_expr(expr, "check constraints");
+            let bound = self.stored_expr(expr, "check constraints");
             self.scopes.pop();
             let bound = bound?;
             if bound.any(&mut |s| matches!(s, Scalar::Subquery(_))) {
@@ -243,7 +249,7 @@ impl Binder<'_> {
         }
         let Some(sql) = &c.default_sql else { return Ok(()) };
         let e = crate::parse::parse_expr(sql)?;
-        let bound = self.plain_expr(&e, "DEFAULT expressions").map_err(|mut e| {
+        let bound = self.stored_expr(&e, "DEFAULT expressions").map_err(|mut e| {
             e.0.position = None;
             if let PlanErrorKind::UndefinedColumn(_) = e.kind() {
                 return PlanError::new(PlanErrorKind::FeatureNotSupported(

@@ -20,7 +20,7 @@ pub struct ReadTime {
 
 impl Statement {
     /// Of a statement inside another that cannot read at a time of its own.
-    pub(super) fn refuse_as_of(&self, outer: &str) -> Result<()> {
+    pub fn refuse_as_of(&self, outer: &str) -> Result<()> {
         match &self.as_of {
             None => Ok(()),
             Some(time) => {

@@ -465,6 +465,8 @@ pub enum ConflictTarget {
 pub struct Assignment {
     /// Several: `(a, b) = ...`.
     pub columns: Vec<(String, usize)>,
+    /// The columns stand in parentheses, so the value is a row.
+    pub is_list: bool,
     /// `a[1] = ...`: the subscript or slice, over the column.
     pub part: Option<Expr>,
     pub value: Expr,

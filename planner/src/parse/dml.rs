@@ -49,6 +49,9 @@ impl Parser<'_> {
             if self.is_punct('(') {
                 target = ConflictTarget::Columns(self.paren_list(|p| {
                     let e = p.expr()?;
+                    if p.is_name() {
+                        return Err(PlanError::not_supported("an operator class in ON CONFLICT").at(p.at()));
+                    }
                     Ok(e)
                 })?);
                 if self.is("where") {
@@ -93,7 +96,8 @@ impl Parser<'_> {
                 Ok((name, at))
             };
             let mut part = None;
-            let columns = if p.is_punct('(') {
+            let is_list = p.is_punct('(');
+            let columns = if is_list {
                 p.paren_list(column)?
             } else if *p.peek_at(1) == Tok::Punct('[') {
                 let at = p.at();
@@ -109,7 +113,7 @@ impl Parser<'_> {
             if !p.eat_op("=") {
                 return p.unexpected();
             }
-            Ok(Assignment { columns, part, value: p.expr()? })
+            Ok(Assignment { columns, is_list, part, value: p.expr()? })
         })
     }
     /// The alias of a target table; SET is not reserved but never one.

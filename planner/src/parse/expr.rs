@@ -478,6 +478,13 @@ impl Parser<'_> {
                 let args = self.paren_list(Self::expr)?;
                 done(ExprKind::MinMax { greatest: word == "greatest", args })
             }
+            "collation" if self.is_at(1, "for") => {
+                self.pos += 2;
+                self.expect_punct('(')?;
+                let arg = self.expr()?;
+                self.expect_punct(')')?;
+                done(Expr::call(at, "pg_collation_for", vec![arg]).kind)
+            }
             "nullif" if opens => {
                 self.pos += 2;
                 let a = Box::new(self.expr()?);

@@ -22,6 +22,7 @@ mod show;
 pub mod stored;
 mod table;
 pub mod types;
+mod unsupported;
 pub mod words;
 
 pub use ast::Statement;
@@ -48,9 +49,10 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         p.parameters = 0;
         let start = p.start();
         let offset = p.at() - 1;
-        let kind = p.statement_kind()?;
+        let first = p.pos;
+        let kind = p.statement_kind().map_err(|e| p.name_unsupported(first, e))?;
         if !matches!(p.peek(), Tok::End | Tok::Punct(';')) {
-            return p.unexpected();
+            return Err(p.name_unsupported(first, p.unexpected_at(p.pos)));
         }
         let as_of = p.time_of_statement(&kind)?;
         out.push(Statement {

@@ -174,7 +174,10 @@ impl Parser<'_> {
         }
         if self.eat("values") {
             let rows = self.comma_list(|p| p.paren_list(Self::expr))?;
-            if let Some(row) = rows.iter().find(|r| r.len() != rows[0].len()) {
+            // Only the binder knows how many values `t.*` stands for.
+            if let Some(row) = rows.iter().find(|r| r.len() != rows[0].len())
+                && !rows.iter().flatten().any(|e| matches!(e.kind, ExprKind::Star(_)))
+            {
                 return Err(PlanError::new(PlanErrorKind::SyntaxError(
                     "VALUES lists must all be the same length".into(),
                 ))
@@ -217,7 +220,7 @@ impl Parser<'_> {
             "for",
             "into",
         ]);
-        if !ends && !matches!(self.peek(), Tok::End | Tok::Punct(')' | ';')) {
+        if s.distinct.is_some() || (!ends && !matches!(self.peek(), Tok::End | Tok::Punct(')' | ';'))) {
             s.items = self.select_items()?;
         }
         if self.is("into") {

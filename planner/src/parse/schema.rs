@@ -21,8 +21,12 @@ impl Parser<'_> {
             "alter" => self.alter(at)?,
             "truncate" => {
                 self.eat("table");
-                self.eat("only");
-                let names = self.object_names()?;
+                let names = self.comma_list(|p| {
+                    p.eat("only");
+                    let name = p.object_name();
+                    p.eat_op("*");
+                    name
+                })?;
                 let restart_identity = self.eat_all(&["restart", "identity"]);
                 if !restart_identity {
                     self.eat_all(&["continue", "identity"]);

@@ -204,6 +204,31 @@ impl Parser<'_> {
         }
         Ok(name.to_ascii_lowercase())
     }
+
+    /// The `'+05:30' HOUR TO MINUTE` of SET TIME ZONE INTERVAL, as hours east of Greenwich.
+    fn zone_interval(&mut self) -> Result<String> {
+        let (at, text) = (self.at(), self.string()?);
+        let (interval_fields, modifiers) = self.interval_fields()?;
+        let name = super::ast::TypeName {
+            schema: None,
+            name: "interval".into(),
+            modifiers,
+            interval_fields,
+            array: false,
+            at,
+        };
+
+        match datum::text_format::input(super::types::resolve_type(&name)?, &text, &Default::default())? {
+            datum::Datum::Interval(datum::Interval { months: 0, days: 0, micros }) => {
+                Ok((micros as f64 / 3.6e9).to_string())
+            }
+            _ => {
+                let what = format!("time zone interval \"{text}\" must not include months or days");
+                Err(PlanError::new(crate::PlanErrorKind::InvalidParameterValue(what)).at(at))
+            }
+        }
+    }
+
     fn set(&mut self) -> Result<Session> {
         if self.eat("transaction") {
             if self.is("snapshot") {
@@ -243,9 +268,7 @@ impl Parser<'_> {
                 _ if self.eat("local") || self.eat("default") => SetValue::Default,
                 Tok::Ident { name, quoted: false } if name == "interval" => {
                     self.pos += 1;
-                    let value = self.string()?;
-                    self.interval_fields()?;
-                    SetValue::Values(vec![value])
+                    SetValue::Values(vec![self.zone_interval()?])
                 }
                 _ => SetValue::Values(vec![self.set_item()?]),
             };

@@ -18,7 +18,7 @@ impl Parser<'_> {
         } else if self.eat_all(&["show", "survival", "goal"]) {
             format!(
                 "SELECT name AS database, survival_goal FROM meridian_catalog.databases WHERE name = {}",
-                self.from_database()?
+                self.shown_database()?
             )
         } else if self.eat_all(&["show", "policy", "modules"]) {
             "SELECT name, kind, owner, bytes, sha256, settings, used_by FROM meridian_catalog.policy_modules \
@@ -34,7 +34,7 @@ impl Parser<'_> {
         Ok(parsed.pop().map(|statement| statement.kind))
     }
     /// `[FROM DATABASE [d]]` as an expression: the current one unless named.
-    fn from_database(&mut self) -> Result<String> {
+    fn shown_database(&mut self) -> Result<String> {
         if self.eat_all(&["from", "database"]) && self.is_name() {
             let name = quoted(&self.name()?);
             // Asking for a privilege on it fails if it does not exist.
@@ -56,7 +56,7 @@ impl Parser<'_> {
             return Ok(all.to_owned());
         }
         if self.is("from") {
-            let database = self.from_database()?;
+            let database = self.shown_database()?;
             return Ok(format!(
                 "SELECT r.database, r.region, r.is_primary AS \"primary\", r.state, c.zones \
                  FROM meridian_catalog.regions r LEFT JOIN ({CLUSTER}) c ON c.region = r.region \
@@ -85,7 +85,7 @@ impl Parser<'_> {
                 condition += &format!(" AND index_id = {}", named(&object));
             }
         } else if self.is("from") {
-            condition = format!("database = {}", self.from_database()?);
+            condition = format!("database = {}", self.shown_database()?);
         }
         let details =
             if self.eat_all(&["with", "details"]) { ", domicile, bytes, state, placement" } else { "" };

@@ -41,6 +41,7 @@ pub fn expression_features(table: &TableDescriptor) -> Vec<Feature> {
         expr.walk(&mut |e| {
             used.extend(names_network_addresses(&e.kind).then_some(Feature::NetworkTypes));
             used.extend(is_new_expression(&e.kind, table).then_some(Feature::NewExpressions));
+            used.extend(is_unknown_to_0_2(&e.kind).then_some(Feature::ExpressionsOf0_3));
         });
     }
     used
@@ -74,6 +75,30 @@ fn is_new_expression(kind: &ExprKind, table: &TableDescriptor) -> bool {
     match kind {
         ExprKind::Call(call) => call.name.last().is_some_and(|name| name == "acldefault"),
         ExprKind::Subscript { expr, .. } => is_name(&expr.kind),
+        _ => false,
+    }
+}
+
+/// What release 0.2 cannot bind: two functions, an exponent in an ISO interval, and an IN list in which it would read a
+/// quoted value as an integer although it is none.
+fn is_unknown_to_0_2(kind: &ExprKind) -> bool {
+    let is_int4 = |text: &str| text.trim().parse::<i32>().is_ok();
+    let is_integer = |e: &Expr| matches!(&e.kind, ExprKind::Number(text) if is_int4(text));
+
+    match kind {
+        ExprKind::Call(call) => {
+            call.name.last().is_some_and(|name| name == "pg_collation_for" || name == "row_to_json")
+        }
+        ExprKind::Cast { expr, ty } if ty.name == "interval" => {
+            matches!(&expr.kind, ExprKind::String(text) if text.starts_with('P') && text.contains(['e', 'E']))
+        }
+        ExprKind::InList { list, .. } => {
+            list.iter().any(is_integer)
+                && list
+                    .iter()
+                    .all(|e| is_integer(e) || matches!(e.kind, ExprKind::String(_) | ExprKind::Null))
+                && list.iter().any(|e| matches!(&e.kind, ExprKind::String(text) if !is_int4(text)))
+        }
         _ => false,
     }
 }
@@ -145,6 +170,20 @@ pub fn rename_relations(sql: &str, mut rename: impl FnMut(&str) -> Option<String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_what_the_previous_release_cannot_bind_is_gated() {
+        let is_gated = |sql: &str| is_unknown_to_0_2(&crate::parse::parse_expr(sql).unwrap().kind);
+        for sql in ["collation for (a)", "row_to_json(row(a))", "interval 'P1e1Y'", "a in (7, '5000000000')"]
+        {
+            assert!(is_gated(sql), "{sql}");
+        }
+        for sql in
+            ["to_json(a)", "interval '1 year'", "a in (7, '8')", "a in ('x', 'y')", "a in (1, 1.5, '2.5')"]
+        {
+            assert!(!is_gated(sql), "{sql}");
+        }
+    }
 
     #[test]
     fn a_column_is_renamed_where_it_is_named_and_nowhere_else() {

@@ -119,9 +119,10 @@ impl Parser<'_> {
         if_not_exists: bool,
         column_names: Vec<String>,
     ) -> Result<Ddl> {
+        let is_execute = self.is("execute");
         let query = self.inner_statement()?;
         query.refuse_as_of("CREATE TABLE AS")?;
-        if !matches!(query.kind, StatementKind::Query(_)) {
+        if !is_execute && !matches!(query.kind, StatementKind::Query(_)) {
             return self.unexpected();
         }
         let with_data = !self.eat_all(&["with", "no", "data"]);

@@ -49,7 +49,7 @@ impl Rules<'_, '_> {
             if rows.len() * values.len() > COMPUTED_MAX {
                 return None;
             }
-            let with = |row: &Vec<Scalar>, value: &Scalar| [&row[..], &[value.clone()]].concat();
+            let with = |row: &Vec<Scalar>, value: &Scalar| [&row[..], std::slice::from_ref(value)].concat();
             rows = rows.iter().flat_map(|row| values.iter().map(move |value| with(row, value))).collect();
         }
         let of_row = |row: Vec<Scalar>| {

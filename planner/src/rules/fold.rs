@@ -3,7 +3,7 @@
 use crate::eval::eval;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
-use datum::{Datum, EvalContext, TypeId};
+use datum::{Datum, DatumError, EvalContext, TypeId};
 
 /// Folds an expression in place. What would fail is left for execution, which may never reach it.
 pub fn fold(s: &mut Scalar) {
@@ -11,7 +11,6 @@ pub fn fold(s: &mut Scalar) {
 }
 
 fn fold_one(s: &mut Scalar) {
-    let constant = |e: &Scalar| matches!(e, Scalar::Const { .. });
     match s {
         Scalar::And(args) => {
             if args.iter().any(|a| matches!(a, Scalar::Const { value: Datum::Bool(false), .. })) {
@@ -34,33 +33,70 @@ fn fold_one(s: &mut Scalar) {
             }
         }
         _ => {
-            let foldable = match s {
-                Scalar::Call { function, .. } => function.volatility == Volatility::Immutable,
-                Scalar::Operator { operator, .. } => operator.volatility == Volatility::Immutable,
-                Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => {
-                    cast.volatility == Volatility::Immutable
-                }
-                Scalar::CastViaText { arg, ty } => is_plain(arg.ty().id) && is_plain(ty.id),
-                Scalar::Typmod { .. }
-                | Scalar::Relabel { .. }
-                | Scalar::Not(_)
-                | Scalar::IsNull { .. }
-                | Scalar::IsBool { .. }
-                | Scalar::Coalesce { .. }
-                | Scalar::Array { .. }
-                | Scalar::Case { .. } => true,
-                _ => false,
-            };
-            let children = s.children();
-            if !foldable || !children.iter().all(|c| constant(c)) {
-                return;
-            }
-            let ty = s.ty();
-            if let Ok(value) = eval(s, &[], &[], &[], &EvalContext::default()) {
-                *s = Scalar::Const { value, ty };
+            if let Some(Ok(value)) = constant_value(s) {
+                *s = Scalar::Const { value, ty: s.ty() };
             }
         }
     }
+}
+
+/// Evaluates an immutable operation on constants.
+fn constant_value(s: &Scalar) -> Option<Result<Datum, DatumError>> {
+    let foldable = match s {
+        Scalar::Call { function, .. } => function.volatility == Volatility::Immutable,
+        Scalar::Operator { operator, .. } => operator.volatility == Volatility::Immutable,
+        Scalar::Cast { cast, .. } | Scalar::CastArray { cast, .. } => {
+            cast.volatility == Volatility::Immutable
+        }
+        Scalar::CastViaText { arg, ty } => is_plain(arg.ty().id) && is_plain(ty.id),
+        Scalar::Typmod { .. }
+        | Scalar::Relabel { .. }
+        | Scalar::Not(_)
+        | Scalar::IsNull { .. }
+        | Scalar::IsBool { .. }
+        | Scalar::Coalesce { .. }
+        | Scalar::Array { .. }
+        | Scalar::Case { .. } => true,
+        _ => false,
+    };
+    let is_constant = foldable && s.children().iter().all(|c| c.as_const().is_some());
+    is_constant.then(|| eval(s, &[], &[], &[], &EvalContext::default()))
+}
+
+/// The error of a constant part of a folded expression, unless a condition may keep that part from being evaluated.
+pub fn failure(s: &Scalar) -> Option<DatumError> {
+    if let Some(Err(error)) = constant_value(s) {
+        // Other errors may only mean that the function needs a session.
+        return is_about_value(&error).then_some(error);
+    }
+
+    let children = s.children();
+    let reached = match s {
+        Scalar::Case { .. } | Scalar::Coalesce { .. } => 1,
+        // An operand without columns, such as a parameter, may decide for all rows.
+        Scalar::And(args) | Scalar::Or(args) => {
+            1 + args.iter().take_while(|a| a.any(&mut |s| matches!(s, Scalar::Column { .. }))).count()
+        }
+        _ => children.len(),
+    };
+    children.into_iter().take(reached).find_map(failure)
+}
+
+fn is_about_value(error: &DatumError) -> bool {
+    use DatumError as E;
+    matches!(
+        error,
+        E::DivisionByZero
+            | E::NumericValueOutOfRange(_)
+            | E::NumericFieldOverflow { .. }
+            | E::InvalidTextRepresentation { .. }
+            | E::StringDataRightTruncation(_)
+            | E::DatetimeFieldOverflow(_)
+            | E::SubstringError(_)
+            | E::InvalidArgumentForLogarithm(_)
+            | E::InvalidArgumentForPowerFunction(_)
+            | E::InvalidRegularExpression(_)
+    )
 }
 
 /// Whether text input and output depend on nothing but the value.

@@ -4,14 +4,17 @@
 mod choose_index;
 mod computed_region;
 mod fold;
+mod hoist_subqueries;
 mod hold_repeated;
 mod implied_span;
+mod inline_ctes;
 mod number_columns;
 mod order_joins;
 mod prune_columns;
 mod push_down_filter;
 mod read_ends;
 mod shard_key;
+mod skip_unread;
 mod unnest_subqueries;
 
 pub use fold::fold;
@@ -23,7 +26,7 @@ use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
 use datum::function::Volatility;
 use datum::{Cast, SqlType, TypeId};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 /// Scans and projections that the compiled road takes have at most so many rows of VALUES.
 const COMPILED_VALUES_MAX: usize = 10_000;
@@ -184,6 +187,32 @@ pub fn is_volatile(s: &Scalar) -> bool {
     })
 }
 
+/// Whether an expression calls a volatile function, in its subqueries too.
+pub fn calls_volatile(s: &Scalar) -> bool {
+    s.any(&mut |s| match s {
+        Scalar::Call { function, .. } => function.volatility == Volatility::Volatile,
+        Scalar::Subquery(sub) => tree_calls_volatile(&mut sub.rel.clone()),
+        _ => false,
+    })
+}
+
+fn tree_calls_volatile(rel: &mut Rel) -> bool {
+    let mut found = false;
+    for_each_scalar_mut(rel, &mut |s| found |= calls_volatile(s));
+    found
+}
+
+/// Whether a tree depends on an outer row, or on the round of a recursion around it.
+fn is_correlated(rel: &mut Rel) -> bool {
+    let mut recursions = Vec::new();
+    for_each_rel_mut(rel, &mut |r| match r.kind {
+        RelKind::WorkingTable { number } => recursions.push(number),
+        RelKind::Recursive { number, .. } => recursions.retain(|n| *n != number),
+        _ => {}
+    });
+    !recursions.is_empty() || !free_columns(rel).is_empty()
+}
+
 /// Whether an expression gives the same for the same row forever, by what PostgreSQL calls immutable.
 pub fn is_immutable(s: &Scalar) -> bool {
     // Text of these is called immutable, although settings change how it prints.
@@ -216,8 +245,10 @@ pub fn is_immutable(s: &Scalar) -> bool {
 pub(crate) struct Rules<'b, 'a> {
     pub binder: &'b mut Binder<'a>,
     pub slots: Vec<Slot>,
-    /// What must be true of a row before the subqueries at hand have a meaning for it: they are in branches of a CASE.
-    pub guards: Vec<Scalar>,
+    /// The common table expressions that become part of their readers, by number.
+    inlined: HashMap<usize, Rel>,
+    /// The first error of a constant expression.
+    failure: Option<datum::DatumError>,
     /// Columns of the tree at hand that somebody asks for: an index need not hold the others.
     pub needed: HashSet<usize>,
 }
@@ -226,7 +257,8 @@ impl Rules<'_, '_> {
     /// All rules over one tree, positions last.
     fn run(&mut self, mut rel: Rel) -> Result<Rel> {
         self.inline_ctes(&mut rel);
-        for_each_scalar_mut(&mut rel, &mut |s| fold(s));
+        skip_unread::skip_unread(&mut rel);
+        for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         rel = self.unnest(rel)?;
         rel = push_down_filter::push_down(rel, vec![]);
@@ -246,27 +278,10 @@ impl Rules<'_, '_> {
         }
         Ok(rel)
     }
-    /// A CTE that is read once, and was not asked to be materialised, becomes part of its reader.
-    fn inline_ctes(&mut self, rel: &mut Rel) {
-        for_each_rel_mut(rel, &mut |r| {
-            let RelKind::CteScan { cte, fetch } = &r.kind else { return };
-            let (cte, fetch) = (*cte, fetch.clone());
-            let entry = &mut self.binder.ctes[cte];
-            if entry.references != 1 || entry.materialized == Some(true) {
-                return;
-            }
-            let Some(mut inner) = entry.rel.take() else { return };
-            self.inline_ctes(&mut inner);
-            let exprs =
-                fetch.iter().map(|i| Scalar::column(inner.columns[*i].id, inner.columns[*i].ty)).collect();
-            let columns = r
-                .columns
-                .iter()
-                .zip(&fetch)
-                .map(|(c, i)| Column { source: inner.columns[*i].source, ..c.clone() })
-                .collect();
-            *r = Rel::new(RelKind::Project { input: Box::new(inner), exprs }, columns);
-        });
+
+    fn fold(&mut self, s: &mut Scalar) {
+        fold(s);
+        self.failure = self.failure.take().or_else(|| fold::failure(s));
     }
 }
 
@@ -276,7 +291,14 @@ impl Rules<'_, '_> {
 /// `FeatureNotSupported`: a correlation that no operator runs; `Internal`.
 pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlType>) -> Result<Plan> {
     let mut columns = Vec::new();
-    let mut r = Rules { binder: &mut b, slots: vec![], guards: vec![], needed: HashSet::new() };
+    let mut r = Rules {
+        binder: &mut b,
+        slots: vec![],
+        inlined: HashMap::new(),
+        failure: None,
+        needed: HashSet::new(),
+    };
+    r.choose_inlined()?;
     let empty = || Rel::one_row();
     match &mut kind {
         PlanKind::Query(rel) => {
@@ -295,6 +317,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
             columns = i.returning.as_ref().map_or(vec![], |x| x.columns.clone());
         }
         PlanKind::Update(u) => {
+            u.assignments.iter_mut().for_each(|(_, e)| r.fold(e));
             u.source = r.run(std::mem::replace(&mut u.source, empty()))?;
             r.only_slots(u.returning.iter_mut().flat_map(|x| &mut x.exprs).collect())?;
             columns = u.returning.as_ref().map_or(vec![], |x| x.columns.clone());
@@ -323,7 +346,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
             }
         }
     }
-    let mut slots = std::mem::take(&mut r.slots);
+    let Rules { mut slots, failure, .. } = r;
     let mut trees: Vec<&mut Rel> =
         slots.iter_mut().map(|s| &mut s.rel).chain(ctes.iter_mut().map(|c| &mut c.rel)).collect();
     trees.extend(kind.source_mut());
@@ -353,6 +376,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         access: std::mem::take(&mut b.access),
         versions: std::mem::take(&mut b.versions),
         road: Road::Router,
+        failure,
     };
     if let PlanKind::Explain(e) = &plan.kind {
         plan.access = e.statement.access.clone();

@@ -1,6 +1,6 @@
 //! Drops columns that nothing above names. Identities are unique, so one look at the whole tree tells which those are.
 
-use super::{for_each_rel_mut, node_scalars_mut, used};
+use super::{for_each_rel_mut, is_volatile, node_scalars_mut, used};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use std::collections::HashSet;
@@ -23,6 +23,10 @@ pub fn prune(rel: &mut Rel) {
 fn collect(rel: &mut Rel, needed: &mut HashSet<usize>) {
     if let RelKind::Project { exprs, .. } = &rel.kind {
         for (e, c) in exprs.iter().zip(&rel.columns) {
+            // A volatile call may have effects, such as those of `nextval`.
+            if is_volatile(e) {
+                needed.insert(c.id);
+            }
             // passing a column on is no use of it
             if !matches!(e, Scalar::Column { index, .. } if *index == c.id) {
                 used(e, needed);

@@ -3,6 +3,7 @@
 use super::{ids, is_volatile, used_by};
 use crate::plan::*;
 use crate::scalar::Scalar;
+use datum::Datum;
 use std::collections::{HashMap, HashSet};
 
 fn wrap(rel: Rel, predicates: Vec<Scalar>) -> Rel {
@@ -35,12 +36,19 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
             Scalar::Operator { operator, args, .. } => {
                 operator.strict && args.iter().any(|a| strict(a, columns))
             }
-            Scalar::Call { function, args, .. } => function.strict && args.iter().any(|a| strict(a, columns)),
+            Scalar::Call { function, args, spread: false, .. } => {
+                function.strict && args.iter().any(|a| strict(a, columns))
+            }
             Scalar::Cast { arg, .. }
             | Scalar::Relabel { arg, .. }
             | Scalar::CastViaText { arg, .. }
             | Scalar::Typmod { arg, .. } => strict(arg, columns),
-            Scalar::InList { arg, .. } | Scalar::Quantified { arg, .. } => strict(arg, columns),
+            Scalar::InList { arg, .. } => strict(arg, columns),
+            // Over an empty array ANY is false and ALL is true, even for NULL.
+            Scalar::Quantified { arg, array, .. } => {
+                let has_elements = matches!(array.as_const(), Some(Datum::Array(a)) if !a.values.is_empty());
+                strict(array, columns) || (has_elements && strict(arg, columns))
+            }
             _ => false,
         }
     }
@@ -48,6 +56,7 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
         Scalar::IsNull { arg, negated: true } => strict(arg, columns),
         Scalar::And(args) => args.iter().any(|a| rejects_null(a, columns)),
         Scalar::Or(args) => args.iter().all(|a| rejects_null(a, columns)),
+        Scalar::Quantified { all: false, arg, .. } if strict(arg, columns) => true,
         Scalar::Not(arg) => strict(arg, columns),
         p => strict(p, columns),
     }
@@ -171,8 +180,9 @@ pub fn push_down(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             rel
         }
         RelKind::Distinct { input } => {
-            rel.kind = RelKind::Distinct { input: Box::new(push_down(*input, predicates)) };
-            rel
+            let (stay, down) = predicates.into_iter().partition(is_volatile);
+            rel.kind = RelKind::Distinct { input: Box::new(push_down(*input, down)) };
+            wrap(rel, stay)
         }
         RelKind::Scan(mut s) => {
             and(&mut s.filter, predicates);

@@ -2,6 +2,7 @@
 //! once, an aggregate correlated by equality a join with a grouped subquery, and the rest an `Apply`.
 
 use super::choose_index::LOOKUP_ROWS_MAX;
+use super::hoist_subqueries::{Hoisting, row_test};
 use super::push_down_filter::push_down;
 use super::{Rules, free_columns, ids, is_volatile, node_scalars_mut, used_by};
 use crate::bind::resolve::can_coerce;
@@ -113,8 +114,12 @@ impl Rules<'_, '_> {
             let columns = rel.columns.clone();
             if let RelKind::Join(j) = rel.kind {
                 let left = j.kind == JoinKind::Left;
-                let kind = ApplyKind::Lateral { left, on: j.residual };
-                let apply = Apply { input: j.left, subplan: j.right, kind, guard: None };
+                let (subplan, on) = match j.residual {
+                    Some(on) if on.has_subquery() => (self.unnest(filter(j.right, vec![on]))?, None),
+                    on => (j.right, on),
+                };
+                let apply =
+                    Apply { input: j.left, subplan, kind: ApplyKind::Lateral { left, on }, guard: None };
                 rel = Rel::new(RelKind::Apply(Box::new(apply)), columns);
             }
         }
@@ -142,9 +147,7 @@ impl Rules<'_, '_> {
                     }
                 }
             }
-            for p in &mut rest {
-                input = self.hoist(input, p)?;
-            }
+            input = self.hoist(input, &mut rest, Hoisting::default())?;
             let out = filter(input, rest);
             if out.columns.len() == columns.len() {
                 return Ok(out);
@@ -158,46 +161,49 @@ impl Rules<'_, '_> {
         if matches!(rel.kind, RelKind::Join(_)) {
             return self.join_condition(rel);
         }
-        let one_input = rel.inputs().len() == 1;
-        let mut input = match rel.inputs_mut().into_iter().next() {
-            Some(i) if one_input => std::mem::replace(i, Rel::one_row()),
-            _ => Rel::one_row(),
+        if matches!(rel.kind, RelKind::Limit { .. } | RelKind::TableFunction { .. }) {
+            return self.arguments_first(rel);
+        }
+        self.over_input(rel)
+    }
+
+    /// An operator whose expressions see no input row runs as a subplan of the one row that holds their subqueries' values.
+    fn arguments_first(&mut self, mut rel: Rel) -> Result<Rel> {
+        let input = self.hoist(Rel::one_row(), node_scalars_mut(&mut rel), Hoisting::default())?;
+        if input.columns.is_empty() {
+            return Ok(rel);
+        }
+
+        let columns = rel.columns.clone();
+        let all = input.columns.iter().chain(&columns).cloned().collect();
+        let apply =
+            Apply { input, subplan: rel, kind: ApplyKind::Lateral { left: false, on: None }, guard: None };
+        Ok(Rel::new(RelKind::Apply(Box::new(apply)), all).project(columns, vec![]))
+    }
+
+    /// An operator with one input gets the values of its subqueries as further columns of that input.
+    fn over_input(&mut self, mut rel: Rel) -> Result<Rel> {
+        let input = match &mut rel.inputs_mut()[..] {
+            [input] => std::mem::replace(*input, Rel::one_row()),
+            _ => return Err(PlanError::internal("a subquery in an operator without a single input")),
         };
-        let before = input.columns.clone();
-        let mut exprs: Vec<Scalar> = node_scalars_mut(&mut rel)
-            .into_iter()
-            .map(|s| std::mem::replace(s, Scalar::bool(true)))
-            .collect();
-        for e in &mut exprs {
-            input = self.hoist(input, e)?;
+        let (before, width) = (ids(&input), input.columns.len());
+        let input = self.hoist(input, node_scalars_mut(&mut rel), Hoisting::default())?;
+        let mut all = input.columns.clone();
+        *rel.inputs_mut()[0] = input;
+
+        // Operators that pass their input on would show the new columns.
+        if all.len() == width
+            || matches!(
+                rel.kind,
+                RelKind::Project { .. } | RelKind::Aggregate(_) | RelKind::ProjectSet { .. }
+            )
+        {
+            return Ok(rel);
         }
-        for (place, e) in node_scalars_mut(&mut rel).into_iter().zip(exprs) {
-            *place = e;
-        }
-        let grown = input.columns.len() > before.len();
-        if grown && !one_input {
-            return Err(PlanError::not_supported(
-                "a correlated subquery in the arguments of a function in FROM",
-            ));
-        }
-        if one_input && let Some(i) = rel.inputs_mut().into_iter().next() {
-            *i = input;
-            // operators that pass their input on show the new columns, too
-            if grown
-                && !matches!(
-                    rel.kind,
-                    RelKind::Project { .. } | RelKind::Aggregate(_) | RelKind::ProjectSet { .. }
-                )
-            {
-                let columns = rel.columns.clone();
-                let mut all = rel.inputs()[0].columns.clone();
-                all.extend(columns.iter().filter(|c| !before.iter().any(|b| b.id == c.id)).cloned());
-                rel.columns = all;
-                let exprs = columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
-                rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns);
-            }
-        }
-        Ok(rel)
+        all.extend(rel.columns.iter().filter(|c| !before.contains(&c.id)).cloned());
+        let columns = std::mem::replace(&mut rel.columns, all);
+        Ok(rel.project(columns, vec![]))
     }
 
     /// Rows of VALUES with their subqueries taken out. What a correlated one yields differs from row to row: each row is
@@ -205,10 +211,7 @@ impl Rules<'_, '_> {
     fn values_over_subqueries(&mut self, rows: Vec<Vec<Scalar>>, columns: Vec<Column>) -> Result<Rel> {
         let mut out = Vec::with_capacity(rows.len());
         for mut row in rows {
-            let mut below = Rel::one_row();
-            for e in &mut row {
-                below = self.hoist(below, e)?;
-            }
+            let below = self.hoist(Rel::one_row(), &mut row, Hoisting::default())?;
             out.push((below, row));
         }
         if out.iter().all(|(below, _)| below.columns.is_empty()) {
@@ -251,12 +254,10 @@ impl Rules<'_, '_> {
             });
         }
         let out = if named.is_disjoint(&right) || named.is_disjoint(&left) {
-            let side = if named.is_disjoint(&right) { &mut j.left } else { &mut j.right };
-            let mut input = std::mem::replace(side, Rel::one_row());
-            for c in &mut conditions {
-                input = self.hoist(input, c)?;
-            }
-            *side = input;
+            let (side, other) =
+                if named.is_disjoint(&right) { (&mut j.left, right) } else { (&mut j.right, left) };
+            let input = std::mem::replace(side, Rel::one_row());
+            *side = self.hoist(input, &mut conditions, Hoisting::without(other))?;
             join(j.left, j.right, j.kind, conditions, j.null_aware)
         } else if j.kind == JoinKind::Left {
             let subplan = self.unnest(filter(j.right, conditions))?;
@@ -281,7 +282,7 @@ impl Rules<'_, '_> {
             },
             other => return Ok((input, Some(other))),
         };
-        let Subquery { kind, rel, ty } = *sub;
+        let Subquery { id, kind, rel, ty } = *sub;
         let outer = ids(&input);
         match kind {
             SubqueryKind::Exists if !free_columns(&rel).is_empty() => {
@@ -292,8 +293,12 @@ impl Rules<'_, '_> {
                 if free_columns(&right).is_disjoint(&outer) {
                     return Ok((join(input, right, join_kind, condition, false), None));
                 }
-                let sub =
-                    Scalar::Subquery(Box::new(Subquery { kind: SubqueryKind::Exists, rel: original, ty }));
+                let sub = Scalar::Subquery(Box::new(Subquery {
+                    id,
+                    kind: SubqueryKind::Exists,
+                    rel: original,
+                    ty,
+                }));
                 Ok((input, Some(if negated { Scalar::Not(Box::new(sub)) } else { sub })))
             }
             SubqueryKind::Quantified { all: false, negated: n, tests, left, right }
@@ -306,139 +311,29 @@ impl Rules<'_, '_> {
                     let inner = self.unnest(rel)?;
                     let (inner, mut condition) = pull_up(inner, &outer);
                     if free_columns(&inner).is_disjoint(&outer) {
-                        for ((test, l), r) in tests.iter().zip(&left).zip(&right) {
-                            condition.push(Scalar::Operator {
-                                operator: test,
-                                args: vec![l.clone(), r.clone()],
-                                ty: TypeId::BOOL.plain(),
-                            });
-                        }
+                        condition.extend(row_test(&tests, left, right).conjuncts());
                         let join_kind = if n { JoinKind::Anti } else { JoinKind::Semi };
                         return Ok((join(input, inner, join_kind, condition, n), None));
                     }
                     let kind = SubqueryKind::Quantified { all: false, negated: n, tests, left, right };
                     return Ok((
                         input,
-                        Some(Scalar::Subquery(Box::new(Subquery { kind, rel: original, ty }))),
+                        Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel: original, ty }))),
                     ));
                 }
                 let kind = SubqueryKind::Quantified { all: false, negated: n, tests, left, right };
-                Ok((input, Some(Scalar::Subquery(Box::new(Subquery { kind, rel, ty })))))
+                Ok((input, Some(Scalar::Subquery(Box::new(Subquery { id, kind, rel, ty })))))
             }
             kind => {
-                let sub = Scalar::Subquery(Box::new(Subquery { kind, rel, ty }));
+                let sub = Scalar::Subquery(Box::new(Subquery { id, kind, rel, ty }));
                 Ok((input, Some(if negated { Scalar::Not(Box::new(sub)) } else { sub })))
             }
         }
     }
 
-    /// Replaces the subqueries of an expression by slots and by columns that `input` is made to yield.
-    fn hoist(&mut self, mut input: Rel, e: &mut Scalar) -> Result<Rel> {
-        if let Scalar::Case { whens, otherwise, .. } = e {
-            for (condition, result) in whens {
-                input = self.hoist(input, condition)?;
-                self.guards.push(condition.clone());
-                let hoisted = self.hoist(input, result);
-                self.guards.pop();
-                input = hoisted?;
-            }
-            return self.hoist(input, otherwise);
-        }
-        let mut children = Vec::new();
-        e.for_each_child_mut(&mut |c| children.push(std::mem::replace(c, Scalar::bool(true))));
-        for c in &mut children {
-            input = self.hoist(input, c)?;
-        }
-        let mut children = children.into_iter();
-        e.for_each_child_mut(&mut |c| {
-            if let Some(new) = children.next() {
-                *c = new;
-            }
-        });
-        let Scalar::Subquery(sub) = e else { return Ok(input) };
-        let Subquery { kind, rel, ty } = std::mem::replace(
-            &mut **sub,
-            Subquery { kind: SubqueryKind::Exists, rel: Rel::one_row(), ty: TypeId::BOOL.plain() },
-        );
-        // Several values at once do not fit a slot.
-        let row = matches!(&kind, SubqueryKind::Quantified { right, .. }
-            if right.len() != 1 || right[0].ty().id.array().is_none());
-        if free_columns(&rel).is_empty() && !row {
-            *e = self.slot(kind, rel, ty)?;
-            return Ok(input);
-        }
-        if matches!(kind, SubqueryKind::Scalar)
-            && let Some((joined, value)) = self.scalar_aggregate(&input, &rel)?
-        {
-            *e = value;
-            return Ok(joined);
-        }
-        let subplan = self.unnest(rel)?;
-        let mut columns = input.columns.clone();
-        let column = Column { id: self.binder.fresh(), name: "subquery".into(), ty, source: None };
-        let mut value = Scalar::column(column.id, column.ty);
-        columns.push(column);
-        let kind = match kind {
-            SubqueryKind::Scalar => ApplyKind::Scalar,
-            SubqueryKind::Exists => ApplyKind::Exists,
-            SubqueryKind::Array => ApplyKind::Array,
-            SubqueryKind::Quantified { all, negated, tests, left, right } => {
-                if negated {
-                    value = Scalar::Not(Box::new(value));
-                }
-                let tests = tests
-                    .iter()
-                    .zip(left)
-                    .zip(right)
-                    .map(|((t, l), r)| Scalar::Operator {
-                        operator: t,
-                        args: vec![l, r],
-                        ty: TypeId::BOOL.plain(),
-                    })
-                    .collect();
-                ApplyKind::Quantified { all, test: Scalar::conjunction(tests).unwrap_or(Scalar::bool(true)) }
-            }
-        };
-        *e = value;
-        let guard = Scalar::conjunction(self.guards.clone());
-        Ok(Rel::new(RelKind::Apply(Box::new(Apply { input, subplan, kind, guard })), columns))
-    }
-    /// An uncorrelated subquery: a slot, planned on its own.
-    fn slot(&mut self, kind: SubqueryKind, rel: Rel, ty: datum::SqlType) -> Result<Scalar> {
-        let slot_kind = match kind {
-            SubqueryKind::Scalar => SlotKind::Scalar,
-            SubqueryKind::Exists => SlotKind::Exists,
-            SubqueryKind::Array => SlotKind::Array,
-            SubqueryKind::Quantified { all, negated, tests, left, right } => {
-                let ([test], [l], [r]) = (tests.as_slice(), left.as_slice(), right.as_slice()) else {
-                    return Err(PlanError::internal("a slot for several values"));
-                };
-                let Some(array) = r.ty().id.array() else {
-                    return Err(PlanError::internal("a slot for values that no array holds"));
-                };
-                let column =
-                    Column { id: self.binder.fresh(), name: "value".into(), ty: r.ty(), source: None };
-                let rel =
-                    Rel::new(RelKind::Project { input: Box::new(rel), exprs: vec![r.clone()] }, vec![column]);
-                let rel = self.run(rel)?;
-                self.slots.push(Slot { kind: SlotKind::Array, rel, ty: array.plain() });
-                let slot = Scalar::Slot { index: self.slots.len() - 1, ty: array.plain() };
-                let value = Scalar::Quantified {
-                    operator: test,
-                    all,
-                    arg: Box::new(l.clone()),
-                    array: Box::new(slot),
-                };
-                return Ok(if negated { Scalar::Not(Box::new(value)) } else { value });
-            }
-        };
-        let rel = self.run(rel)?;
-        self.slots.push(Slot { kind: slot_kind, rel, ty });
-        Ok(Scalar::Slot { index: self.slots.len() - 1, ty })
-    }
     /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)` as a left join with `t` grouped by `k`. Without a group the aggregates
     /// have the value that they have for no rows: 0 for a count, NULL for the others.
-    fn scalar_aggregate(&mut self, input: &Rel, rel: &Rel) -> Result<Option<(Rel, Scalar)>> {
+    pub(super) fn scalar_aggregate(&mut self, input: &Rel, rel: &Rel) -> Result<Option<(Rel, Scalar)>> {
         let RelKind::Project { input: below, exprs } = &rel.kind else { return Ok(None) };
         let RelKind::Aggregate(a) = &below.kind else { return Ok(None) };
         let counts = |c: &AggregateCall| match c.function {
@@ -446,11 +341,11 @@ impl Rules<'_, '_> {
             AggregateFunction::Grouping(_) => false,
         };
         let registered = |c: &AggregateCall| matches!(c.function, AggregateFunction::Registered(_));
-        let nested = |e: &Scalar| e.any(&mut |s| matches!(s, Scalar::Subquery(_)));
         if !a.groups.is_empty()
             || a.sets.is_some()
             || !a.calls.iter().all(registered)
-            || exprs.iter().any(|e| nested(e) || is_volatile(e))
+            || exprs.iter().chain(a.calls.iter().flat_map(AggregateCall::scalars)).any(is_volatile)
+            || super::tree_calls_volatile(&mut a.input.clone())
         {
             return Ok(None);
         }
@@ -513,11 +408,8 @@ impl Rules<'_, '_> {
     }
     /// Expressions outside any tree (RETURNING, ON CONFLICT): slots only.
     pub fn only_slots(&mut self, exprs: Vec<&mut Scalar>) -> Result<()> {
-        for e in exprs {
-            let below = self.hoist(Rel::one_row(), e)?;
-            if !below.columns.is_empty() {
-                return Err(PlanError::not_supported("a correlated subquery in RETURNING or ON CONFLICT"));
-            }
+        if !self.hoist(Rel::one_row(), exprs, Hoisting::default())?.columns.is_empty() {
+            return Err(PlanError::not_supported("a correlated subquery in RETURNING or ON CONFLICT"));
         }
         Ok(())
     }

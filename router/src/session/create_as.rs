@@ -9,7 +9,7 @@ use crate::wire::Wire;
 use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
-use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName};
+use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, Session as Command};
 use std::sync::Arc;
 
 /// The tag where no rows were asked for.
@@ -46,6 +46,28 @@ impl Session {
         result
     }
 
+    /// The statement that yields the rows, with the types of its parameters: the query as written, or the one that EXECUTE names.
+    fn source_of_rows(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        create: &CreateTableAs,
+        bound: &Bound,
+        types: &[SqlType],
+    ) -> SqlResult<(Bound, Vec<Option<SqlType>>)> {
+        let declared = |types: &[SqlType]| types.iter().copied().map(Some).collect::<Vec<_>>();
+        if let StatementKind::Session(command) = &create.query.kind
+            && let Command::Execute { name, arguments } = command.as_ref()
+        {
+            let (prepared, ctx) = (self.find_prepared(name)?, self.eval_context());
+            let (inner, _) = prepared.plan(self.plan_key(catalog), catalog)?;
+            let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?.into();
+            return Ok((Bound { prepared, params, formats: Vec::new() }, declared(&inner.plan.parameters)));
+        }
+
+        let prepared = Prepared::new(Arc::new(create.query.as_ref().clone()), declared(types));
+        Ok((Bound { prepared, params: bound.params.clone(), formats: Vec::new() }, declared(types)))
+    }
+
     async fn create_and_fill(
         &mut self,
         wire: &mut Wire,
@@ -54,8 +76,14 @@ impl Session {
         bound: &Bound,
         types: &[SqlType],
     ) -> SqlResult<String> {
-        let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
-        let plan = planning::plan(&create.query, &declared, catalog)?;
+        let (source, declared) = self.source_of_rows(catalog, create, bound, types)?;
+        let statement = &source.prepared.statement;
+        let StatementKind::Query(query) = &statement.kind else {
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "prepared statement is not a SELECT"));
+        };
+        statement.refuse_as_of("CREATE TABLE AS")?;
+
+        let plan = planning::plan(statement, &declared, catalog)?;
         catalog.may_run(&plan)?;
         if create.column_names.len() > plan.columns.len() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified"));
@@ -96,9 +124,6 @@ impl Session {
         };
         let text = &bound.prepared.statement.text;
         let (_, created) = self.ddl(catalog, text, &Ddl::CreateTable(table)).await?;
-        let StatementKind::Query(query) = &create.query.kind else {
-            return Err(SqlError::internal("the rows of CREATE TABLE AS are not of a query"));
-        };
         if !created || !create.with_data {
             return Ok(TAG.to_owned());
         }
@@ -116,10 +141,10 @@ impl Session {
             at: create.name.at,
         };
         let statement =
-            Statement { kind: StatementKind::Insert(Box::new(insert)), ..create.query.as_ref().clone() };
+            Statement { kind: StatementKind::Insert(Box::new(insert)), ..statement.as_ref().clone() };
         let fill = Bound {
             prepared: Prepared::new(Arc::new(statement), declared),
-            params: bound.params.clone(),
+            params: source.params.clone(),
             formats: Vec::new(),
         };
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };

@@ -256,6 +256,9 @@ impl Session {
         }
         metrics.statements.with_label_values(&[kind(&compiled.plan), road(&compiled)]).inc();
         let compiled = catalog.allow(compiled)?;
+        if let Some(error) = &compiled.plan.failure {
+            return Err(error.clone().into());
+        }
         if let StatementKind::ExplainResidency(explained) = &bound.prepared.statement.kind {
             self.warn_of_key(&catalog, &explained.table);
         }

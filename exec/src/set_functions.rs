@@ -1,0 +1,160 @@
+//! Set-returning functions in FROM and in a select list. Their rows are made a batch at a time, as they are read.
+
+use crate::ExecError;
+use crate::rows::{BATCH_ROWS, RowStream, each};
+use crate::scope::{Row, Scope};
+use datum::table_functions::Rows;
+use datum::{Datum, Record};
+use futures::{StreamExt, TryStreamExt, stream};
+use planner::plan::{ProjectItem, SetCall, SetFunction};
+use std::sync::Arc;
+
+/// One call of a set-returning function that is being read.
+pub(crate) struct Opened {
+    rows: Option<Box<dyn Rows>>,
+    once: Option<Row>,
+    width: usize,
+}
+
+impl Opened {
+    pub fn new(call: &SetCall, scope: &Scope, row: &[Datum]) -> Result<Opened, ExecError> {
+        let args = call.args.iter().map(|a| scope.eval(a, row)).collect::<Result<Row, _>>()?;
+        let mut open = Opened { rows: None, once: None, width: call.types.len() };
+        match call.function {
+            SetFunction::Table(f) => {
+                if !(f.strict && args.iter().any(Datum::is_null)) {
+                    open.rows = Some((f.open)(&scope.run.ctx.eval, &args)?);
+                }
+            }
+            SetFunction::Scalar => {
+                open.once = Some(match (args.into_iter().next(), open.width) {
+                    (Some(Datum::Record(r)), width) if width == r.len() && width != 1 => r.to_vec(),
+                    (value, width) => {
+                        let mut row = vec![Datum::Null; width];
+                        row.iter_mut().zip(value).for_each(|(slot, v)| *slot = v);
+                        row
+                    }
+                });
+            }
+        }
+        Ok(open)
+    }
+
+    fn next(&mut self) -> Result<Option<Row>, ExecError> {
+        if let Some(row) = self.once.take() {
+            return Ok(Some(row));
+        }
+        let next = match &mut self.rows {
+            Some(rows) => rows.next()?,
+            None => None,
+        };
+        if next.is_none() {
+            self.rows = None;
+        }
+        Ok(next)
+    }
+}
+
+/// Rows of several calls side by side; shorter ones end in NULLs.
+pub(crate) fn set_rows(mut open: Vec<Opened>, ordinality: bool) -> RowStream {
+    let mut number = 0;
+    let mut batch = move || -> Result<Vec<Row>, ExecError> {
+        let mut out = Vec::new();
+        while out.len() < BATCH_ROWS {
+            let (mut row, mut any) = (Vec::new(), false);
+            for o in &mut open {
+                let next = o.next()?;
+                any |= next.is_some();
+                row.extend(next.unwrap_or_else(|| vec![Datum::Null; o.width]));
+            }
+            if !any {
+                break;
+            }
+            number += 1;
+            if ordinality {
+                row.push(Datum::Int8(number));
+            }
+            out.push(row);
+        }
+        Ok(out)
+    };
+    let batches = std::iter::from_fn(move || match batch() {
+        Ok(b) => (!b.is_empty()).then_some(Ok(b)),
+        Err(e) => Some(Err(e)),
+    });
+    stream::iter(batches).boxed()
+}
+
+/// For each input row, as many rows as its longest set has.
+pub(crate) fn project_set(scope: Scope, items: Arc<[ProjectItem]>, input: RowStream) -> RowStream {
+    let expanded = input.map_ok(move |batch| {
+        let mut expansion = Expansion {
+            scope: scope.clone(),
+            items: items.clone(),
+            rest: batch.into_iter(),
+            row: Vec::new(),
+            open: Vec::new(),
+        };
+        stream::iter(std::iter::from_fn(move || expansion.next_batch().transpose()))
+    });
+    // `each` lets a cancellation through between batches.
+    each(expanded.try_flatten().boxed(), Ok)
+}
+
+/// The rows that one batch of input expands to.
+struct Expansion {
+    scope: Scope,
+    items: Arc<[ProjectItem]>,
+    rest: std::vec::IntoIter<Row>,
+    /// The input row at hand, and its calls in the order of `items`.
+    row: Row,
+    open: Vec<Opened>,
+}
+
+impl Expansion {
+    fn next_batch(&mut self) -> Result<Option<Vec<Row>>, ExecError> {
+        let mut out = Vec::new();
+        while out.len() < BATCH_ROWS {
+            if let Some(row) = self.next_row()? {
+                out.push(row);
+                continue;
+            }
+
+            let Some(row) = self.rest.next() else { break };
+            self.open.clear();
+            for item in self.items.iter() {
+                if let ProjectItem::Set(call) = item {
+                    self.open.push(Opened::new(call, &self.scope, &row)?);
+                }
+            }
+            self.row = row;
+        }
+        Ok((!out.is_empty()).then_some(out))
+    }
+
+    fn next_row(&mut self) -> Result<Option<Row>, ExecError> {
+        let results = self.open.iter_mut().map(Opened::next).collect::<Result<Vec<_>, _>>()?;
+        if results.iter().all(Option::is_none) {
+            return Ok(None);
+        }
+
+        let mut results = results.into_iter();
+        let values = self.items.iter().map(|item| match item {
+            ProjectItem::Scalar(e) => self.scope.eval(e, &self.row),
+            ProjectItem::Set(call) => {
+                Ok(results.next().flatten().map_or(Datum::Null, |row| as_value(call, row)))
+            }
+        });
+        values.collect::<Result<_, _>>().map(Some)
+    }
+}
+
+/// In a select list, a function's several columns make a record.
+fn as_value(call: &SetCall, mut row: Row) -> Datum {
+    match call.function {
+        SetFunction::Table(f) if row.len() > 1 => {
+            Datum::Record(Record::named(f.columns.iter().map(|(name, _)| Arc::from(*name)).collect(), row))
+        }
+        _ => row.pop().unwrap_or(Datum::Null),
+    }
+}

@@ -1,0 +1,114 @@
+//! A table's row as one value (`t`, `t.*`), which is NULL where an outer join found no row.
+//!
+//! A real row may consist of NULLs, so a *witness* tells the two apart: a column that only padding makes NULL. A table's
+//! primary key is one. Any other source gets a constant *marker* column below the join. Markers would hinder the rules, so a
+//! statement is bound without them, and once more if it turns out to need one.
+
+use super::Binder;
+use super::scope::{Scope, ScopeTable};
+use crate::error::Result;
+use crate::parse::ast::{Expr, ExprKind};
+use crate::plan::{Column, Rel};
+use crate::scalar::Scalar;
+use datum::TypeId;
+
+/// Whether outer joins get markers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Markers {
+    Off,
+    /// They are off, and an expression needed one.
+    Missed,
+    On,
+}
+
+/// How to tell whether a table contributes to a row of its FROM clause.
+#[derive(Clone)]
+pub enum Presence {
+    Always,
+    Witness(Column),
+    /// An outer join may pad the table, and markers are off.
+    Unmarked,
+}
+
+impl Binder<'_> {
+    /// Gives witnesses to the tables on a side that an outer join may pad.
+    pub(super) fn nullable_side(&mut self, (rel, mut scope): (Rel, Scope)) -> (Rel, Scope) {
+        let mut marker = None;
+        for table in scope.tables.iter_mut().filter(|t| matches!(t.presence, Presence::Always)) {
+            table.presence = match self.key_column(table) {
+                Some(key) => Presence::Witness(key),
+                None if self.markers == Markers::On => {
+                    let new = || Column {
+                        id: self.fresh(),
+                        name: "present".into(),
+                        ty: TypeId::BOOL.plain(),
+                        source: None,
+                    };
+                    Presence::Witness(marker.get_or_insert_with(new).clone())
+                }
+                None => Presence::Unmarked,
+            };
+        }
+
+        let Some(marker) = marker else { return (rel, scope) };
+        let columns = rel.columns.clone();
+        (rel.project(columns, vec![(marker, Scalar::bool(true))]), scope)
+    }
+
+    fn key_column(&self, table: &ScopeTable) -> Option<Column> {
+        let key = self.view.table_by_id(table.oid)?.descriptor.primary.columns.last()?.column_id;
+        table.columns.iter().map(|c| &c.column).find(|c| c.source == Some((table.oid, key))).cloned()
+    }
+
+    pub(super) fn whole_row(&mut self, table: &ScopeTable) -> Scalar {
+        let witness = match &table.presence {
+            Presence::Always => None,
+            Presence::Witness(column) => Some(Box::new(Scalar::column(column.id, column.ty))),
+            Presence::Unmarked => {
+                self.markers = Markers::Missed;
+                None
+            }
+        };
+        let visible = || table.columns.iter().filter(|c| !c.hidden);
+        let names = visible().map(|c| c.column.name.clone()).collect();
+        Scalar::WholeRow { names, fields: visible().map(|c| c.scalar()).collect(), witness }
+    }
+
+    /// The table of `table.*`.
+    pub(super) fn starred_table(&mut self, parts: &[String], at: usize) -> Result<ScopeTable> {
+        let table = parts.last().map_or("", String::as_str);
+        let schema = parts.len().checked_sub(2).map(|i| parts[i].as_str());
+        let table = self.scope_table(schema, table, at)?;
+        table.columns.iter().for_each(|c| self.note_read(&c.scalar()));
+        Ok(table)
+    }
+
+    /// The columns that an item of a list stands for, if it is `table.*`.
+    pub(super) fn spread(&mut self, item: &Expr) -> Result<Option<Vec<Scalar>>> {
+        match &item.kind {
+            ExprKind::Star(parts) if !parts.is_empty() => {
+                let columns = self.starred_table(parts, item.at)?.columns;
+                Ok(Some(columns.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect()))
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+/// The fields of two operands that are compared field by field. Whole rows of one type are not: they compare as values, in
+/// which NULL equals NULL.
+pub(super) fn compared_fields(left: &Scalar, right: &Scalar) -> Option<(Vec<Scalar>, Vec<Scalar>)> {
+    use Scalar::{Row, WholeRow};
+    let type_of = |field: &Scalar| field.ty().id;
+    match (left, right) {
+        (WholeRow { fields: l, .. }, WholeRow { fields: r, .. })
+            if l.iter().map(type_of).eq(r.iter().map(type_of)) =>
+        {
+            None
+        }
+        (Row(l) | WholeRow { fields: l, .. }, Row(r) | WholeRow { fields: r, .. }) => {
+            Some((l.clone(), r.clone()))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,76 @@
+//! Names the parts of PostgreSQL's grammar that this parser lacks, so that they are refused with 0A000, not as syntax errors.
+//!
+//! The table is consulted only after parsing has failed. It never changes what parses.
+
+use super::lexer::{Tok, Token};
+use super::parser::Parser;
+use crate::error::{PlanError, PlanErrorKind};
+
+/// How the statement begins, a phrase that includes the token where parsing stopped, and the name of the feature.
+/// `_` stands for any identifier.
+const FEATURES: &[(&str, &str, &str)] = &[
+    ("alter group", "group _", "ALTER GROUP"),
+    ("alter index", "all in tablespace", "ALTER INDEX ALL IN TABLESPACE"),
+    ("alter index", "alter", "ALTER INDEX ... ALTER COLUMN"),
+    ("alter index", "attach partition", "ALTER INDEX ... ATTACH PARTITION"),
+    ("alter index", "depends on", "ALTER INDEX ... DEPENDS ON EXTENSION"),
+    ("alter index", "reset (", "ALTER INDEX ... RESET"),
+    ("alter index", "set (", "ALTER INDEX ... SET"),
+    ("alter index", "set tablespace", "ALTER INDEX ... SET TABLESPACE"),
+    ("alter sequence", "set logged", "ALTER SEQUENCE ... SET LOGGED"),
+    ("alter sequence", "set unlogged", "ALTER SEQUENCE ... SET UNLOGGED"),
+    ("alter table", "all in tablespace", "ALTER TABLE ALL IN TABLESPACE"),
+    ("alter table", "not of", "ALTER TABLE ... NOT OF"),
+    ("alter user", "mapping for", "ALTER USER MAPPING"),
+    ("analyze", "analyze (", "ANALYZE with options in parentheses"),
+    ("comment", "on domain _", "COMMENT ON CONSTRAINT of a domain"),
+    ("copy", "( delete", "COPY (DELETE ...)"),
+    ("copy", "( insert", "COPY (INSERT ...)"),
+    ("copy", "( update", "COPY (UPDATE ...)"),
+    ("create user", "mapping for", "CREATE USER MAPPING"),
+    ("create user", "mapping if not exists", "CREATE USER MAPPING"),
+    ("create", ") on commit", "ON COMMIT of CREATE TABLE AS"),
+    ("create", "tablespace _ as", "TABLESPACE of CREATE TABLE AS"),
+    ("create", "using _ as", "USING of CREATE TABLE AS"),
+    ("drop user", "mapping for", "DROP USER MAPPING"),
+    ("drop user", "mapping if exists", "DROP USER MAPPING"),
+    ("grant", "granted by", "GRANTED BY"),
+    ("revoke", "granted by", "GRANTED BY"),
+    ("set", "xml option", "SET XML OPTION"),
+    ("", "] . _", "selection of a field of an array's element"),
+    ("", "merge into", "MERGE"),
+    ("", "unique nulls not distinct", "NULLS NOT DISTINCT"),
+    ("", "using index tablespace", "USING INDEX TABLESPACE"),
+    ("", "xmltable (", "XMLTABLE"),
+];
+
+impl Parser<'_> {
+    /// Turns a syntax error at a known feature into its refusal. `first` is the statement's first token.
+    pub(super) fn name_unsupported(&self, first: usize, error: PlanError) -> PlanError {
+        let (PlanErrorKind::SyntaxError(_), Some(at)) = (error.kind(), error.0.position) else {
+            return error;
+        };
+        let tokens = &self.tokens[first..];
+        let Some(stop) = tokens.iter().position(|token| token.at == at) else { return error };
+
+        let surrounds = |phrase: &str| {
+            let mut starts = (0..=stop).rev().take(phrase.split_whitespace().count());
+            starts.any(|start| begins_with(&tokens[start..], phrase))
+        };
+        match FEATURES
+            .iter()
+            .find(|(statement, phrase, _)| begins_with(tokens, statement) && surrounds(phrase))
+        {
+            Some((_, _, name)) => PlanError::not_supported(name).at(at),
+            None => error,
+        }
+    }
+}
+
+fn begins_with(tokens: &[Token], phrase: &str) -> bool {
+    phrase.split_whitespace().enumerate().all(|(i, word)| match tokens.get(i).map(|token| &token.tok) {
+        Some(Tok::Ident { name, quoted }) => word == "_" || (!quoted && name == word),
+        Some(Tok::Punct(c)) => word.starts_with(*c),
+        _ => false,
+    })
+}

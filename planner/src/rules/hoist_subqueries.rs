@@ -1,0 +1,198 @@
+//! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
+
+use super::{Rules, is_correlated, is_volatile, used_by};
+use crate::bind::same::same;
+use crate::error::{PlanError, Result};
+use crate::plan::*;
+use crate::scalar::{Scalar, Subquery, SubqueryKind};
+use datum::{Operator, TypeId};
+use std::collections::{HashMap, HashSet};
+
+/// The state of hoisting the expressions of one operator.
+#[derive(Default)]
+pub struct Hoisting {
+    /// What holds for the rows that reach the branch of CASE or COALESCE at hand.
+    guards: Vec<Scalar>,
+    /// The values of the subqueries hoisted so far, by `Subquery::id`, each with the guards that it has.
+    values: HashMap<usize, (Scalar, Vec<Scalar>)>,
+    /// Columns that the expressions may name but the input lacks: the other side of a join.
+    absent: HashSet<usize>,
+}
+
+impl Hoisting {
+    pub fn without(absent: HashSet<usize>) -> Hoisting {
+        Hoisting { absent, ..Hoisting::default() }
+    }
+
+    /// The guards that can be evaluated ahead of their expression with the same result.
+    fn usable_guards(&self) -> Vec<Scalar> {
+        let is_usable = |guard: &&Scalar| {
+            !is_volatile(guard)
+                && !guard.any(&mut |s| matches!(s, Scalar::Operand { .. }))
+                && used_by(guard).is_disjoint(&self.absent)
+        };
+        self.guards.iter().take_while(is_usable).cloned().collect()
+    }
+
+    /// The value of an earlier copy of the subquery, if it is computed for all rows that get here.
+    fn earlier(&self, id: usize) -> Option<Scalar> {
+        let (value, guards) = self.values.get(&id)?;
+        let covers =
+            guards.len() <= self.guards.len() && guards.iter().zip(&self.guards).all(|(a, b)| same(a, b));
+        covers.then(|| value.clone())
+    }
+}
+
+/// Compares a row with one of a subquery. Rows are equal if all fields are, and differ if any does.
+pub fn row_test(tests: &[&'static Operator], left: Vec<Scalar>, right: Vec<Scalar>) -> Scalar {
+    let ty = TypeId::BOOL.plain();
+    let fields = tests.iter().zip(left).zip(right).map(|((operator, l), r)| Scalar::Operator {
+        operator,
+        args: vec![l, r],
+        ty,
+    });
+    match tests {
+        [first, _, ..] if first.name == "<>" => Scalar::Or(fields.collect()),
+        _ => Scalar::conjunction(fields.collect()).unwrap_or(Scalar::bool(true)),
+    }
+}
+
+impl Rules<'_, '_> {
+    pub(super) fn hoist<'e>(
+        &mut self,
+        mut input: Rel,
+        exprs: impl IntoIterator<Item = &'e mut Scalar>,
+        mut state: Hoisting,
+    ) -> Result<Rel> {
+        for e in exprs.into_iter().filter(|e| e.has_subquery()) {
+            self.hoist_from(&mut input, e, &mut state)?;
+        }
+        Ok(input)
+    }
+
+    fn hoist_from(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
+        let depth = state.guards.len();
+        self.hoist_from_children(input, e, state)?;
+        state.guards.truncate(depth);
+
+        let Scalar::Subquery(sub) = e else { return Ok(()) };
+        if let Some(value) = state.earlier(sub.id) {
+            *e = value;
+            return Ok(());
+        }
+
+        let (id, guards) = (sub.id, state.usable_guards());
+        *e = self.subquery_value(input, (**sub).clone(), Scalar::conjunction(guards.clone()))?;
+        state.values.insert(id, (e.clone(), guards));
+        Ok(())
+    }
+
+    fn hoist_from_children(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
+        match e {
+            Scalar::Case { whens, otherwise, .. } => {
+                for (condition, result) in whens {
+                    self.hoist_from(input, condition, state)?;
+                    let is_true = |negated| Scalar::IsBool {
+                        arg: Box::new(condition.clone()),
+                        value: Some(true),
+                        negated,
+                    };
+                    state.guards.push(is_true(false));
+                    self.hoist_from(input, result, state)?;
+                    state.guards.pop();
+                    state.guards.push(is_true(true));
+                }
+                self.hoist_from(input, otherwise, state)
+            }
+            Scalar::Coalesce { args, .. } => args.iter_mut().try_for_each(|arg| {
+                self.hoist_from(input, arg, state)?;
+                state.guards.push(Scalar::IsNull { arg: Box::new(arg.clone()), negated: false });
+                Ok(())
+            }),
+            _ => {
+                let mut result = Ok(());
+                e.for_each_child_mut(&mut |child| {
+                    if result.is_ok() {
+                        result = self.hoist_from(input, child, state);
+                    }
+                });
+                result
+            }
+        }
+    }
+
+    /// Computes a subquery as a slot, by a join, or else for each row of the input that passes the guard.
+    fn subquery_value(&mut self, input: &mut Rel, sub: Subquery, guard: Option<Scalar>) -> Result<Scalar> {
+        let Subquery { kind, mut rel, ty, .. } = sub;
+
+        // Several values at once do not fit a slot.
+        let is_row = matches!(&kind, SubqueryKind::Quantified { right, .. }
+            if right.len() != 1 || right[0].ty().id.array().is_none());
+        if !is_row && !is_correlated(&mut rel) {
+            return self.slot(kind, rel, ty);
+        }
+
+        if matches!(kind, SubqueryKind::Scalar) {
+            // A join exposes the subquery's columns, and a copy of it may have been joined before.
+            self.renumber(&mut rel);
+            if let Some((joined, value)) = self.scalar_aggregate(input, &rel)? {
+                *input = joined;
+                return Ok(value);
+            }
+        }
+
+        let subplan = self.unnest(rel)?;
+        let column = Column { id: self.binder.fresh(), name: "subquery".into(), ty, source: None };
+        let mut value = Scalar::column(column.id, ty);
+        let kind = match kind {
+            SubqueryKind::Scalar => ApplyKind::Scalar,
+            SubqueryKind::Exists => ApplyKind::Exists,
+            SubqueryKind::Array => ApplyKind::Array,
+            SubqueryKind::Quantified { all, negated, tests, left, right } => {
+                if negated {
+                    value = Scalar::Not(Box::new(value));
+                }
+                ApplyKind::Quantified { all, test: row_test(&tests, left, right) }
+            }
+        };
+
+        let columns = input.columns.iter().cloned().chain([column]).collect();
+        let apply = Apply { input: std::mem::replace(input, Rel::one_row()), subplan, kind, guard };
+        *input = Rel::new(RelKind::Apply(Box::new(apply)), columns);
+        Ok(value)
+    }
+
+    /// An uncorrelated subquery: a slot, planned on its own.
+    fn slot(&mut self, kind: SubqueryKind, rel: Rel, ty: datum::SqlType) -> Result<Scalar> {
+        let slot_kind = match kind {
+            SubqueryKind::Scalar => SlotKind::Scalar,
+            SubqueryKind::Exists => SlotKind::Exists,
+            SubqueryKind::Array => SlotKind::Array,
+            SubqueryKind::Quantified { all, negated, tests, left, right } => {
+                let ([test], [l], [r]) = (tests.as_slice(), left.as_slice(), right.as_slice()) else {
+                    return Err(PlanError::internal("a slot for several values"));
+                };
+                let Some(array) = r.ty().id.array() else {
+                    return Err(PlanError::internal("a slot for values that no array holds"));
+                };
+                let column =
+                    Column { id: self.binder.fresh(), name: "value".into(), ty: r.ty(), source: None };
+                let rel =
+                    Rel::new(RelKind::Project { input: Box::new(rel), exprs: vec![r.clone()] }, vec![column]);
+                let rel = self.run(rel)?;
+                self.slots.push(Slot { kind: SlotKind::Array, rel, ty: array.plain() });
+                let slot = Scalar::Slot { index: self.slots.len() - 1, ty: array.plain() };
+                let value = Scalar::Quantified {
+                    operator: test,
+                    all,
+                    arg: Box::new(l.clone()),
+                    array: Box::new(slot),
+                };
+                return Ok(if negated { Scalar::Not(Box::new(value)) } else { value });
+            }
+        };
+        let rel = self.run(rel)?;
+        self.slots.push(Slot { kind: slot_kind, rel, ty });
+        Ok(Scalar::Slot { index: self.slots.len() - 1, ty })
+    }
+}
