@@ -3,7 +3,6 @@
 use crate::ExecError;
 use crate::rows::{BATCH_ROWS, RowStream, each};
 use crate::scope::{Row, Scope};
-use datum::table_functions::Rows;
 use datum::{Datum, Record};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::{ProjectItem, SetCall, SetFunction};
@@ -11,7 +10,7 @@ use std::sync::Arc;
 
 /// One call of a set-returning function that is being read.
 pub(crate) struct Opened {
-    rows: Option<Box<dyn Rows>>,
+    rows: Option<Box<dyn datum::table_functions::Rows>>,
     once: Option<Row>,
     width: usize,
 }
