@@ -406,7 +406,7 @@ impl CatalogView for SessionCatalog {
         Ok(self.virtuals.reg_in(self, TypeId::REGCLASS.0, name)?.and_then(|id| defaults::qualified(self, id)))
     }
     fn enums(&self) -> EnumTypes {
-        self.snapshot.enums().clone()
+        self.snapshot.enums_of(self.database_id)
     }
     fn policy_module(&self, name: &str) -> Option<u32> {
         self.snapshot.policy_module_named(self.database_id, name).map(|(id, _)| id)

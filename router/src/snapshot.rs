@@ -59,6 +59,8 @@ pub struct CatalogSnapshot {
     rewritten: Vec<u32>,
     /// Members of enum types, as values are read by them.
     enums: EnumTypes,
+    /// The same by database.
+    enums_by_database: HashMap<u32, EnumTypes>,
 }
 
 impl CatalogSnapshot {
@@ -106,6 +108,8 @@ impl CatalogSnapshot {
             Some(DescriptorKind::Role(d)) => Object::Role(Arc::new(d)),
             Some(DescriptorKind::Enum(d)) => {
                 self.enums.insert(catalog::descriptor::enum_type(id, &d.members));
+                let of_database = self.enums_by_database.entry(d.database_id).or_default();
+                of_database.insert(catalog::descriptor::enum_type(id, &d.members));
                 Object::Enum(Arc::new(d))
             }
             Some(DescriptorKind::PolicyModule(d)) => Object::PolicyModule(Arc::new(PolicyModule::new(d))),
@@ -132,7 +136,10 @@ impl CatalogSnapshot {
     /// Forgets a descriptor.
     pub fn remove(&mut self, id: u32) {
         let Some(entry) = self.by_id.remove(&id) else { return };
-        self.enums.remove(TypeId(id));
+        if let Object::Enum(d) = &entry.object {
+            self.enums.remove(TypeId(id));
+            self.enums_by_database.entry(d.database_id).or_default().remove(TypeId(id));
+        }
         self.rewritten.retain(|table| *table != id);
         let (place, name) = entry.place();
         if let Some(names) = self.by_name.get_mut(&place) {
@@ -268,6 +275,12 @@ impl CatalogSnapshot {
     pub fn enums(&self) -> &EnumTypes {
         &self.enums
     }
+
+    /// The enum types that a session in this database knows. A client can name any type by its OID.
+    pub fn enums_of(&self, database: u32) -> EnumTypes {
+        self.enums_by_database.get(&database).cloned().unwrap_or_default()
+    }
+
     pub fn policy_module(&self, id: u32) -> Option<&Arc<PolicyModule>> {
         match &self.by_id.get(&id)?.object {
             Object::PolicyModule(m) => Some(m),

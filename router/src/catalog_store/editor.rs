@@ -300,14 +300,15 @@ impl<'a> Editor<'a> {
             ids.extend(table.enums.iter().map(|used| used.type_id));
             ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
         }
-        let used = |id: u32| match self.snapshot().enum_by_id(id) {
-            Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
-            // A column that is on its way out outlives its type.
-            None => table.enums.iter().find(|u| u.type_id == id).cloned().ok_or_else(|| {
-                let text = format!("type {} does not exist", TypeId(id));
-                SqlError::new(SqlState::UNDEFINED_OBJECT, text)
-            }),
-        };
+        let used =
+            |id: u32| match self.snapshot().enum_by_id(id).filter(|t| t.database_id == table.database_id) {
+                Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
+                // A column that is on its way out outlives its type.
+                None => table.enums.iter().find(|u| u.type_id == id).cloned().ok_or_else(|| {
+                    let text = format!("type {} does not exist", TypeId(id));
+                    SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                }),
+            };
         ids.into_iter().map(used).collect()
     }
 

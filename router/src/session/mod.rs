@@ -197,7 +197,7 @@ impl Session {
                 self.txn.start_micros
             },
             statement_micros: now,
-            enums: self.shared.catalog().snapshot.enums().clone(),
+            enums: self.shared.catalog().snapshot.enums_of(self.database_id),
             session: Some(self.shared.clone()),
         }
     }

@@ -23,7 +23,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 /// For the client.
 pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &SessionCatalog) -> Result<Plan> {
     for ty in declared.iter().flatten().map(|t| t.id.element().unwrap_or(t.id)).filter(|t| t.is_enum()) {
-        catalog.snapshot.enums().get(ty)?;
+        catalog.snapshot.enums_of(catalog.database_id).get(ty)?;
     }
     planner::bind(statement, catalog, declared)
 }

@@ -106,7 +106,6 @@ impl Session {
             catalog_version: used.chain(present).max().unwrap_or(0),
             start: self.txn.as_of,
             follower_read: self.txn.as_of.is_some(),
-            ..TxnOptions::default()
         });
         self.txn.txn = Some(txn.clone());
         txn

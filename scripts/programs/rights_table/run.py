@@ -4,6 +4,7 @@ URL is a superuser's. With --write, a PostgreSQL records the lines marked `pg`, 
 """
 
 import difflib
+import re
 import sys
 from pathlib import Path
 
@@ -81,6 +82,8 @@ def prepare(session, is_meridian):
         other.execute("create table far (id serial primary key); comment on table far is 'far'")
         names = {f"@{name}@": value(other, f"select '{name}'::regclass::oid") for name in ("far", "far_pkey")}
         if is_meridian:
+            other.execute("create type labels as enum ('secret')")
+            names["@far_type@"] = value(other, "select 'labels'::regtype::oid")
             other.execute("create policy module far from builtin 'hash-buckets'")
             other.execute("create table sharded (id int primary key) shard by far(id)")
             stored = value(other, "select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 'sharded'::regclass")
@@ -102,9 +105,19 @@ def answered(session, line, names):
     return f"{head[:4]}{' '.join(answer(session, role, statement) for role in ROLES)} | {text}"
 
 
+def check_functions(session, table):
+    """A function that acts is volatile, so the table must say something about each volatile one."""
+    volatile = session.execute("select proname from pg_proc where provolatile = 'v'")
+    missing = {name for (name,) in volatile} - set(re.findall(r"\w+", table))
+    if missing:
+        sys.exit(f"answers.txt does not say who may call: {' '.join(sorted(missing))}")
+
+
 def run(admin, recorded):
     is_meridian = value(admin, "select count(*) from pg_namespace where nspname = 'meridian_catalog'") == "1"
     marks = ("pg ",) if not is_meridian else ("own",) if "--write" in sys.argv else ("pg ", "own")
+    if is_meridian:
+        check_functions(admin, "".join(recorded))
 
     with connect(dbname="rt") as session, connect(dbname="rt", user="rt_owner", password="rt") as idle:
         names = prepare(session, is_meridian)
