@@ -72,6 +72,7 @@ async fn tend(replica: &Replica) {
         replica.elect_if_silent().await;
         replica.extend_if_due().await;
         replica.follow_lease().await;
+        replica.yield_if_stalled().await;
         replica.yield_if_fenced().await;
     }
     replica.settle_members().await;

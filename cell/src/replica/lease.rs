@@ -183,6 +183,10 @@ impl Replica {
     /// Proposes a lease that follows `before` and waits until it is decided (or for a while). Says whether a quorum
     /// took part.
     async fn ask(&self, before: &Lease, change: LeaseChange) -> Result<bool, KvError> {
+        if self.is_stalled() && !change.transfer {
+            return Ok(false);
+        }
+
         let new = change.lease.sequence != before.sequence;
         if new && !change.transfer {
             self.asked.lock().push(change.lease.start);

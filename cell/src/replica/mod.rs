@@ -21,6 +21,7 @@ pub mod propose;
 pub mod range_replica;
 pub mod snapshot;
 pub mod split;
+mod stall;
 pub mod state;
 
 use crate::raft::{RaftEntry, WatchReceiver};
@@ -206,6 +207,7 @@ pub struct Replica {
     shown: RwLock<Shown>,
     /// Touched only by apply.
     applying: Mutex<Applying>,
+    in_progress: Mutex<Option<stall::RunInProgress>>,
     /// Sequence of the lease that this process may use; 0: none.
     granted: AtomicU64,
     /// Sequence of the lease that is being given over; 0: none.
@@ -297,6 +299,7 @@ impl Replica {
             order: tokio::sync::Mutex::new(local.applied.lease_index + 1),
             order_floor: AtomicU64::new(0),
             applying: Mutex::new(applying),
+            in_progress: Mutex::default(),
             granted: AtomicU64::new(0),
             giving: AtomicU64::new(0),
             asked: Mutex::default(),
@@ -498,7 +501,11 @@ impl Replica {
 
     /// Runs a step of the state machine. openraft would not notice its panic before the next entry.
     async fn apply_guarded(&self, step: impl Future<Output = io::Result<()>>) -> io::Result<()> {
-        let outcome = panics::catch_async(step).await.map_err(|why| self.apply_failed(why))?;
+        *self.in_progress.lock() = Some(stall::RunInProgress::begin());
+        let outcome = panics::catch_async(step).await;
+        *self.in_progress.lock() = None;
+
+        let outcome = outcome.map_err(|why| self.apply_failed(why))?;
         outcome.inspect_err(|e| self.set_fault(format!("range {}: {e}", self.range_id)))
     }
 

@@ -12,7 +12,7 @@ use cell::{
 use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, KvError, Request, StoreId,
-    request::{AdminSplit, Put},
+    request::{AdminSplit, AdminTransferLease, Put},
 };
 use parking_lot::Mutex;
 use std::{sync::Arc, time::Duration};
@@ -38,7 +38,7 @@ fn split(n: u64) -> Request {
 
 /// All cells share the test's one thread, so a single call that waited on it would stop them all.
 #[tokio::test]
-async fn the_runtime_goes_on_while_a_store_blocks() {
+async fn the_runtime_and_the_range_go_on_while_the_leaseholders_store_blocks() {
     let runtime = std::thread::current().id();
     let (gate, on_runtime) = (Arc::new(RwLock::new(())), Arc::new(Mutex::new(Vec::new())));
     let shared = (gate.clone(), on_runtime.clone());
@@ -53,9 +53,8 @@ async fn the_runtime_goes_on_while_a_store_blocks() {
         });
     })
     .await;
-    // The cell whose store blocks only follows.
-    c.cell(3).replica(FIRST).unwrap().raft().unwrap().runtime_config().elect(false);
-    c.cell(3).leave().await;
+    insist(&c, Request::AdminTransferLease(AdminTransferLease { key: key(0), target_store: 3 })).await;
+    insist(&c, put(0)).await;
 
     let blocked = gate.write().await;
     for n in 0..20 {
