@@ -112,7 +112,9 @@ impl Replica {
     pub(crate) async fn prepare_split(&self, at: &kv::Key) -> Result<(), KvError> {
         let range = self.descriptor();
         let Some(host) = self.shared.host() else { return Ok(()) };
-        if !self.is_raft_leader() || range.is_changing() || refuse(&range, at).is_some() {
+        // A new right half holds its lease before it has a leader.
+        let will_split = self.holds_lease() || self.is_raft_leader();
+        if !will_split || range.is_changing() || refuse(&range, at).is_some() {
             return Ok(());
         }
 

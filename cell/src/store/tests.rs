@@ -195,7 +195,8 @@ fn put(store: &FjallStore, keyspace: Keyspace, key: &[u8], value: &[u8]) {
 #[test]
 fn an_emptied_keyspace_does_not_keep_journals_for_ever() {
     let dir = tempfile::tempdir().unwrap();
-    let store = open(dir.path());
+    let options = StoreOptions { journal_bytes_max: 512 << 20, ..StoreOptions::small() };
+    let store = FjallStore::open(dir.path(), &options).unwrap();
     let flush = |keyspace| store.keyspace(keyspace).rotate_memtable_and_wait().unwrap();
     put(&store, Keyspace::Locks, b"lock", b"intent");
     store.keyspace(Keyspace::Locks).remove(b"lock").unwrap();

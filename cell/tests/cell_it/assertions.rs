@@ -116,7 +116,9 @@ async fn a_panic_in_apply_stops_the_leaseholder_and_another_serves() {
     let holder = c.leaseholder(FIRST).unwrap();
 
     broken.store(holder, Ordering::Relaxed);
-    assert!(matches!(c.put(1, "y").await, Err(KvError::Ambiguous(_))));
+    // The cell's own write of its descriptor may meet the panic first.
+    let written = c.put(1, "y").await;
+    assert!(matches!(written, Ok(()) | Err(KvError::Ambiguous(_))), "{written:?}");
     assert!(only_fault(&c, holder).await.ends_with("assertion failed: planted"));
     assert_eq!(c.get(1).await.unwrap(), "y");
 }
