@@ -75,6 +75,9 @@ pub enum PlanErrorKind {
     /// 428C9
     #[error("{0}")]
     GeneratedAlways(String),
+    /// 42939
+    #[error("role name \"{0}\" is reserved")]
+    ReservedRoleName(String),
     /// 42P19
     #[error("{0}")]
     InvalidRecursion(String),

@@ -472,6 +472,7 @@ impl From<planner::PlanError> for SqlError {
             K::InvalidColumnReference(_) => SqlState::INVALID_COLUMN_REFERENCE,
             K::InvalidTableDefinition(_) => SqlState::INVALID_TABLE_DEFINITION,
             K::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
+            K::ReservedRoleName(_) => SqlState::RESERVED_NAME,
             K::GeneratedAlways(_) => SqlState::GENERATED_ALWAYS,
             K::InvalidRecursion(_) => SqlState::INVALID_RECURSION,
             K::InvalidParameterValue(_) => SqlState::INVALID_PARAMETER_VALUE,

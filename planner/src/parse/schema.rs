@@ -172,7 +172,7 @@ impl Parser<'_> {
                 self.pos += 1;
             }
             let if_not_exists = self.eat_if_not_exists();
-            let name = self.role()?;
+            let name = self.new_role()?;
             let options = self.role_options()?;
             return Ok(Ddl::CreateRole { name, user, if_not_exists, options });
         }
@@ -517,6 +517,16 @@ impl Parser<'_> {
         Ok(o)
     }
 
+    /// The name that a role is to get: none of the words that mean something else where a role may stand.
+    fn new_role(&mut self) -> Result<String> {
+        let at = self.at();
+        let name = self.role()?;
+        if matches!(name.as_str(), "public" | "none" | "current_user" | "current_role" | "session_user") {
+            return Err(PlanError::new(PlanErrorKind::ReservedRoleName(name)).at(at));
+        }
+        Ok(name)
+    }
+
     /// What follows CONNECTION among the options of a database; -1 means no limit.
     fn connection_limit(&mut self) -> Result<i64> {
         self.expect("limit")?;
@@ -658,7 +668,7 @@ impl Parser<'_> {
             }
             let Some(name) = name else { return self.unexpected() };
             if self.eat_all(&["rename", "to"]) {
-                return Ok(Ddl::RenameRole { name, to: self.role()? });
+                return Ok(Ddl::RenameRole { name, to: self.new_role()? });
             }
             return Ok(Ddl::AlterRole { name, options: self.role_options()? });
         }

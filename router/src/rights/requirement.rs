@@ -170,9 +170,12 @@ impl<'a> Asking<'a> {
             if object.owner == role || (heir.is_none() && object.has_grantee(role)) {
                 self.change.objects.insert(id);
             }
-            // As in PostgreSQL, the heir needs no CREATE on the schemas of what it gets.
-            let outside_schemas = target::by_id(self.catalog, id).filter(|found| found.schema_id.is_none());
-            if let Some((found, heir)) = outside_schemas.zip(heir).filter(|_| object.owner == role) {
+
+            // As in PostgreSQL, only schemas and databases need what OWNER TO needs.
+            if object.owner == role
+                && matches!(object.kind, "schema" | "database")
+                && let Some((found, heir)) = target::by_id(self.catalog, id).zip(heir)
+            {
                 self.give(found, heir)?;
             }
         }

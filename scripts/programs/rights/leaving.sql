@@ -3,7 +3,7 @@
 create role leaver; create role successor; create role friend;
 create database estate owner leaver;
 \c estate
-create table others (id int);
+create table others (id int unique);
 grant select on others to leaver with grant option;
 set role leaver;
 create schema own;

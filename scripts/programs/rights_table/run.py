@@ -85,9 +85,10 @@ def prepare(session, is_meridian):
             other.execute("create type labels as enum ('secret')")
             names["@far_type@"] = value(other, "select 'labels'::regtype::oid")
             other.execute("create policy module far from builtin 'hash-buckets'")
-            other.execute("create table sharded (id int primary key) shard by far(id)")
-            stored = value(other, "select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 'sharded'::regclass")
-            names["@far_module@"] = stored.split("(")[1].split(",")[0]
+            other.execute("create sequence next_id")
+            # No table shows a module's id. The call proves that this is the one.
+            names["@far_module@"] = value(other, "select 'next_id'::regclass::oid::int8 - 1")
+            other.execute(f"select policy_shard_key({names['@far_module@']}, 1)")
 
     if is_meridian:
         for statement in (HERE / "setup_meridian.sql").read_text().splitlines():

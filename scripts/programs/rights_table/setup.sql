@@ -33,3 +33,4 @@ revoke create on schema bare from rt_owner;
 revoke temporary on database rt from public;
 grant temporary on database rt to rt_owner;
 grant all on database rt to rt_grantee;
+revoke connect on database rt_other from public;

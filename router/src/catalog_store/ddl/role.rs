@@ -60,13 +60,10 @@ fn reserved_name(name: &str) -> SqlError {
 }
 
 fn check_name(name: &str) -> SqlResult<()> {
-    match name {
-        "public" | "none" | "current_user" | "current_role" | "session_user" => Err(reserved_name(name)),
-        _ if name.starts_with("pg_") => {
-            Err(reserved_name(name).with_detail("Role names starting with \"pg_\" are reserved."))
-        }
-        _ => Ok(()),
+    if name.starts_with("pg_") {
+        return Err(reserved_name(name).with_detail("Role names starting with \"pg_\" are reserved."));
     }
+    Ok(())
 }
 
 fn must_not_be_predefined(id: u32, name: &str) -> SqlResult<()> {
