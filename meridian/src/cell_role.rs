@@ -180,7 +180,10 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         callers: node.callers.clone(),
         clock: node.clock.clone(),
     };
-    let server = tokio::spawn(server.serve(accept(listener, Some(tls.clone())), closing.clone()));
+    let served = server.serve(accept(listener, Some(tls.clone())), closing.clone());
+    let server = txn::watch::spawn("cell server", async {
+        served.await.inspect_err(|why| txn::watch::died("cell server", why))
+    });
     tracing::info!(address, resumed, "listening");
 
     let outcome = async {
@@ -255,6 +258,8 @@ async fn live(
     };
     readiness.waits_for("the system domicile has not answered yet");
     metrics.register(Box::new(metrics::Cells::new(vec![cell.clone()])?))?;
+    readiness.needs_clock(&node.clock);
+    metrics::register_clock(metrics, node.clock.clone())?;
     let gauges = metrics::RangeGauges::register(metrics)?;
     let observe = |view: Option<&View>| match view {
         Some(view) => gauges.set(view),
@@ -296,6 +301,7 @@ async fn serve_sql(
         domiciles: Arc::new(CatalogDomiciles(node.domiciles())),
         local_cells: None,
         traffic: Counted::Everywhere(node.peers.clone()),
+        relays: node.peers.clone(),
         spill_directory: Some(options.store.join("spill")),
     };
     let router_options = RouterOptions {

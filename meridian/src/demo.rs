@@ -4,6 +4,7 @@
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::local::{LocalCluster, Place};
+use crate::local_relays::LocalRelays;
 use crate::traffic::Counted;
 use crate::{sample, sql, wan};
 use anyhow::Context;
@@ -168,6 +169,7 @@ async fn start(
         .context("the upgrade was not finished")?;
 
     let tls = sql::self_signed_tls()?;
+    let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());
     let mut routers = Vec::new();
     let mut background = Vec::new();
     for ((region, listener), id) in listeners.into_iter().zip(1u64..) {
@@ -176,6 +178,7 @@ async fn start(
             domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
             local_cells: Some(cluster.local_cells()),
             traffic: Counted::Here(cluster.peers.traffic().clone()),
+            relays: relays.seen_from(region),
             spill_directory: Some(options.data_dir.join(region).join("spill")),
         };
         let router_options = RouterOptions {
@@ -189,7 +192,8 @@ async fn start(
         routers.push((region, router, listener));
     }
     let cells = cluster.cells.values().cloned().collect();
-    background.push(tokio::spawn(driver::run_here(cells, cluster.home(), cluster.local_cells())));
+    background
+        .push(txn::watch::spawn("placement", driver::run_here(cells, cluster.home(), cluster.local_cells())));
     let registries =
         crate::metrics::of_demo(&cluster, routers.iter().map(|(name, router, _)| (*name, router)))?;
     let readiness = Readiness::new("starting", stop);
@@ -276,9 +280,9 @@ impl Running {
         let mut handles = Vec::new();
         for (region, router, listener) in self.routers {
             handles.push(router.clone());
-            serving.push(tokio::spawn(async move {
+            serving.push(txn::watch::spawn("sql listener", async move {
                 if let Err(error) = router.serve(listener).await {
-                    tracing::error!(region, %error, "the SQL listener stopped");
+                    txn::watch::died("sql listener", format_args!("in {region}: {error}"));
                 }
             }));
         }

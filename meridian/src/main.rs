@@ -1,6 +1,7 @@
 //! The binary: one file per role. This file is its table of contents.
 
 mod telemetry;
+mod watchdog;
 mod health;
 mod store;
 mod remote;
@@ -10,6 +11,7 @@ mod traffic;
 mod clients;
 mod cluster_info;
 mod queries;
+mod local_relays;
 mod sql;
 mod metrics;
 mod sample;
@@ -123,6 +125,7 @@ fn main() -> ExitCode {
         if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
             tracing::warn!(%error, "the limit of open files could not be raised");
         }
+        watchdog::start()?;
         let stop = CancellationToken::new();
         tokio::spawn(stop_on_signal(stop.clone()));
         cli.role.run(stop).await

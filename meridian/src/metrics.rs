@@ -2,10 +2,11 @@
 
 use crate::local::LocalCluster;
 use crate::traffic::Meter;
-use cell::node::Cell;
+use cell::node::{Cell, counts::Count};
 use control::view::{Health, View};
-use prometheus::{IntGaugeVec, Opts, Registry};
+use prometheus::{IntCounterVec, IntGaugeVec, Opts, PullingGauge, Registry};
 use router::Router;
+use std::collections::BTreeMap;
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
@@ -31,6 +32,16 @@ pub fn of_demo<'a>(
     cells.register(Box::new(Meter::new(cluster.peers.traffic().clone())?))?;
     out.push(cells);
     Ok(out)
+}
+
+/// Exports whether this process trusts its clock.
+///
+/// # Errors
+/// The registry has it already: a fault in this program.
+pub fn register_clock(registry: &Registry, clock: Arc<txn::Clock>) -> prometheus::Result<()> {
+    let is_trusted = Box::new(move || f64::from(clock.check().is_ok()));
+    let help = "1 while the clock agrees with those of the cells";
+    registry.register(Box::new(PullingGauge::new("meridian_clock_trusted", help, is_trusted)?))
 }
 
 /// How well all ranges are: set by the cell that drives placement, absent in the others.
@@ -97,6 +108,22 @@ impl Cells {
             )?,
         })
     }
+
+    /// Every counter of the cells, by name.
+    fn totals(&self) -> BTreeMap<&'static str, IntCounterVec> {
+        let mut totals = BTreeMap::new();
+        for cell in &self.cells {
+            for Count { name, help, value } in cell.counts() {
+                let total = totals.entry(name).or_insert_with(|| {
+                    let options = Opts::new(format!("meridian_cell_{name}_total"), help);
+                    IntCounterVec::new(options, &["store"]).expect("the name of a field is a valid name")
+                });
+                total.with_label_values(&[cell.store_id().0.to_string()]).inc_by(value);
+            }
+        }
+        totals
+    }
+
     fn gauges(&self) -> [&IntGaugeVec; 9] {
         let Cells { ranges, leases, bytes, faults, disk_used, disk_free, disk_level, .. } = self;
         let Cells { reads_served, reads_missed, .. } = self;
@@ -131,6 +158,8 @@ impl prometheus::core::Collector for Cells {
             self.reads_served.with_label_values(&[&store]).set(read(&counters.follower_reads_served));
             self.reads_missed.with_label_values(&[&store]).set(read(&counters.follower_reads_missed));
         }
-        self.gauges().into_iter().flat_map(|g| g.collect()).collect()
+
+        let totals = self.totals().into_values().flat_map(|total| total.collect());
+        self.gauges().into_iter().flat_map(|g| g.collect()).chain(totals).collect()
     }
 }

@@ -157,7 +157,10 @@ impl ScanSource for Rows {
         }
     }
     async fn virtual_scan(&self, scan: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError> {
-        let rows = self.catalog.virtuals.scan(&scan.schema, &scan.name, &self.catalog).await;
+        // Some of these tables read the cluster, and a look-up of a range that is under way holds up all others of this process.
+        let (catalog, schema, name) = (self.catalog.clone(), scan.schema.clone(), scan.name.clone());
+        let rows =
+            txn::driven(Box::pin(async move { catalog.virtuals.scan(&schema, &name, &catalog).await })).await;
         rows.map_err(|e| BoxError::from(SqlError::from(e)))
     }
 }

@@ -94,8 +94,11 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let Some(status) = wait_for_cells(&dialer, &options.join, &stop).await? else { return Ok(()) };
 
     let clock = Clock::guarded(Arc::new(SystemClock), status.max_offset_ms * 1_000_000);
+    readiness.needs_clock(&clock);
+    crate::metrics::register_clock(&metrics, clock.clone())?;
     let peers = Peers::new(dialer, StoreId(0), status.cluster_id);
-    let freshen = tokio::spawn(peers.clone().keep_fresh(options.join.clone(), FRESHEN_EVERY));
+    let freshen =
+        txn::watch::spawn("address book", peers.clone().keep_fresh(options.join.clone(), FRESHEN_EVERY));
     let transport: Arc<dyn CellTransport> = Arc::new(RemoteCells::new(peers.clone(), None, clock.clone()));
     let route_options = RouteOptions { region: options.region.clone(), ..Default::default() };
     let sender: Arc<dyn Sender> =
@@ -104,12 +107,13 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     let seeder = Arc::new(RemoteSeeder(remote::network(peers.clone(), &options.region, clock.clone())));
     let db = Db::new(sender, clock, Arc::new(SystemEntropy), db_options);
     let domiciles = Domiciles { db: db.clone(), transport, seeder };
-    let proving = tokio::spawn(prove(db.clone(), readiness));
+    let proving = txn::watch::spawn("readiness", prove(db.clone(), readiness));
     let parts = sql::Parts {
         db,
         domiciles: Arc::new(CatalogDomiciles(Arc::new(domiciles))),
         local_cells: None,
         traffic: Counted::Everywhere(peers.clone()),
+        relays: peers.clone(),
         spill_directory: options.spill_dir.clone(),
     };
     let router_options = RouterOptions {

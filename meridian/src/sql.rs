@@ -6,6 +6,7 @@ use crate::queries::Queries;
 use crate::traffic::Counted;
 use control::view::LocalCells;
 use proto::{TlsFiles, certs};
+use router::backends::{self, Relays};
 use router::catalog_store::{CatalogOptions, KvCatalogStore};
 use router::compiled::foreign_key::ForeignKeyTasks;
 use router::virtual_catalog::Virtuals;
@@ -26,6 +27,8 @@ pub struct Parts {
     /// Cells of this process, where all are.
     pub local_cells: Option<LocalCells>,
     pub traffic: Counted,
+    /// The way to other routers.
+    pub relays: Arc<dyn Relays>,
 }
 
 /// A router, and the upkeep that must run beside it.
@@ -40,10 +43,11 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
     let sweep = router::catalog_store::sweep_temporary(router.services().clone());
+    let listen = backends::listen(router.services().clone(), parts.relays);
     let upkeep = async move {
-        tokio::join!(catalog.run(), sweep);
+        tokio::join!(catalog.run(), sweep, listen);
     };
-    (router, upkeep)
+    (router, txn::watch::watched("router upkeep", upkeep))
 }
 
 /// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region.
@@ -68,7 +72,7 @@ mod tests {
     mod upgrade;
 
     use super::*;
-    use crate::{demo, local};
+    use crate::{demo, local, local_relays::LocalRelays};
     use catalog::{Descriptor, DescriptorKind, TableDescriptor, reserved};
     use kv::{DomicileId, Span, key};
     use router::{SqlError, SqlState};
@@ -86,6 +90,8 @@ mod tests {
             spill_directory: None,
             local_cells: Some(cluster.local_cells()),
             traffic: Counted::Here(cluster.peers.traffic().clone()),
+            relays: LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone())
+                .seen_from(region),
         };
         let tls = Some(self_signed_tls().unwrap());
         let options = RouterOptions { router_id, region: region.to_owned(), tls, ..Default::default() };

@@ -617,6 +617,8 @@ pub struct Plan {
     pub read_only: bool,
     /// May give another result when it is run again with the same snapshot and settings.
     pub volatile: bool,
+    /// Looks at other sessions, or signals them.
+    pub needs_backends: bool,
     pub access: Vec<Access>,
     /// Descriptors used: (id, version). The plan is stale once one has another version. Name look-ups that found nothing
     /// new are covered by the catalog's own version.

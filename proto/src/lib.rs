@@ -48,3 +48,5 @@ pub const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
 /// Envelopes and bytes that one frame gathers from a queue (it may pass the bytes by one envelope).
 pub const GATHER_ENVELOPES_MAX: usize = 256;
 pub const GATHER_BYTES_MAX: usize = 1 << 20;
+/// How long a cell's relay waits for a question to a router, or for its answer.
+pub const RELAY_WAIT: Duration = Duration::from_secs(2);

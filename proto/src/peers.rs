@@ -167,6 +167,7 @@ impl Peers {
         let mut streams = self.streams.lock();
         if let Some(stream) = streams.get(&(store, class))
             && stream.address() == address
+            && !stream.is_dead()
         {
             return Some(stream.clone());
         }

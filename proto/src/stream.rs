@@ -49,6 +49,8 @@ pub enum Class {
     Kv,
     /// Parts of snapshots, so that a large one holds up no heartbeat.
     Snapshot,
+    /// Between routers, so that a cancel request does not queue behind batches.
+    Relay,
 }
 
 /// What the peer answered.
@@ -137,6 +139,12 @@ impl StreamClient {
             link,
         }
     }
+
+    /// Its task has panicked, and it takes no more calls.
+    pub fn is_dead(&self) -> bool {
+        self.queue.is_closed()
+    }
+
     pub fn address(&self) -> &str {
         &self.address
     }
@@ -240,6 +248,7 @@ impl Task {
                 Class::Raft => client.raft(frames).await,
                 Class::Snapshot => client.snapshot(frames).await,
                 Class::Kv => client.kv(frames).await,
+                Class::Relay => client.relay(frames).await,
             }
         };
         match tokio::time::timeout(CONNECT_TIMEOUT, opened).await {

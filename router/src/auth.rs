@@ -32,7 +32,7 @@ pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, 
 
     let (mut wire, startup) = match startup::open(stream, config).await {
         Ok((mut wire, Opening::Cancel { pid, secret })) => {
-            services.cancel(pid, &secret);
+            services.cancel(pid, &secret).await;
             // In order: a client over TLS takes a bare end for a failed cancel.
             wire.shutdown().await;
             return None;

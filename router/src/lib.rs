@@ -6,6 +6,7 @@
 //! admission limits of connections
 //! auth      from a connection to a session
 //! session   statements, transactions, settings
+//! backends  the sessions of all routers: what they wait for, signals to them
 //! compiled  plans -> key-value requests of a transaction
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
@@ -17,6 +18,7 @@
 
 pub mod admission;
 pub mod auth;
+pub mod backends;
 pub mod catalog_store;
 pub mod compiled;
 pub mod copy;

@@ -1,8 +1,8 @@
 //! The seams of the router, wired by `meridian`: who runs queries that are not for the compiled road, who keeps the
 //! catalog, and who computes virtual tables.
 
+use crate::backends::Survey;
 use crate::error::{SqlError, SqlResult, SqlState};
-use crate::session::activity::ActivityRow;
 use crate::session::shared::SessionShared;
 use crate::snapshot::CatalogSnapshot;
 use crate::virtual_catalog::defaults;
@@ -246,8 +246,8 @@ pub struct SessionCatalog {
     pub virtuals: Arc<dyn VirtualCatalog>,
     /// Settings of the session at this moment, for pg_settings: (name, value).
     pub settings: Arc<dyn Fn() -> Vec<SettingRow> + Send + Sync>,
-    /// Sessions of this router at this moment, for pg_stat_activity.
-    pub activity: Arc<dyn Fn() -> Vec<ActivityRow> + Send + Sync>,
+    /// The sessions of all routers when the statement began, for pg_stat_activity and pg_locks.
+    pub survey: Arc<dyn Fn() -> Arc<Survey> + Send + Sync>,
 }
 
 /// One row of pg_settings.

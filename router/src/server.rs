@@ -2,12 +2,12 @@
 
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
+use crate::backends::{Backend, Relays, Signal, ask};
 use crate::compiled::modify::RowIds;
 use crate::metrics::Metrics;
 use crate::policy::Monitor;
 use crate::seam::{CatalogStore, QueryRunner, VirtualCatalog};
 use crate::session::Session;
-use crate::session::activity::ActivityRow;
 use crate::session::shared::SessionShared;
 use crate::session::statistics::Statistics;
 use parking_lot::Mutex;
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use txn::Db;
 
@@ -77,6 +77,9 @@ pub struct Services {
     pub started_micros: i64,
     sessions: Mutex<HashMap<i32, Arc<SessionHandle>>>,
     next_session: AtomicU32,
+    /// The way to other routers; `backends::listen` sets it.
+    pub(crate) relays: OnceLock<Arc<dyn Relays>>,
+    pub(crate) passing_cancels: Semaphore,
     stop: watch::Sender<Stop>,
 }
 
@@ -155,7 +158,8 @@ impl Drop for Registration {
 }
 
 /// Bits of a process id that number the session; those above number the router (its low bits).
-const PID_SESSION_BITS: u32 = 20;
+pub(crate) const PID_SESSION_BITS: u32 = 20;
+pub(crate) const PID_ROUTER_MASK: u64 = 0x7FF;
 /// Bytes of secret in a cancel key of protocol 3.2, after the router's 8.
 const SECRET_BYTES: usize = 24;
 
@@ -167,7 +171,7 @@ impl Services {
         minor: u16,
         endpoints: Option<Endpoints>,
     ) -> Registration {
-        let router = (self.options.router_id as u32 & 0x7FF) << PID_SESSION_BITS;
+        let router = ((self.options.router_id & PID_ROUTER_MASK) as u32) << PID_SESSION_BITS;
         let secret = if minor >= 2 {
             let mut secret = self.options.router_id.to_be_bytes().to_vec();
             secret.extend_from_slice(&rand::random::<[u8; SECRET_BYTES]>());
@@ -196,32 +200,38 @@ impl Services {
         self.metrics.connections.inc();
         Registration { services: self.clone(), handle }
     }
-    /// Cancels the statement that a session runs now, if the key is right. Says whether it is a session of this router.
-    pub fn cancel(&self, pid: i32, secret: &[u8]) -> bool {
-        let Some(handle) = self.sessions.lock().get(&pid).cloned() else { return false };
-        if constant_time_eq(&handle.secret, secret) {
-            self.metrics.cancels.inc();
-            handle.cancel.notify_waiters();
+
+    /// Cancels the statement that a session of any router runs now, if the key is right. The client waits for the end of its
+    /// connection before it sends its next statement, so await this first.
+    pub async fn cancel(&self, pid: i32, secret: &[u8]) {
+        if !self.cancel_here(pid, secret) {
+            ask::cancel(self, pid, secret).await;
         }
+    }
+
+    /// Says whether this router has a session with that key.
+    pub(crate) fn cancel_here(&self, pid: i32, secret: &[u8]) -> bool {
+        let handle = self.sessions.lock().get(&pid).cloned();
+        let Some(handle) = handle.filter(|h| constant_time_eq(&h.secret, secret)) else { return false };
+        self.metrics.cancels.inc();
+        handle.cancel.notify_waiters();
         true
     }
+
     /// The schema of a session's temporary tables: no other session, before or after, has this name.
     pub fn temporary_schema(&self, pid: i32) -> String {
         let session = pid & ((1 << PID_SESSION_BITS) - 1);
         format!("pg_temp_{}_{}_{session}", self.options.router_id, self.started_micros)
     }
     /// What the sessions of this router do.
-    pub fn activity(&self) -> Vec<ActivityRow> {
+    pub fn backends(&self) -> Vec<Backend> {
         let handles: Vec<_> = self.sessions.lock().values().cloned().collect();
-        let mut rows: Vec<ActivityRow> = handles
-            .iter()
-            .filter_map(|h| {
-                let shared = h.shared.get()?.upgrade()?;
-                Some(ActivityRow { client: h.endpoints.map(|ends| ends.client), ..shared.activity_row() })
-            })
-            .collect();
-        rows.sort_by_key(|r| r.pid);
-        rows
+        let backend = |handle: &Arc<SessionHandle>| {
+            let shared = handle.shared.get()?.upgrade()?;
+            let client = handle.endpoints.map(|ends| ends.client.to_string()).unwrap_or_default();
+            Some(Backend { router_id: self.options.router_id, client, ..shared.backend(handle.user_id) })
+        };
+        handles.iter().filter_map(backend).collect()
     }
 
     /// The sessions of this router, by process id.
@@ -242,9 +252,9 @@ impl Services {
         self.sessions.lock().get(&pid).map(|h| h.user_id)
     }
     /// `pg_cancel_backend`, `pg_terminate_backend`: for whoever may.
-    pub fn signal(&self, pid: i32, terminate: bool) -> bool {
+    pub fn signal(&self, pid: i32, signal: Signal) -> bool {
         let Some(handle) = self.sessions.lock().get(&pid).cloned() else { return false };
-        if terminate {
+        if signal == Signal::Terminate {
             handle.terminate.cancel();
         }
         handle.cancel.notify_waiters();
@@ -298,7 +308,10 @@ impl Router {
                 options,
                 started_micros,
                 sessions: Mutex::new(HashMap::new()),
-                next_session: AtomicU32::new(1),
+                // Two routers whose ids end alike then still give different process ids.
+                next_session: AtomicU32::new(rand::random()),
+                relays: OnceLock::new(),
+                passing_cancels: Semaphore::new(ask::CANCELS_MAX),
                 stop: watch::channel(Stop::No).0,
             }),
         }

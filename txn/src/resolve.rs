@@ -200,10 +200,10 @@ impl Resolver {
     pub fn start(sender: Arc<dyn Sender>) -> Resolver {
         let (queue, mut ended) = mpsc::channel::<Ended>(RESOLVE_QUEUE_MAX);
         let (records, removed) = mpsc::channel(RESOLVE_QUEUE_MAX);
-        tokio::spawn(remove_later(sender.clone(), removed));
+        crate::watch::spawn("remove records", remove_later(sender.clone(), removed));
         let cleaner = Cleaner { sender, records };
         let worker = cleaner.clone();
-        tokio::spawn(async move {
+        crate::watch::spawn("resolve intents", async move {
             let slots = Arc::new(tokio::sync::Semaphore::new(RESOLVE_PARALLEL_MAX));
             while let Some(first) = ended.recv().await {
                 let Ok(slot) = slots.clone().acquire_owned().await else { return };

@@ -57,6 +57,11 @@ impl Transaction {
     pub fn id(&self) -> TxnId {
         self.inner.id
     }
+
+    pub fn observer(&self) -> crate::Observer {
+        crate::Observer(Arc::downgrade(&self.inner))
+    }
+
     /// The clock at BEGIN.
     pub fn start_ts(&self) -> Timestamp {
         self.inner.start_ts

@@ -302,6 +302,27 @@ impl Place {
         entry.blockers(self.asker, want).map(|holder| holder.txn_id).take(count_max).collect()
     }
 
+    /// Tells `pg_locks` whom this request waits for at the time of asking, up to `count_max` holders.
+    pub fn describer(&self, count_max: usize) -> txn::watch::DescribeLock {
+        let (table, key, asker) = (self.table.clone(), self.key.clone(), self.asker);
+        let bytes = |id: TxnId| kv::Bytes::copy_from_slice(&id.0);
+        Arc::new(move || {
+            let state = table.state.lock();
+            let entry = state.entries.get(&key)?;
+            let want = entry.queue.get(&asker.sequence)?.want;
+            Some(proto::wire::LockWait {
+                waiter: bytes(asker.txn?),
+                holders: entry.blockers(asker, want).take(count_max).map(|h| bytes(h.txn_id)).collect(),
+                table_id: kv::key::split_prefix(&key).ok()?.1,
+                strength: match want {
+                    Want::Lock(strength) => strength.into(),
+                    Want::Read(_) => kv::mvcc::LockStrength::None.into(),
+                },
+                waited_us: 0,
+            })
+        })
+    }
+
     /// Whether this is the first that waits for `holder`: it asks for the holder's fate on behalf of all.
     pub fn is_first(&self, holder: TxnId) -> bool {
         let state = self.table.state.lock();

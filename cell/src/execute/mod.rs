@@ -277,6 +277,7 @@ impl Executor {
     async fn latch(&self, passage: &Passage) -> Result<LatchGuard, KvError> {
         let range = self.replica.descriptor();
         let spans = passage.batch.iter().filter_map(|r| validate::latch(r, &range));
+        let _wait = txn::watch::begin(txn::watch::Kind::Latch, range.id());
         self.until(passage.deadline, "latches", self.concurrency.latches().acquire(spans)).await
     }
 

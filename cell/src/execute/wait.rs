@@ -22,6 +22,7 @@ use kv::{
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
+use txn::watch::{self, Kind, Subject};
 
 /// How long a request waits for one holder before it asks for its fate: most transactions are done by then.
 const PUSH_AFTER: Duration = Duration::from_millis(50);
@@ -101,6 +102,10 @@ impl super::Executor {
         let mut push_at = begun + PUSH_AFTER;
         let mut registered = None;
         let mut last_holder = TxnId::default();
+
+        let (range, waiter) = (self.replica.descriptor().id(), passage.asker.txn);
+        let watched = watch::begin(Kind::Lock, Subject::Lock { range, waiter, holder: None });
+        watched.describe_by(place.describer(BLOCKERS_MAX));
         loop {
             let now = Instant::now();
             let holder = match place.look() {
@@ -115,6 +120,7 @@ impl super::Executor {
                 }
                 Turn::Held(holder) => {
                     if holder.txn_id != last_holder {
+                        watched.now_for(Subject::Lock { range, waiter, holder: Some(holder.txn_id) });
                         push_at = now + PUSH_AFTER + self.crowd_delay(place, &holder, want);
                     }
                     last_holder = holder.txn_id;

@@ -18,6 +18,7 @@
 mod arrivals;
 mod closing;
 pub mod collect;
+pub mod counts;
 mod fence;
 pub mod maintain;
 mod outsiders;
@@ -342,11 +343,11 @@ impl Cell {
         }
         inner.look_at_clock();
         let tasks = [
-            tokio::spawn(maintain::run(Arc::downgrade(&inner))),
-            tokio::spawn(persist::run(Arc::downgrade(&inner))),
-            tokio::spawn(publish::run(Arc::downgrade(&inner))),
-            tokio::spawn(collect::run(Arc::downgrade(&inner))),
-            tokio::spawn(closing::run(Arc::downgrade(&inner))),
+            txn::watch::spawn("maintain", maintain::run(Arc::downgrade(&inner))),
+            txn::watch::spawn("persist", persist::run(Arc::downgrade(&inner))),
+            txn::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
+            txn::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
+            txn::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
         ];
         inner.tasks.lock().push(txn::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
         inner.tasks.lock().extend(tasks);

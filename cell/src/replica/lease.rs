@@ -81,6 +81,7 @@ impl Replica {
     /// See `RangeReplica::acquire_lease`.
     pub(super) async fn get_lease(&self, at: Timestamp) -> Result<Arc<Lease>, KvError> {
         self.used.store(true, Ordering::Relaxed);
+        let _wait = txn::watch::begin(txn::watch::Kind::Lease, self.range_id);
         let until = Instant::now() + ACQUIRE_WAIT;
         let mut elected: Option<Instant> = None;
         let mut leaderless: Option<Instant> = None;

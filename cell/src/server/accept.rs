@@ -77,7 +77,7 @@ pub fn accept(
 ) -> ReceiverStream<io::Result<ServerSocket>> {
     let (ready, sockets) = mpsc::channel(HANDSHAKES_MAX);
     let mut handshakes: VecDeque<JoinHandle<()>> = VecDeque::new();
-    tokio::spawn(async move {
+    txn::watch::spawn("accept", async move {
         loop {
             let accepted = tokio::select! {
                 biased;

@@ -5,6 +5,7 @@
 //! accept      sockets, handshakes (bounded)
 //! dispatch    one stream: frames in, calls in order, answers in batches
 //! callers     the versions of those who have a stream open, and which are admitted
+//! relay       questions from one router to others
 //! service     which stream is for whom: wire version, cluster, the certificate's name
 //! admin       starting and joining
 //! peers       the way out: PeerTransport over streams, or by function call within the process
@@ -16,6 +17,7 @@ mod admin;
 mod callers;
 mod dispatch;
 mod peers;
+mod relay;
 mod service;
 
 pub use accept::{Accept, ServerSocket, accept};
@@ -23,6 +25,7 @@ pub use admin::AdminHandler;
 pub use callers::Callers;
 pub use peer::PeerInfo;
 pub use peers::StreamPeers;
+pub use relay::Relay;
 pub use service::CellServer;
 pub use tokio_util::sync::CancellationToken;
 

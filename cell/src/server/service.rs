@@ -1,4 +1,4 @@
-//! The two streams of a cell: who may open which, and how payloads become calls.
+//! The streams of a cell: who may open which, and how payloads become calls.
 
 use super::{
     accept::ServerSocket,
@@ -6,6 +6,7 @@ use super::{
     callers::Callers,
     dispatch::{self, Answer, Handle, OUTBOUND_FRAMES_MAX},
     peer::PeerInfo,
+    relay::Relay,
 };
 use crate::raft::codec;
 use crate::transport::{KvHandler, RaftHandler, RaftRequest, TransportError};
@@ -61,6 +62,7 @@ impl CellServer {
             peers: self.peers.clone(),
             callers: self.callers,
             closing: closing.clone(),
+            relay: Arc::default(),
         };
         let streams = cell_server::CellServer::new(streams)
             .max_decoding_message_size(FRAME_BYTES_MAX)
@@ -85,6 +87,7 @@ struct Streams {
     peers: Arc<Peers>,
     callers: Callers,
     closing: CancellationToken,
+    relay: Arc<Relay>,
 }
 
 fn hex(id: &[u8]) -> String {
@@ -123,7 +126,7 @@ impl Streams {
     ) -> Result<Response<Frames>, Status> {
         let call = match class {
             Class::Raft | Class::Snapshot => Call::Raft,
-            Class::Kv => Call::Kv,
+            Class::Kv | Class::Relay => Call::Kv,
         };
         let peer = PeerInfo::allowed(&request, call)?;
 
@@ -139,6 +142,7 @@ impl Streams {
         let handler = match class {
             Class::Raft | Class::Snapshot => self.raft.clone(),
             Class::Kv => Arc::new(KvCalls { handler: self.kv.clone(), clock: self.clock.clone(), peer }),
+            Class::Relay => self.relay.clone(),
         };
         tokio::spawn(async move {
             dispatch::run(handler, inbound, outbound, closing).await;
@@ -155,12 +159,16 @@ impl cell_server::Cell for Streams {
     type RaftStream = Frames;
     type KvStream = Frames;
     type SnapshotStream = Frames;
+    type RelayStream = Frames;
 
     async fn raft(&self, request: Request<Streaming<Frame>>) -> Result<Response<Frames>, Status> {
         self.open(Class::Raft, request).await
     }
     async fn snapshot(&self, request: Request<Streaming<Frame>>) -> Result<Response<Frames>, Status> {
         self.open(Class::Snapshot, request).await
+    }
+    async fn relay(&self, request: Request<Streaming<Frame>>) -> Result<Response<Frames>, Status> {
+        self.open(Class::Relay, request).await
     }
     async fn kv(&self, request: Request<Streaming<Frame>>) -> Result<Response<Frames>, Status> {
         self.open(Class::Kv, request).await

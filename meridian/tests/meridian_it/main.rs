@@ -5,6 +5,7 @@
 //! hand. There `connection shop@us-east` speaks with the database shop by the router in us-east, until another one is named.
 
 mod applications;
+mod backends;
 mod cluster;
 mod column_types;
 mod cost;
@@ -17,6 +18,7 @@ mod foreign_keys;
 mod known_places;
 mod leaks;
 mod long_read;
+mod monitoring;
 mod online;
 mod policies;
 mod policy_jobs;

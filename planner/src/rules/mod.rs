@@ -1,6 +1,7 @@
 //! Rewrites of bound trees, one file for each rule, and the passes that finish a plan. Until `number_columns` runs, columns
 //! are identities: a rule moves an expression without renumbering it.
 
+mod backends;
 mod choose_index;
 mod computed_region;
 mod fold;
@@ -352,6 +353,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     trees.extend(kind.source_mut());
     let mut volatile = false;
     let mut locks = false;
+    let mut needs_backends = false;
     for rel in trees {
         for_each_rel_mut(rel, &mut |x| {
             if let RelKind::CteScan { cte, .. } = &mut x.kind {
@@ -360,6 +362,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
             if let RelKind::Scan(s) = &x.kind {
                 locks |= s.lock.is_some();
             }
+            needs_backends |= backends::are_needed_by(x);
         });
         for_each_scalar_mut(rel, &mut |s| volatile |= is_volatile(s));
         number_columns::number_rel(rel, &mut Vec::new())?;
@@ -373,6 +376,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         ctes,
         read_only: reads && !locks && !volatile,
         volatile,
+        needs_backends,
         access: std::mem::take(&mut b.access),
         versions: std::mem::take(&mut b.versions),
         road: Road::Router,

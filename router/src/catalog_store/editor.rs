@@ -171,7 +171,7 @@ impl<'a> Editor<'a> {
             session: s.session.clone(),
             virtuals: s.virtuals.clone(),
             settings: s.settings.clone(),
-            activity: s.activity.clone(),
+            survey: s.survey.clone(),
         };
         Ok(Editor {
             allowed: catalog.allow_change(statement)?,

@@ -9,6 +9,7 @@ use catalog::{descriptor::CatalogLease, reserved};
 use kv::{Timestamp, reply::Row};
 use prost::Message;
 use std::time::Duration;
+use txn::watch::{self, Kind, Subject};
 use txn::{Db, ScanOptions, TxnError};
 
 /// How long a promise holds. A transaction that runs longer takes the newest expiration of its version at commit.
@@ -68,6 +69,7 @@ async fn remove_lapsed(db: &Db, row: &Row) -> Result<(), TxnError> {
 /// # Errors
 /// The system domicile cannot be read.
 pub async fn wait_for_older(db: &Db, version: u64) -> SqlResult<()> {
+    let _wait = watch::begin(Kind::OldCatalog, Subject::Version(version));
     loop {
         let now = db.clock().now().to_timestamp();
         let page = db.scan(reserved::catalog_lease_span(), ScanOptions::default()).await?;

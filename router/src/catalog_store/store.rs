@@ -17,6 +17,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, Notify};
+use txn::watch::{self, Kind, Subject};
 use txn::{Db, Transaction, TxnOptions};
 
 /// Makes domiciles and their first ranges; wired by `meridian`.
@@ -108,6 +109,9 @@ struct State {
     /// routers are known to have reached.
     changed: u64,
     settled: u64,
+    /// How often `refresh` has begun to check for a newer version, and the number of the last check that succeeded.
+    checks: u64,
+    last_good_check: u64,
 }
 
 /// Transactions with schema changes that are remembered at once; the oldest are forgotten first.
@@ -329,7 +333,23 @@ impl KvCatalogStore {
         }
     }
 
+    /// The newest catalog. The caller holds `loading`.
+    async fn check_newest(&self) -> SqlResult<Arc<CatalogSnapshot>> {
+        self.state.lock().last_used = Some(tokio::time::Instant::now());
+        let known = self.state.lock().current.as_ref().map(|s| s.version);
+        if known.is_some() && known == Some(self.newest_version().await?) {
+            if self.current().is_none() {
+                self.keep_promises().await?;
+            }
+            if let Some(current) = self.current() {
+                return Ok(current);
+            }
+        }
+        self.load().await
+    }
+
     async fn refresh_to(&self, version: u64) -> SqlResult<Arc<CatalogSnapshot>> {
+        let _wait = watch::begin(Kind::Catalog, Subject::Version(version));
         let _one_at_a_time = self.loading.lock().await;
         if let Some(current) = self.state.lock().current.clone().filter(|c| c.version >= version) {
             return Ok(current);
@@ -348,18 +368,21 @@ impl CatalogStore for KvCatalogStore {
     }
 
     async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>> {
+        let _wait = watch::begin(Kind::Catalog, "the newest version");
+        let checks_before = self.state.lock().checks;
         let _one_at_a_time = self.loading.lock().await;
-        self.state.lock().last_used = Some(tokio::time::Instant::now());
-        let known = self.state.lock().current.as_ref().map(|s| s.version);
-        if known.is_some() && known == Some(self.newest_version().await?) {
-            if self.current().is_none() {
-                self.keep_promises().await?;
-            }
-            if let Some(current) = self.current() {
-                return Ok(current);
-            }
+
+        // A check that began after this call answers it too, so a crowd of log-ins costs two reads and not one each.
+        let is_answered = self.state.lock().last_good_check > checks_before;
+        if is_answered && let Some(current) = self.current() {
+            return Ok(current);
         }
-        self.load().await
+
+        self.state.lock().checks += 1;
+        let newest = self.check_newest().await?;
+        let state = &mut *self.state.lock();
+        state.last_good_check = state.checks;
+        Ok(newest)
     }
 
     async fn at(&self, time: Timestamp) -> SqlResult<Arc<CatalogSnapshot>> {

@@ -2,7 +2,6 @@
 
 use crate::wire::backend::TxnState;
 use datum::{Datum, DatumError};
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Of a running or the last statement. Times are microseconds since 2000-01-01.
@@ -13,6 +12,8 @@ pub struct Activity {
     pub transaction_start: Option<i64>,
     pub query_start: i64,
     pub state_change: i64,
+    /// The newest transaction of the session.
+    pub txn: txn::Observer,
 }
 
 impl Activity {
@@ -23,6 +24,7 @@ impl Activity {
             transaction_start: None,
             query_start: now,
             state_change: now,
+            txn: txn::Observer::default(),
         }
     }
     /// A statement begins; `transaction_start`: of the block that it is in.
@@ -46,20 +48,6 @@ impl Activity {
             self.transaction_start = None;
         }
     }
-}
-
-/// A session as `pg_stat_activity` shows it.
-#[derive(Clone, Debug)]
-pub struct ActivityRow {
-    pub pid: i32,
-    pub user_id: u32,
-    pub user: Arc<str>,
-    pub database_id: u32,
-    pub database: Arc<str>,
-    pub application_name: String,
-    pub client: Option<SocketAddr>,
-    pub backend_start: i64,
-    pub activity: Activity,
 }
 
 /// `pg_sleep` within a statement. Evaluation cannot wait, so the session does: it waits, then evaluates the statement anew,

@@ -120,6 +120,9 @@ impl Session {
         at.flushed = true;
         let state = self.txn.state();
         self.shared.activity.lock().rest(state, self.now_micros());
+        if state == TxnState::Idle {
+            self.shared.others.lock().forget();
+        }
         let (deadline, timeout_error) = {
             let settings = self.shared.settings.lock();
             let d = settings.derived();

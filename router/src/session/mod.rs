@@ -6,6 +6,7 @@
 //! analyze      EXPLAIN ANALYZE
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
+//! backends     what statements see of other sessions, and do to them
 //! control      what the session does itself: BEGIN, SET, SHOW, PREPARE, ...
 //! constraints  how a write ends, SET CONSTRAINTS, checks at COMMIT
 //! create_as    CREATE TABLE AS
@@ -23,6 +24,7 @@
 pub mod activity;
 mod analyze;
 mod as_of;
+mod backends;
 mod connection;
 mod constraints;
 mod control;
@@ -130,7 +132,7 @@ impl Session {
             session: Default::default(),
             virtuals: services.virtuals.clone(),
             settings: Arc::new(Vec::new),
-            activity: Arc::new(Vec::new),
+            survey: Arc::new(Arc::default),
         });
         let clock = services.db.clock().clone();
         let now = SessionShared::micros(clock.now().wall_ns);
@@ -140,6 +142,7 @@ impl Session {
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
+            others: Default::default(),
             read_only: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),
@@ -252,7 +255,7 @@ impl Session {
         let path: Vec<String> =
             path.into_iter().map(|s| if s == "$user" { self.user.to_string() } else { s }).collect();
         let shared = Arc::downgrade(&self.shared);
-        let services = Arc::downgrade(&self.services);
+        let surveyor = shared.clone();
         let catalog = Arc::new(SessionCatalog {
             snapshot,
             database_id: self.database_id,
@@ -267,7 +270,7 @@ impl Session {
             settings: Arc::new(move || {
                 shared.upgrade().map(|s| s.settings.lock().rows()).unwrap_or_default()
             }),
-            activity: Arc::new(move || services.upgrade().map(|s| s.activity()).unwrap_or_default()),
+            survey: Arc::new(move || surveyor.upgrade().map(|s| s.survey()).unwrap_or_default()),
         });
         *self.shared.catalog.lock() = catalog.clone();
         self.catalog = Some((key, catalog.clone()));

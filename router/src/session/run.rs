@@ -100,6 +100,7 @@ impl Session {
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
+        self.await_signals(wire).await;
         self.services.metrics.statement_seconds.observe(started.elapsed().as_secs_f64());
         self.counters.active_micros.add(started.elapsed().as_micros() as u64);
         match result {
@@ -392,6 +393,9 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> SqlResult<Source> {
+        if compiled.plan.needs_backends {
+            Box::pin(self.take_survey()).await;
+        }
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.transaction();
         if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {

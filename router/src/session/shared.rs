@@ -1,10 +1,12 @@
 //! The part of a session that functions may ask: settings, sequences, the catalog at hand. Behind small locks that are
 //! never held while something is awaited.
 
-use super::activity::{Activity, ActivityRow, Sleeps};
+use super::activity::{Activity, Sleeps};
+use super::backends::Others;
 use super::identity;
 use super::listing::{CursorRow, Listing, StatementRow};
 use super::settings::Settings;
+use crate::backends::Signal;
 use crate::compiled::modify::RowIds;
 use crate::error::{SqlResult, SqlState};
 use crate::rights::{Allowed, SequenceId};
@@ -13,7 +15,6 @@ use crate::sequence::Sequences;
 use crate::server::{Endpoints, Services};
 use crate::wire::encryption::Encryption;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
-use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use parking_lot::Mutex;
@@ -32,6 +33,7 @@ pub struct SessionShared {
     pub started_micros: i64,
     pub activity: Mutex<Activity>,
     pub sleeps: Mutex<Sleeps>,
+    pub(super) others: Mutex<Others>,
     pub settings: Mutex<Settings>,
     pub sequences: Mutex<Sequences>,
     pub cursors: Listing<CursorRow>,
@@ -74,47 +76,11 @@ impl SessionShared {
         Ok(())
     }
 
-    /// What other sessions see of this one.
-    pub fn activity_row(&self) -> ActivityRow {
-        let catalog = self.catalog();
-        ActivityRow {
-            pid: self.pid,
-            user_id: catalog.snapshot.role(&catalog.session_user).map_or(0, |r| r.0),
-            user: catalog.session_user.clone(),
-            database_id: catalog.database_id,
-            database: catalog.database.clone(),
-            application_name: self.settings.lock().get("application_name").unwrap_or_default(),
-            client: None,
-            backend_start: self.started_micros,
-            activity: self.activity.lock().clone(),
-        }
-    }
-
     fn of_connection(&self, value: fn(Endpoints) -> Datum) -> Datum {
         self.services
             .upgrade()
             .and_then(|services| services.endpoints_of(self.pid))
             .map_or(Datum::Null, value)
-    }
-
-    /// pg_cancel_backend and pg_terminate_backend.
-    fn signal(&self, args: &[Datum], terminate: bool) -> Result<Datum, DatumError> {
-        let pid = args.first().and_then(Datum::as_i64).and_then(|v| i32::try_from(v).ok()).unwrap_or(0);
-        let Some(services) = self.services.upgrade() else { return Ok(Datum::Bool(false)) };
-        let catalog = self.catalog();
-        let allowed = |user: u32| catalog.may(Need::Signal(user)).is_ok();
-        match services.user_of(pid) {
-            Some(user) if !allowed(user) => Err(DatumError::InsufficientPrivilege(format!(
-                "must be a member of the role whose {} or member of pg_signal_backend",
-                if terminate { "process is being terminated" } else { "query is being canceled" }
-            ))),
-            // The statement must not get as far as its commit. The connection reports the termination in place of this error.
-            _ if terminate && pid == self.pid => {
-                services.signal(pid, terminate);
-                Err(DatumError::ObjectNotInPrerequisiteState("the session is terminated".to_owned()))
-            }
-            _ => Ok(Datum::Bool(services.signal(pid, terminate))),
-        }
     }
 
     /// Allows a function to move a sequence. A read-only transaction may move only temporary sequences.
@@ -222,8 +188,8 @@ impl SessionInfo for SessionShared {
                 }
                 _ => Ok(Datum::Null),
             },
-            "pg_cancel_backend" => self.signal(args, false),
-            "pg_terminate_backend" => self.signal(args, true),
+            "pg_cancel_backend" => self.signal(args, Signal::Cancel),
+            "pg_terminate_backend" => self.signal(args, Signal::Terminate),
             crate::policy::WRITTEN => {
                 if let Some(services) = self.services.upgrade() {
                     services.monitor.written(&self.catalog().snapshot, args);

@@ -107,6 +107,7 @@ impl Session {
             start: self.txn.as_of,
             follower_read: self.txn.as_of.is_some(),
         });
+        self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());
         txn
     }

@@ -115,7 +115,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_column_is_updatable" => Datum::Bool(catalog.snapshot.table(first).is_some()),
         "pg_index_column_has_property" => index_property(catalog, first, arg_oid(args, 1), arg_text(args, 2)),
         "pg_describe_object" => text(names::relation_name(catalog, arg_oid(args, 1))),
-        "pg_blocking_pids" => Datum::array(T::INT4, Vec::new()),
+        "pg_blocking_pids" => super::backends::pg_blocking_pids(catalog, args),
         "pg_trigger_depth" => Datum::Int4(0),
         _ => return Err(DatumError::FeatureNotSupported(format!("function {name} is not supported"))),
     })

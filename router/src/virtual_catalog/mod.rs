@@ -4,6 +4,7 @@
 //! ```text
 //! definition          columns of every table (tables.txt), rows by names of columns
 //! audience            who sees which rows
+//! backends            the sessions of all routers, and their locks
 //! built_in            what pg_dump must take for part of the system
 //! cluster             meridian_catalog: what the cluster tells
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
@@ -27,6 +28,7 @@
 //! (triggers, views, publications, ...). Comments on objects other than tables and columns are not kept.
 
 mod audience;
+mod backends;
 mod built_in;
 pub mod cluster;
 mod create_table;
@@ -176,7 +178,8 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_namespace" => roles::pg_namespace(rows, catalog),
         "pg_tablespace" => roles::pg_tablespace(rows),
         "pg_settings" => roles::pg_settings(rows, catalog),
-        "pg_stat_activity" => roles::pg_stat_activity(rows, catalog),
+        "pg_stat_activity" => backends::pg_stat_activity(rows, catalog),
+        "pg_locks" => backends::pg_locks(rows, catalog),
         "pg_type" => types::pg_type(rows, catalog),
         "pg_cursors" => sessions::pg_cursors(rows, catalog),
         "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),

@@ -3,7 +3,7 @@
 use super::definition::{Rows, oids, row};
 use super::{cluster, names, print};
 use crate::seam::SessionCatalog;
-use catalog::rights::{self, Need};
+use catalog::rights;
 use catalog::{RoleDescriptor, reserved};
 use datum::Datum;
 use std::sync::Arc;
@@ -127,26 +127,6 @@ pub fn pg_settings(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             name: s.name, setting: s.value, unit: s.unit, category: "Client Connection Defaults",
             short_desc: s.description, context: "user", vartype: kind, source: "session", boot_val: &s.reset_value,
             reset_val: &s.reset_value, pending_restart: false,
-        });
-    }
-}
-/// Sessions of this router.
-pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for s in (catalog.activity)() {
-        let a = &s.activity;
-        // What others do is their business.
-        let seen = catalog.may(Need::Observe(s.user_id)).is_ok();
-        let time = |at: Option<i64>| at.filter(|_| seen).map(Datum::Timestamptz);
-        row!(rows, {
-            datid: s.database_id, datname: &s.database, pid: s.pid, usesysid: s.user_id, usename: &s.user,
-            application_name: &s.application_name,
-            client_addr: s.client.filter(|_| seen).map_or(Datum::Null, |c| Datum::Inet(c.ip().to_canonical().into())),
-            client_port: s.client.filter(|_| seen).map(|c| i32::from(c.port())),
-            backend_start: time(Some(s.backend_start)), xact_start: time(a.transaction_start),
-            query_start: time(Some(a.query_start)), state_change: time(Some(a.state_change)),
-            wait_event_type: (seen && a.state != "active").then_some("Client"),
-            wait_event: (seen && a.state != "active").then_some("ClientRead"), state: seen.then_some(a.state),
-            query: if seen { &*a.query } else { "<insufficient privilege>" }, backend_type: "client backend",
         });
     }
 }

@@ -39,7 +39,7 @@ pub fn pg_prepared_statements(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_stat_ssl(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(services) = services(catalog) else { return };
     for session in services.sessions() {
-        if catalog.may(Need::Observe(session.activity_row().user_id)).is_err() {
+        if services.user_of(session.pid).is_none_or(|user| catalog.may(Need::Observe(user)).is_err()) {
             continue;
         }
         let tls = session.encryption.get().and_then(Option::as_ref);

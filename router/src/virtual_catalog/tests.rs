@@ -153,7 +153,7 @@ fn catalog() -> Arc<SessionCatalog> {
         session: Default::default(),
         virtuals: Arc::new(Virtuals::new(Arc::new(NoCluster))),
         settings: Arc::new(Vec::new),
-        activity: Arc::new(Vec::new),
+        survey: Arc::new(Arc::default),
     })
 }
 fn call(name: &str, args: &[Datum]) -> String {

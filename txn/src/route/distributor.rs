@@ -342,7 +342,10 @@ impl Distributor {
                     }
                     return Ok(Sent::Reply(reply));
                 }
-                Next::Later(e) => call.backoff(&*self.entropy, &e).await?,
+                Next::Later(e) => {
+                    call.waits_for(range.id().into());
+                    call.backoff(&*self.entropy, &e).await?;
+                }
                 Next::Failed(e) => return Err(e),
                 Next::Elsewhere(e) => {
                     tried.push(store);
@@ -369,6 +372,7 @@ impl Distributor {
                                     self.cache.learn_lease(range.id(), new);
                                     if tried.contains(&new.store()) {
                                         // Who is named has just refused: the lease is on its way.
+                                        call.waits_for(range.id().into());
                                         call.backoff(&*self.entropy, &e).await?;
                                         tried.retain(|s| *s != new.store());
                                     }
@@ -389,6 +393,7 @@ impl Distributor {
                 }
             }
         }
+        call.waits_for(range.id().into());
         self.cache.forget(range.id(), range.generation);
         call.backoff(&*self.entropy, &last).await?;
         Ok(Sent::Reroute)
@@ -415,6 +420,7 @@ impl Distributor {
                     Next::Elsewhere(e) | Next::Later(e) => last = e,
                 }
             }
+            call.waits_for(crate::watch::Subject::Domicile(domicile.id()));
             call.backoff(&*self.entropy, &last).await?;
         }
     }

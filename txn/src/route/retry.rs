@@ -1,5 +1,6 @@
 //! How long one batch is tried, and what is said when its time is over.
 
+use crate::watch::{self, Kind, Subject, Wait};
 use crate::{Cost, Entropy};
 use kv::{Header, KvError, error::Message};
 use std::sync::{
@@ -25,6 +26,8 @@ pub(super) struct Call {
     commit_in_doubt: AtomicBool,
     /// Somebody wants to know what it costs.
     pub cost: Option<Arc<Cost>>,
+    /// From the first refusal until a part of the batch is served.
+    searching: parking_lot::Mutex<Option<Wait<'static>>>,
 }
 
 impl Call {
@@ -37,6 +40,7 @@ impl Call {
             rounds: AtomicU32::new(0),
             commit_in_doubt: AtomicBool::new(false),
             cost: None,
+            searching: Default::default(),
         }
     }
     /// What the receiver may take, milliseconds; 0: no limit of the sender's.
@@ -64,7 +68,14 @@ impl Call {
     /// A part of the batch was served (not only a look-up): the search starts afresh if it must go on.
     pub fn reset(&self) {
         self.rounds.store(0, Ordering::Relaxed);
+        *self.searching.lock() = None;
     }
+
+    /// Tells the stall detector who has just failed to serve the batch.
+    pub fn waits_for(&self, subject: Subject) {
+        self.searching.lock().get_or_insert_with(|| watch::begin(Kind::Range, subject)).now_for(subject);
+    }
+
     /// Waits before the next round, longer each time.
     ///
     /// # Errors

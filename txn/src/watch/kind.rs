@@ -1,6 +1,6 @@
 //! The kinds of waits, how long each may last, and what a wait is about.
 
-use kv::{RangeId, StoreId, TxnId};
+use kv::{DomicileId, RangeId, StoreId, TxnId};
 use std::fmt;
 
 /// What is waited for.
@@ -98,6 +98,8 @@ pub enum Subject {
     Named(&'static str),
     Range(RangeId),
     Store(StoreId),
+    /// Its ranges are hidden from this region.
+    Domicile(DomicileId),
     /// A lock in `range`. It has no holder while it passes from one waiter to the next.
     Lock {
         range: RangeId,
@@ -132,6 +134,7 @@ impl fmt::Display for Subject {
             Subject::Named(name) => f.write_str(name),
             Subject::Range(range) => write!(f, "range {range}"),
             Subject::Store(store) => write!(f, "store {store}"),
+            Subject::Domicile(domicile) => write!(f, "domicile {domicile}"),
             Subject::Version(version) => write!(f, "catalog version {version}"),
             Subject::Lock { range, waiter, holder } => {
                 write!(f, "range {range}")?;

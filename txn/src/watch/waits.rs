@@ -5,10 +5,11 @@
 
 use super::{Kind, Latencies, Subject};
 use parking_lot::Mutex;
+use proto::wire::LockWait;
 use std::{
     collections::BTreeMap,
     sync::{
-        LazyLock,
+        Arc, LazyLock,
         atomic::{AtomicUsize, Ordering},
     },
     time::{Duration, Instant},
@@ -18,6 +19,11 @@ use std::{
 pub const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Threads are spread over this many parts of the table.
 const SHARDS: usize = 16;
+/// Lock waits that one process shows at most.
+const LOCK_WAITS_MAX: usize = 10_000;
+
+/// Reads the present state of a lock wait from its lock table; `None` if it is over or not of a transaction.
+pub type DescribeLock = Arc<dyn Fn() -> Option<LockWait> + Send + Sync>;
 
 static WAITS: LazyLock<Waits> = LazyLock::new(Waits::default);
 static THREADS: AtomicUsize = AtomicUsize::new(0);
@@ -40,6 +46,7 @@ struct Entry {
     kind: Kind,
     subject: Subject,
     looks: u32,
+    lock: Option<(Instant, DescribeLock)>,
 }
 
 /// It has as many slots as there ever were waits at one time.
@@ -76,7 +83,7 @@ impl Waits {
             locked.slots.push(None);
             locked.slots.len() - 1
         });
-        locked.slots[slot] = Some(Entry { kind, subject, looks: 0 });
+        locked.slots[slot] = Some(Entry { kind, subject, looks: 0, lock: None });
         Wait { shard, slot, begun: Instant::now() }
     }
 
@@ -85,7 +92,7 @@ impl Waits {
         let mut stalls = BTreeMap::new();
         for shard in &self.shards {
             for entry in shard.lock().slots.iter_mut().flatten() {
-                let Entry { kind, subject, looks: seconds } = *entry;
+                let Entry { kind, subject, looks: seconds, .. } = *entry;
                 entry.looks = seconds.saturating_add(1);
                 if seconds < kind.patience_s() {
                     continue;
@@ -102,6 +109,19 @@ impl Waits {
         let mut stalls: Vec<Stall> = stalls.into_values().collect();
         stalls.sort_by_key(|stall| std::cmp::Reverse(stall.seconds));
         stalls
+    }
+
+    /// The transactions that wait for a lock now.
+    pub fn lock_waits(&self) -> Vec<LockWait> {
+        let mut locks = Vec::new();
+        for shard in &self.shards {
+            locks.extend(shard.lock().slots.iter().flatten().filter_map(|entry| entry.lock.clone()));
+        }
+
+        let described = locks.into_iter().filter_map(|(begun, describe)| {
+            Some(LockWait { waited_us: begun.elapsed().as_micros() as u64, ..describe()? })
+        });
+        described.filter(|wait| !wait.holders.is_empty()).take(LOCK_WAITS_MAX).collect()
     }
 
     /// The waits of this kind that have ended since the process started, whatever their outcome.
@@ -121,6 +141,13 @@ pub struct Wait<'a> {
 }
 
 impl Wait<'_> {
+    /// Lets [`Waits::lock_waits`] show this wait.
+    pub fn describe_by(&self, describe: DescribeLock) {
+        if let Some(entry) = &mut self.shard.lock().slots[self.slot] {
+            entry.lock = Some((self.begun, describe));
+        }
+    }
+
     /// Changes what the wait is about, and keeps its age.
     pub fn now_for(&self, subject: impl Into<Subject>) {
         if let Some(entry) = &mut self.shard.lock().slots[self.slot] {

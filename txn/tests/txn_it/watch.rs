@@ -1,7 +1,7 @@
 //! Watched tasks and waits.
 
 use kv::RangeId;
-use txn::watch::{self, Kind, Stall, Subject, Waits};
+use txn::watch::{self, Death, Detector, Kind, Stall, Subject, Waits};
 
 fn has_died(task: &str) -> bool {
     watch::deaths().iter().any(|death| death.task == task)
@@ -38,4 +38,31 @@ fn overdue_waits_for_one_thing_are_one_stall_until_they_end() {
     assert_eq!(waits.look(), []);
     assert_eq!(waits.latencies(kind).count, 2);
     assert_eq!(waits.latencies(Kind::Latch).count, 0);
+}
+
+/// Whether a process is healthy and whether it is ready, once one wait has lasted so long.
+fn verdict(kind: Kind, seconds: u32) -> (bool, bool) {
+    let (waits, mut detector) = (Waits::default(), Detector::default());
+    let wait = waits.begin(kind, RangeId(7).into());
+    (0..=seconds).for_each(|_| detector.note(waits.look(), Vec::new()));
+    let verdict = (detector.health().is_ok(), detector.readiness().is_ok());
+
+    drop(wait);
+    detector.note(waits.look(), Vec::new());
+    assert_eq!((detector.readiness(), detector.total(kind)), (Ok(()), 1));
+    verdict
+}
+
+#[test]
+fn only_its_own_faults_make_a_process_unhealthy() {
+    assert_eq!(verdict(Kind::LogSync, watch::UNREADY_AFTER_S - 1), (true, true));
+    assert_eq!(verdict(Kind::LogSync, watch::UNREADY_AFTER_S), (true, false));
+    assert_eq!(verdict(Kind::LogSync, watch::UNHEALTHY_AFTER_S), (false, false));
+    assert_eq!(verdict(Kind::Catalog, 600), (true, false));
+    assert_eq!(verdict(Kind::Range, 600), (true, true));
+    assert_eq!(verdict(Kind::Lock, 600), (true, true));
+
+    let mut detector = Detector::default();
+    detector.note(Vec::new(), vec![Death { task: "closing", count: 1 }]);
+    assert_eq!(detector.health().unwrap_err(), "the task \"closing\" has died");
 }

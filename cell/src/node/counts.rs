@@ -1,0 +1,50 @@
+//! Every counter of a cell by name, for the metrics.
+
+use super::Cell;
+use crate::{raft::network::NetworkCounters, replica::Counters};
+use std::sync::atomic::Ordering;
+
+/// A total since the cell started.
+pub struct Count {
+    pub name: &'static str,
+    pub help: &'static str,
+    pub value: u64,
+}
+
+/// Reads all fields of a struct of counters. The pattern has no `..`, so a counter that is left out does not compile.
+macro_rules! read_all {
+    ($from:expr => $kind:ident { $($field:ident: $help:literal,)* }) => {{
+        let $kind { $($field),* } = $from;
+        [$(Count { name: stringify!($field), help: $help, value: $field.load(Ordering::Relaxed) }),*]
+    }};
+}
+
+impl Cell {
+    /// docs/monitoring.md lists each as `meridian_cell_NAME_total`.
+    pub fn counts(&self) -> impl Iterator<Item = Count> {
+        let replicas = read_all!(self.counters() => Counters {
+            proposals: "commands proposed to Raft groups",
+            proposals_dropped: "commands dropped at apply for a stale lease or order",
+            proposals_retried: "proposals tried again because the replica did not lead",
+            entries_applied: "log entries applied",
+            runs_applied: "batches in which log entries were applied",
+            leases_acquired: "leases acquired",
+            leases_extended: "leases extended",
+            leases_transferred: "leases given to another store",
+            splits: "ranges split",
+            snapshots_installed: "snapshots installed",
+            versions_collected: "old versions removed",
+            follower_reads_served: "reads served without the lease",
+            follower_reads_missed: "reads sent on to the leaseholder",
+            persists: "times that the state was made durable",
+            writes_shed: "writes turned away because the store was behind",
+            assertions_failed: "safety checks that failed and stopped a replica",
+            replicas_restarted: "stopped replicas that were started again",
+        });
+        let network = read_all!(self.network_counters() => NetworkCounters {
+            messages_sent: "Raft messages sent",
+            snapshots_sent: "snapshots sent",
+        });
+        replicas.into_iter().chain(network)
+    }
+}

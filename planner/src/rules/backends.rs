@@ -1,0 +1,16 @@
+//! Finds the operators that look at other sessions. Evaluation cannot wait, so the router asks the other routers before it runs them.
+
+use super::node_scalars_mut;
+use crate::plan::{Rel, RelKind};
+use crate::scalar::Scalar;
+
+const VIEWS: [&str; 2] = ["pg_stat_activity", "pg_locks"];
+const FUNCTIONS: [&str; 3] = ["pg_blocking_pids", "pg_cancel_backend", "pg_terminate_backend"];
+
+/// Looks at this operator only, not at its inputs.
+pub(super) fn are_needed_by(rel: &mut Rel) -> bool {
+    let mut is_call =
+        |s: &Scalar| matches!(s, Scalar::Call { function, .. } if FUNCTIONS.contains(&function.name));
+    matches!(&rel.kind, RelKind::VirtualScan(scan) if VIEWS.contains(&&*scan.name))
+        || node_scalars_mut(rel).into_iter().any(|scalar| scalar.any(&mut is_call))
+}

@@ -1,0 +1,84 @@
+//! Listens at one cell for the questions of other routers, and answers them.
+
+use super::message::{Answer, Question, Wish};
+use super::{Backend, RelayCell, Relays, Signal};
+use crate::server::Services;
+use prost::Message;
+use proto::CallError;
+use proto::wire::{Letter, RelayListen, RelayRequest, relay_request::Call};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The pause after no cell has answered.
+const TRY_AGAIN: Duration = Duration::from_millis(250);
+/// Calls to a cell of another region before the router tries those of its own again.
+const CALLS_ABROAD_MAX: usize = 1_000;
+/// Bytes of a statement that other routers see: the default of PostgreSQL's `track_activity_query_size`, less its terminator.
+const QUERY_BYTES_MAX: usize = 1_023;
+
+/// Connects a router with the others. They reach it for as long as the returned future runs.
+pub fn listen(services: Arc<Services>, relays: Arc<dyn Relays>) -> impl Future<Output = ()> + Send {
+    let relays = services.relays.get_or_init(|| relays).clone();
+    async move {
+        let me = &services.options;
+        loop {
+            // The own region comes first. The router of a cell has the id of its store, and so listens in its own process.
+            let mut cells = relays.relay_cells();
+            cells.sort_by_key(|cell| (cell.region != me.region, cell.store.0 ^ me.router_id));
+            for cell in &cells {
+                match listen_at(&services, &*relays, cell).await {
+                    Ok(()) => break,
+                    Err(error) => tracing::debug!(store = %cell.store, %error, "the cell relays nothing"),
+                }
+            }
+            tokio::time::sleep(TRY_AGAIN).await;
+        }
+    }
+}
+
+/// Each call brings the answers to the questions that the call before it has fetched.
+async fn listen_at(services: &Services, relays: &dyn Relays, cell: &RelayCell) -> Result<(), CallError> {
+    let (mut answers, mut calls) = (Vec::new(), 0);
+    while cell.region == services.options.region || calls < CALLS_ABROAD_MAX || !answers.is_empty() {
+        let call = Some(Call::Listen(RelayListen { answers }));
+        let reply =
+            relays.relay(cell.store, RelayRequest { router_id: services.options.router_id, call }).await?;
+
+        let answer_to = |Letter { id, payload }| {
+            let question = Question::decode(payload).unwrap_or_default();
+            Letter { id, payload: answer(services, question, cell).encode_to_vec().into() }
+        };
+        answers = reply.letters.into_iter().map(answer_to).collect();
+        calls += 1;
+    }
+    Ok(())
+}
+
+fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
+    let Question { expires_ns, pid, wish } = question;
+    let is_in_time = services.db.clock().now().wall_ns <= expires_ns;
+
+    let mut answer = Answer::default();
+    match wish {
+        Some(Wish::Backends(region)) => answer.backends = backends_for(services, [&region, &via.region]),
+        Some(Wish::Cancel(secret)) if is_in_time => answer.is_delivered = services.cancel_here(pid, &secret),
+        Some(Wish::Signal(signal)) if is_in_time => {
+            answer.is_delivered = Signal::try_from(signal).is_ok_and(|signal| services.signal(pid, signal));
+        }
+        _ => {}
+    }
+    answer
+}
+
+/// The sessions of this router as the regions on the answer's way may see them.
+fn backends_for(services: &Services, way: [&str; 2]) -> Vec<Backend> {
+    let goes_abroad = way.iter().any(|region| *region != services.options.region);
+    let mut backends = services.backends();
+    for backend in &mut backends {
+        if backend.is_confined && goes_abroad {
+            backend.query = "<kept in its region>".to_owned();
+        }
+        backend.query.truncate(backend.query.floor_char_boundary(QUERY_BYTES_MAX));
+    }
+    backends
+}

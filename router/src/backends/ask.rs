@@ -1,0 +1,85 @@
+//! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
+
+use super::message::{Answer, Question, Wish};
+use super::{Signal, Survey};
+use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
+use crate::session::shared::SessionShared;
+use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use prost::Message;
+use proto::CallError;
+use proto::wire::{RelayAsk, RelayReply, RelayRequest, relay_request::Call};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Cancel requests that a router passes on at one time. Anybody may send them, so further ones wait for their turn.
+pub const CANCELS_MAX: usize = 64;
+
+/// The replies of all cells as they come. An unpolled one holds nothing but the slot for its answer.
+type Replies<'a> = FuturesUnordered<BoxFuture<'a, Result<RelayReply, CallError>>>;
+
+/// Asks the routers that `to` selects.
+fn send(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> Replies<'_> {
+    let Some(relays) = services.relays.get() else { return Replies::new() };
+
+    let clock = services.db.clock();
+    let expires_ns = clock.now().wall_ns + proto::RELAY_WAIT.as_nanos() as u64 + clock.max_offset_ns();
+    let payload = Question { expires_ns, pid, wish: Some(wish) }.encode_to_vec().into();
+    let call = Some(Call::Ask(RelayAsk { payload, ..to }));
+    let request = RelayRequest { router_id: services.options.router_id, call };
+
+    relays.relay_cells().into_iter().map(|cell| relays.relay(cell.store, request.clone())).collect()
+}
+
+/// Ends with the first router that has the session, so a dead cell does not hold it up.
+async fn is_delivered(mut replies: Replies<'_>) -> bool {
+    while let Some(reply) = replies.next().await {
+        let mut letters = reply.unwrap_or_default().letters.into_iter();
+        if letters.any(|letter| Answer::decode(letter.payload).is_ok_and(|answer| answer.is_delivered)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Passes a client's cancel request to the router whose number is in `pid`.
+pub async fn cancel(services: &Services, pid: i32, secret: &[u8]) {
+    let turn = tokio::time::timeout(proto::RELAY_WAIT, services.passing_cancels.acquire()).await;
+    let Ok(Ok(_turn)) = turn else { return };
+
+    let router_bits = u64::from(pid.cast_unsigned() >> PID_SESSION_BITS);
+    let to = RelayAsk { router_mask: PID_ROUTER_MASK, router_bits, ..Default::default() };
+    if !is_delivered(send(services, to, pid, Wish::Cancel(secret.to_vec()))).await {
+        tracing::debug!(pid, "a cancel request has met no session");
+    }
+}
+
+/// Signals a session of another router, and says whether that arrived. The caller has checked the right.
+pub async fn signal(services: &Services, router_id: u64, pid: i32, signal: Signal) -> bool {
+    let to = RelayAsk { router_mask: u64::MAX, router_bits: router_id, ..Default::default() };
+    is_delivered(send(services, to, pid, Wish::Signal(signal.into()))).await
+}
+
+/// The sessions of this router and of all that answer, with the lock waits of all cells that answer.
+pub async fn survey(services: &Services) -> Survey {
+    let taken_micros = SessionShared::micros(services.db.clock().now().wall_ns);
+    let to = RelayAsk { wants_lock_waits: true, ..Default::default() };
+    let replies: Vec<_> =
+        send(services, to, 0, Wish::Backends(services.options.region.clone())).collect().await;
+    let silent_cells = replies.iter().filter(|reply| reply.is_err()).count();
+
+    // A router that has just moved is known to two cells.
+    let (mut asked, mut answers, mut waits) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
+    for reply in replies.into_iter().flatten() {
+        waits.extend(reply.lock_waits);
+        asked.extend(reply.silent_routers);
+        for letter in reply.letters {
+            asked.insert(letter.id);
+            answers.extend(Answer::decode(letter.payload).map(|answer| (letter.id, answer.backends)));
+        }
+    }
+
+    let silent = silent_cells + asked.len() - answers.len();
+    let backends = answers.into_values().flatten().chain(services.backends()).collect();
+    let mut survey = Survey::new(backends, waits, taken_micros);
+    survey.silent = silent;
+    survey
+}

@@ -1,0 +1,59 @@
+//! All sessions and lock waits at one moment. Routers know which transaction a session runs, and cells know which one it waits for.
+
+use super::Backend;
+use bytes::Bytes;
+use proto::wire::LockWait;
+use std::collections::{BTreeSet, HashMap};
+
+/// What one statement knows of the sessions of the cluster.
+#[derive(Default)]
+pub struct Survey {
+    /// By process id.
+    backends: Vec<Backend>,
+    pid_by_txn: HashMap<Bytes, i32>,
+    /// A transaction may wait at several ranges at once.
+    waits_by_txn: HashMap<Bytes, Vec<LockWait>>,
+    /// Microseconds since 2000-01-01.
+    pub taken_micros: i64,
+    /// Cells and routers that did not answer.
+    pub silent: usize,
+}
+
+impl Survey {
+    pub fn new(mut backends: Vec<Backend>, waits: Vec<LockWait>, taken_micros: i64) -> Survey {
+        backends.sort_by_key(|backend| backend.pid);
+        let pid_by_txn = backends.iter().map(|backend| (backend.txn_id.clone(), backend.pid)).collect();
+
+        let mut waits_by_txn: HashMap<Bytes, Vec<LockWait>> = HashMap::new();
+        for wait in waits {
+            waits_by_txn.entry(wait.waiter.clone()).or_default().push(wait);
+        }
+        Survey { backends, pid_by_txn, waits_by_txn, taken_micros, silent: 0 }
+    }
+
+    pub fn backends(&self) -> &[Backend] {
+        &self.backends
+    }
+
+    /// Routers do not agree on process ids, so two sessions have the same one by a rare chance.
+    pub fn with_pid(&self, pid: i32) -> &[Backend] {
+        let rest = &self.backends[self.backends.partition_point(|backend| backend.pid < pid)..];
+        &rest[..rest.partition_point(|backend| backend.pid == pid)]
+    }
+
+    fn waits_of(&self, backend: &Backend) -> &[LockWait] {
+        self.waits_by_txn.get(&backend.txn_id).map_or(&[], Vec::as_slice)
+    }
+
+    /// The lock for which a session has waited longest.
+    pub fn wait_of(&self, backend: &Backend) -> Option<&LockWait> {
+        self.waits_of(backend).iter().max_by_key(|wait| wait.waited_us)
+    }
+
+    /// The sessions whose locks keep `pid` waiting. A holder without a session is 0, like a prepared transaction in PostgreSQL.
+    pub fn blocking_pids(&self, pid: i32) -> BTreeSet<i32> {
+        let waits = self.with_pid(pid).iter().flat_map(|backend| self.waits_of(backend));
+        let holders = waits.flat_map(|wait| &wait.holders);
+        holders.map(|holder| self.pid_by_txn.get(holder).copied().unwrap_or(0)).collect()
+    }
+}

@@ -1,0 +1,136 @@
+//! What a session shows to others, and what its statements see of them and do to them.
+
+use super::Session;
+use super::shared::SessionShared;
+use crate::backends::{Backend, Signal, Survey, ask};
+use crate::error::{SqlError, SqlState};
+use crate::wire::Wire;
+use catalog::rights::Need;
+use datum::context::SessionInfo;
+use datum::{Datum, DatumError};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::task::JoinHandle;
+
+/// A session's dealings with the others.
+#[derive(Default)]
+pub struct Others {
+    /// Taken before the last statement that needed one.
+    survey: Option<Arc<Survey>>,
+    /// Signals on their way to other routers, by process id and signal: a statement sends each once.
+    signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
+}
+
+impl Others {
+    /// The session has no transaction left whose cursors could read the survey.
+    pub fn forget(&mut self) {
+        self.survey = None;
+    }
+}
+
+impl Session {
+    /// Asks all routers and cells, for a statement that looks at other sessions.
+    pub(super) async fn take_survey(&mut self) {
+        let survey = ask::survey(&self.services).await;
+        if survey.silent > 0 {
+            let text = format!("{} of the cells and routers did not answer", survey.silent);
+            let warning = SqlError::warning(SqlState::WARNING, text);
+            self.notice(warning.with_detail("Sessions and lock waits may be missing."));
+        }
+        self.shared.others.lock().survey = Some(Arc::new(survey));
+    }
+
+    /// Waits for the signals that a statement has sent, so that they arrive before anything that its client does next.
+    pub(super) async fn await_signals(&mut self, wire: &mut Wire) {
+        let signals = std::mem::take(&mut self.shared.others.lock().signals);
+        for ((pid, _), delivery) in signals {
+            if !delivery.await.unwrap_or(false) {
+                let warning =
+                    SqlError::warning(SqlState::WARNING, format!("could not send signal to process {pid}"));
+                self.notice(warning.with_detail("The session has ended, or its router did not answer."));
+                self.take_notices(wire);
+            }
+        }
+    }
+}
+
+impl SessionShared {
+    /// What other sessions see of this one, without what only the router knows.
+    pub fn backend(&self, user_id: u32) -> Backend {
+        let (catalog, activity) = (self.catalog(), self.activity.lock().clone());
+        let (snapshot, database_id) = (&catalog.snapshot, catalog.database_id);
+        let is_confined = snapshot.database_by_id(database_id).is_none_or(|database| database.restricted)
+            || snapshot.policy_modules().any(|(_, module)| module.descriptor.database_id == database_id);
+
+        let mut backend = Backend {
+            pid: self.pid,
+            user_id,
+            user: snapshot.role_by_id(user_id).map(|role| role.name.clone()).unwrap_or_default(),
+            database_id,
+            database: catalog.database.to_string(),
+            application_name: self.settings.lock().get("application_name").unwrap_or_default(),
+            backend_start: self.started_micros,
+            transaction_start: activity.transaction_start,
+            query_start: activity.query_start,
+            state_change: activity.state_change,
+            state: activity.state.to_owned(),
+            query: activity.query.to_string(),
+            is_confined,
+            ..Default::default()
+        };
+        if let Some(txn) = activity.txn.look() {
+            backend.txn_id = txn.id.0.to_vec().into();
+            backend.written_tables = txn.written.into_iter().collect();
+            backend.locked_tables = txn.locked.into_iter().collect();
+        }
+        backend
+    }
+
+    /// The statement's survey. An expression outside a query, such as a CHECK, has none and sees the sessions of this router.
+    pub fn survey(&self) -> Arc<Survey> {
+        let taken = self.others.lock().survey.clone();
+        taken.unwrap_or_else(|| {
+            let backends = self.services.upgrade().map(|services| services.backends()).unwrap_or_default();
+            Arc::new(Survey::new(backends, Vec::new(), self.clock_micros()))
+        })
+    }
+
+    /// pg_cancel_backend and pg_terminate_backend.
+    pub(super) fn signal(&self, args: &[Datum], signal: Signal) -> Result<Datum, DatumError> {
+        let pid = args.first().and_then(Datum::as_i64).and_then(|v| i32::try_from(v).ok()).unwrap_or(0);
+        let Some(services) = self.services.upgrade() else { return Ok(Datum::Bool(false)) };
+        let (router_id, user_id) = match self.survey().with_pid(pid) {
+            [] => return Ok(Datum::Bool(false)),
+            [only] => (only.router_id, only.user_id),
+            several => {
+                let own = several.iter().find(|backend| backend.router_id == services.options.router_id);
+                let text = format!(
+                    "several routers have a process {pid}: connect to the router of the one you mean"
+                );
+                own.map(|own| (own.router_id, own.user_id)).ok_or(DatumError::InvalidParameterValue(text))?
+            }
+        };
+        self.may_signal(user_id, signal)?;
+
+        if router_id == services.options.router_id {
+            let is_delivered = services.signal(pid, signal);
+            if signal == Signal::Terminate && pid == self.pid {
+                // The statement must not get as far as its commit. The connection reports the termination in place of this error.
+                return Err(DatumError::ObjectNotInPrerequisiteState("the session is terminated".to_owned()));
+            }
+            return Ok(Datum::Bool(is_delivered));
+        }
+        let send = || tokio::spawn(async move { ask::signal(&services, router_id, pid, signal).await });
+        self.others.lock().signals.entry((pid, signal.into())).or_insert_with(send);
+        Ok(Datum::Bool(true))
+    }
+
+    fn may_signal(&self, user_id: u32, signal: Signal) -> Result<(), DatumError> {
+        let whose = match signal {
+            Signal::Cancel => "query is being canceled",
+            Signal::Terminate => "process is being terminated",
+        };
+        let text = || format!("must be a member of the role whose {whose} or member of pg_signal_backend");
+        self.catalog().may(Need::Signal(user_id)).map_err(|_| DatumError::InsufficientPrivilege(text()))
+    }
+}
