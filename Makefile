@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim test-root test-upgrade test-apps accept e2e generate bench bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -29,6 +29,9 @@ sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh
+
+test-starvation: bin/meridian ## starves three cells of processor and disk, and floods them; needs root; ARGS=--short takes a minute
+	@scripts/test-starvation.sh $(ARGS)
 
 test-upgrade: bin/meridian ## rolls three cells and a router from 0.1 and from 0.2 to this release and back, under load
 	@scripts/test-upgrade.sh e9ab9c8

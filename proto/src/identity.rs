@@ -71,6 +71,7 @@ impl fmt::Display for Scope {
 pub enum Call {
     Status,
     Peers,
+    /// The streams for batches, and for the relay between routers.
     Kv,
     CreateRange,
     /// A `CreateRange` that makes a waiting cell a member of the caller's cluster.
