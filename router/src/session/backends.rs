@@ -126,11 +126,18 @@ impl SessionShared {
     }
 
     fn may_signal(&self, user_id: u32, signal: Signal) -> Result<(), DatumError> {
-        let whose = match signal {
-            Signal::Cancel => "query is being canceled",
-            Signal::Terminate => "process is being terminated",
+        let catalog = self.catalog();
+        if catalog.may(Need::Signal(user_id)).is_ok() {
+            return Ok(());
+        }
+
+        let (action, whose) = match signal {
+            Signal::Cancel => ("cancel superuser query", "query is being canceled"),
+            Signal::Terminate => ("terminate superuser process", "process is being terminated"),
         };
-        let text = || format!("must be a member of the role whose {whose} or member of pg_signal_backend");
-        self.catalog().may(Need::Signal(user_id)).map_err(|_| DatumError::InsufficientPrivilege(text()))
+        Err(DatumError::InsufficientPrivilege(match catalog.snapshot.may(user_id, Need::Superuser) {
+            Ok(_) => format!("must be a superuser to {action}"),
+            Err(_) => format!("must be a member of the role whose {whose} or member of pg_signal_backend"),
+        }))
     }
 }
