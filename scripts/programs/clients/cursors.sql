@@ -49,7 +49,7 @@ select name from pg_cursors;
 rollback to a;
 select name from pg_cursors;
 -- A cursor gives the rows before an error, and none after it.
-declare broken cursor for select 6 / (3 - id) from job order by id;
+declare broken cursor for select 6 / (3 - id) from job;
 savepoint d;
 fetch 2 from broken;
 fetch broken;
@@ -72,7 +72,7 @@ rollback;
 select name, is_holdable, is_binary, is_scrollable from pg_cursors;
 fetch held;
 close held;
-prepare typed(text) as select $1, $2 + 1 where $2 is not null;
+prepare typed(text) as select $1, $2 + 1, $2 is null;
 execute typed('a', 1);
 deallocate plan9;
 prepare untyped as select $1 is null;
