@@ -392,7 +392,8 @@ impl From<DatumError> for SqlError {
             DatumError::UndefinedSchema(_) => SqlState::INVALID_SCHEMA_NAME,
             DatumError::CorruptEncoding { .. } => SqlState::DATA_CORRUPTED,
             // Without a wildcard: a new condition needs its state here.
-            DatumError::SequenceEmpty(_) | DatumError::Internal(_) => SqlState::INTERNAL_ERROR,
+            DatumError::SequenceEmpty(_) => SqlState::PROGRAM_LIMIT_EXCEEDED,
+            DatumError::Internal(_) => SqlState::INTERNAL_ERROR,
         };
         let mut error = SqlError::new(code, e.to_string());
         error.0.detail = e.detail();
@@ -400,7 +401,9 @@ impl From<DatumError> for SqlError {
             DatumError::MacaddrOutOfRange => {
                 error.with_hint("Only an address of the form xx:xx:xx:ff:fe:xx:xx:xx has a macaddr.")
             }
-            DatumError::SequenceEmpty(id) => error.with_retry(Retry::Sequence(id)),
+            DatumError::SequenceEmpty(id) => error
+                .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
+                .with_retry(Retry::Sequence(id)),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
             _ => error,

@@ -130,6 +130,11 @@ impl Sequences {
         })
     }
 
+    /// Whether the running statement has taken a value.
+    pub fn has_drawn(&self) -> bool {
+        !self.taken.is_empty()
+    }
+
     /// The sequence that `lastval` answers for.
     pub fn last_used(&self) -> Option<u32> {
         self.last

@@ -136,7 +136,8 @@ impl Session {
         // The binary head goes with the first row (or the end), as PostgreSQL sends it and drivers expect it.
         let mut head = binary;
         let mut rows = 0u64;
-        while let Some(batch) = source.next().await? {
+        let mut next = Some(self.first_rows(&mut source).await?);
+        while let Some(batch) = next {
             for row in &batch {
                 let head = std::mem::take(&mut head);
                 backend::copy_data(&mut wire.out, |out| {
@@ -150,6 +151,7 @@ impl Session {
                 }
             }
             rows += batch.len() as u64;
+            next = source.next().await?;
         }
         if binary {
             backend::copy_data(&mut wire.out, |out| {

@@ -18,7 +18,7 @@ use planner::plan::PlanKind;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
-/// Memory that the rows of a cursor WITH HOLD may take after its transaction.
+/// Memory that the rows of a cursor WITH HOLD may take after its transaction, and the rows that are read ahead.
 const HELD_BYTES_MAX: usize = 256 << 20;
 
 fn no_cursor(name: &str) -> SqlError {
@@ -182,18 +182,59 @@ impl Session {
             Bound { prepared: portal.prepared.clone(), params: portal.params.clone(), formats: Vec::new() };
         let ctx = self.eval_context();
         self.txn.opening = portal.view.clone();
-        let source = self.open(compiled, rel, reader, &bound, catalog, &ctx, &token).await?;
+        let mut source = self.open(compiled, rel, reader, &bound, catalog, &ctx, &token).await?;
         self.txn.opening = None;
+        let mut left = self.first_rows(&mut source).await?;
+        left.reverse();
         let writer = RowWriter::new(&compiled.fields, &portal.formats);
         Ok(Box::new(Suspended {
             compiled: compiled.clone(),
             source,
             writer,
-            left: Vec::new(),
+            left,
             count: 0,
             verb: Verb::Select,
             guard: Some(guard),
         }))
+    }
+
+    /// Opens a cursor at the commit, which is not tried again when a sequence runs out of values.
+    async fn open_to_hold(
+        &mut self,
+        present: &SessionCatalog,
+        portal: &mut Portal,
+    ) -> SqlResult<Box<Suspended>> {
+        self.shared.sequences.lock().end_statement();
+        loop {
+            let error = match self.open_cursor(present, portal).await {
+                Ok(rest) => return Ok(rest),
+                Err(error) => error,
+            };
+            let Retry::Sequence(id) = error.retry() else { return Err(error) };
+            self.shared.sequences.lock().give_back();
+            self.fetch_block(id).await?;
+        }
+    }
+
+    /// Reads the first batch of a query, or all its rows if that batch draws from a sequence: a statement gets more values by
+    /// starting over, which it cannot do once the client has rows.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(super) async fn first_rows(&self, source: &mut Source) -> SqlResult<RowBatch> {
+        let (mut rows, mut bytes) = (RowBatch::new(), 0);
+        while let Some(batch) = source.next().await? {
+            if rows.is_empty() && !self.shared.sequences.lock().has_drawn() {
+                return Ok(batch);
+            }
+            bytes += batch.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();
+            rows.extend(batch);
+            if bytes > HELD_BYTES_MAX {
+                return Ok(rows);
+            }
+        }
+        *source = Source::Rows(None);
+        Ok(rows)
     }
 
     /// CLOSE; without a name: all.
@@ -223,7 +264,7 @@ impl Session {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
             if matches!(portal.state, PortalState::Ready) {
                 let catalog = self.load_catalog(None).await?;
-                portal.state = PortalState::Suspended(self.open_cursor(&catalog, &mut portal).await?);
+                portal.state = PortalState::Suspended(self.open_to_hold(&catalog, &mut portal).await?);
             }
             portal.view = None;
             if let PortalState::Suspended(rest) = &mut portal.state {

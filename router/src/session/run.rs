@@ -452,6 +452,8 @@ impl Session {
             verb,
             guard: None,
         });
+        rest.left = self.first_rows(&mut rest.source).await?;
+        rest.left.reverse();
         let wire = (!mode.discard).then_some(wire);
         if !rest.give(wire, ctx, mode.rows_max).await? {
             return Ok(Finished::Suspended(rest));

@@ -68,6 +68,18 @@ select nextval('turn'), nextval('turn');
 select nextval('turn');
 alter sequence turn no maxvalue;
 select nextval('turn');
+-- Long results get all their values.
+create sequence many;
+create sequence fetched;
+create sequence copied;
+\o /dev/null
+select nextval('many') from generate_series(1, 20000);
+copy (select nextval('copied') from generate_series(1, 20000)) to stdout;
+\o
+declare ids cursor with hold for select nextval('fetched') from generate_series(1, 5000);
+move 4999 in ids;
+fetch ids;
+select currval('many'), currval('copied');
 -- A default needs its sequence.
 create table nodef(id int default nextval('no_such_sequence'));
 alter table item alter v set default nextval('no_such_sequence');
