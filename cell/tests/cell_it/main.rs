@@ -1,5 +1,6 @@
 //! Whole cells in one process: groups, leases, splits, crashes.
 
+mod relay;
 mod raft_cluster;
 mod raft_evaluator;
 mod hooked_store;
