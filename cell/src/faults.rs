@@ -13,6 +13,7 @@ pub struct Faults {
     repeat_without_timestamp: AtomicBool,
     skip_without_asking: AtomicBool,
     propose_every_intent: AtomicBool,
+    few_notifications: AtomicBool,
 }
 
 impl Faults {
@@ -67,6 +68,15 @@ impl Faults {
 
     pub(crate) fn propose_every_intent(&self) -> bool {
         self.propose_every_intent.load(Ordering::Relaxed)
+    }
+
+    /// Groups that start from now on have room for the notifications of a sync of 100 s only.
+    pub fn set_few_notifications(&self, on: bool) {
+        self.few_notifications.store(on, Ordering::Relaxed);
+    }
+
+    pub fn few_notifications(&self) -> bool {
+        self.few_notifications.load(Ordering::Relaxed)
     }
 
     pub(crate) fn delete_below_presence(&self) -> bool {

@@ -217,6 +217,7 @@ impl Cluster {
             seed: self.draw(|r| r.random()),
             blocking: Blocking::Inline,
             persist_every: PERSIST_EVERY,
+            raft: crate::planted::raft_config(&self.faults),
             purge_entries_min: PURGE_ENTRIES_MIN,
             collect_after: COLLECT_AFTER,
             collect_every: COLLECT_EVERY,

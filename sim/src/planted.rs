@@ -1,6 +1,8 @@
 //! Faults that a run puts in on purpose, one at a time, to show that the simulator finds them.
 
 use crate::cluster::Cluster;
+use cell::{faults::Faults, raft};
+use std::sync::Arc;
 
 /// What is done wrongly. `cell::faults` describes those that lie in a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +17,7 @@ pub enum Planted {
     WriteBelowOwnRead,
     RepeatWithoutTimestamp,
     SkipWithoutAsking,
+    FewNotifications,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -32,6 +35,7 @@ impl Planted {
             Planted::WriteBelowOwnRead => faults.set_write_below_own_read(true),
             Planted::RepeatWithoutTimestamp => faults.set_repeat_without_timestamp(true),
             Planted::SkipWithoutAsking => faults.set_skip_without_asking(true),
+            Planted::FewNotifications => faults.set_few_notifications(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}
         }
@@ -51,4 +55,13 @@ impl Planted {
             _ => {}
         }
     }
+}
+
+/// The product's settings of Raft groups, unless a fault is planted in them.
+pub fn raft_config(faults: &Faults) -> Arc<raft::Config> {
+    let mut config = raft::config();
+    if faults.few_notifications() {
+        Arc::make_mut(&mut config).notification_channel_size = Some(1_024);
+    }
+    config
 }

@@ -139,6 +139,7 @@ pub struct CellConfig {
     pub sender: LateSender,
     /// Randomness of the groups (election timeouts).
     pub seed: u64,
+    pub raft: Arc<crate::raft::Config>,
     pub blocking: Blocking,
     /// A range of more bytes is cut in two.
     pub split_bytes: u64,
@@ -189,6 +190,7 @@ impl CellConfig {
             peers,
             evaluator,
             seed: store_id.0,
+            raft: crate::raft::config(),
             blocking: Blocking::Threads,
             split_bytes: SPLIT_BYTES,
             persist_every: Duration::from_secs(10),
@@ -298,7 +300,7 @@ impl Cell {
     /// # Errors
     /// The store failed.
     pub async fn start(config: CellConfig) -> Result<Cell, CellError> {
-        let shared = Shared::new(
+        let mut shared = Shared::new(
             config.store_id,
             config.state.clone(),
             config.log.clone(),
@@ -307,8 +309,9 @@ impl Cell {
             config.seed,
             config.blocking,
         )?;
+        shared.raft_config = config.raft.clone();
         let inner = Arc::new(Inner {
-            shared,
+            shared: Arc::new(shared),
             slots: RwLock::default(),
             broken: Mutex::default(),
             born: Notify::new(),

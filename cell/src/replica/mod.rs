@@ -155,9 +155,9 @@ impl Shared {
         transport: Arc<dyn PeerTransport>,
         seed: u64,
         blocking: Blocking,
-    ) -> Result<Arc<Shared>, StoreError> {
+    ) -> Result<Shared, StoreError> {
         let process_start = clock.moment();
-        Ok(Arc::new(Shared {
+        Ok(Shared {
             blocking,
             row_writer: StateWriter::start("row-writer", state.clone(), blocking)?,
             lease_writer: StateWriter::start("lease-writer", state.clone(), blocking)?,
@@ -177,7 +177,7 @@ impl Shared {
             sending: tokio::sync::Mutex::default(),
             host: OnceLock::new(),
             seeds: AtomicU64::new(seed),
-        }))
+        })
     }
     /// The next number of the cell's seed: randomness for one group.
     pub fn next_seed(&self) -> u64 {

@@ -96,3 +96,8 @@ fn finds_a_row_that_is_skipped_for_ever() {
 fn finds_a_cursor_that_sees_later_writes() {
     assert_found(Planted::CursorWithoutView, Mix::Cursors, Strain::None, &["a cursor shows"]);
 }
+
+#[test]
+fn finds_groups_that_hang_after_a_long_sync() {
+    assert_found(Planted::FewNotifications, Mix::Queue, Strain::HungDisks, &["no recovery"]);
+}
