@@ -78,19 +78,23 @@ impl Coordinator {
     pub fn is_read_only(&self) -> bool {
         self.options.read_only || self.options.start.is_some()
     }
+
+    /// # Errors
+    /// The transaction may have begun at a wrong time, and must restart.
+    pub fn check_start(&self, state: &State) -> Result<(), KvError> {
+        if state.tasks.is_leaf() || !self.services.clock.has_revoked(self.start_ts) {
+            return Ok(());
+        }
+        let reason = "this node's clock was corrected after the transaction began".to_owned();
+        Err(KvError::TxnAborted(kv::error::TxnAborted { txn_id: self.id.0.to_vec().into(), reason }))
+    }
+
     /// The header of a batch of this transaction.
     ///
     /// # Errors
     /// The statement's deadline has passed, or the transaction may have begun at a wrong time.
     pub fn header(&self, state: &State, sequence: u32, wait: WaitPolicy) -> Result<Header, TxnError> {
-        if !state.tasks.is_leaf() && self.services.clock.has_revoked(self.start_ts) {
-            let reason = "this node's clock was corrected after the transaction began".to_owned();
-            return Err(KvError::TxnAborted(kv::error::TxnAborted {
-                txn_id: self.id.0.to_vec().into(),
-                reason,
-            })
-            .into());
-        }
+        self.check_start(state)?;
         let timeout_ms = state.timeout_ms()?;
         Ok(Header { timeout_ms, ..self.header_without_deadline(state, sequence, wait) })
     }

@@ -246,6 +246,7 @@ impl Coordinator {
                     if locking {
                         requests.iter().for_each(|r| state.footprint.lock(r.span(), false));
                     }
+                    self.check_start(state)?;
                     let mut header = self.header_without_deadline(state, view.sequence(state), wait);
                     if view.is_of_current_statement(state) {
                         header.timeout_ms = state.timeout_ms()?;

@@ -66,7 +66,7 @@ impl Mix {
             Mix::Everything => {
                 some(&[Get, Scan, Lock, Claim, Put, Insert, Delete, Rewrite, Savepoint, RollbackTo, Fetch], 6)
             }
-            Mix::Conflicts => [some(&[Get, Scan, Scan], 3), some(&[Lock], 2), some(&[Put], 1)].concat(),
+            Mix::Conflicts => [vec![Get, Get], some(&[Get], 2), some(&[Lock], 3), some(&[Put], 1)].concat(),
             Mix::Churn => some(&[Insert, Delete], 1),
             Mix::Cursors => some(&[Fetch, Fetch, Fetch, Fetch, Put, Put, Delete, Savepoint, RollbackTo], 9),
             Mix::Queue => some(&[Claim], 2),

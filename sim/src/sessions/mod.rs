@@ -111,7 +111,7 @@ impl Sessions {
             client.die();
             Told::Unknown
         } else {
-            self.end(&session.txn, soon, rng).await?
+            self.end(mix, &session.txn, soon, rng).await?
         };
 
         trace.event(format_args!("transaction {number}: {told:?}"));
@@ -120,11 +120,12 @@ impl Sessions {
     }
 
     /// Commits, unless the client vanishes or cancels `soon`.
-    async fn end(&self, txn: &Transaction, soon: Duration, rng: &mut StdRng) -> Result<Told, Stop> {
+    async fn end(&self, mix: Mix, txn: &Transaction, soon: Duration, rng: &mut StdRng) -> Result<Told, Stop> {
         let outcome = match rng.random_range(0..20) {
             0 => {
                 self.cluster.tally.count("vanished clients");
-                if rng.random() {
+                // A commit that is dropped holds its rows up as a death does.
+                if mix.deaths_per_mille() == 0 || rng.random() {
                     return Ok(Told::Failed);
                 }
                 let Ok(outcome) = timeout(soon, txn.commit()).await else { return Ok(Told::Unknown) };
@@ -222,6 +223,10 @@ impl Sessions {
             while let Some(span) = rest {
                 let page = db.scan(span, ScanOptions::default()).await.map_err(|e| before_commit(&e))?;
                 for row in page.rows {
+                    if self.stored_at(&row.key).is_none() {
+                        // A scan reads through the intent of an ended transaction; this resolves it.
+                        db.get(row.key.clone()).await.map_err(|e| before_commit(&e))?;
+                    }
                     let unresolved = || ClientError::Retry("a receipt is still an intent".to_owned());
                     receipts.insert(rows::decode(&row.key), self.stored_at(&row.key).ok_or_else(unresolved)?);
                 }

@@ -122,7 +122,7 @@ impl Session {
     }
 
     async fn execute(&mut self, statement: Statement, rng: &mut StdRng) -> Result<(), Stop> {
-        let row = Row::draw(rng);
+        let row = self.draw_row(statement, rng);
         match statement {
             Statement::Get => {
                 let value = self.txn.get(row.key()).await?;
@@ -154,6 +154,15 @@ impl Session {
             Statement::Fetch => return self.fetch(row.table()).await,
         }
         self.end_statement(rng).await
+    }
+
+    /// As applications do, it mostly locks and updates rows that it has read.
+    fn draw_row(&self, statement: Statement, rng: &mut StdRng) -> Row {
+        let goes_back = matches!(statement, Statement::Lock | Statement::Put) && self.cursor.is_none();
+        if goes_back && !self.reads.is_empty() && rng.random_ratio(7, 8) {
+            return self.reads[rng.random_range(0..self.reads.len())].0;
+        }
+        Row::draw(rng)
     }
 
     async fn end_statement(&self, rng: &mut StdRng) -> Result<(), Stop> {
