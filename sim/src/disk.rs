@@ -70,6 +70,10 @@ impl Disk {
         *self.hangs_until.lock() = Some((time.clone(), time.elapsed() + duration));
     }
 
+    pub fn hangs(&self) -> bool {
+        self.hangs_until.lock().as_ref().is_some_and(|(time, until)| time.elapsed() < *until)
+    }
+
     /// The size of the largest entry that the log was given.
     pub fn entry_bytes_max(&self) -> usize {
         self.entry_bytes_max.load(Ordering::Relaxed)

@@ -29,6 +29,8 @@ use workload::ClientError;
 
 /// The longest pause of a client before a statement.
 const THINK_MS_MAX: u64 = 25;
+/// The longest pause between two transactions while a disk hangs.
+const IDLE_MS_MAX: u64 = 8_000;
 /// When a cancellation or a death hits a commit at the latest.
 const COMMIT_MS_MAX: u64 = 40;
 /// Three times the intents of the largest transaction.
@@ -79,6 +81,11 @@ impl Sessions {
         rng: &mut StdRng,
         number: u64,
     ) -> Result<(), String> {
+        if self.cluster.stores().into_iter().any(|at| self.cluster.disk(at).hangs()) {
+            // Minutes at full speed would cost as much as ten other seeds.
+            sleep(Duration::from_millis(rng.random_range(0..IDLE_MS_MAX))).await;
+        }
+
         match self.transact(mix, client, rng, number).await {
             Err(Stop::Wrong(text)) => Err(format!("transaction {number}: {text}")),
             _ => Ok(()),

@@ -5,8 +5,8 @@ use sim::{
     seeds,
 };
 
-/// Every mix meets every strain.
-const SEEDS: u64 = 20;
+/// Every mix meets every strain but hung disks, which take long: two mixes meet these.
+const SEEDS: u64 = 16;
 /// Seeds within which a planted fault must be found. Most seeds find it, so changes that shift the traces do no harm.
 const FOUND_WITHIN: u64 = 30;
 
