@@ -66,6 +66,7 @@ impl DatabaseDescriptor {
             survival: self.survival,
             non_voters: !confined,
             global: home == Home::Global,
+            abandoned: false,
         }
     }
     /// All its domiciles that exist.

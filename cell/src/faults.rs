@@ -8,6 +8,7 @@ pub struct Faults {
     read_without_lease: AtomicBool,
     write_below_timestamp_cache: AtomicBool,
     write_below_closed: AtomicBool,
+    trust_new_voters: AtomicBool,
     delete_below_presence: AtomicBool,
     write_below_own_read: AtomicBool,
     repeat_without_timestamp: AtomicBool,
@@ -50,6 +51,15 @@ impl Faults {
 
     pub(crate) fn repeat_without_timestamp(&self) -> bool {
         self.repeat_without_timestamp.load(Ordering::Relaxed)
+    }
+
+    /// A leader hands its range to new voters without checking that they answer.
+    pub fn set_trust_new_voters(&self, on: bool) {
+        self.trust_new_voters.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn trust_new_voters(&self) -> bool {
+        self.trust_new_voters.load(Ordering::Relaxed)
     }
 
     /// SKIP LOCKED never asks whether the holder of a lock lives.

@@ -1,54 +1,135 @@
-//! Empties a cell for good: what a cell answers when somebody asks for it.
+//! Empties a cell for good, be it alive or dead.
+//!
+//! ```text
+//! first call    checks that every replica can go, and orders the cell to leave
+//! the driver    moves the replicas; a silent cell with this order counts as lost at once
+//! later calls   say what is left, and mark the store as gone when nothing is
+//! ```
+//! A range without a majority cannot move. While a database uses its domicile, the cell's disk may be the only way back to the rows,
+//! and the call is refused. Otherwise the domicile is abandoned.
 
 use crate::error::{ControlError, ControlResult};
 use crate::registry::{self, Order};
+use crate::seam::Catalog;
 use crate::view::{NEVER, View};
-use cell::placement::Standing;
-use kv::StoreId;
+use cell::placement::{Advice, Standing};
+use kv::{DomicileId, RangeDescriptor, StoreId};
+use proto::wire::DecommissionReply;
+use std::collections::BTreeMap;
 use txn::Db;
 
-/// Says that a cell is to become empty, or takes it back; returns how many ranges still have a replica there. At 0 its store is
-/// never used again.
+/// Takes the next step towards an empty cell. Once no replica is left, its store is never used again.
 ///
 /// # Errors
-/// The registry does not answer.
-pub async fn decommission(db: &Db, store: StoreId, cancel: bool) -> ControlResult<usize> {
-    // Who is lost is for the driver to judge.
+/// The registry does not answer, there is no such cell, or one of its replicas cannot go.
+pub async fn advance(db: &Db, catalog: &dyn Catalog, store: StoreId) -> ControlResult<DecommissionReply> {
+    // The driver judges who is lost.
     let mut view = View::read(db, None, NEVER).await?;
-    let order = registry::orders(db).await?.get(&store).copied();
-    if let Some(domicile) = view.silent.first() {
-        return Err(ControlError::DomicileSilent { domicile: domicile.to_string(), store });
+    if view.order(store) == Some(Order::Gone) {
+        return Ok(DecommissionReply::default());
     }
-    let left = view.on(store);
-    match order {
-        Some(Order::Gone) if cancel => {
-            return Err(ControlError::CancelTooLate(store));
-        }
-        Some(Order::Gone) => return Ok(0),
-        _ => {}
+    must_exist(&view, store)?;
+    if abandon_dead_domiciles(db, catalog, &view, store).await? {
+        view = View::read(db, None, NEVER).await?;
     }
-    if !view.cells.iter().any(|c| c.store == store) {
-        let all: Vec<String> = view.cells.iter().map(|c| c.store.0.to_string()).collect();
-        return Err(ControlError::UnknownCell { store, known: all.join(", ") });
+
+    // The first call never ends it: a range that is being made may still choose the cell.
+    if view.order(store).is_none() {
+        must_have_places(&mut view, store)?;
+        registry::set_order(db, store, Some(Order::Leave)).await?;
+    } else if view.is_empty(store) {
+        registry::set_order(db, store, Some(Order::Gone)).await?;
+        return Ok(DecommissionReply::default());
     }
-    if cancel {
-        registry::set_order(db, store, None).await?;
-        return Ok(left);
+    Ok(DecommissionReply { replicas_left: view.on(store).max(1) as u64, progress: progress(&view, store) })
+}
+
+/// Takes the order back.
+///
+/// # Errors
+/// The registry does not answer, there is no such cell, or it is gone already.
+pub async fn cancel(db: &Db, store: StoreId) -> ControlResult<DecommissionReply> {
+    let view = View::read(db, None, NEVER).await?;
+    if view.order(store) == Some(Order::Gone) {
+        return Err(ControlError::CancelTooLate(store));
     }
-    if order == Some(Order::Leave) {
-        if left == 0 {
-            registry::set_order(db, store, Some(Order::Gone)).await?;
-        }
-        return Ok(left);
+    must_exist(&view, store)?;
+
+    registry::set_order(db, store, None).await?;
+    Ok(DecommissionReply { replicas_left: view.on(store) as u64, ..Default::default() })
+}
+
+fn must_exist(view: &View, store: StoreId) -> ControlResult<()> {
+    if view.cells.iter().any(|cell| cell.store == store) {
+        return Ok(());
     }
-    view.cells.iter_mut().filter(|c| c.store == store).for_each(|c| c.standing = Standing::Leaving);
-    if let Some(stuck) = view.advise().into_iter().find(|a| a.stuck.contains(&store)) {
-        return Err(ControlError::NoPlace(format!(
-            "range {} could not leave: {}; start another cell first",
-            stuck.range, stuck.why
-        )));
+    let known: Vec<String> = view.cells.iter().map(|cell| cell.store.0.to_string()).collect();
+    Err(ControlError::UnknownCell { store, known: known.join(", ") })
+}
+
+/// Abandons the domiciles that hold the store up for want of a majority, and says whether there were any.
+async fn abandon_dead_domiciles(
+    db: &Db,
+    catalog: &dyn Catalog,
+    view: &View,
+    store: StoreId,
+) -> ControlResult<bool> {
+    let mut dead = concerning(view, store);
+    // The system domicile has just answered, whatever the heartbeats say.
+    dead.retain(|(range, advice)| !advice.has_majority && range.domicile() != DomicileId::SYSTEM);
+    if dead.is_empty() {
+        return Ok(false);
     }
-    // Asked once more, it may be gone: until it has read this order, a range that is being made can still choose it.
-    registry::set_order(db, store, Some(Order::Leave)).await?;
-    Ok(left.max(1))
+
+    let used = catalog.used_domiciles(db).await?;
+    if let Some((range, advice)) = dead.iter().find(|(range, _)| used.contains(&range.domicile())) {
+        return Err(ControlError::NoMajority { range: name(view, range), why: advice.why.clone() });
+    }
+
+    let domiciles: BTreeMap<_, _> =
+        dead.iter().map(|(range, _)| (range.domicile(), view.domicile(range))).collect();
+    for domicile in domiciles.into_values() {
+        registry::abandon(db, domicile.clone()).await?;
+        tracing::warn!(domicile = domicile.name, "abandoned: it has no majority, and no database uses it");
+    }
+    Ok(true)
+}
+
+/// Changes the view as if the store had its order, and checks that other cells can take its voters.
+fn must_have_places(view: &mut View, store: StoreId) -> ControlResult<()> {
+    for cell in view.cells.iter_mut().filter(|cell| cell.store == store) {
+        let is_silent = matches!(cell.standing, Standing::Waiting | Standing::Lost);
+        cell.standing = if is_silent { Standing::Lost } else { Standing::Leaving };
+    }
+
+    match concerning(view, store).into_iter().find(|(_, advice)| advice.stuck.contains(&store)) {
+        Some((range, advice)) => Err(ControlError::NoPlace(format!(
+            "{} could not leave: {}; start another cell first",
+            name(view, range),
+            advice.why
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// What happens to one of the store's ranges. A range that is held up comes first.
+fn progress(view: &View, store: StoreId) -> String {
+    if let Some(domicile) = view.silent_on(store).next() {
+        return format!("{} does not answer, so what it has on {store} is not known", domicile.name);
+    }
+    let slowest = concerning(view, store)
+        .into_iter()
+        .min_by_key(|(_, advice)| (advice.is_change(), !advice.has_no_place));
+    slowest.map(|(range, advice)| format!("{}: {}", name(view, range), advice.why)).unwrap_or_default()
+}
+
+/// The ranges on a store, and the first ranges of the silent domiciles that may have others there.
+fn concerning(view: &View, store: StoreId) -> Vec<(&RangeDescriptor, Advice)> {
+    let silent: Vec<DomicileId> = view.silent_on(store).map(|domicile| domicile.id()).collect();
+    let all = view.ranges.iter().zip(view.advise());
+    all.filter(|(range, _)| range.replica_on(store).is_some() || silent.contains(&range.domicile())).collect()
+}
+
+fn name(view: &View, range: &RangeDescriptor) -> String {
+    format!("range {} of {}", range.id(), view.domicile(range).name)
 }

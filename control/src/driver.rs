@@ -4,7 +4,7 @@
 use crate::error::ControlResult;
 use crate::leases::Held;
 use crate::registry::{self, Order};
-use crate::view::{LocalCells, NEVER, View};
+use crate::view::{Health, LocalCells, NEVER, View};
 use cell::{node::Cell, placement::Advice};
 use kv::{
     DomicileId, RangeDescriptor, Request, StoreId, key,
@@ -87,7 +87,8 @@ fn holds_root(cell: &Cell) -> bool {
 
 async fn drive(db: &Db, view: &View, evened: &mut Instant) -> ControlResult<()> {
     let advice = view.advise().into_iter().zip(&view.ranges);
-    let changes: Vec<(Advice, &RangeDescriptor)> = advice.filter(|(a, _)| a.is_change()).collect();
+    let changes: Vec<(Advice, &RangeDescriptor)> =
+        advice.filter(|(a, _)| a.is_change() && a.has_majority).collect();
     for (advice, range) in changes {
         // The view may be some seconds old by now: since then a cell may have been ordered to leave, or the rows to stay in
         // fewer regions.
@@ -126,14 +127,17 @@ async fn even_leases(db: &Db, view: &View) -> ControlResult<()> {
     let root = key::domicile_span(DomicileId::SYSTEM).start;
     // The driver stays where it is: it has watched the cells for a while.
     let mut may_move = view.uneven_leases();
-    may_move.retain(|r| r.span.start != root && !r.is_changing());
+    may_move.retain(|r| r.span.start != root && !r.is_changing() && view.health(r) == Health::Ok);
     for range in may_move.into_iter().take(ASKED_MAX) {
         let key = range.span.start.clone();
         let Some(lease) = registry::range_info(db, key.clone(), CHANGE_MS).await?.lease else { continue };
         let from: StoreId = lease.store();
         if let Some(to) = view.lighter(range, from) {
             let give = AdminTransferLease { key, target_store: to.0 };
-            db.send(vec![Request::AdminTransferLease(give)], CHANGE_MS).await?;
+            if let Err(error) = db.send(vec![Request::AdminTransferLease(give)], CHANGE_MS).await {
+                tracing::info!(range = %range.id(), %from, %to, %error, "a lease does not move yet");
+                continue;
+            }
             tracing::info!(range = %range.id(), %from, %to, "a lease moves: it has more of them");
             return Ok(());
         }

@@ -35,8 +35,6 @@ pub enum ControlError {
     UnknownAddress(StoreId),
     #[error("the system domicile did not answer within {} s", .0.as_secs())]
     SystemSilent(Duration),
-    #[error("{domicile} does not answer: what it has on {store} is not known")]
-    DomicileSilent { domicile: String, store: StoreId },
     #[error("{0} is corrupt")]
     Corrupt(&'static str),
 
@@ -86,6 +84,10 @@ pub enum ControlError {
     /// The cells cannot hold what is wanted. The text says where cells are missing.
     #[error("{0}")]
     NoPlace(String),
+    #[error(
+        "{range} could not leave: {why}; start these cells again, or give its rows up by ALTER DATABASE ... DROP REGION or DROP DATABASE"
+    )]
+    NoMajority { range: String, why: String },
     #[error("there is no cell {}; the cells are {known}", .store.0)]
     UnknownCell { store: StoreId, known: String },
     #[error(
@@ -100,14 +102,9 @@ impl ControlError {
     pub fn kind(&self) -> ControlErrorKind {
         use ControlError::*;
         match self {
-            Txn(_)
-            | Store(_)
-            | Cell(_)
-            | Catalog(_)
-            | Peer { .. }
-            | UnknownAddress(_)
-            | SystemSilent(_)
-            | DomicileSilent { .. } => ControlErrorKind::Retry,
+            Txn(_) | Store(_) | Cell(_) | Catalog(_) | Peer { .. } | UnknownAddress(_) | SystemSilent(_) => {
+                ControlErrorKind::Retry
+            }
             Corrupt(_) => ControlErrorKind::Corrupt,
             NotMember
             | InitIncomplete
@@ -127,6 +124,7 @@ impl ControlError {
             | Decommissioned(_)
             | ReplicasStopped(_)
             | NoPlace(_)
+            | NoMajority { .. }
             | UnknownCell { .. }
             | CancelTooLate(_)
             | InvalidVoters(_) => ControlErrorKind::Reject,

@@ -9,8 +9,8 @@
 //! leases        sends leases back to their home region
 //! driver        carries out the advice of `cell::placement`
 //! lineage       refuses old copies of a store
-//! decommission  empties a cell for good
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
+//! decommission  empties a cell for good
 //! node          a cell's process: founding, joining, heartbeats, admin calls
 //! ```
 //! The simulator runs all of it. Time is `tokio::time` and `txn::Clock`, randomness is `txn::Entropy`, the disk is `cell::seam`, and
@@ -25,8 +25,8 @@ pub mod view;
 mod leases;
 pub mod driver;
 mod lineage;
-mod decommission;
 pub mod seam;
+mod decommission;
 pub mod node;
 
 pub use error::{ControlError, ControlErrorKind, ControlResult};

@@ -4,8 +4,10 @@ use crate::error::{ControlError, ControlResult, decode};
 use bytes::Bytes;
 use catalog::ClusterVersion;
 use kv::{
-    CellDescriptor, DomicileDescriptor, DomicileId, Key, RangeDescriptor, Reply, Request, Span, StoreId,
-    Timestamp, key, reply::RangeInfoReply, request::RangeInfo,
+    CellDescriptor, DomicileDescriptor, DomicileId, Key, KvError, RangeDescriptor, Reply, Request, Span,
+    StoreId, Timestamp, key,
+    reply::RangeInfoReply,
+    request::{LookupRange, RangeInfo},
 };
 use prost::Message;
 use std::collections::BTreeMap;
@@ -18,6 +20,8 @@ pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(3);
 const SILENT_AFTER_NS: u64 = 10_000_000_000;
 /// Cells that are read at once; more than a cluster of this version may have.
 const CELLS_MAX: u64 = 10_000;
+/// Descriptors that one look-up brings.
+const LOOKUP_RANGES_MAX: u32 = 256;
 
 /// The cluster's row: written last by `init`, so that a cluster without one is not finished.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -155,12 +159,15 @@ pub async fn cells(db: &Db) -> ControlResult<Vec<CellDescriptor>> {
     page.rows.iter().map(|row| decode(&row.value, "the row of a cell")).collect()
 }
 
-/// All domiciles.
+/// All domiciles but the abandoned ones.
 ///
 /// # Errors
 /// The system domicile does not answer, or a row is corrupt.
 pub async fn domiciles(db: &Db) -> ControlResult<Vec<DomicileDescriptor>> {
-    rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await
+    let mut all: Vec<DomicileDescriptor> =
+        rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await?;
+    all.retain(|domicile| !domicile.abandoned);
+    Ok(all)
 }
 
 /// A domicile's row.
@@ -178,6 +185,35 @@ pub async fn domicile(db: &Db, id: DomicileId) -> ControlResult<Option<DomicileD
 /// The domicile does not answer, or a row is corrupt.
 pub async fn ranges(db: &Db, domicile: DomicileId) -> ControlResult<Vec<RangeDescriptor>> {
     rows(db, key::index_span(domicile, key::TABLE_META, 1)).await
+}
+
+/// As [`ranges`], by look-ups, which any replica answers when the voters are gone with their region.
+///
+/// # Errors
+/// No replica of the domicile's first range answers.
+pub async fn look_up_ranges(db: &Db, domicile: DomicileId) -> ControlResult<Vec<RangeDescriptor>> {
+    let (mut rest, mut ranges) = (key::domicile_span(domicile), Vec::new());
+    while rest.start < rest.end {
+        let request = LookupRange { key: rest.start.clone(), ranges_max: LOOKUP_RANGES_MAX };
+        let reply = db.send(vec![Request::LookupRange(request)], 0).await?;
+        let Some(Reply::LookupRange(found)) = reply.replies.into_iter().next().and_then(|r| r.reply) else {
+            return Err(ControlError::Corrupt("the answer of a range"));
+        };
+
+        let next = found.ranges.last().map(|last| last.span.end.clone()).filter(|end| *end > rest.start);
+        rest.start = next.ok_or_else(|| KvError::unavailable("a range is not published yet"))?;
+        ranges.extend(found.ranges);
+    }
+    Ok(ranges)
+}
+
+/// Writes a domicile's row as one that is given up.
+///
+/// # Errors
+/// The system domicile does not answer.
+pub async fn abandon(db: &Db, domicile: DomicileDescriptor) -> ControlResult<()> {
+    let row = DomicileDescriptor { abandoned: true, version: domicile.version + 1, ..domicile };
+    Ok(db.put(key::domicile_row(row.id()), row.encode_to_vec()).await?)
 }
 
 /// What the leaseholder of a range says of it, which is newer than its addressing row. `key`: any of the range.

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use cell::node::CellConfig;
 use kv::DomicileId;
 use proto::{admin::AdminError, wire};
+use std::collections::BTreeSet;
 use txn::Db;
 
 /// The catalog of SQL.
@@ -15,6 +16,9 @@ pub trait Catalog: Send + Sync {
 
     /// Makes the first role, and the first database in `domicile`. Returns false if there is a catalog already.
     async fn seed(&self, db: &Db, request: &wire::InitRequest, domicile: DomicileId) -> ControlResult<bool>;
+
+    /// The domiciles in which a database keeps, or may put, anything that was not dropped.
+    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>>;
 
     /// Returns false if there is no such role.
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool>;

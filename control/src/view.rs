@@ -7,6 +7,7 @@ use futures::StreamExt as _;
 use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tokio::time::timeout;
 use txn::Db;
 
 /// As the time after which a cell is lost: it is silent at most.
@@ -19,6 +20,8 @@ pub const STEADY: Duration = Duration::from_secs(10);
 /// How long a domicile may take to tell its ranges, and how many are asked at once.
 pub const DOMICILE_WAIT: Duration = Duration::from_secs(2);
 const READ_AT_ONCE: usize = 16;
+/// How long the remaining replicas of a domicile without a majority may take for the same.
+const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
 /// Leases move only between cells whose counts differ by this much: one going there and back would change nothing.
 const UNEVEN: u32 = 2;
@@ -83,16 +86,20 @@ impl View {
     }
 
     /// Adds the ranges to a view without them. A domicile may be down with its region, which is no reason to forget the
-    /// others: of such a one the first range is shown, which the root knows, and `silent` names it.
+    /// others. If none of its replicas answers, the first range is shown, which the root knows, and `silent` names it.
     ///
     /// # Errors
     /// The system domicile does not answer.
     pub async fn read_ranges(&mut self, db: &Db) -> ControlResult<()> {
-        let read = |id: DomicileId| async move {
-            let answer = tokio::time::timeout(DOMICILE_WAIT, registry::ranges(db, id)).await;
-            (id, answer.ok())
+        let domiciles: Vec<(DomicileId, bool)> =
+            self.domiciles.values().map(|d| (d.id(), d.hides_keys)).collect();
+        let read = |(id, hides_keys)| async move {
+            let mut answer = timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok();
+            if !hides_keys && !matches!(answer, Some(Ok(_))) {
+                answer = timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok();
+            }
+            (id, answer)
         };
-        let domiciles: Vec<DomicileId> = self.domiciles.keys().copied().collect();
         let reads = futures::stream::iter(domiciles.into_iter().map(read)).buffered(READ_AT_ONCE);
         // All reads end first: nobody would poll them while the loop awaits.
         let answers: Vec<_> = reads.collect().await;
@@ -126,7 +133,7 @@ impl View {
                 cells.iter_mut().for_each(|c| c.heartbeat = now);
                 (cells, BTreeMap::new())
             }
-            None => (registry::cells(db).await?, registry::orders(db).await?),
+            None => futures::try_join!(registry::cells(db), registry::orders(db))?,
         };
         let domiciles = registry::domiciles(db).await?.into_iter().map(|d| (d.id(), d)).collect();
         descriptors.retain(|c| {
@@ -148,11 +155,14 @@ impl View {
             let silent_ns = now.wall_ns.saturating_sub(cell.heartbeat.wall_ns);
             // Another store answers at its address: its disk was lost, and it will not come back.
             let is_replaced = descriptors.iter().any(|c| c.address == cell.address && c.epoch > cell.epoch);
+            let is_ordered = orders.contains_key(&StoreId(cell.store_id));
             match () {
-                () if u128::from(silent_ns) > lost_after.as_nanos() || silent && is_replaced => {
+                () if u128::from(silent_ns) > lost_after.as_nanos()
+                    || silent && (is_replaced || is_ordered) =>
+                {
                     Standing::Lost
                 }
-                () if orders.contains_key(&StoreId(cell.store_id)) => Standing::Leaving,
+                () if is_ordered => Standing::Leaving,
                 () if silent => Standing::Waiting,
                 () if cell.disk_full => Standing::Full,
                 () => Standing::Live,
@@ -189,13 +199,10 @@ impl View {
 
     /// Lost stores without replicas at whose addresses others answer.
     pub fn replaced(&self) -> Vec<StoreId> {
-        if !self.silent.is_empty() {
-            return Vec::new(); // they may have some
-        }
         let is_replaced = |cell: &&CellDescriptor| {
             let store = StoreId(cell.store_id);
             let newer = |c: &CellDescriptor| c.address == cell.address && c.epoch > cell.epoch;
-            registry::is_silent(cell, self.now) && self.on(store) == 0 && self.descriptors.iter().any(newer)
+            registry::is_silent(cell, self.now) && self.is_empty(store) && self.descriptors.iter().any(newer)
         };
         self.descriptors.iter().filter(is_replaced).map(|c| StoreId(c.store_id)).collect()
     }
@@ -241,6 +248,26 @@ impl View {
         self.ranges.iter().filter(|r| r.replica_on(store).is_some()).count()
     }
 
+    /// Whether a store is known to hold no replica.
+    pub fn is_empty(&self, store: StoreId) -> bool {
+        self.on(store) == 0 && self.silent_on(store).next().is_none()
+    }
+
+    /// The silent domiciles that may have ranges on a store. A restricted one has none abroad once its first range has come home.
+    pub fn silent_on(&self, store: StoreId) -> impl Iterator<Item = &DomicileDescriptor> {
+        self.silent.iter().filter_map(|id| self.domiciles.get(id)).filter(move |domicile| {
+            let is_abroad =
+                |s: StoreId| self.cells.iter().any(|c| c.store == s && domicile.is_hidden_from(&c.region));
+            let known = self.ranges.iter().filter(|range| range.domicile() == domicile.id());
+            !is_abroad(store) || known.flat_map(|range| &range.replicas).any(|r| is_abroad(r.store()))
+        })
+    }
+
+    /// The order that a store has.
+    pub fn order(&self, store: StoreId) -> Option<Order> {
+        self.orders.get(&store).copied()
+    }
+
     /// A word for people: live, full, silent, leaving, decommissioned.
     pub fn state(&self, cell: &CellDescriptor) -> &'static str {
         match self.orders.get(&StoreId(cell.store_id)) {
@@ -274,7 +301,7 @@ impl View {
 
     /// Why a store may not stop now; `None`: every range keeps a majority without it.
     pub fn why_not_stop(&self, store: StoreId) -> Option<String> {
-        if let Some(name) = self.silent.first().and_then(|id| self.domiciles.get(id)).map(|d| &d.name) {
+        if let Some(name) = self.silent_on(store).next().map(|d| &d.name) {
             return Some(format!("{name} does not answer, and some of its ranges may need this cell"));
         }
         for range in self.ranges.iter().filter(|r| r.replica_on(store).is_some()) {

@@ -268,6 +268,9 @@ pub struct DomicileDescriptor {
     /// GLOBAL: its transactions commit in the future, and its leaseholders close that future, also while nobody writes.
     #[prost(bool, tag = "10")]
     pub global: bool,
+    /// No database uses it, and its ranges were given up: they hold up no cell, and replicas without a leader are removed.
+    #[prost(bool, tag = "70")]
+    pub abandoned: bool,
 }
 
 impl DomicileDescriptor {

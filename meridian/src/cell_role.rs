@@ -23,7 +23,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 use txn::{Clock, SystemClock, SystemEntropy};
 
@@ -247,7 +247,7 @@ async fn live(
     sql_listener: Option<TcpListener>,
     tls: &Arc<TlsFiles>,
     metrics: &Registry,
-    readiness: &Readiness,
+    readiness: &Arc<Readiness>,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
     readiness.waits_for("waiting for `meridian init`");
@@ -261,10 +261,23 @@ async fn live(
     readiness.needs_clock(&node.clock);
     metrics::register_clock(metrics, node.clock.clone())?;
     let gauges = metrics::RangeGauges::register(metrics)?;
-    let observe = |view: Option<&View>| match view {
-        Some(view) => gauges.set(view),
-        None => gauges.clear(),
-    };
+
+    // Dropping the set ends both tasks.
+    let mut tasks = JoinSet::new();
+    let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
+    tasks.spawn(txn::watch::watched("heartbeat", async move {
+        Err(member.keep_registered(&own, || readiness.proved()).await)
+    }));
+    let (db, own, lost_after) = (node.db.clone(), cell.clone(), Duration::from_secs(options.lost_after));
+    tasks.spawn(txn::watch::watched("placement driver", async move {
+        let observe = |view: Option<&View>| match view {
+            Some(view) => gauges.set(view),
+            None => gauges.clear(),
+        };
+        driver::run(&own, &db, lost_after, observe).await;
+        Ok(())
+    }));
+
     let sql = async {
         match sql_listener {
             Some(listener) => serve_sql(node, options, listener, tls, metrics, stop).await,
@@ -275,9 +288,8 @@ async fn live(
         }
     };
     tokio::select! {
-        error = node.keep_registered(cell, || readiness.proved()) => Err(error.into()),
+        Some(ended) = tasks.join_next() => Ok(ended??),
         outcome = sql => outcome,
-        () = driver::run(cell, &node.db, Duration::from_secs(options.lost_after), observe) => Ok(()),
     }
 }
 

@@ -138,10 +138,11 @@ async fn list(cluster: &Cluster) -> anyhow::Result<()> {
 /// Waits until the cell holds nothing. Ctrl-C ends only the waiting.
 async fn decommission(store_id: u64, cluster: &Cluster, cancel: bool) -> anyhow::Result<()> {
     let mut client = cluster.connect().await.context("nothing was changed")?;
-    let mut said = u64::MAX;
+    let mut said = wire::DecommissionReply::default();
     loop {
         let request = wire::DecommissionRequest { store_id, cancel };
-        let left = client.decommission(request).await?.replicas_left;
+        let reply = client.decommission(request).await?;
+        let left = reply.replicas_left;
         if cancel {
             println!("cell {store_id} stays");
             return Ok(());
@@ -150,9 +151,10 @@ async fn decommission(store_id: u64, cluster: &Cluster, cancel: bool) -> anyhow:
             println!("cell {store_id} holds nothing any more: stop it, and remove its directory");
             return Ok(());
         }
-        if left != said {
-            println!("cell {store_id}: {left} replicas to go");
-            said = left;
+        if reply != said {
+            let separator = if reply.progress.is_empty() { "" } else { "; " };
+            println!("cell {store_id}: {left} replicas to go{separator}{}", reply.progress);
+            said = reply;
         }
         tokio::time::sleep(ASK_EVERY).await;
     }

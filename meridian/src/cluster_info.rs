@@ -6,15 +6,16 @@ use catalog::job::{Job, JobState};
 use catalog::{WatchedWrites, reserved};
 use control::view::{LocalCells, NEVER, View};
 use control::{ControlError, registry};
+use futures::StreamExt as _;
 use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
 use prost::Message;
 use router::seam::QueryError;
 use router::virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
-use std::collections::BTreeMap;
 use txn::{Db, ScanOptions};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;
+const ASKED_AT_ONCE: usize = 64;
 
 pub struct ClusterTables {
     pub db: Db,
@@ -65,21 +66,21 @@ impl ClusterInfo for ClusterTables {
     }
     async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
         let view = self.view().await?;
-        let domiciles = registry::domiciles(&self.db).await.map_err(query_error)?;
-        let names: BTreeMap<_, _> = domiciles.iter().map(|d| (d.id(), &d.name)).collect();
+        let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(range)).collect();
+        let answers: Vec<_> = futures::stream::iter(asked).buffered(ASKED_AT_ONCE).collect().await;
+
         let region = |store: u64| {
             let cell = view.descriptors.iter().find(|c| c.store_id == store);
             cell.map(|c| c.region.clone()).unwrap_or_default()
         };
         let mut out = Vec::new();
-        for (range, advice) in view.ranges.iter().zip(view.advise()) {
-            let (leaseholder, bytes) = self.ask(range).await;
+        for ((range, advice), (leaseholder, bytes)) in view.ranges.iter().zip(view.advise()).zip(answers) {
             let stores = |which: fn(&ReplicaDescriptor) -> bool| -> Vec<String> {
                 range.replicas.iter().filter(|r| which(r)).map(|r| r.store().to_string()).collect()
             };
             out.push(RangeRow {
                 range_id: range.range_id,
-                domicile: names.get(&range.domicile()).map(|n| (*n).clone()).unwrap_or_default(),
+                domicile: view.domicile(range).name.clone(),
                 span: kv::outline::named(&range.span.start)
                     .map_or_else(|| range.span.clone(), |named| named.2),
                 replica_regions: range.replicas.iter().map(|r| region(r.store().0)).collect(),

@@ -28,6 +28,11 @@ impl DomicileMaker for CatalogDomiciles {
         })?;
         Ok(Premises { regions: cells.into_iter().map(|c| c.region).collect(), voters })
     }
+
+    async fn missing_regions(&self, among: &[String]) -> Vec<String> {
+        self.0.db.missing_regions(among).await
+    }
+
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
         self.0.is_at_home(domicile).await.map_err(|e| {
             let text = format!("it is not known where the copies of domicile {domicile} lie: {e:#}");

@@ -80,7 +80,7 @@ async fn let_routers_reconnect(db: &Db) -> anyhow::Result<()> {
 /// The cells that must take part: all but those that are out of service and known to hold nothing.
 fn members(view: &View) -> impl Iterator<Item = &CellDescriptor> {
     view.descriptors.iter().filter(|cell| {
-        let is_empty = view.silent.is_empty() && view.on(StoreId(cell.store_id)) == 0;
+        let is_empty = view.is_empty(StoreId(cell.store_id));
         !(is_empty && view.state(cell) == "silent")
     })
 }

@@ -7,8 +7,9 @@ use control::seam::{Catalog, CellPolicies};
 use control::{ControlError, ControlResult, view::View};
 use kv::DomicileId;
 use proto::{Dialer, admin::AdminError, wire};
-use router::catalog_store::{SeedOptions, seed, set_password};
+use router::catalog_store::{SeedOptions, seed, set_password, used_domiciles};
 use router::policy::TravelPolicies;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use txn::Db;
 
@@ -32,6 +33,10 @@ impl Catalog for SqlCatalog {
             domicile,
         };
         seed(db, &options).await.map_err(|error| ControlError::Catalog(error.into()))
+    }
+
+    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>> {
+        used_domiciles(db).await.map_err(|error| ControlError::Catalog(error.into()))
     }
 
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool> {

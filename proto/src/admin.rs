@@ -63,6 +63,7 @@ async fn within<T: Message>(
                 tonic::Code::FailedPrecondition
                 | tonic::Code::PermissionDenied
                 | tonic::Code::InvalidArgument => AdminError::Refused(status.message().to_owned()),
+                tonic::Code::Internal => AdminError::Failed(status.message().to_owned()),
                 _ => AdminError::Failed(chain(&status)),
             })
         }

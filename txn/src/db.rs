@@ -205,6 +205,12 @@ impl Db {
             _ => Err(wrong_reply()),
         }
     }
+
+    /// The regions among these of which no cell answers. Takes a round trip if all do, and some seconds otherwise.
+    pub async fn missing_regions(&self, among: &[String]) -> Vec<String> {
+        self.services.sender.missing_regions(among).await
+    }
+
     /// Sends a batch of system requests (admin, look-up, heartbeat of something) as it is, with this process's header.
     pub async fn send(&self, requests: Vec<Request>, timeout_ms: u64) -> Result<BatchReply, KvError> {
         let header = Header { timeout_ms, ..self.header() };

@@ -19,6 +19,11 @@ pub trait Sender: Send + Sync {
     async fn send_measured(&self, batch: BatchRequest, _cost: &Arc<Cost>) -> Result<BatchReply, KvError> {
         self.send(batch).await
     }
+
+    /// See `Db::missing_regions`. A sender that knows no regions misses none.
+    async fn missing_regions(&self, _among: &[String]) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// Reaches one cell: over a stream, or by a function call if it is in the same process.

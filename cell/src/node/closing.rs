@@ -1,5 +1,5 @@
 //! Closes timestamps where no command does it: while somebody reads the past, and always in ranges of GLOBAL domiciles, whose
-//! leaseholders close the future. Any other idle range costs nothing.
+//! leaseholders close the future. An idle range with non-voters gets an empty command every few seconds; any other costs nothing.
 //!
 //! ```text
 //! a replica reads the past  --PAST_READ: ranges, now and then-->  the leaseholder's cell
@@ -72,6 +72,8 @@ struct PastReads {
 pub(super) struct Closing {
     ranges: Mutex<BTreeSet<RangeId>>,
     now: Notify,
+    /// Ranges with an empty command under way.
+    idle: Mutex<BTreeSet<RangeId>>,
     domiciles: Mutex<BTreeMap<DomicileId, Known>>,
 }
 
@@ -161,6 +163,23 @@ impl Inner {
             self.tell(store, kind::PAST_READ, reads.encode_to_vec());
         }
     }
+
+    /// Keeps the non-voters of an idle range able to serve its recent past. For the maintenance of the cell.
+    pub(super) fn close_if_idle(self: &Arc<Self>, slot: &Slot) {
+        let range = slot.replica.range_id();
+        if !slot.replica.owes_closing() || !self.closing.idle.lock().insert(range) {
+            return;
+        }
+
+        let (inner, replica) = (self.clone(), slot.replica.clone());
+        tokio::spawn(async move {
+            if replica.close_in_log().await {
+                inner.note_empty_command(range);
+            }
+            inner.closing.idle.lock().remove(&range);
+        });
+    }
+
     /// Sends a message from cell to cell; nobody waits for it.
     fn tell(&self, to: StoreId, kind: u8, payload: Vec<u8>) {
         let request = RaftRequest {

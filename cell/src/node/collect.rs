@@ -90,6 +90,13 @@ impl Inner {
         (has_changed || last.has_more_later) && last.at.elapsed() >= self.config.collect_after / 8
     }
 
+    /// An empty command is no reason to look at a range again.
+    pub(super) fn note_empty_command(&self, range: kv::RangeId) {
+        if let Some(looked) = self.collected.lock().get_mut(&range) {
+            looked.lease_index += 1;
+        }
+    }
+
     /// The oldest timestamp at which a long pass still reads.
     pub(super) async fn oldest_held(&self) -> Result<Timestamp, KvError> {
         self.config.clock.check()?;

@@ -35,6 +35,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
             let (range, leads) = (slot.replica.range_id(), slot.replica.is_raft_leader());
             let generation = slot.replica.descriptor().generation;
             inner.close_future_if_global(&slot, leads);
+            inner.close_if_idle(&slot);
             if !leads {
                 led.remove(&range);
             } else if led.insert(range, generation) != Some(generation) {

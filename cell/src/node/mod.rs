@@ -359,6 +359,12 @@ impl Cell {
     pub fn store_id(&self) -> StoreId {
         self.inner.config.store_id
     }
+
+    /// Lets the simulator plant faults in the replicas. The first call counts.
+    pub fn plant(&self, faults: Arc<Faults>) {
+        self.inner.shared.faults.get_or_init(|| faults);
+    }
+
     /// How this cell reaches other ranges: for range ids, meta rows and requests that it routes itself.
     pub fn set_sender(&self, sender: Arc<dyn Sender>) {
         self.inner.sender.set(sender);

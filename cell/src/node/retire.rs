@@ -11,7 +11,7 @@ use crate::{
     transport::TransportError,
 };
 use bytes::Bytes;
-use kv::{BatchRequest, RangeId, ReplicaId, Reply, Request, request::RangeInfo};
+use kv::{BatchRequest, RangeDescriptor, RangeId, ReplicaId, Reply, Request, request::RangeInfo};
 use std::{sync::Arc, time::Duration};
 
 /// A replica that no leader speaks to for so long asks whether it is still one.
@@ -64,7 +64,10 @@ impl Inner {
             let (range, mine) = (replica.descriptor(), replica.replica_id());
             let ask = Request::RangeInfo(RangeInfo { key: range.span.start.clone() });
             let asked = sender.send(BatchRequest::new(self.header(), [ask]));
-            let Ok(Ok(reply)) = tokio::time::timeout(ANSWER_WAIT, asked).await else { continue };
+            let Ok(Ok(reply)) = tokio::time::timeout(ANSWER_WAIT, asked).await else {
+                self.retire_if_abandoned(&range).await;
+                continue;
+            };
             let Some(Some(Reply::RangeInfo(info))) = reply.replies.into_iter().next().map(|r| r.reply) else {
                 continue;
             };
@@ -77,6 +80,16 @@ impl Inner {
             {
                 tracing::error!(range = %range.id(), "a removed replica does not go: {e}");
             }
+        }
+    }
+
+    /// Removes the replica of a range that does not answer, if its domicile was given up.
+    async fn retire_if_abandoned(&self, range: &RangeDescriptor) {
+        let row = self.read_domicile(range.domicile()).await;
+        if row.is_ok_and(|row| row.is_some_and(|domicile| domicile.abandoned))
+            && let Err(error) = self.retire(range.id(), ReplicaId(range.next_replica_id)).await
+        {
+            tracing::error!(range = %range.id(), %error, "an abandoned replica does not go");
         }
     }
 }

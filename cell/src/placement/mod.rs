@@ -29,7 +29,7 @@ pub enum Standing {
     Full,
     /// It has not been heard for a while, and may come back: as one that is full.
     Waiting,
-    /// Silent for so long that its replicas are made anew elsewhere.
+    /// Silent for too long, or silent and to be emptied: its replicas are made anew elsewhere.
     Lost,
     /// Somebody wants it empty.
     Leaving,
@@ -56,6 +56,8 @@ pub struct Advice {
     pub stuck: Vec<StoreId>,
     /// What its domicile wants cannot be had with the cells that answer.
     pub has_no_place: bool,
+    /// A majority of its voters answers. Without one, the range takes no change.
+    pub has_majority: bool,
     /// For people.
     pub why: String,
 }
@@ -125,6 +127,7 @@ impl Map<'_> {
             changes,
             stuck: Vec::new(),
             has_no_place: is_blocked,
+            has_majority: self.can_decide(range),
             why,
         };
         if !range.is_changing() {

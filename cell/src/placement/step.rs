@@ -6,7 +6,8 @@
 //! at most one round left    all voters change together, by one step of joint consensus
 //! voters as they should be  non-voters come and go; then one move that makes two cells more equal
 //! ```
-//! So there are never fewer voters than before or after, and what both survive is survived on the way.
+//! So there are never fewer voters than before or after, and what both survive is survived on the way. No step leads to voters
+//! of which no majority answers, whatever the domicile wants.
 
 use super::{
     Standing,
@@ -46,12 +47,26 @@ fn stores(range: &RangeDescriptor, kind: ReplicaKind) -> Vec<StoreId> {
     range.replicas.iter().filter(|r| r.is(kind)).map(|r| r.store()).collect()
 }
 
+fn stores_where(range: &RangeDescriptor, which: fn(&ReplicaDescriptor) -> bool) -> Vec<StoreId> {
+    range.replicas.iter().filter(|r| which(r)).map(|r| r.store()).collect()
+}
+
 impl Map<'_> {
-    /// Whether a majority of the voters is left: without it no change is ever decided.
-    fn can_decide(&self, range: &RangeDescriptor) -> bool {
-        let voters = || range.replicas.iter().filter(|r| r.votes());
-        voters().filter(|r| self.standing(r.store()) != Standing::Lost).count() * 2 > voters().count()
+    /// Whether a majority of the voters answers: without it no change is ever decided.
+    pub(super) fn can_decide(&self, range: &RangeDescriptor) -> bool {
+        self.has_majority(&stores_where(range, ReplicaDescriptor::votes))
     }
+
+    /// Adds to a text which of these stores do not answer.
+    fn but_silent(&self, text: &str, stores: &[StoreId]) -> String {
+        self.silence(stores).map_or_else(|| text.to_owned(), |silence| format!("{text}, but {silence}"))
+    }
+
+    fn without_majority(&self, range: &RangeDescriptor) -> Step {
+        let silence = self.silence(&stores_where(range, ReplicaDescriptor::votes));
+        Step::blocked(format!("it has no majority: {}", silence.unwrap_or_default()))
+    }
+
     /// What should change next; at most `copies` new replicas.
     pub(super) fn next_step(
         &self,
@@ -65,30 +80,42 @@ impl Map<'_> {
         let voters = stores(range, ReplicaKind::Voter);
         let target = self.target(range, domicile);
         if !self.can_decide(range) {
-            return Step::blocked("most of its voters are lost: it can do nothing until some come back");
+            return self.without_majority(range);
         }
         if voters.len() == target.voters.len() && voters.iter().all(|s| target.voters.contains(s)) {
             return self.readers_step(range, &target, copies);
         }
         let why = self.reason(domicile, &voters, &target.voters);
-        match self.voters_step(range, &voters, &target, copies) {
-            changes if changes.is_empty() => {
-                Step::blocked(format!("{why}; it waits for a cell that is silent"))
-            }
-            changes => Step::change(changes, why),
+        let changes = self.voters_step(range, &voters, &target, copies);
+        if self.has_majority(&target.voters) && !changes.is_empty() && self.keeps_majority(range, &changes) {
+            return Step::change(changes, why);
         }
+
+        // The voters stay. A non-voter on a cell that is given up need not wait for them.
+        let mut readers = stores(range, ReplicaKind::NonVoter);
+        readers.retain(|store| !matches!(self.standing(*store), Standing::Lost | Standing::Leaving));
+        let step = self.readers_step(range, &Target { voters, readers }, copies);
+        if step.changes.is_empty() { Step::blocked(self.but_silent(&why, &target.voters)) } else { step }
     }
+
+    fn keeps_majority(&self, range: &RangeDescriptor, changes: &[ReplicaChange]) -> bool {
+        let mut next = range.clone();
+        next.order(changes).is_ok() && self.has_majority(&stores_where(&next, ReplicaDescriptor::will_vote))
+    }
+
     /// Whether a change waits for a cell that is silent: one that gets a replica, or all that could take the lease over.
     pub(super) fn is_held_up(&self, range: &RangeDescriptor) -> bool {
-        let answers =
-            |r: &ReplicaDescriptor| !matches!(self.standing(r.store()), Standing::Waiting | Standing::Lost);
+        let answers = |r: &ReplicaDescriptor| self.answers(r.store());
         let mut coming = range.replicas.iter().filter(|r| r.is_coming());
         let mut heirs = range.replicas.iter().filter(|r| r.is(ReplicaKind::Voter));
-        coming.any(|r| !answers(r)) || !heirs.any(answers)
+        coming.any(|r| !answers(r)) || !heirs.any(answers) || !self.can_decide(range)
     }
     /// Looks after a change that goes on. If it cannot be completed, or rows would go where they may not any more, everything
     /// is taken back: a part of the change might leave too few voters.
     fn watch(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Step {
+        let ordered = stores_where(range, ReplicaDescriptor::will_vote);
+        let is_doomed = self.can_decide(range) && !self.has_majority(&ordered);
+        let is_hurt = range.replicas.iter().any(|r| self.standing(r.store()) == Standing::Lost);
         let refusal = |s: StoreId| match self.standing(s) {
             _ if !may_hold(domicile, self.region(s)) => {
                 Some(format!("{} may not hold it any more", self.region(s)))
@@ -96,6 +123,9 @@ impl Map<'_> {
             Standing::Lost => Some(format!("{s} was lost before it had its replica")),
             Standing::Leaving => Some(format!("{s} is to be empty, and had not got its replica")),
             Standing::Full => Some(format!("{s} has no room for its replica")),
+            Standing::Waiting if is_doomed || is_hurt => {
+                Some(format!("{s} fell silent before it had its replica"))
+            }
             Standing::Live | Standing::Waiting => None,
         };
         let coming = || range.replicas.iter().filter(|r| r.is_coming());
@@ -106,7 +136,13 @@ impl Map<'_> {
             None if goes && heirs.all(|r| self.standing(r.store()) == Standing::Lost) => {
                 "nobody is left who could take the lease over".to_owned()
             }
-            None => return Step::stay("its replicas are changing"),
+            None if is_doomed => self.but_silent("its new voters need a majority", &ordered),
+            None if !self.can_decide(range) => return self.without_majority(range),
+            None => {
+                return Step::stay(
+                    self.but_silent("its replicas are changing", &stores_where(range, |r| !r.goes())),
+                );
+            }
         };
         let back = range.replicas.iter().filter_map(|r| match () {
             () if r.is_coming() && refusal(r.store()).is_some() => Some(to(r.store(), ReplicaKind::Leaving)),
@@ -147,12 +183,8 @@ impl Map<'_> {
     }
     /// The next voters on the way to `wanted`: one that votes now stays, for only such a one can take the lease over.
     fn with_an_heir(&self, voters: &[StoreId], wanted: &[StoreId]) -> Vec<StoreId> {
-        let answers = |s: &&StoreId| !matches!(self.standing(**s), Standing::Waiting | Standing::Lost);
-        let waits = |s: &&StoreId| self.standing(**s) == Standing::Waiting;
-        let mut heirs: Vec<StoreId> = voters.iter().filter(answers).copied().collect();
-        if heirs.is_empty() {
-            heirs.extend(voters.iter().filter(waits));
-        }
+        let answers = |s: &&StoreId| self.answers(**s);
+        let heirs: Vec<StoreId> = voters.iter().filter(answers).copied().collect();
         if heirs.iter().any(|s| wanted.contains(s)) {
             return wanted.to_vec();
         }
@@ -185,11 +217,12 @@ impl Map<'_> {
             Some(first) => {
                 let why = match self.standing(first.store()) {
                     Standing::Leaving => format!("{} is to be empty", first.store()),
+                    Standing::Lost => format!("{} is lost", first.store()),
                     _ => format!("the non-voting replica on {} is not needed", first.store()),
                 };
                 Step::change(changes, why)
             }
-            None => Step::stay("it lies where it should"),
+            None => Step::stay(self.but_silent("it lies where it should", &stores_where(range, |_| true))),
         }
     }
     /// One move that makes two cells more equal, where nothing else is to be done.

@@ -92,6 +92,33 @@ impl<'a> Map<'a> {
     pub(super) fn standing(&self, store: StoreId) -> Standing {
         self.cell(store).map_or(Standing::Lost, |c| c.standing)
     }
+
+    pub(super) fn answers(&self, store: StoreId) -> bool {
+        !matches!(self.standing(store), Standing::Waiting | Standing::Lost)
+    }
+
+    pub(super) fn has_majority(&self, voters: &[StoreId]) -> bool {
+        voters.iter().filter(|store| self.answers(**store)).count() * 2 > voters.len()
+    }
+
+    /// Names the stores among these that do not answer: `s7, s8 in ap-south do not answer`.
+    pub(super) fn silence(&self, stores: &[StoreId]) -> Option<String> {
+        let silent: BTreeSet<StoreId> =
+            stores.iter().copied().filter(|store| !self.answers(*store)).collect();
+        let mut regions: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for store in &silent {
+            regions.entry(self.region(*store)).or_default().push(store.to_string());
+        }
+
+        let name = |(region, stores): (&str, Vec<String>)| match region {
+            "" => stores.join(", "),
+            _ => format!("{} in {region}", stores.join(", ")),
+        };
+        let names = regions.into_iter().map(name).collect::<Vec<_>>().join(" and ");
+        let verb = if silent.len() == 1 { "does" } else { "do" };
+        (!silent.is_empty()).then(|| format!("{names} {verb} not answer"))
+    }
+
     pub(super) fn count(&self, store: StoreId) -> usize {
         self.replicas.get(&store).copied().unwrap_or(0)
     }
@@ -166,12 +193,11 @@ impl<'a> Map<'a> {
             let may = here.filter(|c| match c.standing {
                 Standing::Live => true,
                 // It is still there when the cell comes back.
-                Standing::Full | Standing::Waiting | Standing::Lost => range.replica_on(c.store).is_some(),
-                Standing::Leaving => false,
+                Standing::Full | Standing::Waiting => range.replica_on(c.store).is_some(),
+                Standing::Lost | Standing::Leaving => false,
             });
             let is_new = |s| range.replica_on(s).is_none();
-            may.map(|c| c.store)
-                .min_by_key(|s| (self.standing(*s) == Standing::Lost, is_new(*s), self.count(*s)))
+            may.map(|c| c.store).min_by_key(|s| (is_new(*s), self.count(*s)))
         };
         regions.into_iter().filter(without).filter_map(best).collect()
     }

@@ -9,7 +9,7 @@
 
 use super::Replica;
 use crate::execute::Proposal;
-use kv::{Lease, Timestamp, timestamp::CLOSED_LAG_NS};
+use kv::{Lease, ReplicaKind, Timestamp, timestamp::CLOSED_LAG_NS};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -20,6 +20,9 @@ use tokio::time::Instant;
 /// (100 ms), the time between two messages (100 ms), the message's way (100 ms), and slack (50 ms). It is also what a commit
 /// in a GLOBAL domicile waits, together with the greatest offset between clocks.
 const REPLICATION_NS: u64 = 350_000_000;
+
+/// In a range with non-voters, the log closes the past at least up to so long ago.
+const IDLE_CLOSED_LAG_NS: u64 = 10_000_000_000;
 
 /// What the leaseholder has closed beside its commands, as far as this replica has heard.
 #[derive(Clone, Copy, Debug, Default)]
@@ -84,6 +87,22 @@ impl Replica {
             drop(replica.propose_command(&lease, Proposal::default(), None).await);
         });
     }
+
+    /// Whether this replica leads an idle range whose non-voters have fallen behind. Should the voters die with their region,
+    /// non-voters serve only what was closed, and no write closes its own timestamp.
+    pub(crate) fn owes_closing(&self) -> bool {
+        let now = self.shared.clock.now().to_timestamp();
+        self.is_raft_leader()
+            && self.applied().closed.add_ns(IDLE_CLOSED_LAG_NS) < now
+            && self.descriptor().replicas.iter().any(|replica| replica.is(ReplicaKind::NonVoter))
+    }
+
+    /// Closes the past by an empty command, which outlasts restarts. Says whether it was applied.
+    pub(crate) async fn close_in_log(&self) -> bool {
+        let Ok(lease) = self.get_lease(Timestamp::ZERO).await else { return false };
+        self.propose_command(&lease, Proposal::default(), None).await.is_ok()
+    }
+
     /// As leader of a group that closes the future while nobody asks for anything: gets the lease when nobody has it.
     pub(crate) fn hold_lease(self: Arc<Self>) {
         let now = self.shared.clock.now().to_timestamp();

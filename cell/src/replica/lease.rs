@@ -55,7 +55,7 @@ enum Step {
 }
 
 /// Whether a follower has answered this leader lately.
-fn is_heard(metrics: &raft::Metrics, replica: &ReplicaDescriptor) -> bool {
+pub(super) fn is_heard(metrics: &raft::Metrics, replica: &ReplicaDescriptor) -> bool {
     let heard = metrics.heartbeat.as_ref().and_then(|h| h.get(&replica.replica_id).copied().flatten());
     heard.is_some_and(|at| at.elapsed() < HEARD_LATELY)
 }

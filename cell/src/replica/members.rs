@@ -8,7 +8,7 @@
 //! A non-voter is a learner of the group for good. One that becomes a voter, or was one, is not copied.
 //! Replica ids are never used again, so an old replica that comes back is known as one.
 
-use super::Replica;
+use super::{Replica, quorum::has_ordered_voters};
 use crate::{
     execute::Proposal,
     raft::{
@@ -94,13 +94,16 @@ impl Replica {
             *asked = Some(Instant::now());
             self.find_absent(raft).await;
         }
-        if !self.descriptor().is_changing() || self.get_lease(Timestamp::ZERO).await.is_err() {
+
+        // An order that is taken back late leaves a descriptor at rest over a group that has moved on.
+        let is_unsettled = |range: &RangeDescriptor| range.is_changing() || !has_ordered_voters(raft, range);
+        if !is_unsettled(&self.descriptor()) || self.get_lease(Timestamp::ZERO).await.is_err() {
             return; // whoever holds the lease leads soon, or there is none for now
         }
 
         // The order may have changed during the wait for the lease.
         let range = self.descriptor();
-        if range.is_changing()
+        if is_unsettled(&range)
             && let Err(e) = self.settle(raft, &range).await
         {
             tracing::info!(range = %self.range_id, "the change of replicas goes on: {e}");
@@ -119,6 +122,7 @@ impl Replica {
         if !stay().filter(|r| r.will_vote()).all(|r| self.is_up_to_date(raft, &group, r)) {
             return Ok(());
         }
+        self.await_ordered_quorum(raft, range).await?;
         if range.replicas.iter().any(|r| r.replica_id == self.replica_id.0 && !r.will_vote()) {
             let heir = self.successor();
             let heir =
@@ -189,7 +193,7 @@ impl Replica {
     }
 
     fn is_up_to_date(&self, raft: &Raft, group: &Group, replica: &ReplicaDescriptor) -> bool {
-        let counts = replica.is(ReplicaKind::Voter) && group.voters().contains(&replica.replica_id);
+        let counts = replica.is(ReplicaKind::Voter) || group.voters().contains(&replica.replica_id);
         if counts || replica.is(ReplicaKind::NonVoter) || replica.is(ReplicaKind::Demoted) {
             return true; // it has been before, and may be slow or down now
         }

@@ -15,6 +15,7 @@ mod fault;
 pub mod install;
 pub mod invariants;
 pub mod lease;
+mod quorum;
 pub mod members;
 pub mod proposals;
 pub mod propose;
@@ -87,6 +88,8 @@ pub struct Shared {
     /// Snapshots are sent one at a time.
     pub sending: tokio::sync::Mutex<()>,
     pub host: OnceLock<std::sync::Weak<dyn Host>>,
+    /// Set by the simulator only.
+    pub faults: OnceLock<Arc<crate::faults::Faults>>,
     seeds: AtomicU64,
     blocking: Blocking,
     /// Writes runs of entries that change rows.
@@ -176,6 +179,7 @@ impl Shared {
             stopping: watch::Sender::new(false),
             sending: tokio::sync::Mutex::default(),
             host: OnceLock::new(),
+            faults: OnceLock::new(),
             seeds: AtomicU64::new(seed),
         })
     }

@@ -45,6 +45,12 @@ impl World {
     fn cell(&self, store: StoreId) -> &CellState {
         self.cells.iter().find(|c| c.store == store).unwrap()
     }
+
+    /// Whether a majority of the voters answers.
+    fn serves(&self, range: &RangeDescriptor) -> bool {
+        advise(&self.cells, std::slice::from_ref(range), |_| &self.domicile)[0].has_majority
+    }
+
     /// Writes what is advised into the descriptors.
     fn order(&mut self, advice: &[Advice]) {
         for (range, advice) in self.ranges.iter_mut().zip(advice).filter(|(_, a)| a.is_change()) {
@@ -332,6 +338,7 @@ proptest! {
                     no_less(survive(after), promised),
                     "{} -> {} -> ... -> {}", world.layout(before), world.layout(after), world.layout(last)
                 );
+                prop_assert!(before.is_changing() || world.serves(after) >= world.serves(before), "{}", world.layout(after));
                 prop_assert!(voters(after) >= voters(before).min(world.domicile.voters as usize));
             }
         }

@@ -72,9 +72,11 @@ impl AdminHandler for Node {
         &self,
         request: wire::DecommissionRequest,
     ) -> Result<wire::DecommissionReply, AdminError> {
-        let left = decommission::decommission(&self.db, StoreId(request.store_id), request.cancel).await;
-        let replicas_left = left? as u64;
-        Ok(wire::DecommissionReply { replicas_left })
+        let store = StoreId(request.store_id);
+        Ok(match request.cancel {
+            true => decommission::cancel(&self.db, store).await?,
+            false => decommission::advance(&self.db, &*self.catalog, store).await?,
+        })
     }
 
     async fn overview(&self) -> Result<wire::OverviewReply, AdminError> {

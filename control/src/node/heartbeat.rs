@@ -4,7 +4,7 @@ use super::{ASK_AGAIN, Node};
 use crate::error::{ControlError, ControlErrorKind, ControlResult};
 use crate::registry::{self, HEARTBEAT_EVERY, Order};
 use cell::node::Cell;
-use kv::{CellDescriptor, StoreId};
+use kv::{CellDescriptor, DomicileId, StoreId};
 use std::collections::BTreeMap;
 use tokio::time::{sleep, timeout};
 
@@ -67,6 +67,11 @@ impl Node {
         registry::put_cell(&self.db, &mine).await?;
         cell.note_full_stores(full_stores(&cells));
         cells.into_iter().chain([mine]).for_each(|other| self.peers.learn(other));
+
+        // The root range may have moved on without this cell.
+        if let Some(root) = registry::first_range(&self.db, DomicileId::SYSTEM).await? {
+            self.peers.set_root_range(root);
+        }
         Ok(())
     }
 

@@ -135,7 +135,11 @@ async fn erase(store: &KvCatalogStore, id: u32, spans: &[Span], index: u32) -> S
         let note = reserved::setting_key(&format!("erased.{id}.{}", domicile.0));
         // Who has done his part keeps out of the way: the others need the descriptor's lock.
         let is_done = index == 0 && store.db.get(note.clone()).await?.is_some();
-        if store.domicile(domicile).await?.is_some_and(|d| d.is_hidden_from(&store.options.region)) {
+        let row = store.domicile(domicile).await?;
+        if row.as_ref().is_some_and(|d| d.abandoned) {
+            continue;
+        }
+        if row.is_some_and(|d| d.is_hidden_from(&store.options.region)) {
             others_are_done &= is_done;
             elsewhere.push(note);
             continue;

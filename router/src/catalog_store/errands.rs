@@ -12,7 +12,7 @@
 use super::pass::Part;
 use super::store::KvCatalogStore;
 use super::{
-    backfill, fill_column, jobs, place_rows, regions, replace_module, rewrite_tables, steps,
+    backfill, fill_column, jobs, outage, place_rows, regions, replace_module, rewrite_tables, steps,
     validate_foreign_key,
 };
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -143,6 +143,8 @@ async fn have_done(db: &Db, errands: &[Elsewhere]) -> SqlResult<()> {
             false => String::new(),
         };
         if missing != shown {
+            let regions: Vec<String> = open.iter().map(|wanted| wanted.region.clone()).collect();
+            outage::must_answer(db, &regions).await?;
             jobs::show_waiting(db, *job_id, &missing).await?;
             shown.clone_from(&missing);
         }

@@ -328,7 +328,10 @@ async fn work(store: &Arc<KvCatalogStore>, id: u64) -> SqlResult<Option<SqlResul
         _ => tokio::select! {
             biased;
             stopped = keep_claim(store, id) => stopped,
-            done = steps::run(store, &job) => done.map(|()| JobState::Succeeded),
+            done = steps::run(store, &job) => match done {
+                Ok(()) => Ok(JobState::Succeeded),
+                Err(error) => Err(super::outage::judge(store, &job, error).await),
+            },
         },
     };
     // Other routers must not go on with what is taken back, and what they have done for it counts no more.

@@ -16,6 +16,7 @@ mod promises;
 mod editor;
 mod ddl;
 mod jobs;
+mod outage;
 mod steps;
 mod pass;
 mod backfill;
@@ -35,6 +36,7 @@ mod store;
 
 pub use abandoned::sweep_temporary;
 pub use ddl::{CACHE_DEFAULT, check_by_row};
+pub use outage::used_domiciles;
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::{CatalogOptions, DomicileMaker, KvCatalogStore, Premises};
 pub use upgrade::{cluster_version, raise_cluster_version};

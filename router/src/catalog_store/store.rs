@@ -38,6 +38,8 @@ pub trait DomicileMaker: Send + Sync {
     /// # Errors
     /// One of the ranges does not answer.
     async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool>;
+    /// The regions among these of which no cell answers now. Heartbeats would tell only after seconds.
+    async fn missing_regions(&self, among: &[String]) -> Vec<String>;
 }
 
 /// The cluster as far as databases depend on it.

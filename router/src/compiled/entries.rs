@@ -5,6 +5,7 @@
 //! several regions, keys       the nearest region first; what is not there is asked of all others together
 //! keys that name the region   each of its own region, all together; as spans where the order matters
 //! several regions, spans      a page of each region at once; merged by key where the order matters
+//! the same, any few rows      a page of the nearest region first
 //! ```
 //! The second rests on keys being unique over the regions: only complete keys of unique indexes come as keys.
 
@@ -52,6 +53,8 @@ pub struct Entries {
     guard: Option<Guard>,
     /// Some lie in another region than whoever asks.
     are_far: bool,
+    /// The next page of spans comes from the nearest region alone.
+    near_first: bool,
     values: Values,
 }
 
@@ -121,7 +124,7 @@ impl Entries {
         }
         let are_far = lanes.iter().any(|lane| !lane.region.is_empty() && lane.region != home);
         let (page_rows, guard, values) = (PAGE_ROWS_FIRST, None, Values::All);
-        Entries { lanes, reverse, ordered, apart, page_rows, guard, are_far, values }
+        Entries { lanes, reverse, ordered, apart, page_rows, guard, are_far, near_first: false, values }
     }
     /// Leaves other columns than these where they are.
     pub fn with_columns(mut self, columns: &ColumnIds) -> Entries {
@@ -141,6 +144,12 @@ impl Entries {
     /// Whether only complete keys are read.
     pub fn are_keys(&self) -> bool {
         self.lanes.iter().all(|lane| lane.spans.is_empty())
+    }
+
+    /// Tells that the reader stops after `limit` rows. If any few will do, the region `home` may have enough.
+    pub fn limited(self, limit: u64, home: &str) -> Entries {
+        let is_near = self.lanes.first().is_some_and(|lane| lane.region == home);
+        Entries { near_first: is_near && !self.ordered && limit <= PAGE_ROWS_FIRST, ..self }
     }
 
     pub fn guarded(self, guard: Option<Guard>) -> Entries {
@@ -226,10 +235,11 @@ impl Entries {
         let options = PageOptions { lock_keys: None, lock_spans, ..options };
         let limits = limits(self.reverse, self.page_rows, &self.values, options);
         self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);
-        for lane in self.lanes.iter().filter(|l| l.entries.is_empty() && !l.spans.is_empty()) {
+        let asked = if std::mem::take(&mut self.near_first) { 1 } else { self.lanes.len() };
+        for lane in self.lanes[..asked].iter().filter(|l| l.entries.is_empty() && !l.spans.is_empty()) {
             permit(self.guard.as_ref(), lane)?;
         }
-        let reads = self.lanes.iter_mut().filter(|l| l.entries.is_empty()).map(|lane| {
+        let reads = self.lanes[..asked].iter_mut().filter(|l| l.entries.is_empty()).map(|lane| {
             let limits = limits.clone();
             async move {
                 let Some(span) = lane.spans.pop_front() else { return SqlResult::Ok(()) };

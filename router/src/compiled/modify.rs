@@ -415,11 +415,7 @@ impl Write {
         conflict: &Conflict,
     ) -> SqlResult<HashMap<Key, kv::Bytes>> {
         let own = conflict.arbiters.len();
-        let spread: Vec<Key> =
-            keys.iter().filter(|k| k.len() > own).flatten().map(|(_, key)| key.clone()).collect();
-        let seen = cx.txn.are_there(&spread, false).await?;
-        let there: HashSet<Key> =
-            spread.into_iter().zip(seen).filter_map(|(key, there)| there.then_some(key)).collect();
+        let there = locate_arbiters(&cx.txn, keys, own).await?;
         let mut wanted = Vec::with_capacity(keys.len() * own);
         for row in keys {
             for (arbiter, key) in &row[..own] {
@@ -482,6 +478,31 @@ impl Write {
         self.codec.primary().decode(&primary_key, &row, &all, &mut full)?;
         Ok(Some(full))
     }
+}
+
+/// The keys that exist, of the rows whose arbiters span regions. An arbiter is unique over all of them, so the other regions are
+/// asked only about what the row's own region does not have. The first `own` keys of a row are those of its own region.
+async fn locate_arbiters(
+    txn: &txn::Transaction,
+    keys: &[Vec<(usize, Key)>],
+    own: usize,
+) -> SqlResult<HashSet<Key>> {
+    let spread: Vec<_> = keys.iter().filter(|row| row.len() > own).map(|row| row.split_at(own)).collect();
+    let near = spread.iter().flat_map(|(near, _)| *near).map(|(_, key)| key.clone()).collect();
+    let mut there = existing_keys(txn, near).await?;
+
+    let mut far = Vec::new();
+    for (near, elsewhere) in spread {
+        let is_found = |arbiter: usize| near.iter().any(|(at, key)| *at == arbiter && there.contains(key));
+        far.extend(elsewhere.iter().filter(|(arbiter, _)| !is_found(*arbiter)).map(|(_, key)| key.clone()));
+    }
+    there.extend(existing_keys(txn, far).await?);
+    Ok(there)
+}
+
+async fn existing_keys(txn: &txn::Transaction, keys: Vec<Key>) -> SqlResult<HashSet<Key>> {
+    let seen = txn.are_there(&keys, false).await?;
+    Ok(keys.into_iter().zip(seen).filter_map(|(key, there)| there.then_some(key)).collect())
 }
 
 fn twice() -> SqlError {

@@ -213,6 +213,8 @@ pub struct Cursor {
     limits: Vec<(u64, u64)>,
     /// Rows that the scan itself may still yield.
     scan_left: u64,
+    /// Rows after which the caller stops.
+    expected: u64,
     /// The error that follows the rows which were given out last.
     failure: Option<SqlError>,
     search: Option<Search>,
@@ -248,9 +250,15 @@ impl Cursor {
             state: State::Start,
             limits: Vec::new(),
             scan_left: u64::MAX,
+            expected: u64::MAX,
             failure: None,
             search: None,
         }
+    }
+
+    /// Tells that the caller wants only the first row, so that reads stay near if they can.
+    pub fn expect_one_row(&mut self) {
+        self.expected = 1;
     }
 
     /// The next rows; `None` at the end.
@@ -331,7 +339,9 @@ impl Cursor {
                 .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
             self.scan_left =
                 row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
-            self.state = State::Reading(Some(entries));
+            let limits = self.limits.iter().map(|(skip, left)| skip.saturating_add(*left));
+            let limit = limits.fold(self.scan_left.min(self.expected), u64::min);
+            self.state = State::Reading(Some(entries.limited(limit, home)));
         }
         if self.limits.iter().any(|l| l.1 == 0) || self.scan_left == 0 {
             self.state = State::Done;

@@ -55,6 +55,10 @@ async fn value(
             Source::Stream(parking_lot::Mutex::new(rows))
         }
     };
+    if let (SlotKind::Exists, Source::Cursor(rows)) = (&slot.kind, &mut source) {
+        rows.expect_one_row();
+    }
+
     let mut values = Vec::new();
     while let Some(batch) = source.next().await? {
         values.extend(batch.into_iter().map(|row| row.into_iter().next().unwrap_or(Datum::Null)));

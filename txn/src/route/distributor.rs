@@ -14,6 +14,7 @@
 use super::{
     cache::{CachedRange, RangeCache},
     domicile::DomicileCache,
+    outage::{self, Outages},
     retry::Call,
     split::{self, Gathered, Piece},
 };
@@ -21,8 +22,8 @@ use crate::{CellTransport, Clock, Cost, Entropy, Sender, clock::ClockFault};
 use async_trait::async_trait;
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream};
 use kv::{
-    BatchReply, BatchRequest, DomicileDescriptor, DomicileId, Header, KvError, Lease, RangeDescriptor,
-    RangeId, Reply, Request, Span, StoreId, Timestamp, WIRE_VERSION,
+    BatchReply, BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, KvError, Lease,
+    RangeDescriptor, RangeId, Reply, Request, Span, StoreId, Timestamp, WIRE_VERSION,
     error::{ErrorKind, Message},
     reply::ScanReply,
 };
@@ -60,6 +61,7 @@ pub struct Distributor {
     pub(super) domiciles: DomicileCache,
     lookups: Mutex<BTreeMap<DomicileId, Arc<tokio::sync::Mutex<()>>>>,
     avoided: Mutex<BTreeMap<StoreId, Instant>>,
+    outages: Arc<Outages>,
     /// Which of several replicas near by this process reads from.
     favourite: usize,
 }
@@ -99,6 +101,7 @@ impl Distributor {
         let favourite = usize::try_from(entropy.below(1 << 16)).unwrap_or_default();
         Arc::new(Distributor {
             favourite,
+            outages: Outages::new(transport.clone()),
             transport,
             clock,
             entropy,
@@ -320,7 +323,10 @@ impl Distributor {
         let present = !header.follower_read
             && self.domiciles.is_global(range.domicile())
             && reads_as_others_do(header, pieces);
-        let header = &match present {
+        // Addressing rows are hints, so any replica may tell them where no leaseholder can.
+        let is_hint = pieces.iter().all(|p| matches!(p.request, Request::LookupRange(_)))
+            && self.outages.disabling(range).is_some();
+        let header = &match present || is_hint {
             true => Cow::Owned(Header { follower_read: true, ..header.clone() }),
             false => Cow::Borrowed(header),
         };
@@ -332,6 +338,10 @@ impl Distributor {
         let mut near = if header.follower_read { self.nearest(range) } else { None };
         while let Some(store) = near.or_else(|| self.choose(cached, lease.as_ref(), &tried)) {
             let was_near = near.take().is_some();
+            if self.outages.missing_region(store).is_some() {
+                tried.push(store);
+                continue;
+            }
             match self.attempt(call, store, &batch, pieces).await {
                 Next::Done(reply) => {
                     self.learn(range.id(), &reply);
@@ -395,9 +405,24 @@ impl Distributor {
         }
         call.waits_for(range.id().into());
         self.cache.forget(range.id(), range.generation);
+        self.check_majority(call, range)?;
         call.backoff(&*self.entropy, &last).await?;
         Ok(Sent::Reroute)
     }
+
+    /// Ends a call whose range has lost its majority with a region, once a look-up has brought the same descriptor again.
+    fn check_majority(&self, call: &Call, range: &RangeDescriptor) -> Result<(), KvError> {
+        let Some(regions) = self.outages.disabling(range).filter(|_| call.confirms_disabled(range)) else {
+            return Ok(());
+        };
+        let name = self.domiciles.name(range.domicile());
+        let consequence = format!(
+            "range {} of {name} has no majority elsewhere; start those cells again, or read AS OF SYSTEM TIME before they failed",
+            range.id()
+        );
+        Err(call.give_up(outage::missing(&regions, &consequence)))
+    }
+
     /// Gives a batch whole to a cell inside a domicile that hides its keys; that cell routes it.
     async fn send_to_gateway(
         &self,
@@ -413,6 +438,17 @@ impl Distributor {
             let mut gateways: Vec<_> =
                 self.transport.cells().into_iter().filter(|c| domicile.regions.contains(&c.region)).collect();
             gateways.sort_by_key(|c| (c.region != domicile.home_region, c.store_id));
+
+            let missing = |cell: &CellDescriptor| self.outages.missing_region(StoreId(cell.store_id));
+            if !gateways.is_empty()
+                && let Some(regions) = gateways.iter().map(missing).collect()
+            {
+                let consequence =
+                    format!("{} is served nowhere else; start those cells again", domicile.name);
+                return Err(call.give_up(outage::missing(&regions, &consequence)));
+            }
+            gateways.retain(|cell| missing(cell).is_none());
+
             for cell in gateways {
                 match self.attempt(call, StoreId(cell.store_id), &batch, pieces).await {
                     Next::Done(reply) => return Ok(reply),
@@ -478,6 +514,7 @@ impl Distributor {
             }
             Err(e) => e,
         };
+        self.outages.note_failure(store, &error);
         match error.kind() {
             ErrorKind::Reroute => Next::Elsewhere(error),
             ErrorKind::Retry if matches!(error, KvError::Overloaded(_)) => Next::Later(error),
@@ -542,6 +579,11 @@ impl Sender for Distributor {
     async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
         self.distribute(Call::new(&batch.header), batch).await
     }
+
+    async fn missing_regions(&self, among: &[String]) -> Vec<String> {
+        self.outages.missing_among(among).await
+    }
+
     async fn send_measured(&self, batch: BatchRequest, cost: &Arc<Cost>) -> Result<BatchReply, KvError> {
         let mut call = Call::new(&batch.header);
         call.cost = Some(cost.clone());

@@ -27,6 +27,16 @@ impl DomicileCache {
     pub fn is_global(&self, id: DomicileId) -> bool {
         self.known.lock().get(&id).is_some_and(|(d, _)| d.as_ref().is_some_and(|d| d.global))
     }
+
+    /// What people call a domicile.
+    pub fn name(&self, id: DomicileId) -> String {
+        match self.known.lock().get(&id) {
+            Some((Some(row), _)) => row.name.clone(),
+            _ if id == DomicileId::SYSTEM => "system".to_owned(),
+            _ => id.to_string(),
+        }
+    }
+
     pub fn learn(&self, id: DomicileId, row: Option<DomicileDescriptor>) {
         let ttl = if row.is_some() { DOMICILE_TTL_MS } else { ABSENT_TTL_MS };
         let mut known = self.known.lock();

@@ -13,9 +13,11 @@ mod commit;
 mod distributor;
 mod domicile;
 mod lookup;
+mod outage;
 mod retry;
 mod scans;
 mod split;
 
 pub use cache::{CachedRange, RangeCache};
 pub use distributor::{Distributor, RouteOptions};
+pub use outage::names_missing_region;

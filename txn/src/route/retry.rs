@@ -2,9 +2,11 @@
 
 use crate::watch::{self, Kind, Subject, Wait};
 use crate::{Cost, Entropy};
-use kv::{Header, KvError, error::Message};
+use kv::{Header, KvError, RangeDescriptor, RangeId, error::Message};
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::{
-    Arc,
+    Arc, OnceLock,
     atomic::{AtomicBool, AtomicU32, Ordering},
 };
 use tokio::time::{Duration, Instant};
@@ -24,10 +26,14 @@ pub(super) struct Call {
     rounds: AtomicU32,
     /// A commit has been sent whose answer never came.
     commit_in_doubt: AtomicBool,
+    /// Descriptors, by range and generation, that had no majority outside of missing regions.
+    disabled: Mutex<BTreeSet<(RangeId, u64)>>,
+    /// Why further rounds are of no use.
+    given_up: OnceLock<KvError>,
     /// Somebody wants to know what it costs.
     pub cost: Option<Arc<Cost>>,
     /// From the first refusal until a part of the batch is served.
-    searching: parking_lot::Mutex<Option<Wait<'static>>>,
+    searching: Mutex<Option<Wait<'static>>>,
 }
 
 impl Call {
@@ -39,6 +45,8 @@ impl Call {
             from_sender,
             rounds: AtomicU32::new(0),
             commit_in_doubt: AtomicBool::new(false),
+            disabled: Mutex::default(),
+            given_up: OnceLock::new(),
             cost: None,
             searching: Default::default(),
         }
@@ -76,11 +84,25 @@ impl Call {
         self.searching.lock().get_or_insert_with(|| watch::begin(Kind::Range, subject)).now_for(subject);
     }
 
+    /// Notes a descriptor without a majority, and says whether it is the second time. The first may have come from an old cache.
+    pub fn confirms_disabled(&self, range: &RangeDescriptor) -> bool {
+        !self.disabled.lock().insert((range.id(), range.generation))
+    }
+
+    /// Ends the search before its time, also in the look-ups around it. Returns what the sender should hear.
+    pub fn give_up(&self, why: KvError) -> KvError {
+        self.exhausted(self.given_up.get_or_init(|| why))
+    }
+
     /// Waits before the next round, longer each time.
     ///
     /// # Errors
     /// The time is over: `last` in the words that the sender should hear.
     pub async fn backoff(&self, entropy: &dyn Entropy, last: &KvError) -> Result<(), KvError> {
+        if let Some(why) = self.given_up.get() {
+            return Err(self.exhausted(why));
+        }
+
         let round = self.rounds.fetch_add(1, Ordering::Relaxed).min(16);
         let ms = (BACKOFF_FIRST_MS << round).min(BACKOFF_MAX_MS);
         let wait = Duration::from_millis(ms / 2 + entropy.below(ms / 2 + 1));
@@ -95,6 +117,9 @@ impl Call {
             return KvError::Ambiguous(Message::new(format!(
                 "the answer to a commit was lost; then: {last}"
             )));
+        }
+        if let Some(why) = self.given_up.get() {
+            return why.clone();
         }
         if self.from_sender {
             return KvError::DeadlineExceeded(Message::new(format!(

@@ -16,7 +16,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::{
     DatabaseDescriptor, DatabaseRegion, DescriptorKind, LocalityKind, TableDescriptor,
     job::{ChangeRegion, JobDetails},
-    region::Home,
+    region::{Home, SURVIVE_REGION_MIN},
 };
 use datum::functions::string_any::quote_ident;
 use futures::future::try_join_all;
@@ -200,6 +200,7 @@ pub async fn alter(
                 return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
             }
             may_go(edit, id, &database, region)?;
+            must_keep_goal(&database, region)?;
             if by_row {
                 let goes = database.regions.iter_mut().filter(|r| r.name == *region);
                 goes.for_each(|r| (r.closed, r.leaving) = (true, true));
@@ -236,6 +237,7 @@ pub async fn alter(
         }
     }
     check(&database)?;
+    must_stay_reachable(domiciles, &old, &database).await?;
     let public = edit.snapshot().schema(id, "public").map(|(schema_id, _)| schema_id);
     name_regions(edit, public, &mut database).await?;
     put(edit, id, &database, premises.voters).await?;
@@ -245,6 +247,43 @@ pub async fn alter(
         announce(edit, id, job, |_| true).await?;
     }
     Ok(())
+}
+
+/// Only cells of their own region serve restricted rows, wherever the replicas lie.
+///
+/// # Errors
+/// 55000: the change would restrict rows to a region that is missing.
+async fn must_stay_reachable(
+    domiciles: &dyn DomicileMaker,
+    old: &DatabaseDescriptor,
+    new: &DatabaseDescriptor,
+) -> SqlResult<()> {
+    let confining: Vec<String> = match (old.restricted, new.restricted) {
+        (false, true) => new.regions.iter().map(|region| region.name.clone()).collect(),
+        (true, true) if old.primary_region != new.primary_region => vec![new.primary_region.clone()],
+        _ => return Ok(()),
+    };
+
+    let Some(region) = domiciles.missing_regions(&confining).await.pop() else { return Ok(()) };
+    let text = format!("cannot restrict rows to region \"{region}\": none of its cells answers");
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint("Start its cells again, or drop the region first."))
+}
+
+/// # Errors
+/// 42P12: too few regions would be left for the survival goal.
+fn must_keep_goal(database: &DatabaseDescriptor, region: &str) -> SqlResult<()> {
+    let left = database.regions.len() - 1;
+    if database.survival_goal() != SurvivalGoal::Region || left >= SURVIVE_REGION_MIN {
+        return Ok(());
+    }
+
+    let text = format!(
+        "cannot drop region \"{region}\": SURVIVE REGION FAILURE needs at least {SURVIVE_REGION_MIN} regions, and {left} would be left"
+    );
+    let name = quote_ident(&database.name);
+    Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
+        .with_hint(format!("Run ALTER DATABASE {name} SURVIVE ZONE FAILURE first, or add another region.")))
 }
 
 /// Waits until the placement driver has taken away all copies of a database's rows that lie outside of their regions: what is written from
