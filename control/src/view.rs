@@ -93,7 +93,7 @@ impl View {
     pub async fn read_ranges(&mut self, db: &Db) -> ControlResult<()> {
         let domiciles: Vec<(DomicileId, bool)> =
             self.domiciles.values().map(|d| (d.id(), d.hides_keys)).collect();
-        let read = |(id, hides_keys)| async move {
+        let read = |(id, hides_keys): (DomicileId, bool)| async move {
             let mut answer = timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok();
             if !hides_keys && !matches!(answer, Some(Ok(_))) {
                 answer = timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok();

@@ -3,16 +3,15 @@
 use crate::{
     clock::Time,
     cluster::Cluster,
-    conductor::{Conductor, Phase},
+    conductor::{Act, Conductor, Harm, Phase},
     network::Network,
-    story::{CELLS, CLIENTS, Failure, Options, Play, Report},
+    story::{CLIENTS, Failure, LAYOUT, Options, Play, Report},
     trace::Trace,
-    wires::{Node, Stage, Weather, Wires},
+    wires::{Host, Node, Stage, Weather, Wires, address_book},
 };
-use kv::StoreId;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::sync::Arc;
-use tokio::{runtime::RngSeed, time::Instant};
+use tokio::{runtime::RngSeed, task::JoinHandle, time::Instant};
 
 struct Calls {
     cluster: Arc<Cluster>,
@@ -20,23 +19,20 @@ struct Calls {
 }
 
 impl Stage for Calls {
-    fn start(&mut self, store: StoreId) {
-        let life = self.cluster.begin(store);
+    fn start(&mut self, host: Host) {
+        let life = self.cluster.begin(host);
         let (cluster, network) = (self.cluster.clone(), self.network.clone());
         tokio::spawn(async move {
-            let port = network.seen_from(store.0, life.clone());
-            let clock = cluster.clock_of(store);
-            if let Some(cell) = cluster.start(store, &life, clock, port.clone(), port).await {
-                network.join(cell, life);
+            let port = network.seen_from(host.0, life.clone(), address_book());
+            let clock = cluster.clock_of(host);
+            if let Some(node) = cluster.open(host, &life, clock, port).await {
+                network.join(host, node.clone(), life.clone());
+                cluster.live(host, &life, &node).await;
             }
         });
     }
-    fn bury(&mut self, store: StoreId) {
-        self.network.leave(store);
-        if let Some(cell) = self.cluster.take_dead(store) {
-            // Its tasks end by themselves or by this; meanwhile they reach neither disk nor network.
-            tokio::spawn(async move { cell.stop().await });
-        }
+    fn bury(&mut self, host: Host) {
+        self.network.leave(host);
     }
     fn part(&mut self, from: Node, to: Node) {
         self.network.part(from, to);
@@ -52,34 +48,32 @@ impl Stage for Calls {
 /// # Errors
 /// What was wrong.
 pub fn run(seed: u64, options: &Options) -> Result<Report, Failure> {
+    in_virtual_time(seed, play(seed, *options))
+}
+
+/// Runs a story on a runtime of its own, whose randomness comes from the seed.
+pub(crate) fn in_virtual_time<T>(
+    seed: u64,
+    story: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .rng_seed(RngSeed::from_bytes(&seed.to_be_bytes()))
         .build()
         .map_err(|e| Failure::Wrong(format!("tokio does not start: {e}")))?;
-    runtime.block_on(cell::raft::scope(seed, Box::pin(play(seed, *options))))
+    runtime.block_on(cell::raft::scope(seed, Box::pin(story)))
 }
 
 async fn play(seed: u64, options: Options) -> Result<Report, Failure> {
     let mut rng = StdRng::seed_from_u64(seed ^ 0x5EED);
-    let started = Instant::now();
-    let time = Time::OneRuntime(started);
+    let time = Time::OneRuntime(Instant::now());
     let trace = Trace::new(time.clone());
-    let cluster = Cluster::new(rng.random(), CELLS, Play::is_skewed(seed), time, trace.clone());
+    let cluster = Cluster::new(rng.random(), LAYOUT, Play::is_skewed(seed), time, trace.clone());
     let network = Network::new(rng.random(), trace);
-    cluster.descriptors().into_iter().for_each(|d| network.describe(d));
     let play = Play::new(cluster.clone(), options);
 
-    let mut conductor = Conductor::new(cluster.clone(), CLIENTS, play.act.clone(), rng.random());
-    let (act, mut stage) = (play.act.clone(), Calls { cluster, network: network.clone() });
-    let conducting = tokio::spawn(async move {
-        while act.phase() != Phase::End {
-            let next = conductor.turn(&mut stage);
-            tokio::time::sleep_until(started + next).await;
-        }
-        conductor.harm
-    });
+    let conducting = conduct(cluster, network.clone(), play.act.clone(), rng.random());
     let wires: Arc<dyn Wires> = Arc::new(network);
     for number in 0..CLIENTS {
         tokio::spawn(play.clone().work(wires.clone(), number, rng.random()));
@@ -88,4 +82,18 @@ async fn play(seed: u64, options: Options) -> Result<Report, Failure> {
     play.act.set(Phase::End);
     let harm = conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
     play.report(harm)
+}
+
+/// Starts the cells and harms them as `act` says, until its end. Call it before any virtual time has passed.
+pub(crate) fn conduct(cluster: Arc<Cluster>, network: Network, act: Act, seed: u64) -> JoinHandle<Harm> {
+    let started = Instant::now();
+    let mut conductor = Conductor::new(cluster.clone(), CLIENTS, act.clone(), seed);
+    let mut stage = Calls { cluster, network };
+    tokio::spawn(async move {
+        while act.phase() != Phase::End {
+            let next = conductor.turn(&mut stage);
+            tokio::time::sleep_until(started + next).await;
+        }
+        conductor.harm
+    })
 }

@@ -7,9 +7,8 @@ use crate::{
     cluster::Cluster,
     disk::SYNC_US_MAX,
     steps::{Crash, Moment, Point, Step, Trap, points},
-    wires::{FIRST_CLIENT, Stage, Weather},
+    wires::{FIRST_CLIENT, Host, Stage, Weather},
 };
-use kv::StoreId;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -71,11 +70,11 @@ pub struct Conductor {
     act: Act,
     rng: StdRng,
     /// Cells that are down, and when they start.
-    back: BTreeMap<StoreId, Duration>,
+    back: BTreeMap<Host, Duration>,
     /// Where crashes are still to hit; all points come up before one comes again.
     points: Vec<Point>,
     /// Cells that do not start, and have been buried.
-    lost: BTreeSet<StoreId>,
+    lost: BTreeSet<Host>,
     next: Duration,
     harmed: bool,
     healed: bool,
@@ -85,7 +84,7 @@ pub struct Conductor {
 impl Conductor {
     /// `clients`: their number; `act` is set by the scenario.
     pub fn new(cluster: Arc<Cluster>, clients: u64, act: Act, seed: u64) -> Conductor {
-        let back = cluster.stores().into_iter().map(|s| (s, Duration::ZERO)).collect();
+        let back = cluster.hosts().into_iter().map(|s| (s, Duration::ZERO)).collect();
         let rng = StdRng::seed_from_u64(seed);
         let mut new = Conductor {
             cluster,
@@ -110,25 +109,26 @@ impl Conductor {
         if phase == Phase::Peace && !std::mem::replace(&mut self.healed, true) {
             self.heal(stage);
         }
-        for store in self.cluster.stores() {
-            if self.cluster.is_lost(store) {
-                if self.lost.insert(store) {
-                    stage.bury(store);
+        for host in self.cluster.hosts() {
+            if self.cluster.is_lost(host) {
+                self.back.remove(&host);
+                if self.lost.insert(host) {
+                    stage.bury(host);
                 }
                 continue;
             }
-            let is_buried = self.lost.remove(&store);
-            if !self.cluster.is_up(store) && !self.back.contains_key(&store) {
+            let is_buried = self.lost.remove(&host);
+            if !self.cluster.is_up(host) && !self.back.contains_key(&host) {
                 self.harm.crashes += 1;
                 if !is_buried {
-                    stage.bury(store);
+                    stage.bury(host);
                 }
                 let pause = if phase == Phase::Peace { 100 } else { self.rng.random_range(20..2_000) };
-                self.back.insert(store, now + Duration::from_millis(pause));
+                self.back.insert(host, now + Duration::from_millis(pause));
             }
         }
         if phase == Phase::Calm {
-            self.cluster.stores().into_iter().for_each(|store| self.cluster.disk(store).traps.clear());
+            self.cluster.hosts().into_iter().for_each(|host| self.cluster.disk(host).traps.clear());
         }
         if phase == Phase::Faults && !std::mem::replace(&mut self.harmed, true) {
             self.trap_cut_tails();
@@ -137,10 +137,10 @@ impl Conductor {
             self.harm(stage);
             self.next = now + Duration::from_millis(self.rng.random_range(100..1_500));
         }
-        let due: Vec<StoreId> = self.back.iter().filter(|(_, at)| **at <= now).map(|(s, _)| *s).collect();
-        for store in due {
-            self.back.remove(&store);
-            stage.start(store);
+        let due: Vec<Host> = self.back.iter().filter(|(_, at)| **at <= now).map(|(s, _)| *s).collect();
+        for host in due {
+            self.back.remove(&host);
+            stage.start(host);
         }
         const LOOK_EVERY: Duration = Duration::from_millis(50);
         let starts = self.back.values().min().copied();
@@ -151,8 +151,8 @@ impl Conductor {
     fn heal(&mut self, stage: &mut dyn Stage) {
         self.cluster.trace.event(format_args!("all heals"));
         stage.heal();
-        for store in self.cluster.stores() {
-            let disk = self.cluster.disk(store);
+        for host in self.cluster.hosts() {
+            let disk = self.cluster.disk(host);
             disk.traps.clear();
             disk.set_sync_us_max(SYNC_US_MAX);
         }
@@ -166,29 +166,29 @@ impl Conductor {
             }
         }
     }
-    fn set_trap(&mut self, store: StoreId, point: Point, spared: u32) {
+    fn set_trap(&mut self, host: Host, point: Point, spared: u32) {
         let crash = self.how();
-        self.cluster.trace.event(format_args!("trap for {store} at {point:?} after {spared}"));
-        self.cluster.disk(store).traps.add(Trap { point, spared, crash });
+        self.cluster.trace.event(format_args!("trap for {host} at {point:?} after {spared}"));
+        self.cluster.disk(host).traps.add(Trap { point, spared, crash });
     }
     /// Traps for cells that make their first ranges.
     fn trap_boot(&mut self) {
-        for store in self.cluster.stores() {
+        for host in self.cluster.hosts() {
             if self.rng.random_range(0..3) == 0 {
                 let steps = [Step::CreateRows, Step::CreateRows, Step::Persist, Step::Seed, Step::Vote];
                 let among: Vec<Point> =
                     points().into_iter().filter(|(step, _)| steps.contains(step)).collect();
                 let point = among[self.rng.random_range(0..among.len())];
                 let spared = self.rng.random_range(0..3);
-                self.set_trap(store, point, spared);
+                self.set_trap(host, point, spared);
             }
         }
     }
     /// Logs conflict seldom: wherever it happens, it is taken.
     fn trap_cut_tails(&mut self) {
-        for store in self.cluster.stores() {
+        for host in self.cluster.hosts() {
             let moment = [Moment::Before, Moment::Written, Moment::Synced][self.rng.random_range(0..3)];
-            self.set_trap(store, (Step::CutTail, moment), 0);
+            self.set_trap(host, (Step::CutTail, moment), 0);
         }
     }
     fn next_point(&mut self) -> Point {
@@ -203,8 +203,8 @@ impl Conductor {
     /// One more bad thing, or a better time.
     fn harm(&mut self, stage: &mut dyn Stage) {
         let cluster = self.cluster.clone();
-        let stores = cluster.stores();
-        let some = stores[self.rng.random_range(0..stores.len())];
+        let hosts = cluster.hosts();
+        let some = hosts[self.rng.random_range(0..hosts.len())];
         match self.rng.random_range(0..20) {
             0..2 => {
                 let how = self.how();
@@ -213,9 +213,9 @@ impl Conductor {
             // Several or all at once, as when the power fails.
             2 => {
                 let spared = if self.rng.random_range(0..2) == 0 { Some(some) } else { None };
-                for store in stores.into_iter().filter(|s| Some(*s) != spared) {
+                for host in hosts.into_iter().filter(|s| Some(*s) != spared) {
                     let how = self.how();
-                    cluster.crash(store, how);
+                    cluster.crash(host, how);
                 }
             }
             3..9 if cluster.disk(some).traps.len() < TRAPS_MAX => {
@@ -230,7 +230,7 @@ impl Conductor {
                 // A cell is parted from the others, in one direction or both; clients may still reach it.
                 let (out, back) = [(true, true), (true, false), (false, true)][self.rng.random_range(0..3)];
                 cluster.trace.event(format_args!("{some} is parted, out: {out}, in: {back}"));
-                for other in stores.into_iter().filter(|s| *s != some) {
+                for other in hosts.into_iter().filter(|s| *s != some) {
                     if out {
                         stage.part(some.0, other.0);
                     }

@@ -5,13 +5,14 @@
 //! cluster    cells and client processes, over their crashes           disk       stores whose handles die in a crash
 //! calls      network of function calls: `network`'s links             steps      traps between two steps on a disk
 //! streams    network of turmoil, with the product's streams           clock      virtual time with skews that jump
-//! places     where ranges lie, by the placement driver's advice
+//! member     a cell's process, with the product's control plane       boot       founds the cluster, makes the domiciles
+//! regions    another story: cells join and leave, domiciles change, a region dies
 //! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! trace      what happened, as a hash
 //! ```
-//! The code of `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
+//! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
 //! Everything runs on one thread in virtual time, so a run of a minute takes seconds and the same seed takes the same steps.
 
 pub mod clock;
@@ -26,7 +27,8 @@ pub mod cluster;
 pub mod planted;
 pub mod strain;
 pub mod recovery;
-pub mod places;
+pub mod member;
+pub mod boot;
 pub mod conductor;
 pub mod client;
 pub mod ledger;
@@ -38,5 +40,6 @@ pub mod load;
 pub mod story;
 pub mod calls;
 pub mod streams;
+pub mod regions;
 pub mod scenario;
 pub mod seeds;

@@ -65,10 +65,6 @@ pub struct Load {
     pub splits: AtomicU32,
     pub transfers: AtomicU32,
     pub stop: AtomicBool,
-    /// Clients leave the ranges where they lie.
-    pub ranges_rest: AtomicBool,
-    /// Regions that went, and came back.
-    pub regions_lost: AtomicU32,
     numbers: AtomicI64,
     /// How each client has ended.
     pub ended: Mutex<Vec<Result<SimClient, String>>>,
@@ -112,8 +108,6 @@ impl Load {
             splits: AtomicU32::new(0),
             transfers: AtomicU32::new(0),
             stop: AtomicBool::new(false),
-            ranges_rest: AtomicBool::new(false),
-            regions_lost: AtomicU32::new(0),
             numbers: AtomicI64::new(1),
             ended: Mutex::default(),
         })
@@ -219,9 +213,6 @@ impl Load {
     }
     /// Cuts a range, gives its lease away or moves a replica. It may fail, or be done already: the run goes on.
     async fn administer(&self, client: &SimClient, rng: &mut StdRng) {
-        if self.ranges_rest.load(Ordering::Relaxed) {
-            return;
-        }
         let tables: Vec<String> =
             ["bank", "register", "ledger", "list", "token"].into_iter().flat_map(all).collect();
         let table = &tables[rng.random_range(0..tables.len())];
@@ -231,8 +222,7 @@ impl Load {
             Work::Families => Family::draw(rng).draw_key(rng),
             Work::Sessions(_) => Row::draw(rng).key(),
         };
-        let mut stores = self.cluster.stores();
-        stores.retain(|s| !self.cluster.is_lost(*s));
+        let stores = self.cluster.stores();
         let one = stores[rng.random_range(0..stores.len())].0;
         let request = match rng.random_range(0..4) {
             0 => {

@@ -1,4 +1,4 @@
-//! The network: links between nodes that delay, lose and part, by a seed. A node is a cell (its store id) or a client.
+//! The network: links between nodes that delay, lose and part, by a seed. A node is a cell (its host) or a client.
 //!
 //! ```text
 //! call -> link from -> to: a queue in order of the calls, each message at its time -> handler -> answer, delayed
@@ -10,17 +10,20 @@
 use crate::{
     disk::Life,
     trace::Trace,
-    wires::{Node, Weather, Wires},
+    wires::{ADMIN_TIMEOUT, FIRST_CLIENT, Host, Node, Weather, Wires, address_book},
 };
 use async_trait::async_trait;
 use bytes::Bytes;
 use cell::{
     node::Cell,
+    server::AdminHandler,
     transport::{KvHandler, PeerTransport, RaftHandler, RaftRequest, TransportError, kv_error},
 };
+use control::network::{ASK, SEED};
 use futures::future::BoxFuture;
 use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId};
 use parking_lot::Mutex;
+use proto::{Peers, admin::AdminError, wire};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,11 +37,11 @@ use tokio::{
 };
 
 /// Longest time after which a message that was given up arrives all the same, milliseconds: past a heartbeat's expiry.
-const LATE_MS_MAX: u64 = 9_000;
+pub const LATE_MS_MAX: u64 = 9_000;
 
 #[derive(Clone)]
-struct Host {
-    cell: Cell,
+struct Running {
+    node: Arc<control::Node>,
     life: Life,
 }
 
@@ -47,10 +50,7 @@ type Job = (Instant, BoxFuture<'static, ()>);
 struct State {
     rng: StdRng,
     weather: Weather,
-    hosts: BTreeMap<Node, Host>,
-    /// Descriptors are known although the cell is down.
-    descriptors: BTreeMap<Node, CellDescriptor>,
-    root: Option<RangeDescriptor>,
+    hosts: BTreeMap<Node, Running>,
     /// Messages from the first to the second are lost.
     parted: BTreeSet<(Node, Node)>,
     links: BTreeMap<(Node, Node), mpsc::UnboundedSender<Job>>,
@@ -83,8 +83,6 @@ impl Network {
             rng: StdRng::seed_from_u64(seed),
             weather: Weather::FAIR,
             hosts: BTreeMap::new(),
-            descriptors: BTreeMap::new(),
-            root: None,
             parted: BTreeSet::new(),
             links: BTreeMap::new(),
         };
@@ -102,19 +100,15 @@ impl Network {
         state.parted.clear();
         state.weather = Weather::FAIR;
     }
-    /// Cells that are down are known too.
-    pub fn describe(&self, descriptor: CellDescriptor) {
-        self.state.lock().descriptors.insert(descriptor.store_id, descriptor);
+    pub fn join(&self, host: Host, node: Arc<control::Node>, life: Life) {
+        self.state.lock().hosts.insert(host.0, Running { node, life });
     }
-    pub fn join(&self, cell: Cell, life: Life) {
-        self.state.lock().hosts.insert(cell.store_id().0, Host { cell, life });
-    }
-    pub fn leave(&self, store: StoreId) {
-        self.state.lock().hosts.remove(&store.0);
+    pub fn leave(&self, host: Host) {
+        self.state.lock().hosts.remove(&host.0);
     }
     /// What `node` sees of the network while `life` lasts.
-    pub fn seen_from(&self, node: Node, life: Life) -> Arc<Port> {
-        Arc::new(Port { network: self.clone(), node, life })
+    pub fn seen_from(&self, node: Node, life: Life, book: Arc<Peers>) -> Arc<Port> {
+        Arc::new(Port { network: self.clone(), node, life, book })
     }
 
     fn fate(&self, from: Node, to: Node) -> Fate {
@@ -158,19 +152,18 @@ impl Network {
         drop(queue.send((at, job)));
     }
     /// The cell at `to`, if it runs.
-    fn host(&self, to: Node) -> Option<Host> {
+    fn host(&self, to: Node) -> Option<Running> {
         self.state.lock().hosts.get(&to).filter(|h| !h.life.is_over()).cloned()
     }
     /// Brings a message to a cell and its answer back.
     fn carry<T: Send + 'static>(
         &self,
         from: Node,
-        to: Node,
+        (Host(to), store): (Host, StoreId),
         what: String,
         outcome: fn(&T) -> Option<String>,
-        handle: impl FnOnce(&Cell) -> BoxFuture<'static, T> + Send + 'static,
+        handle: impl FnOnce(Arc<control::Node>) -> BoxFuture<'static, T> + Send + 'static,
     ) -> BoxFuture<'static, Result<T, TransportError>> {
-        let store = StoreId(to);
         let lost = move |why: &str| TransportError::Lost { to: store, why: why.to_owned() };
         let gone = move |why: &str| TransportError::Unreachable { to: store, why: why.to_owned() };
         let network = self.clone();
@@ -182,7 +175,7 @@ impl Network {
                         tokio::time::sleep(late).await;
                         let Some(host) = network.host(to) else { return };
                         network.trace.event(format_args!("{from}>{to} late {what}"));
-                        let work = handle(&host.cell);
+                        let work = handle(host.node.clone());
                         tokio::select! {
                             biased;
                             () = host.life.over() => {}
@@ -201,7 +194,7 @@ impl Network {
                     let Some(host) = network.host(to) else { return };
                     network.trace.event(format_args!("{from}>{to} {what}"));
                     // The handler is called in the order of the link; what it does then takes its own time.
-                    let work = handle(&host.cell);
+                    let work = handle(host.node.clone());
                     tokio::spawn(async move {
                         let mut answer = answer;
                         let done = tokio::select! {
@@ -228,19 +221,19 @@ impl Network {
 
 #[async_trait]
 impl Wires for Network {
-    fn cells(&self, node: Node, life: &Life, _: &Arc<txn::Clock>) -> Arc<dyn txn::CellTransport> {
-        self.seen_from(node, life.clone())
+    fn network(
+        &self,
+        node: Node,
+        life: &Life,
+        _: &Arc<txn::Clock>,
+        book: Arc<Peers>,
+    ) -> Arc<dyn control::network::Network> {
+        self.seen_from(node, life.clone(), book)
     }
-    async fn create_range(&self, store: StoreId, range: RangeDescriptor) -> Result<(), String> {
-        let host = self.host(store.0).ok_or_else(|| format!("{store} is down"))?;
-        tokio::select! {
-            biased;
-            () = host.life.over() => Err(format!("{store} has crashed")),
-            made = host.cell.create_range(range) => made.map_err(|e| e.to_string()),
-        }
-    }
-    fn set_root(&self, root: RangeDescriptor) {
-        self.state.lock().root = Some(root);
+
+    async fn init(&self, host: Host, request: wire::InitRequest) -> Result<wire::InitReply, AdminError> {
+        let port = self.seen_from(FIRST_CLIENT, Life::default(), address_book());
+        port.admin(host, "init", ADMIN_TIMEOUT, |node| async move { node.init(request).await }).await
     }
 }
 
@@ -249,14 +242,85 @@ pub struct Port {
     network: Network,
     node: Node,
     life: Life,
+    book: Arc<Peers>,
 }
 
 impl Port {
-    fn check(&self, to: StoreId) -> Result<(), TransportError> {
-        match self.life.is_over() {
-            true => Err(TransportError::Unreachable { to, why: "the sender has crashed".to_owned() }),
-            false => Ok(()),
+    /// Finds a store by this process's address book.
+    fn locate(&self, to: StoreId) -> Result<(Host, StoreId), TransportError> {
+        let unreachable = |why: &str| TransportError::Unreachable { to, why: why.to_owned() };
+        if self.life.is_over() {
+            return Err(unreachable("the sender has crashed"));
         }
+        let cell = self.book.cell(to).ok_or_else(|| unreachable("its address is not known"))?;
+        Ok((Host::at(&cell.address), to))
+    }
+
+    /// Makes a call of the Admin service, which is delayed and lost like any message.
+    pub async fn admin<T: Send + 'static, F: Future<Output = Result<T, AdminError>> + Send + 'static>(
+        &self,
+        host: Host,
+        what: &str,
+        limit: Duration,
+        call: impl FnOnce(Arc<control::Node>) -> F + Send + 'static,
+    ) -> Result<T, AdminError> {
+        if self.life.is_over() {
+            return Err(AdminError::Unreachable("the sender has crashed".to_owned()));
+        }
+
+        let sent = self
+            .network
+            .carry(self.node, (host, StoreId(0)), what.to_owned(), refusal, |node| Box::pin(call(node)));
+        match tokio::time::timeout(limit, sent).await {
+            Ok(Ok(answer)) => answer,
+            Ok(Err(_)) | Err(_) => Err(AdminError::Failed(format!("no answer from {host}"))),
+        }
+    }
+}
+
+#[async_trait]
+impl control::network::Network for Port {
+    fn book(&self) -> &Arc<Peers> {
+        &self.book
+    }
+
+    fn kv_transport(self: Arc<Self>) -> Arc<dyn txn::CellTransport> {
+        self
+    }
+
+    fn raft_transport(self: Arc<Self>) -> Arc<dyn PeerTransport> {
+        self
+    }
+
+    // The link of a host to itself takes no time and loses nothing, so it needs no shortcut.
+    fn attach(&self, _: CellDescriptor, _: &Cell) {}
+
+    fn detach(&self, _: StoreId) {}
+
+    async fn resolve(&self, names: &[String]) -> Vec<String> {
+        names.to_vec()
+    }
+
+    async fn status(&self, address: &str) -> Result<wire::StatusReply, AdminError> {
+        self.admin(Host::at(address), "status", ASK, |node| async move { node.status().await }).await
+    }
+
+    async fn peers(&self, address: &str) -> Result<wire::PeersReply, AdminError> {
+        self.admin(Host::at(address), "peers", ASK, |node| async move { node.peers().await }).await
+    }
+
+    async fn join(&self, address: &str, request: wire::JoinRequest) -> Result<wire::JoinReply, AdminError> {
+        self.admin(Host::at(address), "join", ASK, |node| async move { node.join(request).await }).await
+    }
+
+    async fn create_range(&self, address: &str, request: wire::CreateRangeRequest) -> Result<(), AdminError> {
+        self.admin(
+            Host::at(address),
+            "create_range",
+            SEED,
+            |node| async move { node.create_range(request).await },
+        )
+        .await
     }
 }
 
@@ -286,12 +350,13 @@ fn hash(bytes: &[u8]) -> u64 {
 
 impl PeerTransport for Port {
     fn call(&self, to: StoreId, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        if let Err(e) = self.check(to) {
-            return Box::pin(async move { Err(e) });
-        }
+        let to = match self.locate(to) {
+            Ok(to) => to,
+            Err(e) => return Box::pin(async move { Err(e) }),
+        };
         let what = format!("raft {} kind {} {:016x}", request.range_id, request.kind, hash(&request.payload));
         let sent =
-            self.network.carry(self.node, to.0, what, refusal, |cell| RaftHandler::handle(cell, request));
+            self.network.carry(self.node, to, what, refusal, |node| RaftHandler::handle(&*node, request));
         Box::pin(async move { sent.await? })
     }
 }
@@ -299,18 +364,17 @@ impl PeerTransport for Port {
 #[async_trait]
 impl txn::CellTransport for Port {
     async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        self.check(store).map_err(kv_error)?;
+        let to = self.locate(store).map_err(kv_error)?;
         let encoded = prost::Message::encode_to_vec(&batch);
         let names: Vec<&str> = batch.iter().map(name).collect();
         let what = format!("kv r{} {} {:016x}", batch.header.range_id, names.join(","), hash(&encoded));
-        let sent =
-            self.network.carry(self.node, store.0, what, refusal, |cell| KvHandler::handle(cell, batch));
+        let sent = self.network.carry(self.node, to, what, refusal, |node| KvHandler::handle(&*node, batch));
         sent.await.map_err(kv_error)?
     }
     fn cells(&self) -> Vec<CellDescriptor> {
-        self.network.state.lock().descriptors.values().cloned().collect()
+        self.book.cells()
     }
     fn root_range(&self) -> Option<RangeDescriptor> {
-        self.network.state.lock().root.clone()
+        self.book.root_range()
     }
 }

@@ -24,6 +24,7 @@ pub enum Planted {
     CursorWithoutView,
     /// Every process believes its wall clock.
     UnguardedClocks,
+    TrustNewVoters,
 }
 
 impl Planted {
@@ -36,6 +37,7 @@ impl Planted {
             Planted::RepeatWithoutTimestamp => faults.set_repeat_without_timestamp(true),
             Planted::SkipWithoutAsking => faults.set_skip_without_asking(true),
             Planted::FewNotifications => faults.set_few_notifications(true),
+            Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}
         }
@@ -46,7 +48,7 @@ impl Planted {
         let faults = &cluster.faults;
         match self {
             Planted::SkippedSync => {
-                cluster.stores().into_iter().for_each(|s| cluster.disk(s).set_skip_sync(on))
+                cluster.hosts().into_iter().for_each(|s| cluster.disk(s).set_skip_sync(on))
             }
             Planted::ReadWithoutLease => faults.set_read_without_lease(on),
             Planted::WriteBelowTimestampCache => faults.set_write_below_timestamp_cache(on),

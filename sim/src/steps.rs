@@ -129,8 +129,6 @@ pub struct Coverage {
     pub collected: u64,
     /// Reads that their replicas served by closed timestamps.
     pub follower_reads: u64,
-    /// Whole regions that went for a while.
-    pub regions_lost: u32,
     pub counts: crate::tally::Counts,
     /// The longest time from the end of the faults until everything answered.
     pub recovery_ms_max: u64,
@@ -144,7 +142,6 @@ impl Coverage {
         self.follower_reads += other.follower_reads;
         self.recovery_ms_max = self.recovery_ms_max.max(other.recovery_ms_max);
         other.counts.iter().for_each(|(kind, count)| *self.counts.entry(kind).or_default() += count);
-        self.regions_lost += other.regions_lost;
     }
     pub fn hits(&self) -> u32 {
         self.points.values().sum()

@@ -5,11 +5,10 @@
 
 use crate::{
     client::{SimClient, cell_key},
-    cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, OPEN, Process, put},
+    cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, Layout, OPEN, Process},
     conductor::{Act, Harm, Phase},
     load::{Load, Work},
     orphans::Checked,
-    places::REGIONS,
     planted::Planted,
     recovery::Recovery,
     sessions::Mix,
@@ -17,25 +16,27 @@ use crate::{
     strain::Strain,
     wires::Wires,
 };
-use kv::{DomicileId, key};
+use kv::{DomicileDescriptor, DomicileId};
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
-use txn::Db;
 
-/// Cells of a run: more than a range has replicas, so that ranges can move.
-pub const CELLS: u64 = 6;
+/// More cells than a range has replicas, so that ranges can move. Old versions go early, while others still read and write, but
+/// later than any commit is repeated here.
+pub const LAYOUT: Layout = Layout {
+    regions: &[HOME; 6],
+    lost_after: Duration::from_secs(6),
+    collect_after: Duration::from_secs(12),
+};
 /// Client processes that run workloads.
 pub const CLIENTS: u64 = 5;
 /// Virtual time that may pass until a healthy cluster answers.
 const HEALTHY: Duration = Duration::from_secs(60);
 /// Load after the healing.
 const PEACE: Duration = Duration::from_secs(3);
-/// A table that no workload has.
-const TABLE: key::TableId = 200;
 /// How often something that no event tells is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
@@ -205,14 +206,15 @@ impl Play {
         let mut rng = StdRng::seed_from_u64(seed);
         let (mut admin, _) = self.client(&wires, CLIENTS, HOME, rng.random());
         let db = admin.process.db.clone();
-        self.within("the cluster does not come up", cluster.boot(&*wires, &db)).await?;
+        let booted = cluster.boot(&*wires, &admin.process, [OPEN, HIDDEN, GLOBAL].map(domicile).to_vec());
+        self.within("the cluster does not come up", booted).await?.map_err(Failure::Wrong)?;
         self.within("the workloads cannot begin", load.fill(&mut admin)).await?.map_err(Failure::Wrong)?;
 
         self.suffer(&mut rng).await;
         let recovered = self.recovery.measure(cluster, &db, CLIENTS).await;
         recovered.map_err(|what| cluster.failure().map_or_else(|| self.stuck(&what), Failure::Wrong))?;
         if !matches!(self.options.work, Work::Sessions(_)) {
-            self.lose_and_go_on(&*wires, &db, &mut rng).await?;
+            self.lose_and_go_on(&mut rng).await?;
         }
 
         load.stop.store(true, Ordering::Relaxed);
@@ -245,18 +247,17 @@ impl Play {
         self.act.set(Phase::Peace);
     }
 
-    /// In half of the runs a disk is lost for good, in others a whole region for a while. Clients go on.
-    async fn lose_and_go_on(&self, wires: &dyn Wires, db: &Db, rng: &mut StdRng) -> Result<(), Failure> {
+    /// In a third of the runs a disk is lost for good, and the placement driver replaces its replicas. Clients go on.
+    async fn lose_and_go_on(&self, rng: &mut StdRng) -> Result<(), Failure> {
         let (cluster, load) = (&self.cluster, &self.load);
-        let loss = rng.random_range(0..4);
-        if loss == 0 {
-            self.lose_region(wires, db, rng).await?;
-        } else if loss < 3 {
+        if rng.random_ratio(1, 3) {
             let whole = self.until(|| cluster.is_whole());
             self.within("a replica is missing after the healing", whole).await?;
-            let stores = cluster.stores();
-            cluster.lose(stores[rng.random_range(0..stores.len())]);
-            self.within("the replicas of a lost disk are not made anew", cluster.replace_lost(db)).await?;
+            let hosts = cluster.hosts();
+            cluster.lose(hosts[rng.random_range(0..hosts.len())]);
+            cluster.tally.count("lost disks");
+            self.within("the replicas of a lost disk are not made anew", self.until(|| cluster.is_whole()))
+                .await?;
         }
 
         let before = load.acknowledged();
@@ -265,31 +266,6 @@ impl Play {
         self.within("nothing was written in the peace after the healing", written).await
     }
 
-    /// What is to survive the loss of a region is written without it.
-    async fn lose_region(&self, wires: &dyn Wires, db: &Db, rng: &mut StdRng) -> Result<(), Failure> {
-        let (cluster, load) = (&self.cluster, &self.load);
-        load.ranges_rest.store(true, Ordering::Relaxed);
-        self.within("the ranges do not spread over the regions", cluster.spread(db)).await?;
-        // Cells tell each other all the time where look-ups start: none of the first replicas may be left there.
-        if let Some(root) = cluster.newest_ranges().get(&1) {
-            wires.set_root((**root).clone());
-        }
-        let gone = REGIONS[rng.random_range(0..REGIONS.len())];
-        cluster.lose_region(gone);
-        for domicile in [DomicileId::SYSTEM, OPEN, GLOBAL, HIDDEN] {
-            if domicile == HIDDEN && gone == REGIONS[0] {
-                continue; // all its voters lie there
-            }
-            let row = key::index_prefix(domicile, TABLE, 1);
-            let written = put(db, row.into(), gone.as_bytes().to_vec());
-            self.within(&format!("{domicile} is not written without region {gone}"), written).await?;
-        }
-        cluster.bring_back();
-        self.within("a region does not come back", self.until(|| cluster.all_serve())).await?;
-        load.ranges_rest.store(false, Ordering::Relaxed);
-        load.regions_lost.fetch_add(1, Ordering::Relaxed);
-        Ok(())
-    }
     async fn until(&self, what: impl Fn() -> bool) {
         while !what() {
             tokio::time::sleep(LOOK_EVERY).await;
@@ -324,7 +300,6 @@ impl Play {
             coverage: Coverage {
                 collected: cluster.collected(),
                 follower_reads: cluster.follower_reads(),
-                regions_lost: load.regions_lost.load(Ordering::Relaxed),
                 counts: cluster.tally.counts(),
                 recovery_ms_max: recovery.took_ms(),
                 ..cluster.coverage()
@@ -343,6 +318,23 @@ impl Play {
             families: *load.orphans.checked.lock(),
             ledger: load.ledger.counts(),
         })
+    }
+}
+
+fn domicile(id: DomicileId) -> DomicileDescriptor {
+    let open = DomicileDescriptor {
+        domicile_id: id.0,
+        global: id == GLOBAL,
+        ..DomicileDescriptor::anywhere(format!("domicile {id}"))
+    };
+    match id {
+        HIDDEN => DomicileDescriptor {
+            regions: vec![HOME.to_owned()],
+            home_region: HOME.to_owned(),
+            hides_keys: true,
+            ..open
+        },
+        _ => open,
     }
 }
 

@@ -40,18 +40,18 @@ impl Strain {
 }
 
 async fn set_clock_wrong(cluster: &Cluster, clients: u64, rng: &mut StdRng) {
-    let stores = cluster.stores();
-    let store = rng.random_ratio(2, 3).then(|| stores[rng.random_range(0..stores.len())]);
-    let node = store.map_or_else(|| FIRST_CLIENT + rng.random_range(0..clients), |store| store.0);
+    let hosts = cluster.hosts();
+    let host = rng.random_ratio(2, 3).then(|| hosts[rng.random_range(0..hosts.len())]);
+    let node = host.map_or_else(|| FIRST_CLIENT + rng.random_range(0..clients), |host| host.0);
     let sign = if rng.random() { 1 } else { -1 };
     let error_ms = sign * CLOCK_ERRORS_MS[rng.random_range(0..CLOCK_ERRORS_MS.len())];
 
     cluster.trace.event(format_args!("clock of {node} is wrong by {error_ms} ms"));
     cluster.tally.count("wrong clocks");
     cluster.clocks.set_error_ms(node, error_ms);
-    if let Some(store) = store.filter(|_| rng.random_ratio(1, 3)) {
+    if let Some(host) = host.filter(|_| rng.random_ratio(1, 3)) {
         // It starts again with the wrong time, so it sees no step.
-        cluster.crash(store, Crash::Process);
+        cluster.crash(host, Crash::Process);
     }
 
     sleep(Duration::from_millis(rng.random_range(50..5_000))).await;
@@ -66,8 +66,7 @@ async fn overload(cluster: &Cluster, rng: &mut StdRng) {
     cluster.trace.event(format_args!("tasks run up to {late_ms_max} ms late"));
     cluster.tally.count("overloads");
 
-    let set_syncs =
-        |us| cluster.stores().into_iter().for_each(|store| cluster.disk(store).set_sync_us_max(us));
+    let set_syncs = |us| cluster.hosts().into_iter().for_each(|host| cluster.disk(host).set_sync_us_max(us));
     set_syncs(SYNC_US_MAX + late_ms_max.min(1_000) * 1_000);
     while Instant::now() < until {
         let late = Duration::from_millis(rng.random_range(1..=late_ms_max));
@@ -82,15 +81,15 @@ async fn overload(cluster: &Cluster, rng: &mut StdRng) {
 }
 
 async fn hang_disks(cluster: &Cluster, rng: &mut StdRng) {
-    let mut stores = cluster.stores();
-    stores.shuffle(rng);
-    stores.truncate(rng.random_range(stores.len() / 2..=stores.len()));
+    let mut hosts = cluster.hosts();
+    hosts.shuffle(rng);
+    hosts.truncate(rng.random_range(hosts.len() / 2..=hosts.len()));
     let time = Duration::from_secs(rng.random_range(HANG_S));
 
-    cluster.trace.event(format_args!("syncs of {stores:?} hang for {time:?}"));
-    for store in stores {
+    cluster.trace.event(format_args!("syncs of {hosts:?} hang for {time:?}"));
+    for host in hosts {
         cluster.tally.count("hung disks");
-        cluster.disk(store).hang(cluster.time(), time);
+        cluster.disk(host).hang(cluster.time(), time);
     }
     sleep(time).await;
 }

@@ -11,21 +11,21 @@ use crate::{
     cluster::Cluster,
     conductor::Conductor,
     disk::Life,
-    story::{CELLS, CLIENTS, Failure, Options, Play, Report},
+    story::{CLIENTS, Failure, LAYOUT, Options, Play, Report},
     trace::Trace,
-    wires::{FIRST_CLIENT, Node, Stage, Weather, Wires},
+    wires::{ADMIN_TIMEOUT, FIRST_CLIENT, Host, Node, Stage, Weather, Wires},
 };
 use async_trait::async_trait;
 use bytes::Bytes;
 use cell::{
     node::Cell,
-    server::{Accept, AdminHandler, CancellationToken, CellServer, StreamPeers, accept},
-    transport::{KvHandler, LocalPeers, PeerTransport, RaftHandler, RaftRequest, TransportError},
+    server::{Accept, CancellationToken, CellServer, accept},
+    transport::{KvHandler, PeerTransport, RaftHandler, RaftRequest, TransportError},
 };
+use control::network::{Network, StreamNetwork};
 use futures::future::BoxFuture;
 use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId};
 use parking_lot::Mutex;
-use prost::Message;
 use proto::{AdminClient, Dial, Dialer, Peers, Socket, admin::AdminError, wire};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::{
@@ -38,15 +38,13 @@ use std::{
     time::Duration,
 };
 use turmoil::net::{TcpListener, TcpStream};
-use txn::{CellTransport, Clock, RemoteCells};
+use txn::{CellTransport, Clock};
 
 const PORT: u16 = 26300;
-const CLUSTER_ID: &[u8] = b"simulated";
 /// Time between two looks at the network.
 const TICK: Duration = Duration::from_millis(1);
 /// Longest run, in virtual time.
 const RUN_MAX: Duration = Duration::from_secs(600);
-const ADMIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Segments that a socket holds.
 const SEGMENTS_MAX: usize = 4096;
 
@@ -72,85 +70,114 @@ impl Accept for Listener {
     }
 }
 
-/// Where look-ups start, for all nodes.
+fn dialer() -> Dialer {
+    Dialer::new(Arc::new(SimulatedTcp), None)
+}
+
 #[derive(Clone)]
 struct Streams {
     cluster: Arc<Cluster>,
-    root: Arc<Mutex<Option<RangeDescriptor>>>,
 }
 
 impl Streams {
-    /// The address book of a new process.
-    fn peers(&self, store: StoreId) -> Arc<Peers> {
-        let dialer = Dialer::new(Arc::new(SimulatedTcp), None);
-        let peers = Peers::new(dialer, store, Bytes::from_static(CLUSTER_ID));
-        self.cluster.descriptors().into_iter().for_each(|d| peers.learn(d));
-        peers
-    }
-    fn way(&self, node: Node, cells: RemoteCells, life: &Life) -> Arc<Way> {
-        Arc::new(Way { streams: self.clone(), node, cells, life: life.clone() })
-    }
-    /// A cell's process.
-    async fn serve(self, store: StoreId) -> Result<(), String> {
-        let Some(life) = self.cluster.life(store) else { return Ok(()) };
-        let (peers, clock) = (self.peers(store), self.cluster.clock_of(store));
-        let local = LocalPeers::default();
-        let remote = RemoteCells::new(peers.clone(), Some(Arc::new(local.clone())), clock.clone());
-        let way = self.way(store.0, remote, &life);
-        let raft = Arc::new(RaftWay {
-            peers: StreamPeers::new(peers.clone(), local.clone()),
-            life: life.clone(),
-            trace: self.cluster.trace.clone(),
+    /// The way of a new process. A cell has no `book` but that of its own connections.
+    fn way(&self, node: Node, life: &Life, clock: &Arc<Clock>, book: Option<Arc<Peers>>) -> Arc<Way> {
+        let peers = Peers::new(dialer(), StoreId(0), Bytes::new());
+        let streams = StreamNetwork::new(peers.clone(), "", clock.clone(), |names| {
+            Box::pin(async move { names.to_vec() })
         });
-        let Some(cell) = self.cluster.start(store, &life, clock.clone(), raft, way).await else {
-            return Ok(());
-        };
-        let handler = Arc::new(Living { cell, life });
-        let me = self.cluster.descriptors().into_iter().find(|d| d.store_id == store.0);
-        local.register(me.expect("a store of this cluster"), handler.clone(), handler.clone());
+        Arc::new(Way {
+            streams,
+            book: book.unwrap_or(peers),
+            trace: self.cluster.trace.clone(),
+            node,
+            life: life.clone(),
+        })
+    }
+
+    /// A cell's process.
+    async fn serve(self, host: Host) -> Result<(), String> {
+        let Some(life) = self.cluster.life(host) else { return Ok(()) };
+        let clock = self.cluster.clock_of(host);
+        let way = self.way(host.0, &life, &clock, None);
+        let Some(node) = self.cluster.open(host, &life, clock.clone(), way).await else { return Ok(()) };
+
+        let handler = Arc::new(Living { node: node.clone(), life: life.clone() });
         let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).await.map_err(|e| e.to_string())?;
         let server = CellServer {
             kv: handler.clone(),
-            raft: handler.clone(),
-            admin: handler,
-            peers,
-            callers: Default::default(),
+            raft: handler,
+            admin: node.clone(),
+            peers: node.peers.clone(),
+            callers: node.callers.clone(),
             clock,
         };
-        server.serve(accept(Listener(listener), None), CancellationToken::new()).await
+        let serving = server.serve(accept(Listener(listener), None), CancellationToken::new());
+        futures::future::join(serving, self.cluster.live(host, &life, &node)).await.0
     }
 }
 
 #[async_trait]
 impl Wires for Streams {
-    fn cells(&self, node: Node, life: &Life, clock: &Arc<Clock>) -> Arc<dyn CellTransport> {
-        self.way(node, RemoteCells::new(self.peers(StoreId(0)), None, clock.clone()), life)
+    fn network(&self, node: Node, life: &Life, clock: &Arc<Clock>, book: Arc<Peers>) -> Arc<dyn Network> {
+        self.way(node, life, clock, Some(book))
     }
-    async fn create_range(&self, store: StoreId, range: RangeDescriptor) -> Result<(), String> {
-        let dialer = Dialer::new(Arc::new(SimulatedTcp), None);
-        let request = wire::CreateRangeRequest {
-            range: range.encode_to_vec().into(),
-            cluster_id: Bytes::from_static(CLUSTER_ID),
-            store_id: store.0,
-            ..Default::default()
-        };
-        let made = async {
-            let mut client = AdminClient::connect(&dialer, &name(store.0), ADMIN_TIMEOUT).await?;
-            client.create_range(request).await
-        };
-        made.await.map_err(|e| e.to_string())
-    }
-    fn set_root(&self, root: RangeDescriptor) {
-        *self.root.lock() = Some(root);
+
+    async fn init(&self, host: Host, request: wire::InitRequest) -> Result<wire::InitReply, AdminError> {
+        AdminClient::connect(&dialer(), &host.to_string(), ADMIN_TIMEOUT).await?.init(request).await
     }
 }
 
-/// A process's way to the cells.
+/// The product's network of one process, traced, and silent once the process's life is over.
 struct Way {
-    streams: Streams,
+    streams: Arc<StreamNetwork>,
+    book: Arc<Peers>,
+    trace: Trace,
     node: Node,
-    cells: RemoteCells,
     life: Life,
+}
+
+#[async_trait]
+impl Network for Way {
+    fn book(&self) -> &Arc<Peers> {
+        &self.book
+    }
+
+    fn kv_transport(self: Arc<Self>) -> Arc<dyn CellTransport> {
+        self
+    }
+
+    fn raft_transport(self: Arc<Self>) -> Arc<dyn PeerTransport> {
+        self
+    }
+
+    fn attach(&self, descriptor: CellDescriptor, cell: &Cell) {
+        self.streams.attach(descriptor, cell);
+    }
+
+    fn detach(&self, store: StoreId) {
+        self.streams.detach(store);
+    }
+
+    async fn resolve(&self, names: &[String]) -> Vec<String> {
+        self.streams.resolve(names).await
+    }
+
+    async fn status(&self, address: &str) -> Result<wire::StatusReply, AdminError> {
+        self.streams.status(address).await
+    }
+
+    async fn peers(&self, address: &str) -> Result<wire::PeersReply, AdminError> {
+        self.streams.peers(address).await
+    }
+
+    async fn join(&self, address: &str, request: wire::JoinRequest) -> Result<wire::JoinReply, AdminError> {
+        self.streams.join(address, request).await
+    }
+
+    async fn create_range(&self, address: &str, request: wire::CreateRangeRequest) -> Result<(), AdminError> {
+        self.streams.create_range(address, request).await
+    }
 }
 
 #[async_trait]
@@ -159,29 +186,26 @@ impl CellTransport for Way {
         if self.life.is_over() {
             return Err(KvError::unavailable("the sender has crashed"));
         }
-        let (trace, node) = (&self.streams.cluster.trace, self.node);
+        if let Some(cell) = self.book.cell(store) {
+            self.streams.book().learn(cell);
+        }
+
+        let (trace, node) = (&self.trace, self.node);
         trace.event(format_args!("{node}>{store} range {}", batch.header.range_id));
-        let answer = self.cells.send(store, batch).await;
+        let answer = self.streams.clone().kv_transport().send(store, batch).await;
         let refusal = answer.as_ref().err().map(ToString::to_string).unwrap_or_default();
         trace.event(format_args!("{store}>{node} answer {refusal}"));
         answer
     }
     fn cells(&self) -> Vec<CellDescriptor> {
-        self.cells.cells()
+        self.book.cells()
     }
     fn root_range(&self) -> Option<RangeDescriptor> {
-        self.streams.root.lock().clone()
+        self.book.root_range()
     }
 }
 
-/// A cell's way to the groups on other cells.
-struct RaftWay {
-    peers: StreamPeers,
-    life: Life,
-    trace: Trace,
-}
-
-impl PeerTransport for RaftWay {
+impl PeerTransport for Way {
     fn call(&self, to: StoreId, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         if self.life.is_over() {
             let why = "the sender has crashed".to_owned();
@@ -189,13 +213,13 @@ impl PeerTransport for RaftWay {
         }
         let (from, range, kind) = (request.from_store, request.range_id, request.kind);
         self.trace.event(format_args!("{from}>{to} raft {range} kind {kind} {}", request.payload.len()));
-        self.peers.call(to, request)
+        self.streams.clone().raft_transport().call(to, request)
     }
 }
 
 /// A cell that says nothing once its life is over.
 struct Living {
-    cell: Cell,
+    node: Arc<control::Node>,
     life: Life,
 }
 
@@ -215,38 +239,12 @@ impl Living {
 
 impl KvHandler for Living {
     fn handle(&self, batch: BatchRequest) -> BoxFuture<'static, Result<BatchReply, KvError>> {
-        self.while_alive(KvHandler::handle(&self.cell, batch))
+        self.while_alive(KvHandler::handle(&*self.node, batch))
     }
 }
 impl RaftHandler for Living {
     fn handle(&self, request: RaftRequest) -> BoxFuture<'static, Result<Bytes, TransportError>> {
-        self.while_alive(RaftHandler::handle(&self.cell, request))
-    }
-}
-
-fn not_simulated<T>() -> Result<T, AdminError> {
-    Err(AdminError::Refused("the simulator starts cells by itself".to_owned()))
-}
-
-#[async_trait]
-impl AdminHandler for Living {
-    async fn status(&self) -> Result<wire::StatusReply, AdminError> {
-        not_simulated()
-    }
-    async fn init(&self, _: wire::InitRequest) -> Result<wire::InitReply, AdminError> {
-        not_simulated()
-    }
-    async fn join(&self, _: wire::JoinRequest) -> Result<wire::JoinReply, AdminError> {
-        not_simulated()
-    }
-    async fn peers(&self) -> Result<wire::PeersReply, AdminError> {
-        not_simulated()
-    }
-    async fn create_range(&self, request: wire::CreateRangeRequest) -> Result<(), AdminError> {
-        let range = RangeDescriptor::decode(request.range).map_err(|e| AdminError::Refused(e.to_string()))?;
-        let cell = self.cell.clone();
-        let making = Box::pin(async move { cell.create_range(range).await.map_err(|e| e.to_string()) });
-        self.while_alive(making).await.map_err(AdminError::Failed)
+        self.while_alive(RaftHandler::handle(&*self.node, request))
     }
 }
 
@@ -258,18 +256,17 @@ struct Hosts<'a, 'b> {
 impl Hosts<'_, '_> {
     fn nodes(&self) -> Vec<Node> {
         let clients = (0..=CLIENTS).map(|n| FIRST_CLIENT + n);
-        self.cluster.stores().into_iter().map(|s| s.0).chain(clients).collect()
+        self.cluster.hosts().into_iter().map(|s| s.0).chain(clients).collect()
     }
 }
 
 impl Stage for Hosts<'_, '_> {
-    fn start(&mut self, store: StoreId) {
-        self.cluster.begin(store);
-        self.sim.bounce(name(store.0));
+    fn start(&mut self, host: Host) {
+        self.cluster.begin(host);
+        self.sim.bounce(name(host.0));
     }
-    fn bury(&mut self, store: StoreId) {
-        self.sim.crash(name(store.0));
-        drop(self.cluster.take_dead(store));
+    fn bury(&mut self, host: Host) {
+        self.sim.crash(name(host.0));
     }
     fn part(&mut self, from: Node, to: Node) {
         self.sim.partition_oneway(name(from), name(to));
@@ -315,9 +312,9 @@ pub fn run(seed: u64, options: &Options) -> Result<Report, Failure> {
     let between = Arc::new(AtomicU64::new(0));
     let time = Time::Hosts(between.clone());
     let trace = Trace::new(time.clone());
-    let cluster = Cluster::new(rng.random(), CELLS, Play::is_skewed(seed), time, trace);
+    let cluster = Cluster::new(rng.random(), LAYOUT, Play::is_skewed(seed), time, trace);
     let play = Play::new(cluster.clone(), *options);
-    let streams = Streams { cluster: cluster.clone(), root: Arc::default() };
+    let streams = Streams { cluster: cluster.clone() };
     let mut sim = turmoil::Builder::new()
         .rng_seed(rng.random())
         .simulation_duration(RUN_MAX)
@@ -327,13 +324,13 @@ pub fn run(seed: u64, options: &Options) -> Result<Report, Failure> {
         .tcp_capacity(SEGMENTS_MAX)
         .enable_random_order()
         .build();
-    for store in cluster.stores() {
+    for host in cluster.hosts() {
         let (streams, seed) = (streams.clone(), rng.random());
-        let host = move || {
-            let serving = streams.clone().serve(store);
+        let process = move || {
+            let serving = streams.clone().serve(host);
             async move { Ok(cell::raft::scope(seed, serving).await?) }
         };
-        sim.host(name(store.0), host);
+        sim.host(name(host.0), process);
     }
     let wires: Arc<dyn Wires> = Arc::new(streams);
     for number in 0..CLIENTS {

@@ -56,7 +56,7 @@ impl Node {
     }
 
     /// The system domicile's first range moves on where a replica of it is.
-    pub(super) fn note_root_range(&self) {
+    pub fn note_root_range(&self) {
         let first = key::domicile_span(DomicileId::SYSTEM).start;
         let ranges = self.cell.get().map(Cell::ranges).unwrap_or_default();
         if let Some(range) = ranges.into_iter().find(|r| r.descriptor.span.start == first) {

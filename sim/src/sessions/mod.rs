@@ -81,7 +81,7 @@ impl Sessions {
         rng: &mut StdRng,
         number: u64,
     ) -> Result<(), String> {
-        if self.cluster.stores().into_iter().any(|at| self.cluster.disk(at).hangs()) {
+        if self.cluster.hosts().into_iter().any(|at| self.cluster.disk(at).hangs()) {
             // Minutes at full speed would cost as much as ten other seeds.
             sleep(Duration::from_millis(rng.random_range(0..IDLE_MS_MAX))).await;
         }
@@ -177,7 +177,7 @@ impl Sessions {
     /// # Errors
     /// `Fatal` names the broken promise; after another error, try again.
     pub async fn judge(&self, db: &Db) -> Result<(), ClientError> {
-        let disks = self.cluster.stores().into_iter().map(|store| self.cluster.disk(store));
+        let disks = self.cluster.hosts().into_iter().map(|host| self.cluster.disk(host));
         let largest = disks.map(|disk| disk.entry_bytes_max()).max().unwrap_or_default();
         if largest > COMMAND_BYTES_MAX {
             return Err(ClientError::Fatal(format!(
@@ -246,12 +246,12 @@ impl Sessions {
     /// The timestamp of a key's newest version on any disk; no request tells it.
     fn stored_at(&self, key: &Key) -> Option<Timestamp> {
         let [start, end] = [Timestamp::MAX, Timestamp::ZERO].map(|at| kv::mvcc::version_key(key, at));
-        let newest = |store| {
+        let newest = |host| {
             let (version, _) =
-                self.cluster.disk(store).state.first(Keyspace::Versions, &start, &end).ok()??;
+                self.cluster.disk(host).state.first(Keyspace::Versions, &start, &end).ok()??;
             Some(split_version_key(&version).ok()?.1)
         };
-        self.cluster.stores().into_iter().filter_map(newest).max()
+        self.cluster.hosts().into_iter().filter_map(newest).max()
     }
 }
 

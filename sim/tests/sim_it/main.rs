@@ -1,5 +1,6 @@
 //! Seeds of the simulator on the fast network. See `sim::seeds` for how to run others.
 
+mod regions;
 mod sessions;
 
 use sim::{
@@ -27,7 +28,7 @@ fn seeds() {
     if count >= SEEDS {
         assert!(coverage.collected > 0, "no old version was collected");
         assert!(coverage.follower_reads > 0, "no follower served a read");
-        assert!(coverage.regions_lost > 0, "no region was lost");
+        assert!(coverage.counts.contains_key("lost disks"), "no disk was lost");
         let hit = |step| coverage.points.keys().any(|(at, _)| *at == step);
         let never: Vec<_> = points().into_iter().map(|(step, _)| step).filter(|s| !hit(*s)).collect();
         assert!(never.is_empty(), "no crash has hit these steps: {never:?}");

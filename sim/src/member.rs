@@ -1,0 +1,205 @@
+//! One life of a cell's process: the product's `control::Node` with its heartbeats and its placement driver, on a simulated disk.
+
+use crate::{
+    clock::MAX_OFFSET_NS,
+    cluster::Cluster,
+    disk::{Access, Life, LogOfLife, StateOfLife},
+    wires::Host,
+};
+use async_trait::async_trait;
+use cell::{
+    faults::Faults,
+    node::{Blocking, Cell, CellConfig, executors},
+    server::CancellationToken,
+};
+use control::{
+    ControlResult, Node, NodeOptions, NodeParts, driver,
+    identity::Stores,
+    network::Network,
+    registry,
+    seam::{Catalog, CellPolicies},
+    view::View,
+};
+use kv::{DomicileId, Key, key};
+use proto::{admin::AdminError, wire};
+use rand::RngExt;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use txn::{Clock, Db, SeededEntropy};
+
+/// How often a cell makes its state durable.
+const PERSIST_EVERY: Duration = Duration::from_secs(2);
+/// Entries that a purge of a log must free.
+const PURGE_ENTRIES_MIN: u64 = 50;
+const COLLECT_EVERY: Duration = Duration::from_secs(3);
+/// How often clients learn from a cell where look-ups start.
+const TELL_EVERY: Duration = Duration::from_secs(1);
+/// A table that no workload has.
+const CATALOG_TABLE: key::TableId = 202;
+
+impl Cluster {
+    /// Makes the node of a life from its disk; `None`: it cannot start.
+    pub async fn open(
+        &self,
+        host: Host,
+        life: &Life,
+        clock: Arc<Clock>,
+        network: Arc<dyn Network>,
+    ) -> Option<Arc<Node>> {
+        let access = Access { disk: self.disk(host), life: life.clone() };
+        let (state, log) = (Arc::new(StateOfLife(access.clone())), Arc::new(LogOfLife(access)));
+        let stores = Stores::load(state, log, clock.now().to_timestamp().wall_ns / 1_000_000);
+
+        let options = NodeOptions {
+            address: host.to_string(),
+            sql_address: String::new(),
+            region: self.region(host).to_owned(),
+            zone: format!("zone-{}", host.0),
+            join: self.hosts().iter().map(Host::to_string).collect(),
+            max_offset_ms: MAX_OFFSET_NS / 1_000_000,
+        };
+        let settings = Settings {
+            faults: self.faults.clone(),
+            seed: self.draw(|r| r.random()),
+            collect_after: self.layout.collect_after,
+        };
+        let parts = NodeParts {
+            clock,
+            entropy: Arc::new(SeededEntropy::new(self.draw(|r| r.random()))),
+            network,
+            stores: self.unless_failed(host, life, stores)?,
+            blocking: Blocking::Inline,
+            catalog: Arc::new(RowCatalog),
+            policies: Arc::new(settings),
+            stop: CancellationToken::new(),
+        };
+
+        let node = Node::new(options, parts);
+        self.unless_failed(host, life, node.remember().await)?;
+        Some(node)
+    }
+
+    /// Runs a node that others can reach, until its life is over.
+    pub async fn live(&self, host: Host, life: &Life, node: &Node) {
+        // A start is never cut off, so that every replica which has begun is stopped below.
+        let is_member = !node.peers.cluster_id().is_empty();
+        if is_member && self.unless_failed(host, life, node.resume().await).is_none() {
+            return;
+        }
+
+        tokio::select! {
+            biased;
+            () = life.over() => {}
+            ended = self.serve(host, life, node) => drop(self.unless_failed(host, life, ended)),
+        }
+        if let Some(cell) = node.cell() {
+            cell.stop().await;
+        }
+    }
+
+    async fn serve(&self, host: Host, life: &Life, node: &Node) -> ControlResult<()> {
+        let cell = node.wait_for_cluster().await?;
+        if !life.is_over() && !cell.broken_ranges().is_empty() {
+            self.fail(format!("{host} has broken ranges: {:?}", cell.broken_ranges()));
+        }
+        cell.plant(self.faults.clone());
+        life.started();
+        self.note_cell(host, cell);
+
+        tokio::select! {
+            biased;
+            error = node.keep_registered(cell, || ()) => Err(error),
+            () = driver::run(cell, &node.db, self.layout.lost_after, |_| ()) => Ok(()),
+            () = self.tell_clients(node, cell) => Ok(()),
+        }
+    }
+
+    async fn tell_clients(&self, node: &Node, cell: &Cell) {
+        self.book.set_identity(self.book.store(), node.peers.cluster_id());
+        self.book.learn(node.descriptor(cell));
+        loop {
+            node.note_root_range();
+            if let Some(root) = node.peers.root_range() {
+                self.book.set_root_range(root);
+            }
+            tokio::time::sleep(TELL_EVERY).await;
+        }
+    }
+
+    /// An error fails the run, unless a crash has caused it.
+    fn unless_failed<T>(&self, host: Host, life: &Life, outcome: ControlResult<T>) -> Option<T> {
+        if let Err(error) = &outcome
+            && !life.is_over()
+        {
+            self.fail(format!("{host} has stopped: {error}"));
+        }
+        outcome.ok()
+    }
+}
+
+/// Cells persist, purge and collect often, and obey planted faults.
+struct Settings {
+    faults: Arc<Faults>,
+    seed: u64,
+    collect_after: Duration,
+}
+
+impl CellPolicies for Settings {
+    fn apply(&self, config: CellConfig, _: &Db) -> CellConfig {
+        CellConfig {
+            evaluator: executors(config.clock.clone(), config.sender.clone(), self.faults.clone()),
+            seed: self.seed,
+            persist_every: PERSIST_EVERY,
+            raft: crate::planted::raft_config(&self.faults),
+            purge_entries_min: PURGE_ENTRIES_MIN,
+            collect_after: self.collect_after,
+            collect_every: COLLECT_EVERY,
+            ..config
+        }
+    }
+}
+
+/// A catalog without SQL: one row says that it exists, and one for each domicile that it was dropped.
+struct RowCatalog;
+
+fn catalog_key() -> Key {
+    key::system_row(CATALOG_TABLE, u64::MAX)
+}
+
+/// A row at this key says that nothing uses the domicile any more.
+pub fn dropped_key(domicile: DomicileId) -> Key {
+    key::system_row(CATALOG_TABLE, domicile.0.into())
+}
+
+#[async_trait]
+impl Catalog for RowCatalog {
+    async fn exists(&self, db: &Db) -> ControlResult<bool> {
+        Ok(db.get(catalog_key()).await?.is_some())
+    }
+
+    async fn seed(&self, db: &Db, request: &wire::InitRequest, _: DomicileId) -> ControlResult<bool> {
+        db.cput(catalog_key(), request.database.clone(), None).await?;
+        Ok(true)
+    }
+
+    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>> {
+        let mut used = BTreeSet::new();
+        for domicile in registry::domiciles(db).await? {
+            if db.get(dropped_key(domicile.id())).await?.is_none() {
+                used.insert(domicile.id());
+            }
+        }
+        Ok(used)
+    }
+
+    async fn set_password(&self, _: &Db, _: &str, _: &str) -> ControlResult<bool> {
+        Ok(false)
+    }
+
+    async fn upgrade_status(&self, _: &Db, _: &View) -> Result<wire::UpgradeStatus, AdminError> {
+        Ok(wire::UpgradeStatus::default())
+    }
+
+    async fn finish_upgrade(&self, _: &Db) -> Result<(), AdminError> {
+        Ok(())
+    }
+}

@@ -1,0 +1,36 @@
+//! The control plane over three regions, one of which dies.
+
+use sim::{planted::Planted, regions::run, seeds};
+
+/// Each fate of a cell meets each fate of the region.
+const SEEDS: u64 = 6;
+/// Seeds within which the planted fault must be found.
+const FOUND_WITHIN: u64 = 20;
+
+#[test]
+fn seeds_of_the_control_plane_lose_no_row() {
+    let fails = |seed: &u64| {
+        let outcome = run(*seed, Planted::Nothing);
+        match &outcome {
+            Ok(report) => println!("seed {seed}: {report:?}"),
+            Err(failure) => println!("seed {seed} FAILED (again: make sim SEED={seed}): {failure}"),
+        }
+        outcome.is_err()
+    };
+    let failed: Vec<u64> = seeds::asked(SEEDS).filter(fails).collect();
+    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+}
+
+#[test]
+fn finds_a_range_that_is_handed_to_dead_voters() {
+    let symptom = |seed| {
+        run(seed, Planted::TrustNewVoters)
+            .err()
+            .filter(|failure| failure.to_string().contains("had a majority"))
+    };
+    let found = seeds::asked(FOUND_WITHIN).find_map(|seed| Some((seed, symptom(seed)?)));
+
+    let (seed, failure) = found.expect("no seed has found it");
+    println!("found by seed {seed}");
+    assert_eq!(symptom(seed), Some(failure), "a seed repeats");
+}
