@@ -227,11 +227,7 @@ impl Domiciles {
         let range_id =
             registry::next_number::<u64>(&self.db, key::range_id_counter()).await? + key::RANGE_ID_FIRST - 1;
         let range = first_range(range_id, id, &stores);
-        if let Err(error) = seed_everywhere(&*self.seeder, &range).await {
-            // A lone replica would never catch up, and its cell would never be ready again.
-            registry::abandon(&self.db, DomicileDescriptor { domicile_id: id.0, ..wanted }).await?;
-            return Err(error);
-        }
+        seed_everywhere(&*self.seeder, &range).await?;
 
         // The leaseholder publishes the row too; it is written here so that the domicile can be used at once.
         self.db.put(key::root(id), range.encode_to_vec()).await?;

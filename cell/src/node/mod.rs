@@ -427,7 +427,10 @@ impl Cell {
     pub fn has_caught_up(&self) -> bool {
         // Nobody counts on those that only read, and the leaders of theirs may be down with a whole region.
         let is_ready = |r: &Arc<Replica>| r.fault().is_some() || !r.votes() || r.has_caught_up();
-        self.inner.slots().iter().all(|s| is_ready(&s.replica))
+        // The maker of a range may die after seeding one replica. That one holds no data and never gets a leader.
+        let is_orphan =
+            |r: &Arc<Replica>| r.lease().sequence == 0 && r.silent_for() >= retire::FORGOTTEN_AFTER;
+        self.inner.slots().iter().all(|s| is_ready(&s.replica) || is_orphan(&s.replica))
     }
 }
 

@@ -15,7 +15,7 @@ use kv::{BatchRequest, RangeDescriptor, RangeId, ReplicaId, Reply, Request, requ
 use std::{sync::Arc, time::Duration};
 
 /// A replica that no leader speaks to for so long asks whether it is still one.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
+pub(super) const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
 /// How long the range may take to answer.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
 
