@@ -389,6 +389,19 @@ spec:
                   serviceType: ClusterIP
                 description: "SQL processes. They have no state: change their number as you like."
                 properties:
+                  logConnections:
+                    description: Logs each log-in. Refused ones are always logged.
+                    nullable: true
+                    type: boolean
+                  maxConnections:
+                    description: >-
+                      Sessions that each router serves, 503 if not set. The last three are kept for
+                      superusers.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 4.0
+                    nullable: true
+                    type: integer
                   replicas:
                     default: 2
                     description: "How many, over all regions: each gets its share, the first ones one more. Give every region two, so that its applications find one nearby; where there is none, those of other regions answer."
@@ -396,6 +409,16 @@ spec:
                     maximum: 1000.0
                     minimum: 1.0
                     type: integer
+                  requireSuperuserCertificate:
+                    description: >-
+                      A superuser must show the certificate of the Secret `NAME-operator-tls` besides
+                      the password. Needs an image of 0.3 or later.
+                    nullable: true
+                    type: boolean
+                  requireTls:
+                    description: Refuses clients that do not use TLS. Needs an image of 0.3 or later.
+                    nullable: true
+                    type: boolean
                   resources:
                     default:
                       requests:
@@ -915,7 +938,7 @@ spec:
       status: {}
 ---
 # Source: meridian/templates/rbac.yaml
-# What the operator makes for databases, in any namespace.
+# What the operator makes for databases, in the namespaces where this role is bound.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -932,10 +955,13 @@ rules:
     verbs: [get, list, watch, patch]
   - apiGroups: [meridiandb.dev]
     resources: [policymodules]
-    verbs: [get, list, watch]
+    verbs: [list, watch]
   - apiGroups: [meridiandb.dev]
-    resources: [databases/status, databases/finalizers, policymodules/status]
-    verbs: [get, patch, update]
+    resources: [databases/status, policymodules/status]
+    verbs: [patch]
+  - apiGroups: [meridiandb.dev]
+    resources: [databases/finalizers]
+    verbs: [update]
   - apiGroups: [""]
     resources: [serviceaccounts]
     verbs: [get, list, watch, create, patch]
@@ -944,19 +970,19 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [secrets]
-    verbs: [get, list, watch, create, patch, deletecollection]
+    verbs: [get, create, patch, deletecollection]
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, list, watch]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [list, watch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [get, list, watch, patch, delete, deletecollection]
+    verbs: [list, watch, patch, delete, deletecollection]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete, deletecollection]

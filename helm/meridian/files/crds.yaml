@@ -376,6 +376,19 @@ spec:
                   serviceType: ClusterIP
                 description: "SQL processes. They have no state: change their number as you like."
                 properties:
+                  logConnections:
+                    description: Logs each log-in. Refused ones are always logged.
+                    nullable: true
+                    type: boolean
+                  maxConnections:
+                    description: >-
+                      Sessions that each router serves, 503 if not set. The last three are kept for
+                      superusers.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 4.0
+                    nullable: true
+                    type: integer
                   replicas:
                     default: 2
                     description: "How many, over all regions: each gets its share, the first ones one more. Give every region two, so that its applications find one nearby; where there is none, those of other regions answer."
@@ -383,6 +396,16 @@ spec:
                     maximum: 1000.0
                     minimum: 1.0
                     type: integer
+                  requireSuperuserCertificate:
+                    description: >-
+                      A superuser must show the certificate of the Secret `NAME-operator-tls` besides
+                      the password. Needs an image of 0.3 or later.
+                    nullable: true
+                    type: boolean
+                  requireTls:
+                    description: Refuses clients that do not use TLS. Needs an image of 0.3 or later.
+                    nullable: true
+                    type: boolean
                   resources:
                     default:
                       requests:
