@@ -120,9 +120,7 @@ impl<'a> Evaluator<'a> {
         self.out.skipped = skipped.into_inner();
 
         let read = resolve::scanned_part(&r.span, scanned.resume.as_ref(), r.reverse);
-        // A search for rows to lock with SKIP LOCKED promises nothing, so it need not push writers.
-        let is_search = self.skips() && strength == LockStrength::None;
-        if !is_search && (read.is_point() || read.start < read.end) {
+        if read.is_point() || read.start < read.end {
             self.out.reads.push(read);
         }
         if strength != LockStrength::None {

@@ -45,7 +45,7 @@ impl Search {
         }
     }
 
-    /// Whether a row may have changed between the search and its lock.
+    /// Whether a row may have changed between the search and its lock. At one timestamp it cannot: the search has pushed its writers.
     pub fn may_be_stale(&self, txn: &Transaction) -> bool {
         txn.read_ts() != self.begun_at
     }

@@ -100,6 +100,12 @@ async fn writer(cells: &Cells, trap: &Arc<Trap>, keys: &[Key]) -> Transaction {
     txn
 }
 
+async fn stored(cells: &Cells, keys: &[Key]) -> Vec<Option<kv::Bytes>> {
+    // While the clock stands still, a new process would read below all that has happened at this instant.
+    tokio::time::advance(Duration::from_millis(1)).await;
+    begin(&cells.db()).get_many(keys).await.unwrap()
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_cancelled_commit_does_not_happen_when_it_arrives_later() {
     let (cells, ways) = each_way().await;
@@ -109,7 +115,7 @@ async fn a_cancelled_commit_does_not_happen_when_it_arrives_later() {
         assert!(matches!(ended, Err(TxnError::Cancelled)), "{ended:?}");
 
         trap.deliver().await;
-        assert_eq!(begin(&cells.db()).get_many(&keys).await.unwrap(), [None, None]);
+        assert_eq!(stored(&cells, &keys).await, [None, None]);
     }
 }
 
@@ -119,7 +125,7 @@ async fn a_commit_that_is_cancelled_too_late_succeeds() {
     for keys in ways {
         let trap = Trap::new(cells.transport(), is_commit);
         writer(&cells, &trap, &keys).await.commit_unless(trap.carried_out()).await.unwrap();
-        assert_eq!(begin(&cells.db()).get_many(&keys).await.unwrap(), [Some(bytes(1)), Some(bytes(1))]);
+        assert_eq!(stored(&cells, &keys).await, [Some(bytes(1)), Some(bytes(1))]);
     }
 }
 
@@ -136,7 +142,7 @@ async fn a_commit_that_has_timed_out_does_not_happen_when_it_arrives_later() {
 
         trap.deliver().await;
         let value = ended.ok().map(|_| bytes(1));
-        assert_eq!(begin(&cells.db()).get_many(&keys).await.unwrap(), [value.clone(), value]);
+        assert_eq!(stored(&cells, &keys).await, [value.clone(), value]);
     }
 }
 

@@ -87,6 +87,8 @@ async fn an_insert_that_has_lost_its_lock_does_not_overwrite_what_an_index_fill_
     let block = Ingest::new(std::iter::once((&row(16, 2), &bytes(2))), filled_at).unwrap();
     assert!(db.ingest(block, filled_at).await.unwrap().is_empty());
 
-    assert!(matches!(txn.commit().await, Err(TxnError::Aborted { .. })));
+    *faults.filter.lock() = None;
+    let ended = txn.commit().await;
+    assert!(matches!(ended, Err(TxnError::Aborted { .. })), "{ended:?}");
     assert_eq!(db.get(row(16, 2)).await.unwrap(), Some(bytes(2)));
 }
