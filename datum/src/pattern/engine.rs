@@ -123,12 +123,17 @@ pub(super) struct Search<'e, 't> {
 }
 
 impl<'t> Search<'_, 't> {
-    pub fn find_at(&mut self, mut from: usize) -> Result<Option<Groups<'t>>, DatumError> {
+    pub fn find_at(&mut self, first: usize) -> Result<Option<Groups<'t>>, DatumError> {
         let root = &self.program.root;
         self.divider.spans = vec![None; self.program.groups + 1];
 
         // Only a back reference can refute the first start and the preferred end.
+        let mut from = first;
         while let Some(start) = self.next_start(from) {
+            if start == self.text.len() && from > first && !self.reaches_end(first)? {
+                break;
+            }
+
             let mut ends = Ends::new(root.fragment, root.traits.preference, start, self.text.len());
             while let Some(end) = ends.next(&mut self.divider.scanner, |_| true)? {
                 if self.divider.divide(root, (start, end))? {
@@ -142,6 +147,21 @@ impl<'t> Search<'_, 't> {
             from = start + 1;
         }
         Ok(None)
+    }
+
+    /// Whether PostgreSQL tries an empty match at the end of the text after back references have refuted all others. It goes
+    /// on one character behind the earliest end of the refuted matches, and stops if no text is left there.
+    fn reaches_end(&mut self, mut from: usize) -> Result<bool, DatumError> {
+        while from < self.text.len() {
+            let end = self
+                .divider
+                .scanner
+                .earliest_end(self.program.root.fragment, from)?
+                .unwrap_or(self.text.len());
+            let Some(next) = self.text[end..].chars().next() else { return Ok(true) };
+            from = end + next.len_utf8();
+        }
+        Ok(false)
     }
 
     fn next_start(&self, from: usize) -> Option<usize> {

@@ -109,6 +109,17 @@ impl<'a> Scanner<'a> {
         self.collect(Run { fragment, direction: Direction::Backward, from: end, to: start, anchored: true })
     }
 
+    /// The earliest end of any match that begins at `from` or later.
+    pub fn earliest_end(&mut self, fragment: Fragment, from: usize) -> Result<Option<usize>, DatumError> {
+        let run = Run { fragment, direction: Direction::Forward, from, to: self.text.len(), anchored: false };
+        let mut earliest = None;
+        self.run(run, |end| {
+            earliest = Some(end);
+            ControlFlow::Break(())
+        })?;
+        Ok(earliest)
+    }
+
     fn collect(&mut self, run: Run) -> Result<Positions, DatumError> {
         let mut positions = Positions { origin: run.from, bits: Vec::new() };
         self.run(run, |at| {

@@ -149,10 +149,7 @@ impl Binder<'_> {
             ExprKind::ArrayQuery(query) => {
                 let rel = self.subquery(query)?;
                 let ty = one_column(&rel, at)?;
-                let Some(array) = ty.id.array() else {
-                    let what = format!("could not find array type for data type {}", ty.id);
-                    return error(PlanErrorKind::UndefinedObject(what), at);
-                };
+                let array = array_of(ty.id, at)?;
                 Ok(self.subquery_value(SubqueryKind::Array, rel, array.plain()))
             }
             ExprKind::Array(items) => self.array(items, None, at),
@@ -417,8 +414,9 @@ impl Binder<'_> {
         let items = list.iter().map(|e| Ok((self.expr(e)?, e.at))).collect::<Result<Vec<_>>>()?;
 
         // The items that name no column get one type together with the argument, if there is one, and so one operator.
+        // In a stored expression all items do: earlier releases accepted literals that fit only a column of the list.
         let (varying, mut fixed): (Vec<_>, Vec<_>) =
-            items.into_iter().partition(|(item, _)| self.names_own_column(item));
+            items.into_iter().partition(|(item, _)| !self.is_stored && self.names_own_column(item));
         let types: Vec<TypeId> =
             std::iter::once(&arg).chain(fixed.iter().map(|(item, _)| item)).map(|e| e.ty().id).collect();
         let mut parts = Vec::new();
@@ -473,10 +471,7 @@ impl Binder<'_> {
             return error(PlanErrorKind::WrongObjectType(what), at);
         }
         let arg = Box::new(self.coerce(arg, s.args[0].plain(), CastContext::Implicit, at)?);
-        let Some(array_type) = s.args[1].array() else {
-            let what = format!("could not find array type for data type {}", s.args[1]);
-            return error(PlanErrorKind::UndefinedObject(what), at);
-        };
+        let array_type = array_of(s.args[1], at)?;
         // oidvector and int2vector are arrays already
         let array = if element == s.args[1] && array.ty().id != TypeId::UNKNOWN {
             array
@@ -602,11 +597,19 @@ impl Binder<'_> {
             }
             None => self.unify(bound, "ARRAY", &ats)?,
         };
-        let Some(ty) = element.id.array() else {
-            let what = format!("could not find array type for data type {}", element.id);
-            return error(PlanErrorKind::UndefinedObject(what), at);
-        };
+        let ty = array_of(element.id, at)?;
         Ok(Scalar::Array { element: element.id, items, ty: SqlType::new(ty, element.typmod) })
+    }
+}
+
+fn array_of(element: TypeId, at: usize) -> Result<TypeId> {
+    match element.array() {
+        Some(array) => Ok(array),
+        None if element == TypeId::RECORD => Err(PlanError::not_supported("an array of rows").at(at)),
+        None => {
+            let what = format!("could not find array type for data type {element}");
+            error(PlanErrorKind::UndefinedObject(what), at)
+        }
     }
 }
 

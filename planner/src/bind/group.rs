@@ -126,36 +126,48 @@ impl Binder<'_> {
         Ok(group)
     }
 
+    /// The named columns that are not grouped, but whose table's whole primary key is in every grouping set.
+    fn dependent_columns(
+        &self,
+        groups: &[Scalar],
+        sets: &[Vec<usize>],
+        named: &HashSet<usize>,
+    ) -> Vec<Scalar> {
+        let group_of =
+            |id: usize| groups.iter().position(|g| matches!(g, Scalar::Column { index, .. } if *index == id));
+        let in_all_sets =
+            |id: usize| group_of(id).is_some_and(|group| sets.iter().all(|set| set.contains(&group)));
+        let is_wanted = |id: usize| named.contains(&id) && group_of(id).is_none();
+
+        let mut dependent = Vec::new();
+        for t in self.scopes.last().into_iter().flat_map(|scope| &scope.tables) {
+            let Some(table) = self.view.table_by_id(t.oid) else { continue };
+            let is_grouped = |key: u32| {
+                t.columns.iter().any(|c| c.column.source == Some((t.oid, key)) && in_all_sets(c.column.id))
+            };
+            if !table.descriptor.has_hidden_primary()
+                && table.descriptor.primary.columns.iter().all(|k| is_grouped(k.column_id))
+            {
+                dependent.extend(t.columns.iter().filter(|c| is_wanted(c.column.id)).map(|c| c.scalar()));
+            }
+        }
+        dependent
+    }
+
     pub(super) fn aggregate(
         &mut self,
         input: Rel,
         mut groups: Vec<Scalar>,
-        sets: Option<Vec<Vec<usize>>>,
+        mut sets: Option<Vec<Vec<usize>>>,
         aggregates: Vec<(usize, AggregateCall)>,
         groupings: &[(usize, Vec<Scalar>, usize)],
         named: &HashSet<usize>,
     ) -> Result<(Rel, Rewrite)> {
-        // Grouping by a whole primary key determines the table's other columns.
-        if sets.is_none() {
-            let mut dependent = Vec::new();
-            for t in self.scopes.last().map(|s| s.tables.clone()).unwrap_or_default() {
-                let Some(table) = self.view.table_by_id(t.oid) else { continue };
-                let grouped = |id: usize| {
-                    groups.iter().any(|g| matches!(g, Scalar::Column { index, .. } if *index == id))
-                };
-                let keyed = !table.descriptor.has_hidden_primary()
-                    && table.descriptor.primary.columns.iter().all(|k| {
-                        t.columns
-                            .iter()
-                            .any(|c| c.column.source == Some((t.oid, k.column_id)) && grouped(c.column.id))
-                    });
-                if keyed {
-                    let wanted = |id: usize| named.contains(&id) && !grouped(id);
-                    dependent.extend(t.columns.iter().filter(|c| wanted(c.column.id)).map(|c| c.scalar()));
-                }
-            }
-            groups.extend(dependent);
+        for column in self.dependent_columns(&groups, sets.as_deref().unwrap_or_default(), named) {
+            sets.iter_mut().flatten().for_each(|set| set.push(groups.len()));
+            groups.push(column);
         }
+
         let mut columns: Vec<Column> = Vec::new();
         for g in &groups {
             columns.push(self.output_column(g, "group", &columns, &input.columns));

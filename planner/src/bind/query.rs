@@ -786,9 +786,18 @@ pub(super) fn column_name(e: &Expr) -> (String, u8) {
 
 /// Whether a query's FROM clauses name a table: not all that is under WITH RECURSIVE recurses.
 fn query_names(q: &Query, name: &str) -> bool {
-    q.with.as_ref().is_some_and(|w| w.ctes.iter().any(|c| query_names(&c.query, name)))
-        || set_names(&q.body, name)
+    for cte in q.with.iter().flat_map(|with| &with.ctes) {
+        if query_names(&cte.query, name) {
+            return true;
+        }
+        // From here on the name means the inner query.
+        if cte.name == name {
+            return false;
+        }
+    }
+    set_names(&q.body, name)
 }
+
 pub(super) fn set_names(e: &SetExpr, name: &str) -> bool {
     fn table(t: &TableExpr, name: &str) -> bool {
         match t {

@@ -11,6 +11,7 @@ use crate::parse::ast::{Expr, ExprKind};
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use datum::TypeId;
+use std::sync::Arc;
 
 /// Whether outer joins get markers.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,8 +70,21 @@ impl Binder<'_> {
                 None
             }
         };
+
         let visible = || table.columns.iter().filter(|c| !c.hidden);
-        let names = visible().map(|c| c.column.name.clone()).collect();
+        // A stored table's row has the table's type, whatever an alias calls the columns.
+        let stored = self.view.table_by_id(table.oid);
+        let own_name = |column: &Column| {
+            let (_, id) = column.source?;
+            stored
+                .as_ref()?
+                .descriptor
+                .columns
+                .iter()
+                .find(|c| c.id == id)
+                .map(|c| Arc::<str>::from(c.name.as_str()))
+        };
+        let names = visible().map(|c| own_name(&c.column).unwrap_or_else(|| c.column.name.clone())).collect();
         Scalar::WholeRow { names, fields: visible().map(|c| c.scalar()).collect(), witness }
     }
 

@@ -18,6 +18,7 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("alter index", "set (", "ALTER INDEX ... SET"),
     ("alter index", "set tablespace", "ALTER INDEX ... SET TABLESPACE"),
     ("alter sequence", "set logged", "ALTER SEQUENCE ... SET LOGGED"),
+    ("alter sequence", "set schema", "ALTER SEQUENCE ... SET SCHEMA"),
     ("alter sequence", "set unlogged", "ALTER SEQUENCE ... SET UNLOGGED"),
     ("alter table", "all in tablespace", "ALTER TABLE ALL IN TABLESPACE"),
     ("alter table", "not of", "ALTER TABLE ... NOT OF"),

@@ -11,7 +11,7 @@ use std::collections::{HashMap, HashSet};
 /// The state of hoisting the expressions of one operator.
 #[derive(Default)]
 pub struct Hoisting {
-    /// What holds for the rows that reach the branch of CASE or COALESCE at hand.
+    /// What holds for the rows that reach the part of CASE, COALESCE, AND or OR at hand.
     guards: Vec<Scalar>,
     /// The values of the subqueries hoisted so far, by `Subquery::id`, each with the guards that it has.
     values: HashMap<usize, (Scalar, Vec<Scalar>)>,
@@ -88,6 +88,7 @@ impl Rules<'_, '_> {
     }
 
     fn hoist_from_children(&mut self, input: &mut Rel, e: &mut Scalar, state: &mut Hoisting) -> Result<()> {
+        let deciding = Some(matches!(e, Scalar::Or(_)));
         match e {
             Scalar::Case { whens, otherwise, .. } => {
                 for (condition, result) in whens {
@@ -107,6 +108,15 @@ impl Rules<'_, '_> {
             Scalar::Coalesce { args, .. } => args.iter_mut().try_for_each(|arg| {
                 self.hoist_from(input, arg, state)?;
                 state.guards.push(Scalar::IsNull { arg: Box::new(arg.clone()), negated: false });
+                Ok(())
+            }),
+            Scalar::And(args) | Scalar::Or(args) => args.iter_mut().try_for_each(|arg| {
+                self.hoist_from(input, arg, state)?;
+                state.guards.push(Scalar::IsBool {
+                    arg: Box::new(arg.clone()),
+                    value: deciding,
+                    negated: true,
+                });
                 Ok(())
             }),
             _ => {

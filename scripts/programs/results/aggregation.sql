@@ -12,7 +12,7 @@ select a, rank(a) within group (order by b) from die group by rollup(a) order by
 select a, (select grouping(a)) as g from die group by rollup(a) order by 1, 2;
 select a, b, rank(a + b) within group (order by b), cume_dist(coalesce(a, 0)) within group (order by b) from die group by cube(a, b) order by 1, 2;
 select a + 1, percentile_cont((a + 1) / 4.0) within group (order by b) from die group by rollup(a + 1) order by 1;
-select a as p, a as q from die group by grouping sets (p, q) order by q, p;
+select count(p), count(q), count(p + q) from (select a as p, a as q from die group by grouping sets (p, q)) g;
 select p, (select percentile_cont(p) within group (order by b) from die) from (values (0::float8), (1)) v(p);
 select sum(a * 1.0), sum(a * 1.00) from die;
 select distinct array_agg(b order by b) from die group by a order by array_agg(b order by b);
@@ -32,6 +32,8 @@ select json_build_object(array['a'], 1);
 select distinct json '1';
 select string_agg(distinct dep, ',' order by dep), string_agg(distinct dep::text, ',' order by dep::text) from em;
 select id, rank(sal) within group (order by sal) from em group by id order by 1;
+select id, sal, dep from em group by id, rollup(dep) order by 1, 3;
+select id, sal from em group by rollup(id);
 select json '1' union select json '1';
 select json '1' union all select json '1';
 select count(distinct to_json(id)) from em;

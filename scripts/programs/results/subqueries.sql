@@ -33,6 +33,7 @@ select id, (select count(*) filter (where (select c.v from b c where c.id = b.id
 select id, case when k = 1 then (select count(*) from b where v not in (select c.v from b c where c.a = b.id)) else 0 end from a order by 1;
 select id, case when id = 1 then 0 else (select v from b where b.a = a.id) end from a order by 1;
 select id, case when id = 1 then 0 when (select v from b where b.a = a.id) > 0 then 1 end from a order by 1;
+select id, id = 1 or coalesce(2 / (id - 1), (select v from b where b.a = a.id)) > 0, id > 1 and (select v from b where b.a = a.id) > 0 from a order by 1;
 select id, coalesce(k, (select v from b where b.a = a.id)) from a order by 1;
 select a.id, b.id from a left join b on case when a.k = 1 then (select c.a from b c where c.id = b.id) end = a.id order by 1, 2;
 select a.id, q.v from a left join lateral (select v from b where b.a = a.id) q on q.v > (select min(v) from b where b.a = a.id) order by 1, 2;
@@ -47,7 +48,7 @@ select (1, 10) = (select a, v from b);
 -- ALL over nothing keeps the padded rows of an outer join
 select a.id, v from a left join b on b.a = a.id where v <> all (select v from b where id > 9) order by 1, 2;
 select a.id, v from b right join a on b.a = a.id where not (v = any ('{}')) order by 1, 2;
-select a.id, v from a full join b on b.a = a.id where k > all ('{}') and (v = any ('{}')) is not null order by 1, 2;
+select a.id, v from a full join b on b.a = a.id where k > all ('{}') and v < all ('{}') order by 1, 2;
 select a.id, v from a left join b on b.a = a.id where (v in (select v from b where id > 9)) = false order by 1, 2;
 select a.id, v from a left join b on b.a = a.id where v <> all ('{10}') order by 1, 2;
 
@@ -80,6 +81,7 @@ with recursive r(n) as (select 1 union all (with s as (select n + 1 as m from r 
 select id, (with c as (select v from b where b.a = a.id) select count(*) from c, c d where c.v <= d.v) from a order by 1;
 select id, (with c as materialized (select a.id * 2 as n), d as materialized (select n + 1 as n from c) select n from d) from a order by 1;
 select id, (with recursive r(n) as (select a.id union all select n - 1 from r where n > 1) select sum(r.n * s.n) from r, r s) from a order by 1;
+with recursive w as (with w as (select 1) select * from w) select * from w;
 with c as (select v from b) select nullif((select max(v) from c), 1);
 with recursive r(n) as (select 1 union all select count(*)::int from r) select count(*) from r;
 with recursive r(n) as (select 1 union all select max(n) + 1 from r) select count(*) from r;

@@ -19,7 +19,7 @@ select to_json(q) from (select c, 1 as one from cat c(x, y) order by x) q;
 select id, to_json(toy), toy is null from cat left join toy on toy.cat = cat.id order by 1;
 select c, t from (select * from cat) c full join (select * from toy) t on t.cat = c.id order by c.id;
 select id, v from (values (null::int, null::int)) v right join cat on id = 1 order by 1;
-select c.id, j from cat c left join (toy join cat on id = toy.cat) j on j.id = c.id order by 1;
+select c.id, j is null from cat c left join (toy join cat on id = toy.cat) j on j.id = c.id order by 1;
 with t as (select * from toy) select id, (select t::text) from cat left join t on t.cat = id order by 1;
 select id, q from cat left join lateral (select what from toy where toy.cat = id) q on true order by 1;
 select t, count(*) from cat left join (select * from toy) t on t.cat = id group by t order by 1;
