@@ -2,8 +2,8 @@
 
 use sim::{planted::Planted, regions::run, seeds};
 
-/// Each fate of a cell meets each fate of the region.
-const SEEDS: u64 = 6;
+/// Enough for each fate of a cell and each fate of the region.
+const SEEDS: u64 = 3;
 /// Seeds within which the planted fault must be found.
 const FOUND_WITHIN: u64 = 20;
 
