@@ -122,10 +122,12 @@ impl Coordinator {
             header.timeout_ms = HEARTBEAT_TIMEOUT_MS;
             header
         };
+        let sent = self.services.clock.now().to_timestamp();
         let record_key = kv::key::txn_record(domicile, self.id);
         let reply = self.send(header, vec![Request::HeartbeatTxn(HeartbeatTxn { record_key })]).await?;
         let mut state = self.state.lock();
         state.footprint.set_record(domicile);
+        state.heard.insert(domicile, sent);
         if let Some(Reply::Txn(record)) = reply.replies.into_iter().next().and_then(|r| r.reply) {
             state.write_ts.forward(record.write_ts); // a reader may have pushed it
         }

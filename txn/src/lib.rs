@@ -12,7 +12,7 @@
 //!   refresh            read spans: moves the read timestamp instead of restarting
 //!   task               parts of the transaction that a cell of another region runs
 //!   cost               by region, for who asks
-//!   heartbeat          keeps the records and the unreplicated locks alive
+//!   heartbeat, alive   keep the records and the unreplicated locks alive
 //!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //! history              holds the collection of old versions back for a long pass
@@ -24,6 +24,7 @@
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
 //! Time is `tokio::time` and the [`Clock`]; randomness is [`Entropy`]; the network is [`CellTransport`].
 
+mod alive;
 mod buffer;
 pub mod clock;
 mod commit;

@@ -237,6 +237,7 @@ impl Coordinator {
             self.await_unlocking().await;
         }
 
+        let keys = || requests.iter().map(|r| r.span().start).collect::<Vec<Key>>();
         for _ in 0..REFRESHES_MAX {
             let error = {
                 let gate = self.enter().await;
@@ -260,6 +261,7 @@ impl Coordinator {
                 };
                 if locking {
                     self.start_heartbeat();
+                    self.confirm_alive(keys).await?;
                 }
                 match self.send(header, requests.clone()).await {
                     Ok(reply) => {
@@ -267,6 +269,9 @@ impl Coordinator {
                             self.state.lock().footprint.granted(locked_keys(&requests, &reply));
                         }
                         self.track(&requests, &reply, wait, view);
+                        if self.state.lock().footprint.has_intents() {
+                            self.confirm_alive(keys).await?;
+                        }
                         return Ok(reply);
                     }
                     Err(error) => error,

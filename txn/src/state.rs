@@ -91,6 +91,8 @@ pub(crate) struct State {
     pub statement: u64,
     pub footprint: Footprint,
     pub heartbeats: bool,
+    /// When the last heartbeat was sent that a domicile has answered.
+    pub heard: std::collections::BTreeMap<kv::DomicileId, Timestamp>,
     pub tasks: Tasks,
     pub deadline: Option<Instant>,
     pub lock_timeout_ms: u64,
@@ -122,6 +124,7 @@ impl State {
             statement: 0,
             footprint: Footprint::default(),
             heartbeats: false,
+            heard: Default::default(),
             tasks: Tasks::default(),
             deadline: None,
             lock_timeout_ms: options.lock_timeout_ms,

@@ -155,6 +155,7 @@ impl Coordinator {
         };
         self.start_heartbeat();
         let mut guard = IncompleteFlush { of: self, armed: true };
+        self.confirm_alive(|| writes.iter().map(|w| w.key.clone()).collect()).await?;
         self.send_writes(&writes).await?;
         guard.armed = false;
         let state = &mut *self.state.lock();

@@ -427,3 +427,34 @@ async fn an_insert_whose_answer_was_lost_commits_above_the_deletion_before_it() 
 
     assert_eq!(db.get(row(16, 1)).await.unwrap(), Some(bytes(7)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_that_was_taken_for_dead_does_not_read_past_its_lost_writes() {
+    let cells = Cells::start(&[16], 0).await;
+    let is_beat = |batch: &BatchRequest| batch.iter().any(|r| matches!(r, Request::HeartbeatTxn(_)));
+    let way = Way::new(&cells, Box::new(move |batch| is_beat(batch).then(|| Fate::Late(lost()))));
+    let txn = cells.db_over(way.clone()).begin(TxnOptions::default());
+    txn.put(row(16, 1), bytes(1)).await.unwrap();
+    txn.flush().await.unwrap();
+    // This writer waits until the heartbeat has expired.
+    cells.db().put(row(16, 1), bytes(2)).await.unwrap();
+
+    *way.judge.lock() = Box::new(|_| None);
+    assert_eq!(txn.get(row(16, 1)).await.unwrap_err().kind(), TxnErrorKind::Restart);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_transaction_is_not_taken_for_dead_at_its_first_lock() {
+    let cells = Cells::start(&[16, 17], 0).await;
+    let db = cells.db();
+    let old = db.begin(TxnOptions::default());
+    for domicile in [16, 17] {
+        db.get(row(domicile, 1)).await.unwrap();
+        tokio::time::sleep(Duration::from_millis(10_100)).await;
+        old.get_for_update(row(domicile, 1), kv::request::WaitPolicy::Block).await.unwrap();
+
+        let other = db.begin(TxnOptions::default());
+        let refused = other.get_for_update(row(domicile, 1), kv::request::WaitPolicy::Error).await;
+        assert!(matches!(refused, Err(TxnError::LockNotAvailable { .. })), "{refused:?}");
+    }
+}
