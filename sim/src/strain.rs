@@ -10,7 +10,7 @@ const CLOCK_ERRORS_MS: [i64; 3] = [3_000, 60_000, 3_600_000];
 /// How late a round of the scheduler may end in a spell of overload.
 const LATENESS_MS_MAX: [u64; 4] = [5, 50, 400, 6_000];
 /// How long disks hang: more than a thousand ticks of a Raft group.
-const HANG_S: Range<u64> = 110..200;
+const HANG_S: Range<u64> = 110..140;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strain {

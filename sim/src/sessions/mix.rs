@@ -10,6 +10,8 @@ use rand::{RngExt, rngs::StdRng};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statement {
     Get,
+    /// Reads the rows with one id in all domiciles.
+    GetTwins,
     Scan,
     /// Reads a row under a lock of any strength, waiting or not.
     Lock,
@@ -29,7 +31,7 @@ pub enum Statement {
 impl Statement {
     pub fn name(self) -> &'static str {
         match self {
-            Statement::Get | Statement::Scan => "reads",
+            Statement::Get | Statement::GetTwins | Statement::Scan => "reads",
             Statement::Lock => "locking reads",
             Statement::Claim => "reads with SKIP LOCKED",
             Statement::Put | Statement::Insert | Statement::Delete => "writes",
@@ -44,7 +46,7 @@ impl Statement {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mix {
     Everything,
-    /// Transactions read much and write little, so that refreshes fail.
+    /// Transactions read two rows and write one of them, so that refreshes fail.
     Conflicts,
     /// Rows come and go, and nobody reads.
     Churn,
@@ -66,7 +68,7 @@ impl Mix {
             Mix::Everything => {
                 some(&[Get, Scan, Lock, Claim, Put, Insert, Delete, Rewrite, Savepoint, RollbackTo, Fetch], 6)
             }
-            Mix::Conflicts => [vec![Get, Get], some(&[Get], 2), some(&[Lock], 3), some(&[Put], 1)].concat(),
+            Mix::Conflicts => [vec![GetTwins], some(&[Lock], 2), vec![Put]].concat(),
             Mix::Churn => some(&[Insert, Delete], 1),
             Mix::Cursors => some(&[Fetch, Fetch, Fetch, Fetch, Put, Put, Delete, Savepoint, RollbackTo], 9),
             Mix::Queue => some(&[Claim], 2),

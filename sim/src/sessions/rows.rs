@@ -34,6 +34,10 @@ impl Row {
         Row(DOMICILES[rng.random_range(0..DOMICILES.len())], rng.random_range(0..ROWS))
     }
 
+    pub fn twins(self) -> [Row; 2] {
+        DOMICILES.map(|domicile| Row(domicile, self.1))
+    }
+
     pub fn key(self) -> Key {
         let mut key = key::index_prefix(self.0, TABLE, 1);
         key.extend(u64::from(self.1).to_be_bytes());

@@ -128,6 +128,12 @@ impl Session {
                 let value = self.txn.get(row.key()).await?;
                 self.saw(row, value.as_deref().map(decode))?;
             }
+            Statement::GetTwins => {
+                let values = self.txn.get_many(&row.twins().map(Row::key)).await?;
+                for (row, value) in row.twins().into_iter().zip(values) {
+                    self.saw(row, value.as_deref().map(decode))?;
+                }
+            }
             Statement::Scan => {
                 let page = self.txn.scan(row.table(), ScanOptions::default()).await?;
                 covered(&row.table(), &page).into_iter().try_for_each(|(row, value)| self.saw(row, value))?;
