@@ -187,6 +187,7 @@ impl CellTransport for Way {
             return Err(KvError::unavailable("the sender has crashed"));
         }
         if let Some(cell) = self.book.cell(store) {
+            self.streams.book().set_identity(self.book.store(), self.book.cluster_id());
             self.streams.book().learn(cell);
         }
 
