@@ -108,7 +108,7 @@ impl Options {
     pub fn of_sessions(seed: u64) -> Options {
         let strains = [Strain::None, Strain::WrongClocks, Strain::Overload, Strain::HungDisks];
         let (mix, strain) = (Mix::ALL[(seed % 5) as usize], strains[(seed / 5 % 4) as usize]);
-        // A crash would restart the replicas that a hung disk has left stuck.
+        // Later crashes would restart the replicas that a hung disk has left stuck.
         let breaks = seed.is_multiple_of(3) && strain != Strain::HungDisks;
         Options::sessions(mix, strain, if breaks { Breakage::Random } else { Breakage::None })
     }

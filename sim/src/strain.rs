@@ -91,5 +91,10 @@ async fn hang_disks(cluster: &Cluster, rng: &mut StdRng) {
         cluster.tally.count("hung disks");
         cluster.disk(host).hang(cluster.time(), time);
     }
+
+    // The groups that these cells lead must elect, and a replica does nothing else while it saves a vote.
+    for host in cluster.hosts().into_iter().filter(|_| rng.random_ratio(2, 3)) {
+        cluster.crash(host, Crash::Process);
+    }
     sleep(time).await;
 }

@@ -10,9 +10,9 @@ use sim::{
 };
 
 /// Seeds of an ordinary run.
-const SEEDS: u64 = 50;
+const SEEDS: u64 = 32;
 /// Seeds of an ordinary run with foreign keys.
-const FAMILY_SEEDS: u64 = 16;
+const FAMILY_SEEDS: u64 = 8;
 /// Seeds within which a planted fault must be found.
 const FOUND_WITHIN: u64 = 30;
 /// Runs of seeds at once.

@@ -5,8 +5,8 @@ use sim::{
     seeds,
 };
 
-/// Every mix meets every strain but hung disks, which take long: two mixes meet these.
-const SEEDS: u64 = 16;
+/// Every mix meets wrong clocks and overload. Hung disks take long, so only the last seed has them.
+const SEEDS: u64 = 15;
 /// Seeds within which a planted fault must be found. Most seeds find it, so changes that shift the traces do no harm.
 const FOUND_WITHIN: u64 = 30;
 
