@@ -51,7 +51,7 @@ pub struct View {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
     Ok,
-    /// Fewer live voters than it should have.
+    /// A voter is down, or it has fewer than it should.
     UnderReplicated,
     /// No majority of its voters is live.
     Unavailable,
@@ -290,7 +290,7 @@ impl View {
         let up = voters.iter().filter(|s| self.is_up(**s)).count();
         match () {
             () if up * 2 <= voters.len() => Health::Unavailable,
-            () if up < self.domicile(range).voters as usize => Health::UnderReplicated,
+            () if up < voters.len().max(self.domicile(range).voters as usize) => Health::UnderReplicated,
             () => Health::Ok,
         }
     }
