@@ -21,54 +21,6 @@ metadata:
 apiVersion: v1
 data:
   ca.crt: Y2E=
-  node.crt: Y2VsbCBjZXJ0aWZpY2F0ZQ==
-  node.key: Y2VsbCBrZXk=
-kind: Secret
-metadata:
-  labels:
-    app.kubernetes.io/component: tls
-    app.kubernetes.io/instance: shop
-    app.kubernetes.io/managed-by: meridian-operator
-    app.kubernetes.io/name: meridian
-    meridiandb.dev/database: shop
-  name: shop-cell-tls
-  namespace: default
-  ownerReferences:
-  - apiVersion: meridiandb.dev/v1alpha1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Database
-    name: shop
-    uid: 1-2-3
-type: Opaque
----
-apiVersion: v1
-data:
-  ca.crt: Y2E=
-  node.crt: cm91dGVyIGNlcnRpZmljYXRl
-  node.key: cm91dGVyIGtleQ==
-kind: Secret
-metadata:
-  labels:
-    app.kubernetes.io/component: tls
-    app.kubernetes.io/instance: shop
-    app.kubernetes.io/managed-by: meridian-operator
-    app.kubernetes.io/name: meridian
-    meridiandb.dev/database: shop
-  name: shop-router-tls
-  namespace: default
-  ownerReferences:
-  - apiVersion: meridiandb.dev/v1alpha1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Database
-    name: shop
-    uid: 1-2-3
-type: Opaque
----
-apiVersion: v1
-data:
-  ca.crt: Y2E=
   node.crt: YWRtaW4gY2VydGlmaWNhdGU=
   node.key: YWRtaW4ga2V5
 kind: Secret
@@ -409,7 +361,7 @@ spec:
       volumes:
       - name: certs
         secret:
-          secretName: shop-cell-tls
+          secretName: shop-cell-tls.eu-west
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -563,7 +515,7 @@ spec:
       volumes:
       - name: certs
         secret:
-          secretName: shop-cell-tls
+          secretName: shop-cell-tls.eu-west
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -714,7 +666,7 @@ spec:
       volumes:
       - name: certs
         secret:
-          secretName: shop-cell-tls
+          secretName: shop-cell-tls.us-east
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -901,7 +853,7 @@ spec:
         name: tmp
       - name: certs
         secret:
-          secretName: shop-router-tls
+          secretName: shop-router-tls.eu-west
 ---
 apiVersion: v1
 kind: Service
@@ -1074,7 +1026,7 @@ spec:
         name: tmp
       - name: certs
         secret:
-          secretName: shop-router-tls
+          secretName: shop-router-tls.us-east
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

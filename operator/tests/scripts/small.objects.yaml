@@ -21,54 +21,6 @@ metadata:
 apiVersion: v1
 data:
   ca.crt: Y2E=
-  node.crt: Y2VsbCBjZXJ0aWZpY2F0ZQ==
-  node.key: Y2VsbCBrZXk=
-kind: Secret
-metadata:
-  labels:
-    app.kubernetes.io/component: tls
-    app.kubernetes.io/instance: shop
-    app.kubernetes.io/managed-by: meridian-operator
-    app.kubernetes.io/name: meridian
-    meridiandb.dev/database: shop
-  name: shop-cell-tls
-  namespace: default
-  ownerReferences:
-  - apiVersion: meridiandb.dev/v1alpha1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Database
-    name: shop
-    uid: 1-2-3
-type: Opaque
----
-apiVersion: v1
-data:
-  ca.crt: Y2E=
-  node.crt: cm91dGVyIGNlcnRpZmljYXRl
-  node.key: cm91dGVyIGtleQ==
-kind: Secret
-metadata:
-  labels:
-    app.kubernetes.io/component: tls
-    app.kubernetes.io/instance: shop
-    app.kubernetes.io/managed-by: meridian-operator
-    app.kubernetes.io/name: meridian
-    meridiandb.dev/database: shop
-  name: shop-router-tls
-  namespace: default
-  ownerReferences:
-  - apiVersion: meridiandb.dev/v1alpha1
-    blockOwnerDeletion: true
-    controller: true
-    kind: Database
-    name: shop
-    uid: 1-2-3
-type: Opaque
----
-apiVersion: v1
-data:
-  ca.crt: Y2E=
   node.crt: YWRtaW4gY2VydGlmaWNhdGU=
   node.key: YWRtaW4ga2V5
 kind: Secret
@@ -404,7 +356,7 @@ spec:
       volumes:
       - name: certs
         secret:
-          secretName: shop-cell-tls
+          secretName: shop-cell-tls.local
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -590,4 +542,4 @@ spec:
         name: tmp
       - name: certs
         secret:
-          secretName: shop-router-tls
+          secretName: shop-router-tls.local
