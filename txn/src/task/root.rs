@@ -148,6 +148,10 @@ impl Coordinator {
         self.start_heartbeat();
 
         let mut unanswered = Unanswered { of: self, domicile, id: Some(run.id) };
+        // A leaf sends no heartbeats, so its coordinator confirms them before it locks and after it has read.
+        let home = move || vec![key::domicile_span(domicile).start];
+        self.confirm_alive(home).await?;
+
         let mut reply = match self.send(header, vec![request(domicile, TaskOrder::Run(run))]).await {
             Err(KvError::Ambiguous(_)) => {
                 let state = self.state.lock();
@@ -161,9 +165,12 @@ impl Coordinator {
         };
         unanswered.id = None;
 
-        let mut state = self.state.lock();
-        state.sequences.give_back(reply.sequence, sequence_max);
-        state.absorb_task(domicile, &reply);
+        {
+            let mut state = self.state.lock();
+            state.sequences.give_back(reply.sequence, sequence_max);
+            state.absorb_task(domicile, &reply);
+        }
+        self.confirm_alive(home).await?;
         Ok(reply)
     }
 

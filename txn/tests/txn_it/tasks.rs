@@ -252,3 +252,16 @@ async fn parked_bytes_outlive_their_statement_and_not_their_transaction() {
     txn.commit().await.unwrap();
     assert_eq!(regions.home.get(key::parked(HIDDEN, txn.id(), ticket.sequence)).await.unwrap(), None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_old_transaction_is_not_taken_for_dead_at_its_first_task() {
+    let regions = Regions::start(1).await;
+    let old = regions.begin();
+    tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+    assert_eq!(delete_children(&old, 1).await.unwrap(), "1");
+
+    let other = regions.home.begin(TxnOptions::default());
+    let refused = other.get_for_update(child(1, 0), kv::request::WaitPolicy::Error).await;
+    assert!(matches!(refused, Err(TxnError::LockNotAvailable { .. })), "{refused:?}");
+    old.commit().await.unwrap();
+}
