@@ -14,6 +14,8 @@ use tokio::time::{sleep, timeout};
 const SURVIVORS: [DomicileId; 2] = [SPREAD, ELSEWHERE];
 /// A surviving domicile acknowledges a write within each such time.
 const GAP_MAX: Duration = Duration::from_secs(12);
+/// The registry shows a dead cell as silent after this time.
+const SILENT_WITHIN: Duration = Duration::from_secs(11);
 /// A process takes up to so long to find a region missing, and then up to so long for each refusal.
 const REFUSALS_WITHIN: [Duration; 2] = [Duration::from_secs(5), Duration::from_millis(500)];
 /// Non-voters serve what is so much older than the death of their voters.
@@ -22,6 +24,10 @@ const READABLE_BEFORE_NS: u64 = 15_000_000_000;
 impl Story {
     /// Kills the region and asks for the worst: that all voters lie there. Mostly the registry takes its cells for live still.
     pub(super) async fn kill_region(&self, rng: &mut StdRng) -> Result<(), Failure> {
+        if rng.random_ratio(3, 4) {
+            self.kill_spare_cell().await;
+        }
+
         let died = self.admin.db.clock().now().to_timestamp();
         self.hosts_in(self.doomed).into_iter().for_each(|host| self.cluster.lose(host));
         let pause_ms_max = if rng.random_ratio(3, 4) { 2_000 } else { 15_000 };
@@ -34,6 +40,19 @@ impl Story {
             self.check_survivors().await?;
         }
         self.check_confined(died).await.map_err(Failure::Wrong)
+    }
+
+    /// Kills the cell of the region that has no replica of `SPREAD`, and lets the registry notice. An order to move there then waits
+    /// for no copy, and only the leader's own check stands between the range and its dead voters.
+    async fn kill_spare_cell(&self) {
+        let ranges = self.cluster.newest_ranges();
+        for host in self.hosts_in(self.doomed) {
+            let store = self.cluster.store(host).unwrap_or_default();
+            if !ranges.values().any(|range| range.domicile() == SPREAD && range.replica_on(store).is_some()) {
+                self.cluster.lose(host);
+            }
+        }
+        sleep(SILENT_WITHIN).await;
     }
 
     async fn check_survivors(&self) -> Result<(), Failure> {
