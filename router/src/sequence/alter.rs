@@ -6,7 +6,7 @@
 
 use super::{Sequences, counter_row, key, position};
 use crate::catalog_store::CACHE_DEFAULT;
-use crate::error::SqlResult;
+use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::CatalogSnapshot;
 use catalog::SequenceDescriptor;
 use kv::request::WaitPolicy;
@@ -142,7 +142,7 @@ impl Counter<'_> {
     /// Makes `new` the next generation of the sequence. It goes on from where this one stands, or from `restart`.
     ///
     /// # Errors
-    /// The sequence's domicile does not answer.
+    /// 22023: it has passed the new limit. Or the sequence's domicile does not answer.
     pub async fn hand_over(&self, new: &mut SequenceDescriptor, restart: Option<i64>) -> SqlResult<()> {
         self.return_unused().await?;
         new.generation = rand::random();
@@ -163,11 +163,27 @@ impl Counter<'_> {
                 });
             }
             new.restarted_at = Some(next);
+        } else {
+            check_limit(new, position(self.sequence, row.as_deref()).0)?;
         }
 
         self.sequences.lock().restarted.extend(own.map(|own| ((self.id, new.generation), own)));
         Ok(())
     }
+}
+
+/// Refuses a limit that `last` has passed. `return_unused` would move the counter back to it, and values would come twice.
+fn check_limit(sequence: &SequenceDescriptor, last: i64) -> SqlResult<()> {
+    let beyond = match sequence.increment {
+        _ if sequence.cycle => return Ok(()),
+        1.. if last > sequence.max => format!("greater than MAXVALUE ({})", sequence.max),
+        ..0 if last < sequence.min => format!("less than MINVALUE ({})", sequence.min),
+        _ => return Ok(()),
+    };
+
+    let text = format!("RESTART value ({last}) cannot be {beyond}");
+    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
+        .with_hint("Values that sessions have cached count as used. Add RESTART WITH to the statement."))
 }
 
 /// Before a commit: writes the restarted counters whose generations are in the transaction's `catalog`.

@@ -395,11 +395,6 @@ impl Session {
             }
         }
         self.shared.set(name, values.as_deref(), local)?;
-        if let Some(txn) = &self.txn.txn {
-            let derived = self.shared.settings.lock().derived().clone();
-            txn.set_lock_timeout_ms(derived.lock_timeout.map_or(0, |d| d.as_millis() as u64));
-            txn.set_statement_timeout_ms(derived.statement_timeout.map_or(0, |d| d.as_millis() as u64));
-        }
         self.settled();
         Ok(())
     }

@@ -179,6 +179,15 @@ impl Session {
         if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint_keeping_locks()) {
             txn.release(earlier);
         }
+
+        // Besides SET, also RESET, `set_config` and ROLLBACK TO change the timeouts.
+        let [lock_ms, statement_ms] = {
+            let settings = self.shared.settings.lock();
+            let timeouts = [settings.derived().lock_timeout, settings.derived().statement_timeout];
+            timeouts.map(|timeout| timeout.map_or(0, |d| d.as_millis() as u64))
+        };
+        txn.set_lock_timeout_ms(lock_ms);
+        txn.set_statement_timeout_ms(statement_ms);
         txn.begin_statement();
     }
 

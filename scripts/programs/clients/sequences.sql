@@ -68,6 +68,11 @@ select nextval('turn'), nextval('turn');
 select nextval('turn');
 alter sequence turn no maxvalue;
 select nextval('turn');
+-- A limit cannot go below a value that was given out.
+select setval('turn', 100);
+alter sequence turn maxvalue 50;
+alter sequence turn maxvalue 1000;
+select nextval('turn');
 -- Long results get all their values.
 create sequence many;
 create sequence fetched;

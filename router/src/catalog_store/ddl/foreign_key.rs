@@ -5,6 +5,7 @@ use crate::catalog_store::editor::Editor;
 use crate::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_rows, verify_table};
 use crate::compiled::rewrite::draft::Pages;
 use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::descriptor::privilege;
 use catalog::foreign_key::{Action, Timing};
 use catalog::job::{JobDetails, ValidateForeignKey};
 use catalog::{ForeignKey, TableDescriptor};
@@ -70,6 +71,8 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
     let column_ids = columns(table, &def.columns)?;
     let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;
     let parent_column_ids = parent_columns(&parent, &def.parent_columns)?;
+    // An earlier action of the statement may have dropped what the name meant when the rights were asked.
+    edit.catalog.need(parent_id, privilege::REFERENCES)?;
     check_generated(table, def, &column_ids)?;
     if column_ids.len() != parent_column_ids.len() {
         return Err(invalid("number of referencing and referenced columns for foreign key disagree"));

@@ -1,6 +1,7 @@
 //! REASSIGN OWNED and DROP OWNED, which clear the way for DROP ROLE. They reach the objects in the current database, and the
 //! databases themselves.
 
+use super::defaults::{self, Dropped};
 use super::{enums, grant, owner, policy, references, schema, sequence, table};
 use crate::catalog_store::editor::Editor;
 use crate::error::{SqlError, SqlResult, SqlState};
@@ -29,6 +30,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     });
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
     references::release_tables(edit, &owned[..tables], dependents).await?;
+    defaults::release(edit, Dropped::Relations(&owned[..tables]), dependents).await?;
     for id in owned {
         drop_one(edit, id, dependents).await?;
     }
