@@ -13,7 +13,7 @@ const FOUND_WITHIN: u64 = 30;
 #[test]
 fn seeds_of_sessions_keep_every_promise() {
     let seeds = seeds::asked(SEEDS);
-    let count = seeds.end - seeds.start;
+    let is_whole = seeds.contains(&1) && seeds.contains(&SEEDS);
     let coverage = seeds::run_each(seeds, &Options::of_sessions, crate::THREADS).expect("these seeds failed");
 
     let kinds = [
@@ -34,7 +34,7 @@ fn seeds_of_sessions_keep_every_promise() {
         "hung disks",
     ];
     let never: Vec<_> = kinds.into_iter().filter(|kind| !coverage.counts.contains_key(kind)).collect();
-    assert!(count < SEEDS || never.is_empty(), "never happened: {never:?}");
+    assert!(!is_whole || never.is_empty(), "never happened: {never:?}");
 }
 
 #[test]
