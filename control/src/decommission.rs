@@ -13,7 +13,7 @@ use crate::registry::{self, Order};
 use crate::seam::Catalog;
 use crate::view::{NEVER, View};
 use cell::placement::{Advice, Standing};
-use kv::{DomicileId, RangeDescriptor, StoreId};
+use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId};
 use proto::wire::DecommissionReply;
 use std::collections::BTreeMap;
 use txn::Db;
@@ -88,9 +88,18 @@ async fn abandon_dead_domiciles(
 
     let domiciles: BTreeMap<_, _> =
         dead.iter().map(|(range, _)| (range.domicile(), view.domicile(range))).collect();
-    for domicile in domiciles.into_values() {
-        registry::abandon(db, domicile.clone()).await?;
-        tracing::warn!(domicile = domicile.name, "abandoned: it has no majority, and no database uses it");
+    // An ADD REGION that was still open holds the row's lock, and may have committed since.
+    let abandon = move |row: DomicileDescriptor| async move {
+        let is_unused = !catalog.used_domiciles(db).await?.contains(&row.id());
+        Ok::<_, ControlError>(is_unused.then_some(DomicileDescriptor { abandoned: true, ..row }))
+    };
+    for (id, domicile) in domiciles {
+        if registry::change_domicile(db, id, abandon).await? {
+            tracing::warn!(
+                domicile = domicile.name,
+                "abandoned: it has no majority, and no database uses it"
+            );
+        }
     }
     Ok(true)
 }

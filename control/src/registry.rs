@@ -7,7 +7,7 @@ use kv::{
     CellDescriptor, DomicileDescriptor, DomicileId, Key, KvError, RangeDescriptor, Reply, Request, Span,
     StoreId, Timestamp, key,
     reply::RangeInfoReply,
-    request::{LookupRange, RangeInfo},
+    request::{LookupRange, RangeInfo, WaitPolicy},
 };
 use prost::Message;
 use std::collections::BTreeMap;
@@ -207,13 +207,32 @@ pub async fn look_up_ranges(db: &Db, domicile: DomicileId) -> ControlResult<Vec<
     Ok(ranges)
 }
 
-/// Writes a domicile's row as one that is given up.
+/// Changes a domicile's row under the lock that ALTER DATABASE takes too, and says whether `change` gave a new row.
 ///
 /// # Errors
-/// The system domicile does not answer.
-pub async fn abandon(db: &Db, domicile: DomicileDescriptor) -> ControlResult<()> {
-    let row = DomicileDescriptor { abandoned: true, version: domicile.version + 1, ..domicile };
-    Ok(db.put(key::domicile_row(row.id()), row.encode_to_vec()).await?)
+/// The system domicile does not answer, the row is missing or corrupt, or `change` fails.
+pub(crate) async fn change_domicile<Change, Changed>(
+    db: &Db,
+    id: DomicileId,
+    change: Change,
+) -> ControlResult<bool>
+where
+    Change: Fn(DomicileDescriptor) -> Changed + Send + Sync,
+    Changed: Future<Output = ControlResult<Option<DomicileDescriptor>>> + Send,
+{
+    let change = &change;
+    let changed = db.run(Default::default(), |txn| async move {
+        let stored = txn.get_for_update(key::domicile_row(id), WaitPolicy::Block).await?.value;
+        let new = match stored.and_then(|bytes| DomicileDescriptor::decode(bytes).ok()) {
+            Some(old) => change(DomicileDescriptor { version: old.version + 1, ..old }).await,
+            None => Err(ControlError::Corrupt("the row of a domicile")),
+        };
+        if let Ok(Some(row)) = &new {
+            txn.put(key::domicile_row(id), row.encode_to_vec()).await?;
+        }
+        Ok::<_, txn::TxnError>(new)
+    });
+    Ok(changed.await??.is_some())
 }
 
 /// What the leaseholder of a range says of it, which is newer than its addressing row. `key`: any of the range.

@@ -8,10 +8,7 @@ use crate::view::{Health, NEVER, View};
 use crate::{decommission, domiciles};
 use async_trait::async_trait;
 use cell::server::AdminHandler;
-use kv::{
-    Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal, key,
-};
-use prost::Message;
+use kv::{Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal};
 use proto::{admin::AdminError, wire};
 
 #[async_trait]
@@ -140,12 +137,14 @@ impl Node {
         }
         registry::cluster(&self.db).await?.ok_or(ControlError::InitIncomplete)?;
 
-        for domicile in registry::domiciles(&self.db).await? {
+        let with_voters = move |row: DomicileDescriptor| async move {
             // To survive the loss of a region takes a number of its own.
-            if domicile.voters != voters && domicile.survival() != SurvivalGoal::Region {
-                let key = key::domicile_row(domicile.id());
-                let row = DomicileDescriptor { voters, version: domicile.version + 1, ..domicile };
-                self.db.put(key, row.encode_to_vec()).await?;
+            let differs = row.voters != voters && row.survival() != SurvivalGoal::Region;
+            Ok::<_, ControlError>(differs.then_some(DomicileDescriptor { voters, ..row }))
+        };
+        for domicile in registry::domiciles(&self.db).await? {
+            if domicile.voters != voters {
+                registry::change_domicile(&self.db, domicile.id(), with_voters).await?;
             }
         }
 
