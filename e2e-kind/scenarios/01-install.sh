@@ -30,8 +30,12 @@ until_true "the schema is there" 60 in_pod "$url" "select 1 from books"
 is "psql in another pod, by the Secret's uri" 2 "$(in_pod "$url" "select count(*) from books")"
 is "no range lacks a copy" 0 "$(in_pod "$url" "select count(*) from meridian_catalog.ranges where state <> 'ok'")"
 
-kubectl port-forward service/shop 15432:5432 >"$E2E_LOGS/forward" 2>&1 &
-until_true "kubectl port-forward" 20 grep -q Forwarding "$E2E_LOGS/forward"
+# forward PORT: for one session, because kubectl may end when a connection is reset.
+forward() {
+  kubectl port-forward service/shop "$1:5432" >"$E2E_LOGS/forward-$1" 2>&1 &
+  until_true "kubectl port-forward" 20 grep -q Forwarding "$E2E_LOGS/forward-$1"
+}
+forward 15432
 PGPASSWORD=$(secret shop-app password)
 export PGPASSWORD
 is "psql through kubectl port-forward" "app" "$(psql -h localhost -p 15432 -U app -X -A -t -c 'select current_user' app)"
@@ -41,8 +45,9 @@ mkdir "$E2E_LOGS/admin"
 (umask 077 && for file in crt key; do secret shop-operator-tls "node\\.$file" >"$E2E_LOGS/admin/$file"; done)
 as_admin() {
   PGPASSWORD=$(secret shop-operator password) sql \
-    "host=localhost port=15432 user=meridian dbname=app sslcert=$E2E_LOGS/admin/crt sslkey=$E2E_LOGS/admin/key" "$1"
+    "host=localhost port=15433 user=meridian dbname=app sslcert=$E2E_LOGS/admin/crt sslkey=$E2E_LOGS/admin/key" "$1"
 }
+forward 15433
 as_admin "alter role app nologin; revoke connect on database postgres from public"
 kubectl patch secret shop-app -p '{"stringData": {"password": "changed"}}' >/dev/null
 is_locked() { [[ $(in_pod "${url/$PGPASSWORD/changed}" "select 1" 2>&1) = *"not permitted to log in"* ]]; }

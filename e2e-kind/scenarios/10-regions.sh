@@ -101,7 +101,8 @@ if own_cluster; then
   kubectl -n $system wait --for=condition=Available deployment --all --timeout=60s >/dev/null
   kubectl uncordon $victims >/dev/null
   LEDGER_NODE=$(kubectl get pod client -o jsonpath='{.spec.nodeName}') ledger region-lost 90 bank-eu
-  home() { sql "select leaseholder_region from meridian_catalog.table_ranges where database = 'bank' and table_name = 'ledger'"; }
+  bank=$(secret shop-bank uri)
+  home() { in_pod "$bank" "select leaseholder_region from meridian_catalog.table_ranges where database = 'bank' and table_name = 'ledger'"; }
   led_from_home() { [ "$(home)" = us-east ]; }
   until_true "the ledger's rows are led from us-east" 60 led_from_home
   victim=$victims

@@ -4,7 +4,8 @@ NO_OPERATOR=1 . "$(dirname "$0")/../lib.sh"
 own_cluster || { echo "     skipped: it loads an image into the nodes of its own cluster"; exit 0; }
 release=e9ab9c8 old=$E2E_LOGS/old
 mkdir -p "$old"
-scripts/image-root.sh "$(scripts/previous-release.sh $release)" "$old/root"
+binary=${MERIDIAN_PREVIOUS:-$(scripts/previous-release.sh $release)}
+scripts/image-root.sh "$binary" "$old/root"
 scripts/image.sh "$old/image.tar" docker.io/local/meridian:old "$old/root" /meridian
 e2e-kind/cluster load "$E2E_CLUSTER" "$old/image.tar"
 git archive $release helm/meridian | tar -x -C "$old"
