@@ -128,11 +128,16 @@ impl Story {
         act.set(Phase::Peace);
         self.settle_domiciles().await?;
 
+        // The turmoil has taken whole regions down. From here on single cells fail, which is no outage.
+        self.rows.take_refusal();
         match seed % 2 {
             0 => self.retire_a_cell(rng).await?,
             _ => self.restore_an_old_disk(rng).await?,
         }
         self.come_to_rest().await?;
+        if let Some(refusal) = self.rows.take_refusal() {
+            return Err(Failure::Wrong(format!("a failover was taken for a missing region: {refusal}")));
+        }
 
         self.kill_region(rng).await?;
         let kept = match seed % 3 {

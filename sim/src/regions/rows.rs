@@ -16,9 +16,12 @@ use txn::{Db, ScanOptions, TxnOptions};
 const TABLE: TableId = 200;
 const WRITE_EVERY: Duration = Duration::from_millis(400);
 
-/// The acknowledged rows of each domicile, each with a time after its commit.
 #[derive(Default)]
-pub struct Rows(Mutex<BTreeMap<DomicileId, Vec<(Key, Timestamp)>>>);
+pub struct Rows {
+    /// The acknowledged rows of each domicile, each with a time after its commit.
+    written: Mutex<BTreeMap<DomicileId, Vec<(Key, Timestamp)>>>,
+    refusal: Mutex<Option<String>>,
+}
 
 pub fn key(domicile: DomicileId, number: u64) -> Key {
     let mut key = index_prefix(domicile, TABLE, 1);
@@ -31,16 +34,25 @@ impl Rows {
     pub async fn keep_writing(self: Arc<Self>, db: Db, domicile: DomicileId) {
         for number in 0.. {
             let write = |txn: txn::Transaction| async move { txn.put(key(domicile, number), vec![1]).await };
-            if db.run(TxnOptions::default(), write).await.is_ok() {
-                let row = (key(domicile, number), db.clock().now().to_timestamp());
-                self.0.lock().entry(domicile).or_default().push(row);
+            match db.run(TxnOptions::default(), write).await.map_err(text) {
+                Ok(()) => {
+                    let row = (key(domicile, number), db.clock().now().to_timestamp());
+                    self.written.lock().entry(domicile).or_default().push(row);
+                }
+                Err(why) if txn::route::names_missing_region(&why) => *self.refusal.lock() = Some(why),
+                Err(_) => {}
             }
             tokio::time::sleep(WRITE_EVERY).await;
         }
     }
 
+    /// Takes the last error of a writer that called a region missing.
+    pub fn take_refusal(&self) -> Option<String> {
+        self.refusal.lock().take()
+    }
+
     pub fn acknowledged(&self, domicile: DomicileId) -> usize {
-        self.0.lock().get(&domicile).map_or(0, Vec::len)
+        self.written.lock().get(&domicile).map_or(0, Vec::len)
     }
 
     pub async fn check_present(&self, db: &Db, domicile: DomicileId) -> Result<(), String> {
@@ -52,7 +64,7 @@ impl Rows {
     }
 
     async fn check(&self, db: &Db, domicile: DomicileId, as_of: Option<Timestamp>) -> Result<(), String> {
-        let mut expected = self.0.lock().get(&domicile).cloned().unwrap_or_default();
+        let mut expected = self.written.lock().get(&domicile).cloned().unwrap_or_default();
         expected.retain(|(_, written)| as_of.is_none_or(|at| *written <= at));
 
         let txn = db.begin(TxnOptions { start: as_of, follower_read: as_of.is_some(), ..Default::default() });
