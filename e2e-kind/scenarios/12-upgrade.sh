@@ -14,12 +14,13 @@ git archive $release helm/meridian | tar -x -C "$old"
 database shop "$small"
 ready shop
 settled shop 120
-ledger upgrade 150 shop-app
+ledger upgrade 200 shop-app
 
 operator
 version=$(sed -n 's/^version: \(.*\)\.[0-9]*$/\1/p' helm/meridian/Chart.yaml)
 is_upgraded() { [ "$(status shop .version)" = "$version" ]; }
 until_true "the upgrade to $version is finished" 600 is_upgraded
+is "the load has lasted that long" Running "$(kubectl get pod upgrade -o jsonpath='{.status.phase}')"
 settled shop 120
 
 certificates() { kubectl get secrets -l app.kubernetes.io/component=tls -o jsonpath='{.items[*].metadata.name}'; }

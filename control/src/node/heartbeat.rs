@@ -6,13 +6,17 @@ use crate::registry::{self, HEARTBEAT_EVERY, Order};
 use cell::node::Cell;
 use kv::{CellDescriptor, DomicileId, StoreId};
 use std::collections::BTreeMap;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Duration, Instant, sleep, timeout};
+
+/// A cell whose replicas have all been stopped for so long ends. A replica that starts again by itself needs less.
+const ALL_STOPPED_MAX: Duration = Duration::from_secs(10);
 
 /// What earlier heartbeats of this process have done.
 #[derive(Default)]
 struct Progress {
     /// The cluster's row fits this process, and the store was not decommissioned.
     is_admitted: bool,
+    all_stopped_since: Option<Instant>,
     /// Store, start and address of each cell in the saved address book.
     saved: Vec<(u64, u64, String)>,
 }
@@ -47,7 +51,7 @@ impl Node {
     async fn heartbeat(&self, cell: &Cell, progress: &mut Progress) -> ControlResult<()> {
         let store = cell.store_id();
         self.note_root_range();
-        check_replicas(cell)?;
+        check_replicas(cell, &mut progress.all_stopped_since)?;
 
         // A cell without replicas may be cut off while an upgrade is finished, and has to find that out by itself.
         if !progress.is_admitted || self.awaits_upgrade() {
@@ -100,11 +104,16 @@ fn is_fatal(error: &ControlError) -> bool {
     error.kind() == ControlErrorKind::Reject && !matches!(error, ControlError::InitIncomplete)
 }
 
-fn check_replicas(cell: &Cell) -> ControlResult<()> {
+fn check_replicas(cell: &Cell, all_stopped_since: &mut Option<Instant>) -> ControlResult<()> {
     let faults: Option<Vec<String>> = cell.ranges().into_iter().map(|range| range.fault).collect();
-    match faults.into_iter().flatten().next() {
-        Some(first) => Err(ControlError::ReplicasStopped(first)),
-        None => Ok(()),
+    let Some(first) = faults.into_iter().flatten().next() else {
+        *all_stopped_since = None;
+        return Ok(());
+    };
+
+    match all_stopped_since.get_or_insert_with(Instant::now).elapsed() < ALL_STOPPED_MAX {
+        true => Ok(()),
+        false => Err(ControlError::ReplicasStopped(first)),
     }
 }
 

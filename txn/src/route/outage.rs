@@ -107,7 +107,7 @@ impl Outages {
                 if self.suspects.read().get(region).is_some_and(Suspect::is_missing) {
                     break;
                 }
-                if self.probe(region).await == Heard::Region {
+                if self.probe(region).await != Heard::OnlyOthers {
                     return None;
                 }
                 sleep(PROBE_EVERY).await;
