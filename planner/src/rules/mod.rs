@@ -394,9 +394,8 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
 
 /// Which executor runs it: key-value requests for what reads few keys, DataFusion for the rest.
 fn road(plan: &Plan) -> Road {
-    let simple = |rel: &Rel| {
-        plan.ctes.is_empty() && is_compiled(rel) && plan.slots.iter().all(|s| is_compiled(&s.rel))
-    };
+    let simple =
+        |rel: &Rel| plan.ctes.is_empty() && is_compiled(rel) && plan.slots.iter().all(is_compiled_slot);
     let by = |compiled: bool| if compiled { Road::Compiled } else { Road::DataFusion };
     match &plan.kind {
         PlanKind::Query(rel) => by(simple(rel)),
@@ -408,6 +407,20 @@ fn road(plan: &Plan) -> Road {
         PlanKind::Empty | PlanKind::Explain(_) | PlanKind::Ddl(_) | PlanKind::Session(_) => Road::Router,
     }
 }
+
+/// EXISTS stops at the first row, which bounds a scan of everything as a limit does.
+fn is_compiled_slot(slot: &Slot) -> bool {
+    is_compiled(&slot.rel) || slot.kind == SlotKind::Exists && is_one_scan(&slot.rel)
+}
+
+fn is_one_scan(rel: &Rel) -> bool {
+    match &rel.kind {
+        RelKind::Scan(_) => true,
+        RelKind::Filter { input, .. } | RelKind::Project { input, .. } => is_one_scan(input),
+        _ => false,
+    }
+}
+
 fn is_compiled(rel: &Rel) -> bool {
     match &rel.kind {
         RelKind::Values(rows) => rows.len() <= COMPILED_VALUES_MAX,

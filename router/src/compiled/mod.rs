@@ -24,7 +24,7 @@ use datum::{Datum, EvalContext};
 use modify::Write;
 use pipeline::{Cursor, Pipeline};
 use planner::Scalar;
-use planner::plan::{CopyFrom, Plan, PlanKind, Rel, RelKind, Road, Scan, SlotKind};
+use planner::plan::{CopyFrom, Plan, PlanKind, Rel, RelKind, Road, Scan};
 use planner::rules::for_each_scalar_mut;
 use std::sync::Arc;
 use table::{TableCodec, Tables};
@@ -80,13 +80,7 @@ impl Compiled {
             for_each_scalar_mut(&mut slot.rel.clone(), &mut |s| {
                 uses_slots |= s.any(&mut |s| matches!(s, Scalar::Slot { .. }));
             });
-
-            let reader = match slot.kind {
-                // EXISTS stops at the first row, which bounds even a scan of everything.
-                SlotKind::Exists => reader_by_shape(&slot.rel, &mut tables)?,
-                _ => reader(&plan, &slot.rel, &mut tables)?,
-            };
-            slots.push(SlotReader { reader, uses_slots });
+            slots.push(SlotReader { reader: reader(&plan, &slot.rel, &mut tables)?, uses_slots });
         }
         let kind = match &plan.kind {
             PlanKind::Query(rel) => CompiledKind::Query(reader(&plan, rel, &mut tables)?),
@@ -137,9 +131,5 @@ fn reader(plan: &Plan, rel: &Rel, tables: &mut Tables) -> SqlResult<Reader> {
     if plan.road == Road::DataFusion && is_query {
         return Ok(Reader::Runner);
     }
-    reader_by_shape(rel, tables)
-}
-
-fn reader_by_shape(rel: &Rel, tables: &mut Tables) -> SqlResult<Reader> {
     Ok(Pipeline::compile(rel, tables)?.map_or(Reader::Runner, |p| Reader::Pipeline(Arc::new(p))))
 }
