@@ -164,7 +164,12 @@ impl Counter<'_> {
             }
             new.restarted_at = Some(next);
         } else {
-            check_limit(new, position(self.sequence, row.as_deref()).0)?;
+            let (last, _) = position(self.sequence, row.as_deref());
+            check_limit(new, last)?;
+            // Counting the other way must not move the shared counter before the commit: after a rollback, values would come twice.
+            if own.is_none() && new.increment.signum() != self.sequence.increment.signum() {
+                own = Some(Restarted { last, derived_from: row });
+            }
         }
 
         self.sequences.lock().restarted.extend(own.map(|own| ((self.id, new.generation), own)));

@@ -25,7 +25,12 @@ impl Session {
         if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
             return Ok(catalog.clone());
         }
-        if *drop_at_commit {
+        // IF NOT EXISTS leaves a table that is there as it is.
+        let (snapshot, database) = (&catalog.snapshot, catalog.database_id);
+        let schema = self.temporary_schema.as_ref().and_then(|schema| snapshot.schema(database, schema));
+        let exists =
+            schema.is_some_and(|(schema, _)| snapshot.relation(database, schema, &name.name).is_some());
+        if *drop_at_commit && !exists {
             self.txn.drop_at_commit.push(name.clone());
         }
         if self.temporary_schema.is_some() {
