@@ -124,13 +124,14 @@ fn check(ops: Vec<Op>) -> Result<(), TestCaseError> {
                     continue;
                 }
                 let at = laid.unwrap();
-                let (_, ts, values) = model.intents.entry(k).or_insert((txn, t.write_ts, vec![]));
-                ts.forward(t.write_ts);
+                let mut ts = t.write_ts;
                 if let Some((newest, _)) = model.versions.get(&k).and_then(|v| v.last_key_value()) {
                     ts.forward(newest.next());
                 }
+                // An intent stays where its first write has laid it.
+                let (.., values) = model.intents.entry(k).or_insert((txn, ts, vec![]));
                 values.push((t.view.sequence, value));
-                prop_assert_eq!(at, *ts);
+                prop_assert_eq!(at, ts);
                 t.write_ts.forward(at);
                 // Own writes are seen before they are applied.
                 let reads = ReadAt {
