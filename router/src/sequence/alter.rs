@@ -182,7 +182,7 @@ fn check_limit(sequence: &SequenceDescriptor, last: i64) -> SqlResult<()> {
     let beyond = match sequence.increment {
         _ if sequence.cycle => return Ok(()),
         1.. if last > sequence.max => format!("greater than MAXVALUE ({})", sequence.max),
-        ..0 if last < sequence.min => format!("less than MINVALUE ({})", sequence.min),
+        ..=-1 if last < sequence.min => format!("less than MINVALUE ({})", sequence.min),
         _ => return Ok(()),
     };
 
