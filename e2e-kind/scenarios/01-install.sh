@@ -56,7 +56,7 @@ settled shop 60
 ok "the operator leaves NOLOGIN alone"
 
 kubectl get databases | sed 's/^/     /'
-kubectl explain database.spec.regions | grep -q "Where rows may live" && ok "kubectl explain" || fail "kubectl explain"
+[[ $(kubectl explain database.spec.regions) = *"Where rows may live"* ]] && ok "kubectl explain" || fail "kubectl explain"
 
 # The other scenarios have namespaces of their own.
 operator
