@@ -1,6 +1,7 @@
 //! `meridian upgrade status|finish`: shows how far a rolling upgrade is, and ends it.
 
 use crate::cell_tasks::Cluster;
+use catalog::ClusterVersion;
 use clap::{Args, Subcommand};
 use proto::{AdminClient, wire};
 
@@ -45,16 +46,17 @@ pub async fn run(options: Options) -> anyhow::Result<()> {
 }
 
 async fn status(cell: &mut AdminClient) -> anyhow::Result<wire::UpgradeStatus> {
-    if let Some(upgrade) = cell.overview().await?.upgrade {
+    let asked = cell.status().await?;
+    let is_current = ClusterVersion::parse(&asked.version) >= Some(ClusterVersion::CURRENT);
+    if is_current && let Some(upgrade) = cell.overview().await?.upgrade {
         return Ok(upgrade);
     }
 
-    // A cell of 0.1 reports nothing about upgrades, and is an obstacle itself.
-    let old = cell.status().await?;
-    let pending_version = catalog::ClusterVersion::CURRENT.to_string();
+    // An older cell knows nothing of this release, and is an obstacle itself.
+    let pending_version = ClusterVersion::CURRENT.to_string();
     let obstacle = format!(
         "cell {} at {} runs {}: restart it with {pending_version}",
-        old.store_id, old.address, old.version
+        asked.store_id, asked.address, asked.version
     );
-    Ok(wire::UpgradeStatus { version: old.cluster_version, pending_version, obstacles: vec![obstacle] })
+    Ok(wire::UpgradeStatus { version: asked.cluster_version, pending_version, obstacles: vec![obstacle] })
 }
