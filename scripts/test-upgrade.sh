@@ -20,7 +20,7 @@ join="127.0.0.1:$((BASE_PORT + 1)),127.0.0.1:$((BASE_PORT + 2)),127.0.0.1:$((BAS
 processes=(cell1 cell2 cell3 router)
 
 cleanup() {
-  { cat "$dir"/*.pid; jobs -p; } 2>/dev/null | xargs -r kill -9 2>/dev/null || true
+  kill -9 $(cat "$dir"/*.pid 2>/dev/null) $(jobs -p) 2>/dev/null || true
   wait 2>/dev/null
   rm -rf "$work"
 }
