@@ -32,6 +32,13 @@ const CLEARS_WITHIN_NS: u64 = 250_000_000;
 /// A batch to this range asks for the time. Cells before 0.3 answer that they lack the range, with their clock as in any error.
 const NO_RANGE: u64 = u64::MAX;
 
+/// A batch that a cell answers at once, with its wall clock and without a look at its replicas.
+pub(crate) fn time_request() -> BatchRequest {
+    let header = Header { version: WIRE_VERSION, range_id: NO_RANGE, ..Default::default() };
+    let request = Request::RangeInfo(RangeInfo { key: key::domicile_span(DomicileId::SYSTEM).start });
+    BatchRequest::new(header, [request])
+}
+
 /// Whether a batch asks for nothing but the cell's wall clock.
 pub fn asks_for_time(batch: &BatchRequest) -> bool {
     batch.header.range_id == NO_RANGE
@@ -139,12 +146,10 @@ impl Round<'_> {
     }
 
     async fn ask(&self, store: StoreId) -> Option<(StoreId, Offset)> {
-        let header = Header { version: WIRE_VERSION, range_id: NO_RANGE, ..Default::default() };
-        let request = Request::RangeInfo(RangeInfo { key: key::domicile_span(DomicileId::SYSTEM).start });
         let wall = || self.setting.wall_at(self.clock.physical.steady_ns());
 
         let asked = wall();
-        let answer = timeout(ANSWER_WAIT, self.transport.send(store, BatchRequest::new(header, [request])));
+        let answer = timeout(ANSWER_WAIT, self.transport.send(store, time_request()));
         let theirs = answer.await.ok()?.ok()?.now.wall_ns;
         Some((store, Offset { min_ns: difference(asked, theirs), max_ns: difference(wall(), theirs) }))
     }

@@ -8,6 +8,7 @@ mod compare;
 
 use crate::CellTransport;
 pub use compare::asks_for_time;
+pub(crate) use compare::time_request;
 pub use guard::ClockFault;
 use guard::Guard;
 use kv::{BatchReply, ClockTimestamp, Header, StoreId, Timestamp};

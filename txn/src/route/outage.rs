@@ -9,12 +9,9 @@
 //! The verdict counts rounds, not seconds. Refused connections reach it in three seconds, time-outs in fifteen, and a pause of this
 //! process spoils one round at most. A probe touches no range, so elections and slow disks play no part.
 
-use crate::CellTransport;
+use crate::{CellTransport, clock::time_request};
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
-use kv::{
-    BatchRequest, CellDescriptor, DomicileId, Header, KvError, RangeDescriptor, Request, StoreId,
-    WIRE_VERSION, key, request::RangeInfo,
-};
+use kv::{CellDescriptor, KvError, RangeDescriptor, StoreId};
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use std::sync::{Arc, Weak};
@@ -26,8 +23,6 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const SILENT_ROUNDS: u32 = 6;
 /// Probing ends when no request has needed the region for so long: it may be gone for good.
 const FORGET_AFTER: Duration = Duration::from_secs(600);
-/// A cell answers a batch to this range at once, without a look at its replicas.
-const NO_RANGE: u64 = u64::MAX;
 
 /// The regions that one process suspects or misses.
 pub(super) struct Outages {
@@ -128,12 +123,8 @@ impl Outages {
     }
 
     async fn any_answers(&self, cells: Vec<CellDescriptor>) -> bool {
-        let header = Header { version: WIRE_VERSION, range_id: NO_RANGE, ..Default::default() };
-        let key = key::domicile_span(DomicileId::SYSTEM).start;
-        let batch = BatchRequest::new(header, [Request::RangeInfo(RangeInfo { key })]);
-
         let mut probes: FuturesUnordered<_> =
-            cells.iter().map(|cell| self.transport.send(StoreId(cell.store_id), batch.clone())).collect();
+            cells.iter().map(|cell| self.transport.send(StoreId(cell.store_id), time_request())).collect();
         let answered = async {
             while let Some(answer) = probes.next().await {
                 if !answer.is_err_and(|error| is_silence(&error)) {
