@@ -147,7 +147,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     };
     cell::store::make_private_directory(&options.store)
         .with_context(|| format!("cannot make --store {}", options.store.display()))?;
-    router::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
+    tables::policy::keep_compiled_in(options.store.join(sql::POLICY_CACHE));
     let disk_bytes = cell::store::room_at(&options.store)?.total_bytes;
     let sizes = StoreOptions::within(options.memory / 2).on_disk_of(disk_bytes);
     let stores = store::open(&options.store, &sizes, LogOptions::on_disk_of(disk_bytes))?;

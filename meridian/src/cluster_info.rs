@@ -9,9 +9,9 @@ use control::{ControlError, registry};
 use futures::StreamExt as _;
 use kv::{CellDescriptor, RangeDescriptor, ReplicaDescriptor, StoreId};
 use prost::Message;
-use router::seam::QueryError;
-use router::virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
+use tables::query::QueryError;
 use txn::{Db, ScanOptions};
+use virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow, cluster::micros};
 
 /// How long one range may take to answer.
 const RANGE_ANSWER_MS: u64 = 2_000;

@@ -11,8 +11,8 @@ use anyhow::Context;
 use clap::Args;
 use control::driver;
 use kv::{DomicileDescriptor, DomicileId};
-use router::catalog_store::{SeedOptions, seed};
 use router::{Router, RouterOptions};
+use schema::{SeedOptions, seed};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, TryLockError};
 use std::io::Write;
@@ -149,7 +149,7 @@ async fn start(
         })
         .collect();
     println!("starting {} cells in {}", places.len(), options.data_dir.display());
-    router::policy::keep_compiled_in(options.data_dir.join(sql::POLICY_CACHE));
+    tables::policy::keep_compiled_in(options.data_dir.join(sql::POLICY_CACHE));
     let cluster = Arc::new(LocalCluster::start(&options.data_dir, &places, options.split_bytes).await?);
     let path = options.data_dir.join("demo.json");
     let mut remembered = match std::fs::read(&path) {
@@ -164,9 +164,7 @@ async fn start(
     remember(&path, &remembered)?;
     make_database(&cluster, &remembered.password).await?;
     // All cells and routers are in this process, so none of an older release is left.
-    router::catalog_store::raise_cluster_version(&cluster.home())
-        .await
-        .context("the upgrade was not finished")?;
+    schema::raise_cluster_version(&cluster.home()).await.context("the upgrade was not finished")?;
 
     let tls = sql::self_signed_tls()?;
     let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());
@@ -252,7 +250,7 @@ pub async fn make_database(cluster: &Arc<LocalCluster>, password: &str) -> anyho
     let options = SeedOptions {
         database: DATABASE.to_owned(),
         user: USER.to_owned(),
-        password: password.to_owned(),
+        verifier: router::make_verifier(password),
         domicile,
     };
     seed(&db, &options).await.map_err(|e| anyhow::anyhow!("the catalog was not made: {}", e.0.message))?;

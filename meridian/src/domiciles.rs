@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 use control::{ControlError, domiciles::Domiciles};
 use kv::{DomicileDescriptor, DomicileId};
-use router::catalog_store::{DomicileMaker, Premises};
-use router::error::{SqlError, SqlResult, SqlState};
+use schema::{DomicileMaker, Premises};
 use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 pub struct CatalogDomiciles(pub Arc<Domiciles>);
 

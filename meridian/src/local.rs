@@ -14,11 +14,11 @@ use control::identity::{Identity, STORE_VERSION, Stores};
 use control::{ControlError, ControlResult};
 use kv::{CellDescriptor, DomicileId, RangeDescriptor, StoreId, key};
 use prost::Message;
-use router::policy::TravelPolicies;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::policy::TravelPolicies;
 use txn::{
     CellTransport, Clock, Db, DbOptions, Distributor, RouteOptions, Sender, SystemClock, SystemEntropy,
 };

@@ -9,10 +9,11 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use planner::plan::{Scan, VirtualScan};
 use planner::{Plan, Rel};
-use router::SqlError;
-use router::seam::{QueryContext, QueryError, QueryRunner, RowStream, SessionCatalog};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use tables::SessionCatalog;
+use tables::SqlError;
+use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -144,7 +145,7 @@ struct Rows {
 #[async_trait]
 impl ScanSource for Rows {
     fn scan(&self, scan: Arc<Scan>, env: ScanEnv) -> BoxStream<'static, Result<Vec<Vec<Datum>>, BoxError>> {
-        let cursor = router::compiled::scan(&scan, env.params, env.slots, env.eval, self.txn.clone());
+        let cursor = tables::compiled::scan(&scan, env.params, env.slots, env.eval, self.txn.clone());
         match cursor {
             Err(error) => stream::once(async move { Err(BoxError::from(error)) }).boxed(),
             // Operators and clients stop polling at any time, and a read that is under way holds up its transaction's refresh.

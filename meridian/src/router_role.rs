@@ -124,7 +124,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         ..options.clients.router_options(tls.clone(), &peers.cluster_id())
     };
     if let Some(directory) = options.policy_cache {
-        router::policy::keep_compiled_in(directory);
+        tables::policy::keep_compiled_in(directory);
     }
     let (router, upkeep) = sql::router(parts, router_options);
     router.services().metrics.register(&metrics)?;

@@ -7,13 +7,13 @@ use crate::traffic::Counted;
 use control::view::LocalCells;
 use proto::{TlsFiles, certs};
 use router::backends::{self, Relays};
-use router::catalog_store::{CatalogOptions, KvCatalogStore};
-use router::compiled::foreign_key::ForeignKeyTasks;
-use router::virtual_catalog::Virtuals;
 use router::{Metrics, Router, RouterOptions};
+use schema::{CatalogOptions, KvCatalogStore};
 use std::future::Future;
 use std::sync::Arc;
+use tables::compiled::foreign_key::ForeignKeyTasks;
 use txn::{Db, TaskHost};
+use virtual_catalog::Virtuals;
 
 /// Folder for compiled policy modules, where a process has a directory of its own.
 pub const POLICY_CACHE: &str = "policy-cache";
@@ -42,7 +42,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let cluster = ClusterTables { db: parts.db.clone(), local: parts.local_cells, traffic: parts.traffic };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
-    let sweep = router::catalog_store::sweep_temporary(router.services().clone());
+    let sweep = schema::sweep_temporary(router.services().db.clone(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let upkeep = async move {
         tokio::join!(catalog.run(), sweep, listen);
@@ -75,7 +75,7 @@ mod tests {
     use crate::{demo, local, local_relays::LocalRelays};
     use catalog::{Descriptor, DescriptorKind, TableDescriptor, reserved};
     use kv::{DomicileId, Span, key};
-    use router::{SqlError, SqlState};
+    use tables::{SqlError, SqlState};
     use txn::{ScanOptions, ScanPage, TxnError, TxnOptions, Values};
 
     /// The address of a new router, and its upkeep, which runs.

@@ -9,9 +9,9 @@ use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 use prometheus::{IntCounterVec, Opts};
 use proto::{AdminClient, Peers, Traffic, admin::AdminError, wire};
-use router::virtual_catalog::TrafficRow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use virtual_catalog::TrafficRow;
 
 async fn ask(peers: Arc<Peers>, address: String) -> Result<wire::StatusReply, AdminError> {
     AdminClient::connect(peers.dialer(), &address, remote::ASK).await?.status().await

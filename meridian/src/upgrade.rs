@@ -17,7 +17,7 @@ use control::view::{NEVER, View};
 use futures::future::{join_all, try_join_all};
 use kv::{CellDescriptor, StoreId};
 use proto::{AdminClient, Dialer, wire};
-use router::catalog_store::{cluster_version, raise_cluster_version};
+use schema::{cluster_version, raise_cluster_version};
 use std::time::Duration;
 use txn::Db;
 

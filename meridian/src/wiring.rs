@@ -7,10 +7,10 @@ use control::seam::{Catalog, CellPolicies};
 use control::{ControlError, ControlResult, view::View};
 use kv::DomicileId;
 use proto::{Dialer, admin::AdminError, wire};
-use router::catalog_store::{SeedOptions, seed, set_password, used_domiciles};
-use router::policy::TravelPolicies;
+use schema::{SeedOptions, seed, set_password, used_domiciles};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tables::policy::TravelPolicies;
 use txn::Db;
 
 /// The catalog as routers store it.
@@ -29,7 +29,7 @@ impl Catalog for SqlCatalog {
         let options = SeedOptions {
             database: request.database.clone(),
             user: request.user.clone(),
-            password: request.password.clone(),
+            verifier: router::make_verifier(&request.password),
             domicile,
         };
         seed(db, &options).await.map_err(|error| ControlError::Catalog(error.into()))
@@ -40,7 +40,9 @@ impl Catalog for SqlCatalog {
     }
 
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool> {
-        set_password(db, role, password).await.map_err(|error| ControlError::Catalog(error.into()))
+        set_password(db, role, router::make_verifier(password))
+            .await
+            .map_err(|error| ControlError::Catalog(error.into()))
     }
 
     async fn upgrade_status(&self, db: &Db, view: &View) -> Result<wire::UpgradeStatus, AdminError> {

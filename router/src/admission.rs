@@ -2,11 +2,11 @@
 //!
 //! A session takes its slot in the same step that checks the limits, so they also hold when all clients arrive at once.
 
-use crate::error::{SqlError, SqlResult, SqlState};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 /// The last slots, which only superusers get.

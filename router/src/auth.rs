@@ -1,20 +1,20 @@
 //! From a fresh connection to a session: TLS, start-up parameters, SCRAM-SHA-256, role and database.
 
 use crate::admission::{Limit, Limits, Slot};
-use crate::error::{Severity, SqlError, SqlResult, SqlState};
 use crate::server::{Endpoints, Registration, Services};
 use crate::session::settings::Settings;
 use crate::session::{LogIn, identity};
-use crate::snapshot::CatalogSnapshot;
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
 use proto::Identity;
 use std::sync::Arc;
+use tables::error::{Severity, SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
 use tokio::net::TcpStream;
 
-pub use crate::wire::scram::{is_verifier, make_verifier};
+pub use crate::wire::scram::make_verifier;
 
 /// Brings a connection to a session; `None` when it has ended (a cancel request, a refusal, a client that went).
 pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, Registration, LogIn, Slot)> {

@@ -15,7 +15,24 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("wasm-policies/sdk", &[]),
     ("wasm-policies/policies", &["wasm-policies/sdk"]),
     ("wasm-policies/template", &["wasm-policies/sdk"]),
-    ("router", &["kv", "datum", "catalog", "planner", "proto", "txn", "wasm-policies/host"]),
+    ("tables", &["kv", "datum", "catalog", "planner", "proto", "txn", "wasm-policies/host"]),
+    ("schema", &["kv", "datum", "catalog", "planner", "proto", "txn", "wasm-policies/host", "tables"]),
+    ("virtual-catalog", &["kv", "datum", "catalog", "planner", "wasm-policies/host", "tables"]),
+    (
+        "router",
+        &[
+            "kv",
+            "datum",
+            "catalog",
+            "planner",
+            "proto",
+            "txn",
+            "wasm-policies/host",
+            "tables",
+            "schema",
+            "virtual-catalog",
+        ],
+    ),
     ("crds", &[]),
     ("operator", &["crds", "proto"]),
     (
@@ -31,6 +48,9 @@ pub const EDGES: &[(&str, &[&str])] = &[
             "cell",
             "control",
             "wasm-policies/host",
+            "tables",
+            "schema",
+            "virtual-catalog",
             "router",
             "crds",
             "operator",
@@ -58,9 +78,9 @@ const ROLE_KEEPERS: &[&str] = &[
     "catalog/src/rights",
     "planner/src/parse",
     "planner/src/needs.rs",
-    "router/src/catalog_store/ddl/role.rs",
-    "router/src/catalog_store/ddl/membership.rs",
-    "router/src/virtual_catalog/roles.rs",
+    "schema/src/ddl/role.rs",
+    "schema/src/ddl/membership.rs",
+    "virtual-catalog/src/roles.rs",
 ];
 
 /// A field that says who may do what, and the only places that name it. All others ask `catalog::rights::may`.

@@ -24,7 +24,7 @@ const PIECE_CHARS: usize = 8;
 const MARKERS: usize = 3_000;
 /// Small, so that many markers become boundaries of ranges.
 const SPLIT_BYTES: &str = "200000";
-const LOG: &str = "info,cell=debug,control=debug,txn=debug,router=debug,meridian=debug,proto=debug";
+const LOG: &str = "info,cell=debug,control=debug,txn=debug,tables=debug,schema=debug,router=debug,meridian=debug,proto=debug";
 /// Until ranges have split, a job has ended, copies have come.
 const WAIT: Duration = Duration::from_secs(60);
 

@@ -2,19 +2,17 @@
 //!
 //! ```text
 //! message   what routers say to each other
-//! survey    all sessions and lock waits at one moment
 //! relay     the cells through which routers reach each other
 //! ask       the side of the router that asks
 //! answer    the side of the router that has the session
 //! ```
 
 mod message;
-mod survey;
 mod relay;
 pub(crate) mod ask;
 mod answer;
 
 pub use answer::listen;
-pub use message::{Backend, Signal};
+pub use message::Signal;
 pub use relay::{RelayCell, Relays};
-pub use survey::Survey;
+pub use tables::activity::{Backend, Survey};

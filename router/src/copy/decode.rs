@@ -1,10 +1,10 @@
 //! COPY data from the client, in pieces of any size, to records of fields. Memory: one piece and one record.
 
 use super::{BINARY_SIGNATURE, RECORD_BYTES_MAX};
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::wire::frontend::NotUtf8;
 use bytes::{Buf, BytesMut};
 use planner::plan::{CopyFormat, CopyOptions};
+use tables::error::NotUtf8;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// One row as it came: bytes of its fields, `None` for NULL.
 #[derive(Debug, Default)]

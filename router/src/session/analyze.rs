@@ -4,11 +4,11 @@
 use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode};
-use crate::error::{SqlError, SqlResult};
 use crate::wire::Wire;
 use planner::parse::ast::StatementKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::error::{SqlError, SqlResult};
 use tokio::time::Instant;
 use txn::RegionCost;
 

@@ -11,13 +11,13 @@ use super::Session;
 use super::prepared::Prepared;
 use super::shared::POSTGRES_EPOCH_MICROS;
 use super::transaction::Block;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::SessionCatalog;
 use datum::datetime::{Zone, parse_interval, parse_timestamptz, timestamptz_add};
 use datum::{Datum, EvalContext};
 use kv::{DomicileId, Span, Timestamp, timestamp::FOLLOWER_READ_LAG_NS};
 use planner::parse::ast::{Argument, Expr, ExprKind, StatementKind};
 use planner::plan::Plan;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// As errors call the place.
 const PLACE: &str = "AS OF SYSTEM TIME";

@@ -3,13 +3,13 @@
 use super::Session;
 use super::shared::SessionShared;
 use crate::backends::{Backend, Signal, Survey, ask};
-use crate::error::{SqlError, SqlState};
 use crate::wire::Wire;
 use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::error::{SqlError, SqlState};
 use tokio::task::JoinHandle;
 
 /// A session's dealings with the others.

@@ -10,13 +10,10 @@
 //! statement, which may need one phase only and may be tried again.
 
 use super::Session;
-use super::listing::{CursorRow, StatementRow};
 use super::prepared::{Portal, PortalState, Prepared};
 use super::run::{Bound, Mode, ends_block, failed_block, pause_before, timed_out, until};
 use super::transaction::Block;
-use super::{cancelled, identity, planning};
-use crate::compiled::Compiled;
-use crate::error::{Retry, SqlError, SqlResult, SqlState};
+use super::{identity, planning};
 use crate::wire::backend::{self, TxnState};
 use crate::wire::{Bind, Frontend, Wire, WireError};
 use datum::{Datum, SqlType, TypeId};
@@ -24,6 +21,10 @@ use planner::parse::ast::StatementKind;
 use planner::plan::PlanKind;
 use std::pin::pin;
 use std::sync::Arc;
+use tables::activity::listing::{CursorRow, StatementRow};
+use tables::compiled::Compiled;
+use tables::error::cancelled;
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tokio::time::Instant;
 
 /// How often several statements are run together; each is tried again by itself, too.
@@ -164,7 +165,7 @@ impl Session {
         }
         named.0.message = catalog.name_types(&error.0.message).into_owned();
         let is_hidden = catalog.hides(error.0.domicile, &self.services.options.region);
-        let detail = crate::rights::row_details::visible(&catalog, error).filter(|_| !is_hidden);
+        let detail = tables::rights::row_details::visible(&catalog, error).filter(|_| !is_hidden);
         named.0.detail = detail.map(|d| catalog.name_types(d).into_owned());
         backend::error(&mut wire.out, &named);
     }

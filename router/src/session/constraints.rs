@@ -3,15 +3,15 @@
 use super::Session;
 use super::run::Mode;
 use super::transaction::Block;
-use crate::compiled::foreign_key::{self, Changes, Links, Scope};
-use crate::compiled::table::TableCodec;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::SessionCatalog;
 use catalog::foreign_key::Timing;
 use datum::EvalContext;
 use planner::parse::ddl::{AlterTable, ConstraintMode, Ddl, ObjectName};
 use planner::{CatalogView, Relation, TableRef};
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::compiled::foreign_key::{self, Changes, Links, Scope};
+use tables::compiled::table::TableCodec;
+use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Hold, TxnError};
 
 impl Session {

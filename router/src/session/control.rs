@@ -1,24 +1,25 @@
 //! Statements that the session carries out itself: transaction control, settings, prepared statements.
 
-use super::listing::{CursorRow, StatementRow};
 use super::parameter;
 use super::prepared::{Named, Prepared, Verb};
 use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
 use super::{Session, identity, planning};
-use crate::compiled::Compiled;
-use crate::error::{Retry, SqlError, SqlResult, SqlState};
-use crate::rights::Allowed;
-use crate::seam::SessionCatalog;
-use crate::virtual_catalog::create_statements;
 use crate::wire::Wire;
-use crate::wire::backend::{self, Field};
+use crate::wire::backend::{self};
 use crate::wire::row::RowWriter;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::Session as Command;
 use planner::parse::ddl::{Discard, IsolationLevel, ObjectName, SetValue, TransactionModes};
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::activity::listing::{CursorRow, StatementRow};
+use tables::compiled::Compiled;
+use tables::compiled::Field;
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::rights::Allowed;
+use virtual_catalog::create_statements;
 
 /// Prepared statements of one session at most.
 const PREPARED_MAX: usize = 10_000;

@@ -2,20 +2,20 @@
 
 use super::Session;
 use super::run::{Bound, Mode, read_only};
-use crate::compiled::eval::{Env, eval};
-use crate::compiled::foreign_key::{Changes, Scope};
-use crate::compiled::generate::{asks_policies, compute};
-use crate::compiled::table::TableCodec;
-use crate::compiled::{Compiled, CompiledKind, Reader};
 use crate::copy::{Decoder, Encoder, Record};
-use crate::error::{Retry, SqlError, SqlResult, SqlState};
-use crate::rights::Allowed;
-use crate::seam::SessionCatalog;
 use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, backend};
 use bytes::Bytes;
 use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
 use planner::plan::{CopyFormat, CopyFrom, PlanKind};
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::compiled::eval::{Env, eval};
+use tables::compiled::foreign_key::{Changes, Scope};
+use tables::compiled::generate::{asks_policies, compute};
+use tables::compiled::table::TableCodec;
+use tables::compiled::{Compiled, CompiledKind, Reader};
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::rights::Allowed;
 use tokio_util::sync::CancellationToken;
 use txn::Transaction;
 

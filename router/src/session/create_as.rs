@@ -3,14 +3,14 @@
 use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use super::{Session, planning};
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::SessionCatalog;
 use crate::wire::Wire;
 use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, Session as Command};
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// The tag where no rows were asked for.
 const TAG: &str = "CREATE TABLE AS";

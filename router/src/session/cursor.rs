@@ -2,13 +2,9 @@
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
 use super::Session;
-use super::listing::CursorRow;
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
-use crate::compiled::CompiledKind;
-use crate::error::{Retry, SqlError, SqlResult, SqlState};
-use crate::seam::{RowBatch, SessionCatalog};
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, backend};
 use datum::{Datum, SqlType};
@@ -16,6 +12,11 @@ use planner::parse::Statement;
 use planner::parse::ddl::FetchCount;
 use planner::plan::PlanKind;
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::activity::listing::CursorRow;
+use tables::compiled::CompiledKind;
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::query::RowBatch;
 use tokio_util::sync::CancellationToken;
 
 /// Memory that the rows of a cursor WITH HOLD may take after its transaction, and the rows that are read ahead.

@@ -4,11 +4,11 @@
 //! SHOW prints, the settings hold the roles' ids: a role may be renamed, and another one may take its name.
 
 use super::settings::Settings;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::rights::SUPERUSER_PARAMETERS;
-use crate::snapshot::CatalogSnapshot;
 use catalog::rights::Need;
 use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::rights::SUPERUSER_PARAMETERS;
+use tables::snapshot::CatalogSnapshot;
 
 const SESSION_AUTHORIZATION: &str = "session_authorization";
 const IS_SUPERUSER: &str = "is_superuser";

@@ -7,9 +7,8 @@
 //! ```
 //! So after 57014 nothing has happened.
 
+use super::Session;
 use super::run::{timed_out, until};
-use super::{Session, cancelled};
-use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::server::SessionHandle;
 use crate::wire::hangup::Hangup;
 use crate::wire::{Wire, WireError};
@@ -17,6 +16,8 @@ use kv::TxnId;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tables::error::cancelled;
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tokio::sync::watch;
 use tokio::time::{Duration, Instant, sleep, timeout};
 

@@ -6,13 +6,13 @@
 //! with the privileges of the present, and without need of a lease.
 
 use super::Session;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::SessionCatalog;
-use crate::snapshot::CatalogSnapshot;
-use crate::virtual_catalog::plain_dump;
 use planner::parse::ddl::ObjectName;
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
+use virtual_catalog::plain_dump;
 
 impl Session {
     /// Whether the transaction is of this kind.

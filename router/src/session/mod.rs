@@ -12,11 +12,9 @@
 //! create_as    CREATE TABLE AS
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
-//! listing      what pg_cursors and pg_prepared_statements show
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! portal_view  what a cursor sees of its own transaction
 //! long_read    the snapshot of pg_dump, LOCK TABLE
-//! statistics   what pg_stat_database shows
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! ```
@@ -33,7 +31,6 @@ mod create_as;
 mod cursor;
 pub mod identity;
 mod interrupt;
-pub mod listing;
 mod long_read;
 pub mod parameter;
 mod planning;
@@ -46,29 +43,25 @@ pub mod shared;
 mod slots;
 mod source;
 mod statement_log;
-pub mod statistics;
+mod state;
 mod temporary;
 mod transaction;
 
-use crate::compiled::Compiled;
-use crate::compiled::foreign_key::Links;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::{DdlSession, SessionCatalog};
 use crate::server::{Services, SessionHandle};
-use crate::snapshot::CatalogSnapshot;
 use as_of::ReadTime;
 use datum::EvalContext;
 use datum::context::SessionInfo;
 use prepared::{Named, PlanCache, PlanKey, Portal, Prepared};
+use schema::DdlSession;
 use shared::SessionShared;
 use std::collections::HashMap;
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::compiled::Compiled;
+use tables::compiled::foreign_key::Links;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
 use transaction::TxnContext;
-
-/// 57014 for a cancel request.
-pub fn cancelled() -> SqlError {
-    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
-}
 
 /// See the module.
 pub struct Session {
@@ -87,7 +80,7 @@ pub struct Session {
     plans: PlanCache,
     /// When the first message of a statement came that is not executed yet. Kept only under a `statement_timeout`.
     first_message: Option<tokio::time::Instant>,
-    counters: Arc<statistics::DatabaseCounters>,
+    counters: Arc<tables::activity::statistics::DatabaseCounters>,
     /// The foreign keys of the catalog by which the last write with some went.
     links: Option<Arc<Links>>,
     /// The catalog as this session sees it, while nothing changes.
@@ -265,7 +258,7 @@ impl Session {
             session_user,
             search_path: path.into(),
             temporary_schema: self.temporary_schema.clone(),
-            session: shared.clone(),
+            session: Some(shared.clone()),
             virtuals: self.services.virtuals.clone(),
             settings: Arc::new(move || {
                 shared.upgrade().map(|s| s.settings.lock().rows()).unwrap_or_default()
@@ -324,14 +317,15 @@ impl Session {
             in_block: self.in_block(),
             catalog: catalog.clone(),
             eval: self.eval_context(),
+            verifier_of: crate::wire::scram::verifier_of,
         }
     }
     /// Says something to the client with the next messages.
     fn notice(&mut self, notice: SqlError) {
         let least = self.shared.settings.lock().derived().min_messages;
         let level = match notice.0.severity {
-            crate::error::Severity::Notice => 0,
-            crate::error::Severity::Warning => 1,
+            tables::error::Severity::Notice => 0,
+            tables::error::Severity::Warning => 1,
             _ => 2,
         };
         if level >= least {

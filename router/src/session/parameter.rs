@@ -1,7 +1,7 @@
 //! The table of run-time parameters: PostgreSQL's names, defaults and validation.
 
-use crate::error::{SqlError, SqlResult, SqlState};
 use std::borrow::Cow;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// What values a parameter takes.
 #[derive(Clone, Copy, Debug)]

@@ -1,13 +1,13 @@
 //! The way into the planner.
 
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::SessionCatalog;
 use datum::{Datum, EvalContext, SqlType};
 use planner::Result;
 use planner::parse::Statement;
 use planner::parse::ddl::{Ddl, PolicyCode};
 use planner::plan::Plan;
 use std::borrow::Cow;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Parses a text into its statements.
 ///

@@ -1,13 +1,7 @@
 //! Prepared statements, portals and the session's plans.
 
-use super::listing::{CursorRow, Listed, StatementRow};
 use super::portal_view::PortalView;
 use super::source::Source;
-use crate::compiled::Compiled;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::rights::Allowed;
-use crate::seam::SessionCatalog;
-use crate::wire::backend::Field;
 use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
 use parking_lot::Mutex;
@@ -16,6 +10,12 @@ use planner::parse::ast::StatementKind;
 use planner::plan::{Column, PlanKind};
 use std::collections::HashMap;
 use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::activity::listing::{CursorRow, Listed, StatementRow};
+use tables::compiled::Compiled;
+use tables::compiled::Field;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::rights::Allowed;
 use tokio_util::sync::DropGuard;
 
 /// Statements that one session keeps planned by their text.

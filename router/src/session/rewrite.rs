@@ -5,16 +5,16 @@
 //! then orders the transaction before the switch, or the statement sees the switch and is planned again.
 
 use super::Session;
-use crate::compiled::rewrite::conversion::Conversion;
-use crate::compiled::rewrite::draft::{copy_rows, not_before_commit};
-use crate::compiled::rewrite::references::{Reach, endangered, foreign_keys_of};
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::snapshot::CatalogSnapshot;
 use catalog::rewrite::RewriteStage;
 use catalog::{Descriptor, DescriptorKind, reserved};
 use planner::{Plan, PlanKind, TableRef};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::compiled::rewrite::conversion::Conversion;
+use tables::compiled::rewrite::draft::{copy_rows, not_before_commit};
+use tables::compiled::rewrite::references::{Reach, endangered, foreign_keys_of};
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
 
 /// Rows of a draft that a transaction copies at most. It holds up other schema changes meanwhile.
 const DRAFT_ROWS_MAX: usize = 100_000;

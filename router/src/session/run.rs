@@ -4,14 +4,6 @@ use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
 use super::{Session, slots};
-use crate::catalog_store::check_by_row;
-use crate::compiled::modify::{Progress, WriteContext};
-use crate::compiled::pipeline::Cursor;
-use crate::compiled::{Compiled, CompiledKind, Reader};
-use crate::error::{Retry, Severity, SqlError, SqlResult, SqlState};
-use crate::rights::Allowed;
-use crate::rights::row_details::with_given_values;
-use crate::seam::{QueryContext, RowBatch, SessionCatalog};
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, WireError, backend};
 use datum::{Datum, EvalContext};
@@ -20,9 +12,18 @@ use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{Ddl, ObjectName};
 use planner::plan::{Plan, PlanKind, Rel};
 use planner::{CatalogView, Relation};
+use schema::check_by_row;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::SessionCatalog;
+use tables::compiled::modify::{Progress, WriteContext};
+use tables::compiled::pipeline::Cursor;
+use tables::compiled::{Compiled, CompiledKind, Reader};
+use tables::error::{Retry, Severity, SqlError, SqlResult, SqlState};
+use tables::query::{QueryContext, RowBatch};
+use tables::rights::Allowed;
+use tables::rights::row_details::with_given_values;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -207,7 +208,7 @@ impl Session {
         let sequence = sequence
             .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_TABLE, "the sequence does not exist"))?;
         let shared = self.shared.clone();
-        crate::sequence::fetch(&self.services.db, &shared.sequences, id, &sequence).await
+        tables::sequence::fetch(&self.services.db, &shared.sequences, id, &sequence).await
     }
 
     /// The statement that EXECUTE names, as part of an attempt at EXECUTE; gives its tag unless it is written.

@@ -5,13 +5,13 @@
 
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
 use super::statement_log::LogLevel;
-use crate::error::{SqlError, SqlResult, SqlState};
-use crate::seam::SettingRow;
 use crate::wire::keepalive::Keepalive;
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::SettingRow;
+use tables::error::{SqlError, SqlResult, SqlState};
 
 type Layer = Arc<BTreeMap<String, String>>;
 

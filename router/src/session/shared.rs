@@ -4,16 +4,9 @@
 use super::activity::{Activity, Sleeps};
 use super::backends::Others;
 use super::identity;
-use super::listing::{CursorRow, Listing, StatementRow};
 use super::settings::Settings;
 use crate::backends::Signal;
-use crate::compiled::modify::RowIds;
-use crate::error::{SqlResult, SqlState};
-use crate::rights::{Allowed, SequenceId};
-use crate::seam::SessionCatalog;
-use crate::sequence::Sequences;
 use crate::server::{Endpoints, Services};
-use crate::wire::encryption::Encryption;
 use catalog::descriptor::privilege::{SELECT, UPDATE, USAGE};
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
@@ -21,6 +14,13 @@ use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
+use tables::SessionCatalog;
+use tables::activity::Encryption;
+use tables::activity::listing::{CursorRow, Listing, StatementRow};
+use tables::compiled::modify::RowIds;
+use tables::error::{SqlResult, SqlState};
+use tables::rights::{Allowed, SequenceId};
+use tables::sequence::Sequences;
 
 /// Microseconds from the Unix epoch to PostgreSQL's (2000-01-01).
 pub const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -157,7 +157,7 @@ impl SessionInfo for SessionShared {
     }
     fn catalog_function_of_rows(&self, name: &str, rows: &[&[Datum]]) -> Result<Vec<Datum>, DatumError> {
         rows.first().map_or(Ok(()), |args| self.catalog().may_call(name, args))?;
-        match crate::policy::function(&self.catalog().snapshot, name, rows) {
+        match tables::policy::function(&self.catalog().snapshot, name, rows) {
             Some(answers) => answers,
             None => rows.iter().map(|args| self.catalog_function(name, args)).collect(),
         }
@@ -190,7 +190,7 @@ impl SessionInfo for SessionShared {
             },
             "pg_cancel_backend" => self.signal(args, Signal::Cancel),
             "pg_terminate_backend" => self.signal(args, Signal::Terminate),
-            crate::policy::WRITTEN => {
+            tables::policy::WRITTEN => {
                 if let Some(services) = self.services.upgrade() {
                     services.monitor.written(&self.catalog().snapshot, args);
                 }

@@ -1,15 +1,15 @@
 //! Evaluates the subqueries of a plan that name no outer row: once, before the rows that use their values.
 
 use super::source::Source;
-use crate::compiled::pipeline::Cursor;
-use crate::compiled::{Compiled, Reader};
-use crate::error::SqlResult;
-use crate::seam::{QueryContext, QueryError};
 use crate::server::Services;
 use datum::{Datum, TypeId};
 use futures::future::try_join_all;
 use planner::plan::SlotKind;
 use std::sync::Arc;
+use tables::compiled::pipeline::Cursor;
+use tables::compiled::{Compiled, Reader};
+use tables::error::SqlResult;
+use tables::query::{QueryContext, QueryError};
 use txn::Transaction;
 
 /// The values of all slots, by position. Those that wait for none before them are read at once: each may ask another region.

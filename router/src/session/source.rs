@@ -1,10 +1,10 @@
 //! Where rows of a running statement come from.
 
-use crate::compiled::pipeline::Cursor;
-use crate::error::SqlResult;
-use crate::seam::{RowBatch, RowStream};
 use futures::StreamExt;
 use parking_lot::Mutex;
+use tables::compiled::pipeline::Cursor;
+use tables::error::SqlResult;
+use tables::query::{RowBatch, RowStream};
 
 /// Pulled batch by batch.
 pub enum Source {

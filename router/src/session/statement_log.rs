@@ -4,11 +4,11 @@
 //! target `statement` gets what `log_statement` asks for. Neither gets passwords, or the values of parameters.
 
 use super::Session;
-use crate::error::SqlError;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{AlterTable, Ddl, Session as Command};
 use planner::parse::redact::without_literals;
+use tables::error::SqlError;
 
 /// The part of a statement that a line holds.
 const TEXT_BYTES_MAX: usize = 16 << 10;

@@ -3,11 +3,11 @@
 
 use super::Session;
 use super::transaction::Block;
-use crate::error::SqlResult;
-use crate::seam::SessionCatalog;
 use planner::parse::ddl::{CreateTable, Ddl, ObjectName, TEMPORARY_SCHEMA};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::SessionCatalog;
+use tables::error::SqlResult;
 
 /// How long the end of a session may take to drop its temporary tables.
 const DROP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -2,15 +2,15 @@
 
 use super::Session;
 use super::portal_view::PortalView;
-use crate::compiled::foreign_key::Deferred;
-use crate::error::{Retry, SqlError, SqlResult, SqlState};
-use crate::seam::CatalogPin;
-use crate::snapshot::CatalogSnapshot;
 use crate::wire::backend::TxnState;
 use futures::FutureExt;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
+use schema::CatalogPin;
 use std::sync::Arc;
+use tables::compiled::foreign_key::Deferred;
+use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tables::snapshot::CatalogSnapshot;
 use txn::{Savepoint, Transaction, TxnError, TxnOptions};
 
 /// Whose block it is.
@@ -227,7 +227,7 @@ impl Session {
         }
         let (catalog, txn) = (self.load_catalog(None).await?, self.transaction());
         txn.begin_statement();
-        crate::sequence::alter::publish(&txn, &self.shared.sequences, &catalog.snapshot).await
+        tables::sequence::alter::publish(&txn, &self.shared.sequences, &catalog.snapshot).await
     }
 
     /// The commit must lie below the expiration of each catalog lease that was used. One that was taken back before it was

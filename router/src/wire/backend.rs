@@ -1,8 +1,9 @@
 //! Messages to the client, written straight into the output buffer.
 
-use crate::error::SqlError;
 use bytes::{BufMut, BytesMut};
 use datum::SqlType;
+use tables::compiled::Field;
+use tables::error::SqlError;
 
 /// What ReadyForQuery says of the session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,16 +11,6 @@ pub enum TxnState {
     Idle,
     InTransaction,
     Failed,
-}
-
-/// One column of a RowDescription.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Field {
-    pub name: String,
-    /// Table and column it comes from; 0: none.
-    pub table_oid: u32,
-    pub column_id: u16,
-    pub ty: SqlType,
 }
 
 /// Writes one message: type, length, and what `body` adds.
@@ -117,7 +108,7 @@ pub fn copy_data(out: &mut BytesMut, body: impl FnOnce(&mut BytesMut)) {
 }
 /// ErrorResponse or NoticeResponse, by the severity.
 pub fn error(out: &mut BytesMut, error: &SqlError) {
-    use crate::error::Severity;
+    use tables::error::Severity;
     let e = &error.0;
     let kind = if matches!(e.severity, Severity::Fatal | Severity::Error) { b'E' } else { b'N' };
     message(out, kind, |out| {
@@ -154,8 +145,8 @@ pub fn error(out: &mut BytesMut, error: &SqlError) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::SqlState;
     use datum::TypeId;
+    use tables::error::SqlState;
 
     #[test]
     fn an_error_carries_its_fields() {

@@ -2,10 +2,7 @@
 
 use super::WireError;
 use bytes::Bytes;
-
-/// A statement's text was not UTF-8: it fails, the connection goes on.
-#[derive(Debug)]
-pub struct NotUtf8;
+use tables::error::NotUtf8;
 
 /// A message of the client.
 #[derive(Debug)]

@@ -1,9 +1,10 @@
 //! Rows on the wire: a DataRow is written value by value into the output buffer, without a copy between.
 
-use super::backend::{Field, set_len};
+use super::backend::set_len;
 use super::frontend::format_at;
 use bytes::{BufMut, BytesMut};
 use datum::{Datum, EvalContext, TypeId};
+use tables::compiled::Field;
 
 /// Writes rows of one result: type and format of each column, and a scratch buffer for text.
 #[derive(Debug)]

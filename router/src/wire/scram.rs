@@ -31,8 +31,12 @@ fn verifier_with_salt(password: &str, salt: &[u8]) -> String {
     }
 }
 
-/// Whether text given as a password is a verifier already (pg_dumpall writes them).
-pub fn is_verifier(text: &str) -> bool {
+/// As `make_verifier`, unless the text is a verifier already: pg_dumpall writes them.
+pub fn verifier_of(text: &str) -> String {
+    if is_verifier(text) { text.to_owned() } else { make_verifier(text) }
+}
+
+fn is_verifier(text: &str) -> bool {
     parse_verifier(text).is_some()
 }
 

@@ -3,13 +3,13 @@
 //! Invariant: `out` always holds whole messages behind what was already sent, also when a future that was flushing is
 //! dropped (a cancel), because `write_buf` moves the buffer on only by what the socket took.
 
-use super::encryption::Encryption;
 use super::hangup::Hangup;
 use super::keepalive::Keepalive;
 use super::{Frontend, MESSAGE_BYTES_MAX, OUTPUT_BYTES_FLUSH};
 use bytes::{Buf, Bytes, BytesMut};
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use tables::activity::Encryption;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
@@ -281,7 +281,7 @@ impl Wire {
     pub fn encryption(&self) -> Option<Encryption> {
         match &self.socket {
             Socket::Plain(_) => None,
-            Socket::Tls(stream) => Encryption::of(stream.get_ref().1),
+            Socket::Tls(stream) => super::encryption::of(stream.get_ref().1),
         }
     }
 

@@ -171,7 +171,7 @@ pub fn backend_key(out: &mut BytesMut, pid: i32, secret: &[u8]) {
 }
 
 /// Tells a client that is not a session yet why it is turned away, and closes.
-pub async fn refuse(mut wire: Wire, error: &crate::error::SqlError) {
+pub async fn refuse(mut wire: Wire, error: &tables::error::SqlError) {
     backend::error(&mut wire.out, error);
     let _ = wire.flush().await;
     wire.shutdown().await;

@@ -12,13 +12,13 @@ use kv::Timestamp;
 use parking_lot::Mutex;
 use planner::plan::{Plan, Rel};
 use planner::view::VirtualTable;
-use router::seam::{
-    CatalogStore, DdlOutcome, DdlSession, QueryContext, QueryError, QueryRunner, RowStream, SessionCatalog,
-    VirtualCatalog,
-};
-use router::snapshot::CatalogSnapshot;
-use router::{Metrics, Router, RouterOptions, SqlError, SqlResult};
+use router::{Metrics, Router, RouterOptions};
+use schema::{CatalogStore, DdlOutcome, DdlSession};
 use std::sync::Arc;
+use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
+use tables::snapshot::CatalogSnapshot;
+use tables::{SessionCatalog, VirtualCatalog};
+use tables::{SqlError, SqlResult};
 use tokio::net::TcpListener;
 use tokio_postgres::{Client, NoTls};
 use txn::{Clock, Db, DbOptions, Distributor, RouteOptions, SeededEntropy, SystemClock, Transaction};
@@ -244,8 +244,8 @@ impl Fixed {
 
 #[async_trait]
 impl CatalogStore for Fixed {
-    fn pin(&self, _: u64) -> Option<router::seam::CatalogPin> {
-        Some(router::seam::CatalogPin::new(std::sync::Arc::new(())))
+    fn pin(&self, _: u64) -> Option<schema::CatalogPin> {
+        Some(schema::CatalogPin::new(std::sync::Arc::new(())))
     }
     fn expiration(&self, _: u64) -> kv::Timestamp {
         kv::Timestamp::MAX

@@ -3,7 +3,7 @@
 use super::{find_table, serve};
 use crate::{demo, local};
 use catalog::{Descriptor, reserved};
-use router::catalog_store::raise_cluster_version;
+use schema::raise_cluster_version;
 use std::sync::Arc;
 use tokio_postgres::error::SqlState;
 use txn::Db;

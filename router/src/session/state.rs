@@ -1,0 +1,62 @@
+//! Shows sessions to the crates below: to system views, and to the sweeper of temporary tables.
+
+use super::shared::SessionShared;
+use crate::server::Services;
+use datum::context::SessionInfo;
+use parking_lot::Mutex;
+use schema::TemporarySchemas;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::activity::listing::{CursorRow, StatementRow};
+use tables::activity::statistics::DatabaseCounters;
+use tables::activity::{Connection, RouterState, SessionState};
+use tables::sequence::Sequences;
+
+impl SessionState for SessionShared {
+    fn sequences(&self) -> &Mutex<Sequences> {
+        &self.sequences
+    }
+
+    fn cursors(&self) -> Vec<CursorRow> {
+        self.cursors.rows()
+    }
+
+    fn statements(&self) -> Vec<StatementRow> {
+        self.statements.rows()
+    }
+
+    fn router(&self) -> Option<Arc<dyn RouterState>> {
+        Some(self.services.upgrade()?)
+    }
+}
+
+impl RouterState for Services {
+    fn connections(&self) -> Vec<Connection> {
+        let describe = |session: Arc<SessionShared>| Connection {
+            pid: session.pid,
+            user_id: self.user_of(session.pid),
+            database_id: session.catalog().database_id,
+            age_micros: session.clock_micros() - session.started_micros,
+            encryption: session.encryption.get().cloned().flatten(),
+        };
+        self.sessions().into_iter().map(describe).collect()
+    }
+
+    fn counters(&self, database_id: u32) -> Arc<DatabaseCounters> {
+        self.statistics.of(database_id)
+    }
+
+    fn started_micros(&self) -> i64 {
+        self.started_micros
+    }
+}
+
+impl TemporarySchemas for Services {
+    fn name_for(&self, pid: i32) -> String {
+        self.temporary_schema(pid)
+    }
+
+    fn in_use(&self) -> BTreeSet<String> {
+        self.sessions().iter().map(|session| self.temporary_schema(session.pid)).collect()
+    }
+}

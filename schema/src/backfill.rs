@@ -1,0 +1,407 @@
+//! Fills indexes from the stored rows, and checks constraints over them, in one pass at one timestamp.
+//!
+//! ```text
+//! before T   every writer keeps the index right (write-only)
+//! at T       rows are read, and their entries are ingested at T: below whatever writers have written since
+//! ```
+//! A unique index needs more: until a row's entry is there, nothing stops a writer from taking its key. Writers touch only
+//! entries of their own rows (`compiled::write`), and the range names every key at which it found more than the entry: those
+//! few are settled by a transaction that looks at the rows as they are now.
+
+use super::errands;
+use super::pass::{self, PageWork, Part};
+use super::steps;
+use super::store::KvCatalogStore;
+use crate::seam::CatalogStore;
+use catalog::job::{BuildIndex, Job, Validate};
+use catalog::{IndexDescriptor, TableDescriptor, row::IndexCodec};
+use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
+use kv::{Bytes, Key, Timestamp, reply::Row, request::Ingest};
+use planner::TableRef;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::compiled::entries::{Entries, PageOptions};
+use tables::compiled::span::Target as Wanted;
+use tables::compiled::stored::{bound_insert, contains_nulls, enums, violated_by_some_row};
+use tables::error::{SqlError, SqlResult, SqlState};
+use txn::{Db, Transaction, TxnError, TxnOptions};
+
+/// Contested keys that one transaction settles.
+const SETTLED_TOGETHER: usize = 500;
+
+fn gone(table_id: u32) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_TABLE, format!("table {table_id} was dropped while the job ran"))
+}
+
+/// Writes an entry for each stored row: of the index, and of those that are to refer to it as the new primary one.
+///
+/// # Errors
+/// 23505 and 23502 for the rows that forbid the index; others for the store.
+pub async fn fill(store: &Arc<KvCatalogStore>, job: &Job, build: &BuildIndex) -> SqlResult<()> {
+    let Some(fill) = Fill::new(store, build).await? else { return Ok(()) };
+    errands::everywhere(store, job, fill.table.primary.domiciles()).await?;
+    let over_regions: Vec<usize> =
+        (0..fill.targets.len()).filter(|t| fill.targets[*t].over_regions).collect();
+    if !over_regions.is_empty() {
+        // Who looked into other regions before these were filled must have ended.
+        steps::step(store, build.table_id, |_| true).await?;
+    }
+    for target in over_regions {
+        let now = store.db.clock().now().to_timestamp();
+        txn::history::keep(&store.db, now, Box::pin(fill.check_over_regions(&store.db, target))).await?;
+    }
+    Ok(())
+}
+/// The same for the rows of one domicile.
+///
+/// # Errors
+/// As `fill`.
+pub async fn fill_in(store: &KvCatalogStore, part: Part, build: &BuildIndex) -> SqlResult<()> {
+    let Some(fill) = Fill::new(store, build).await? else { return Ok(()) };
+    let source = fill.source.clone();
+    pass::run_in(&store.db, part, &source, Arc::new(fill)).await
+}
+
+/// Checks a constraint, or that a column holds no NULL, over the stored rows.
+///
+/// # Errors
+/// 23514, 23502.
+pub async fn validate(store: &Arc<KvCatalogStore>, job: &Job, validate: &Validate) -> SqlResult<()> {
+    let id = validate.table_id;
+    let table = steps::table(&store.db, id).await?.ok_or_else(|| gone(id))?;
+    errands::everywhere(store, job, table.primary.domiciles()).await
+}
+/// The same for the rows of one domicile.
+///
+/// # Errors
+/// As `validate`.
+pub async fn validate_in(store: &KvCatalogStore, part: Part, validate: &Validate) -> SqlResult<()> {
+    let id = validate.table_id;
+    let snapshot = store.refresh().await?;
+    let table = snapshot.table(id).ok_or_else(|| gone(id))?;
+    let descriptor = (*table.descriptor).clone();
+    let rule = if validate.constraint_oid == 0 {
+        let at = descriptor.columns.iter().position(|c| c.id == validate.column_id);
+        let Some(at) = at else { return Ok(()) }; // the column is gone
+        Rule::NotNull(at)
+    } else {
+        let check = descriptor.checks.iter().find(|c| c.oid == validate.constraint_oid);
+        let Some(check) = check else { return Ok(()) }; // the constraint is gone
+        bound_check(&table, &check.name)?
+    };
+    let source = IndexCodec::new(id, &descriptor, &descriptor.primary)?;
+    let work = Arc::new(Validation { table: descriptor, source: source.clone(), rule });
+    pass::run_in(&store.db, part, &source, work).await
+}
+
+struct Target {
+    codec: IndexCodec,
+    /// Positions that a new primary key needs filled.
+    not_null: Vec<usize>,
+    unique: bool,
+    /// Its keys must differ between the regions, too, and nothing that exists says that they do.
+    over_regions: bool,
+    name: String,
+}
+
+impl Target {
+    fn new(build: &BuildIndex, table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<Target> {
+        let codec = IndexCodec::new(build.table_id, table, index)?;
+        let is_primary = table.new_primary.as_ref().is_some_and(|p| p.id == index.id);
+        let unique = index.unique && !table.is_kept_apart(index);
+        // SET LOCALITY keeps the primary key, and with it what is known of it.
+        let is_known = is_primary && build.old_locality.is_some();
+        let key = codec.key_columns.iter().map(|k| k.position);
+        Ok(Target {
+            not_null: if is_primary { key.collect() } else { Vec::new() },
+            unique,
+            over_regions: unique && !is_known && index.is_unique_over_regions(),
+            name: index.name.clone(),
+            codec,
+        })
+    }
+}
+
+struct Fill {
+    table: TableDescriptor,
+    source: IndexCodec,
+    targets: Vec<Target>,
+}
+
+/// An entry to be written, and the stored row that it is of.
+struct Entry {
+    key: Key,
+    value: Bytes,
+    row: Key,
+}
+
+/// A key of a unique index, and the rows that may have a right to it.
+type Claims = BTreeMap<Key, Vec<Key>>;
+
+impl PageWork for Fill {
+    fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
+        Box::pin(async move {
+            for (number, entries) in self.entries(&rows)?.into_iter().enumerate() {
+                let unique = self.targets[number].unique;
+                let mut claims = if unique { twice(&entries) } else { Claims::new() };
+                // Of a key that comes twice the first entry is written; the claims say that there are more.
+                let mut contested = Vec::new();
+                // Rows of a page may live in several regions.
+                for part in
+                    entries.chunk_by(|a, b| kv::key::domicile_of(&a.key) == kv::key::domicile_of(&b.key))
+                {
+                    if let Some(block) = block(part, at) {
+                        contested.extend(db.ingest(block, at).await?);
+                    }
+                }
+                if !unique {
+                    continue;
+                }
+                for found in contested {
+                    let mine = entries.iter().filter(|e| e.key == found.key).map(|e| e.row.clone());
+                    let mut rows: Vec<Key> = mine.collect();
+                    if let Some(other) = &found.other {
+                        rows.push(self.owner(number, &found.key, other)?);
+                    }
+                    claims.entry(found.key).or_default().extend(rows);
+                }
+                self.settle(&db, number, claims).await?;
+            }
+            Ok(())
+        })
+    }
+}
+
+/// The first entry of each key.
+fn block(entries: &[Entry], at: Timestamp) -> Option<Ingest> {
+    let mut last: Option<&Key> = None;
+    let first = entries.iter().filter(|e| last.replace(&e.key) != Some(&e.key));
+    Ingest::new(first.map(|e| (&e.key, &e.value)), at)
+}
+
+/// Keys that several of the sorted entries have.
+fn twice(entries: &[Entry]) -> Claims {
+    let mut claims = Claims::new();
+    for pair in entries.windows(2).filter(|pair| pair[0].key == pair[1].key) {
+        claims.entry(pair[0].key.clone()).or_default().extend(pair.iter().map(|e| e.row.clone()));
+    }
+    claims
+}
+
+impl Fill {
+    /// `None`: there is nothing to fill any more.
+    async fn new(store: &KvCatalogStore, build: &BuildIndex) -> SqlResult<Option<Fill>> {
+        let (table_id, index_id) = (build.table_id, build.index_id);
+        let table = steps::table(&store.db, table_id).await?.ok_or_else(|| gone(table_id))?;
+        let Some(index) = table.index(index_id) else {
+            return Ok(None); // an earlier worker has swapped it in
+        };
+        if table.primary.id == index_id || index.is_public() {
+            return Ok(None);
+        }
+        let source = IndexCodec::new(table_id, &table, &table.primary)?;
+        let wanted = table.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
+        let targets = wanted.map(|index| Target::new(build, &table, index)).collect::<SqlResult<Vec<_>>>()?;
+        Ok(Some(Fill { table, source, targets }))
+    }
+    /// The entries of each target, sorted by key.
+    fn entries(&self, rows: &[Row]) -> SqlResult<Vec<Vec<Entry>>> {
+        let wanted = vec![true; self.table.columns.len()];
+        let mut row = vec![Datum::Null; self.table.columns.len()];
+        let mut out: Vec<Vec<Entry>> = self.targets.iter().map(|_| Vec::with_capacity(rows.len())).collect();
+        for stored in rows {
+            self.source.decode(&stored.key, &stored.value, &wanted, &mut row)?;
+            for (target, entries) in self.targets.iter().zip(&mut out) {
+                if let Some(&p) = target.not_null.iter().find(|p| row[**p].is_null()) {
+                    return Err(contains_nulls(&self.table, p));
+                }
+                let (key, value) = (target.codec.encode_key(&row)?, target.codec.encode_value(&row));
+                entries.push(Entry { key, value, row: stored.key.clone() });
+            }
+        }
+        for entries in &mut out {
+            if !entries.is_sorted_by(|a, b| a.key <= b.key) {
+                entries.sort_by(|a, b| a.key.cmp(&b.key));
+            }
+        }
+        Ok(out)
+    }
+    /// The stored row that an entry of a target is of.
+    fn owner(&self, target: usize, key: &Key, value: &Bytes) -> SqlResult<Key> {
+        let mut row = vec![Datum::Null; self.table.columns.len()];
+        let mut wanted = vec![false; row.len()];
+        self.source.row_key().for_each(|p| wanted[p] = true);
+        self.targets[target].codec.decode(key, value, &wanted, &mut row)?;
+        Ok(self.source.encode_key(&row)?)
+    }
+    /// Looks for keys that rows of two regions have. Whoever has written since all regions are filled has looked there himself.
+    ///
+    /// # Errors
+    /// 23505.
+    async fn check_over_regions(&self, db: &Db, target: usize) -> SqlResult<()> {
+        let codec = &self.targets[target].codec;
+        let now = db.clock().now().to_timestamp();
+        let reader = db.begin(TxnOptions {
+            name: "unique over regions".into(),
+            start: Some(now),
+            ..Default::default()
+        });
+        let spans = |span| Wanted { keys: Vec::new(), spans: vec![span] };
+        let mut entries = Entries::new(codec, codec.spans().map(spans).collect(), "", false, true);
+        let mut last: Option<(Key, Bytes)> = None;
+        while let Some(page) = entries.next(&reader, PageOptions::all()).await? {
+            for entry in page.entries {
+                let same = |(key, _): &&(Key, Bytes)| {
+                    codec.split(key).map(|k| k.1) == codec.split(&entry.0).map(|k| k.1)
+                };
+                if let Some((other, _)) = last.as_ref().filter(same) {
+                    let both = [other.clone(), entry.0.clone()];
+                    let still = db.begin(Default::default()).get_many(&both).await?;
+                    if still.iter().all(Option::is_some) {
+                        let row = self.owner(target, &entry.0, &entry.1)?;
+                        return Err(self.duplicate(target, &Entry { key: entry.0, value: entry.1, row }));
+                    }
+                }
+                last = Some(entry);
+            }
+        }
+        Ok(())
+    }
+    /// Gives each key to the one row that has it now.
+    ///
+    /// # Errors
+    /// 23505: there are two.
+    async fn settle(self: &Arc<Self>, db: &Db, target: usize, claims: Claims) -> SqlResult<()> {
+        let mut claims: Vec<(Key, Vec<Key>)> = claims.into_iter().collect();
+        for (_, rows) in &mut claims {
+            rows.sort_unstable();
+            rows.dedup();
+        }
+        for lot in claims.chunks(SETTLED_TOGETHER) {
+            let (me, lot) = (self.clone(), Arc::new(lot.to_vec()));
+            let settled = db.run(Default::default(), move |txn| {
+                let (me, lot) = (me.clone(), lot.clone());
+                async move { me.settle_in(&txn, target, &lot).await }
+            });
+            if let Some(violation) = settled.await? {
+                return Err(violation);
+            }
+        }
+        Ok(())
+    }
+    async fn settle_in(
+        &self,
+        txn: &Transaction,
+        target: usize,
+        claims: &[(Key, Vec<Key>)],
+    ) -> Result<Option<SqlError>, TxnError> {
+        let keys: Vec<Key> = claims.iter().map(|c| c.0.clone()).collect();
+        let rows: Vec<Key> = claims.iter().flat_map(|c| c.1.clone()).collect();
+        let present = txn.get_many(&keys).await?;
+        let mut stored = txn.get_many(&rows).await?.into_iter();
+        for ((key, rows), entry) in claims.iter().zip(present) {
+            let now = rows.iter().zip(stored.by_ref()).filter_map(|(k, v)| Some((k, v?)));
+            let now: Vec<Row> = now.map(|(k, v)| Row { key: k.clone(), value: v }).collect();
+            match self.settle_key(target, key, &now, entry.as_ref()) {
+                Ok(None) => {}
+                Ok(Some(value)) => txn.put(key.clone(), value).await?,
+                Err(violation) => return Ok(Some(violation)),
+            }
+        }
+        Ok(None)
+    }
+    /// The entry that is missing at `key`, if one is; `rows` are those that had the key once, as they are now.
+    fn settle_key(
+        &self,
+        target: usize,
+        key: &Key,
+        rows: &[Row],
+        present: Option<&Bytes>,
+    ) -> SqlResult<Option<Bytes>> {
+        let mut entries = std::mem::take(&mut self.entries(rows)?[target]);
+        entries.retain(|e| e.key == *key);
+        match (&entries[..], present) {
+            ([], _) => Ok(None),
+            ([one], None) => Ok(Some(one.value.clone())),
+            ([one], Some(there)) if self.owner(target, key, there)? == one.row => Ok(None),
+            ([first, ..], _) => Err(self.duplicate(target, first)),
+        }
+    }
+    fn duplicate(&self, target: usize, entry: &Entry) -> SqlError {
+        let Target { codec, name, .. } = &self.targets[target];
+        let mut error =
+            SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
+                .with_constraint(name.clone());
+        error.0.table = Some(self.table.name.clone());
+        let mut row = vec![Datum::Null; self.table.columns.len()];
+        let wanted: Vec<bool> = (0..row.len()).map(|p| codec.covers(p)).collect();
+        if codec.decode(&entry.key, &entry.value, &wanted, &mut row).is_ok() {
+            let ctx = EvalContext::default();
+            let key = codec.declared_columns();
+            let columns: Vec<&str> =
+                key.iter().map(|k| self.table.columns[k.position].name.as_str()).collect();
+            let values: Vec<String> =
+                key.iter().map(|k| datum::text_format::output(&row[k.position], k.ty, &ctx)).collect();
+            error = error.with_detail(format!(
+                "Key ({})=({}) is duplicated.",
+                columns.join(", "),
+                values.join(", ")
+            ));
+        }
+        error
+    }
+}
+
+enum Rule {
+    NotNull(usize),
+    /// The condition is over these positions of the row.
+    Check {
+        name: String,
+        condition: planner::Scalar,
+        positions: Vec<usize>,
+    },
+}
+
+fn bound_check(table: &TableRef, name: &str) -> SqlResult<Rule> {
+    let (insert, positions) = bound_insert(table)?;
+    let check = insert.checks.iter().find(|c| c.name == name);
+    let missing = || SqlError::internal(format!("constraint \"{name}\" was not bound"));
+    let check = check.ok_or_else(missing)?;
+    Ok(Rule::Check { name: name.to_owned(), condition: check.condition.clone(), positions })
+}
+
+struct Validation {
+    table: TableDescriptor,
+    source: IndexCodec,
+    rule: Rule,
+}
+
+impl PageWork for Validation {
+    fn page(self: Arc<Self>, _: Db, _: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
+        Box::pin(async move { self.check(&rows) })
+    }
+}
+
+impl Validation {
+    fn check(&self, rows: &[Row]) -> SqlResult<()> {
+        let wanted = vec![true; self.table.columns.len()];
+        let mut row = vec![Datum::Null; self.table.columns.len()];
+        let ctx = EvalContext { enums: enums(&self.table), ..EvalContext::default() };
+        for stored in rows {
+            self.source.decode(&stored.key, &stored.value, &wanted, &mut row)?;
+            match &self.rule {
+                Rule::NotNull(at) if row[*at].is_null() => return Err(contains_nulls(&self.table, *at)),
+                Rule::NotNull(_) => {}
+                Rule::Check { name, condition, positions } => {
+                    let seen: Vec<Datum> = positions.iter().map(|p| row[*p].clone()).collect();
+                    let holds = planner::eval(condition, &seen, &[], &[], &ctx)?;
+                    if holds.as_bool() == Some(false) {
+                        return Err(violated_by_some_row(&self.table, name));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

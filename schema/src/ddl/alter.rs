@@ -1,0 +1,643 @@
+//! The actions of ALTER TABLE. What an older version of the table would misread goes through states by a job; the rest is one edit.
+
+use super::defaults::{self, Dropped};
+use super::foreign_key::{self, Occasion};
+use super::index::{self, Rows};
+use super::{draft, keys, locality, policy_column, references, sequence, table as create_table};
+use catalog::rights::Dependents;
+use catalog::{
+    ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor,
+    descriptor::ElementState,
+    job::{AdvanceColumn, JobDetails, Validate},
+};
+use datum::{Datum, SqlType, TypeId};
+use planner::parse::ddl::{AlterTable, ColumnDef, TableConstraint};
+use planner::parse::stored::{names_column, rename_columns};
+use schema::editor::Editor;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy::{self, Purpose};
+
+fn no_column(table: &TableDescriptor, column: &str) -> SqlError {
+    SqlError::new(
+        SqlState::UNDEFINED_COLUMN,
+        format!("column \"{column}\" of relation \"{}\" does not exist", table.name),
+    )
+}
+
+/// Finds a column that a schema change may name. One that is being added counts, unless a job has yet to compute it.
+pub fn position(table: &TableDescriptor, column: &str) -> SqlResult<usize> {
+    let own = |id: u32| Some(id) == table.row_id() || id == table.primary.shard_column_id;
+    let shown =
+        |c: &ColumnDescriptor| (c.is_public() || !is_dropping(c) && c.generated_sql.is_none()) && !own(c.id);
+    let found = table.columns.iter().position(|c| shown(c) && c.name == column);
+    found.ok_or_else(|| no_column(table, column))
+}
+
+pub async fn one(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    action: &AlterTable,
+) -> SqlResult<()> {
+    let concerns_policy = match action {
+        AlterTable::AddColumn { column, .. } => column.generated.is_some(),
+        AlterTable::DropColumn { .. }
+        | AlterTable::AlterColumnType { .. }
+        | AlterTable::RenameColumn { .. }
+        | AlterTable::SetResidency { monitor: false, .. }
+        | AlterTable::DropResidency(_) => true,
+        _ => false,
+    };
+    if concerns_policy {
+        index::policy_must_rest(&table)?;
+    }
+    if matches!(
+        action,
+        AlterTable::SetLocality(_) | AlterTable::SetResidency { .. } | AlterTable::DropResidency(_)
+    ) {
+        index::rewrite_must_rest(&table)?;
+    }
+    match action {
+        AlterTable::AddColumn { column, if_not_exists, constraints } => {
+            return add_column(edit, id, table, column, *if_not_exists, constraints).await;
+        }
+        AlterTable::DropColumn { name, if_exists, cascade } => {
+            return drop_column(edit, id, table, name, *if_exists, *cascade).await;
+        }
+        // `column_type` changes all types of a statement together.
+        AlterTable::AlterColumnType { .. } => return Ok(()),
+        AlterTable::SetDefault { column, sql } => {
+            let at = position(&table, column)?;
+            not_generated(&table, at)?;
+            table.columns[at].default_sql = Some(sql.clone());
+            locality::settle_all(&*edit.database()?, &mut table)?;
+        }
+        AlterTable::DropDefault { column } => {
+            let at = position(&table, column)?;
+            not_generated(&table, at)
+                .map_err(|e| e.with_hint("Use ALTER TABLE ... ALTER COLUMN ... DROP EXPRESSION instead."))?;
+            table.columns[at].default_sql = None;
+            locality::settle_all(&*edit.database()?, &mut table)?;
+        }
+        AlterTable::DropExpression { column, if_exists } => {
+            let at = position(&table, column)?;
+            if tables::policy::uses(&table).any(|(filled, _)| filled.id == table.columns[at].id) {
+                let what =
+                    format!("column \"{column}\" of relation \"{}\" is filled by a policy", table.name);
+                return Err(SqlError::unsupported(format!("{what}, which this does not take away"))
+                    .with_hint("ALTER TABLE ... DROP RESIDENCY takes it away."));
+            }
+            // Until a job has ended that makes it something else, the rows lie as they did.
+            let column_id = table.columns[at].id;
+            let is_by_row = table.locality.kind == LocalityKind::ByRow as i32;
+            let says_region = is_by_row && column_id == table.locality.column_id
+                || column_id == table.primary.region_column_id;
+            if says_region && table.columns[at].generated_sql.is_some() {
+                // Who goes by the expression to find rows would miss those that others put elsewhere.
+                let text = format!("column \"{column}\" says where rows of table \"{}\" live", table.name);
+                return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(
+                    "ALTER TABLE ... SET LOCALITY first: another column can say it, or the table live in one region.",
+                ));
+            }
+            if table.columns[at].generated_sql.take().is_none() {
+                let what = format!(
+                    "column \"{column}\" of relation \"{}\" is not a stored generated column",
+                    table.name
+                );
+                if *if_exists {
+                    edit.notice(format!("{what}, skipping"));
+                    return Ok(());
+                }
+                return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, what));
+            }
+        }
+        AlterTable::SetNotNull { column } => {
+            let at = position(&table, column)?;
+            if !table.columns[at].not_null {
+                table.columns[at].not_null = true;
+                let column_id = table.columns[at].id;
+                validate(edit, &mut table, Validate { table_id: id, column_id, ..Default::default() })
+                    .await?;
+            }
+        }
+        AlterTable::DropNotNull { column } => {
+            let at = position(&table, column)?;
+            let column_id = table.columns[at].id;
+            if table.primary.columns.iter().any(|c| c.column_id == column_id) {
+                return Err(SqlError::new(
+                    SqlState::INVALID_TABLE_DEFINITION,
+                    format!("column \"{column}\" is in a primary key"),
+                ));
+            }
+            if table.columns[at].identity != 0 {
+                return Err(SqlError::new(
+                    SqlState::SYNTAX_ERROR,
+                    format!("column \"{column}\" of relation \"{}\" is an identity column", table.name),
+                ));
+            }
+            if says_region(&table, column_id) {
+                return Err(SqlError::new(
+                    SqlState::INVALID_TABLE_DEFINITION,
+                    format!("column \"{column}\" says where a row lives, so it must be NOT NULL"),
+                ));
+            }
+            table.columns[at].not_null = false;
+        }
+        AlterTable::AddIdentity { column, identity } => {
+            let at = position(&table, column)?;
+            let c = &table.columns[at];
+            if !c.not_null || c.default_sql.is_some() || c.generated_sql.is_some() {
+                return Err(SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!(
+                        "column \"{column}\" of relation \"{}\" must be declared NOT NULL, without a default, before identity can be added",
+                        table.name
+                    ),
+                ));
+            }
+            let (column_id, ty) = (c.id, TypeId(c.type_oid));
+            let name = sequence::name_for_column(edit, &table, column, &identity.options)?;
+            let made = SequenceDescriptor {
+                name: name.clone(),
+                owner: table.owner,
+                owned_by_table: id,
+                owned_by_column: column_id,
+                ..sequence::descriptor(edit, table.schema_id, ty, &identity.options)?
+            };
+            let sequence_id = edit.new_id().await?;
+            edit.put(sequence_id, DescriptorKind::Sequence(made)).await?;
+            let default_sql = sequence::default_sql(edit, table.schema_id, &name);
+            let c = &mut table.columns[at];
+            c.owned_sequence = sequence_id;
+            c.identity = if identity.always { 1 } else { 2 };
+            c.default_sql = Some(default_sql);
+        }
+        AlterTable::DropIdentity { column, if_exists } => {
+            let at = position(&table, column)?;
+            if table.columns[at].identity == 0 {
+                if *if_exists {
+                    edit.notice(format!(
+                        "column \"{column}\" of relation \"{}\" is not an identity column, skipping",
+                        table.name
+                    ));
+                    return Ok(());
+                }
+                return Err(SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    format!("column \"{column}\" of relation \"{}\" is not an identity column", table.name),
+                ));
+            }
+            let sequence = std::mem::take(&mut table.columns[at].owned_sequence);
+            table.columns[at].identity = 0;
+            table.columns[at].default_sql = None;
+            edit.put_table(id, table).await?;
+            return create_table::forget(edit, sequence).await;
+        }
+        AlterTable::AlterIdentity { column, always, options } => {
+            let at = position(&table, column)?;
+            let ColumnDescriptor { identity, owned_sequence, .. } = table.columns[at];
+            let Some((_, owned)) = edit.snapshot().sequence(owned_sequence).filter(|_| identity != 0) else {
+                let text =
+                    format!("column \"{column}\" of relation \"{}\" is not an identity column", table.name);
+                return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+            };
+            let owned = (**owned).clone();
+            sequence::set_options(edit, owned_sequence, owned, options).await?;
+            table.columns[at].identity = always.map_or(identity, |always| if always { 1 } else { 2 });
+        }
+        AlterTable::AddConstraint(constraint) => return add_constraint(edit, id, table, constraint).await,
+        AlterTable::DropConstraint { name, if_exists, cascade } => {
+            if let Some(key) = table.foreign_keys.iter().find(|key| key.name == *name) {
+                return references::remove(edit, id, key).await;
+            }
+            let index = table.all_indexes().find(|index| index.constraint && index.name == *name);
+            if let Some(index) = index {
+                references::release_index(edit, id, index.id, Dependents::of(*cascade)).await?;
+            }
+            return drop_constraint(edit, id, edit.table_to_edit(id)?, name, *if_exists).await;
+        }
+        AlterTable::AlterConstraint { name, timing } => foreign_key::set_timing(&mut table, name, *timing)?,
+        AlterTable::ValidateConstraint { name } => {
+            match table.foreign_keys.iter().find(|key| key.name == *name) {
+                Some(key) if key.not_valid => {
+                    return foreign_key::validate(edit, id, key.oid, Occasion::Validate).await;
+                }
+                Some(_) => return Ok(()),
+                None => {}
+            }
+            let check = table
+                .checks
+                .iter()
+                .find(|c| c.name == *name)
+                .cloned()
+                .ok_or_else(|| no_constraint(&table, name))?;
+            if check.not_valid {
+                let rule = Validate {
+                    table_id: id,
+                    constraint_oid: check.oid,
+                    column_id: 0,
+                    keeps_constraint: true,
+                };
+                validate(edit, &mut table, rule).await?;
+            }
+        }
+        AlterTable::RenameColumn { from, to } => {
+            let at = position(&table, from)
+                .map_err(|e| SqlError::new(e.code(), format!("column \"{from}\" does not exist")))?;
+            if table.columns.iter().any(|c| c.name == *to) {
+                return Err(SqlError::new(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column \"{to}\" of relation \"{}\" already exists", table.name),
+                ));
+            }
+            let policy = policy::uses(&table).find(|(_, used)| used.purpose == Purpose::Region);
+            if let Some(module) = policy.and_then(|(_, used)| edit.snapshot().policy_module(used.module)) {
+                let regions: Vec<&str> = table.primary.partitions.iter().map(|p| &*p.region).collect();
+                policy::check_rename(module, &regions, from, to)?;
+            }
+            let checks = table.checks.iter_mut().map(|c| &mut c.check_sql);
+            let generated = table.columns.iter_mut().filter_map(|c| c.generated_sql.as_mut());
+            for sql in checks.chain(generated).chain(&mut table.watched_residency) {
+                *sql = rename_columns(sql, |name| (name == from).then(|| to.clone()))?;
+            }
+            table.columns[at].name.clone_from(to);
+        }
+        AlterTable::RenameConstraint { from, to } => {
+            keys::check_rename(edit, &table, from, to)?;
+            let names = table.checks.iter_mut().map(|c| &mut c.name);
+            let names = names.chain(table.foreign_keys.iter_mut().map(|key| &mut key.name));
+            let indexes =
+                std::iter::once(&mut table.primary).chain(&mut table.indexes).filter(|i| i.constraint);
+            let found = names.chain(indexes.map(|i| &mut i.name)).find(|n| *n == from);
+            match found {
+                Some(name) => name.clone_from(to),
+                None => return Err(no_constraint(&table, from)),
+            }
+        }
+        AlterTable::RenameTable { to } => {
+            if edit.name_taken(table.schema_id, to) {
+                return Err(SqlError::new(
+                    SqlState::DUPLICATE_TABLE,
+                    format!("relation \"{to}\" already exists"),
+                ));
+            }
+            table.name.clone_from(to);
+        }
+        AlterTable::SetSchema { to } => return super::moving::move_table(edit, id, table, to).await,
+        AlterTable::SetLocality(clause) => return locality::set(edit, id, table, clause).await,
+        AlterTable::SetResidency { call, monitor } => {
+            return policy_column::set_residency(edit, id, table, call, *monitor).await;
+        }
+        AlterTable::DropResidency(call) => {
+            return policy_column::drop_residency(edit, id, table, call.as_ref()).await;
+        }
+        AlterTable::Owner { to } => return super::owner::set_by_id(edit, id, to).await,
+        AlterTable::NoEffect { column, index } => {
+            column.iter().try_for_each(|column| position(&table, column).map(drop))?;
+            return index.iter().try_for_each(|index| keys::index_named(&table, index).map(drop));
+        }
+    }
+    edit.put_table(id, table).await
+}
+
+/// Whether a column says where a row lives, or will when a new primary index is there.
+pub fn says_region(table: &TableDescriptor, column_id: u32) -> bool {
+    table.all_indexes().any(|i| !i.partitions.is_empty() && i.region_column_id == column_id)
+}
+
+/// Names of the generated columns that are computed from `column`.
+pub fn generated_from(table: &TableDescriptor, column: &str) -> SqlResult<Vec<String>> {
+    let mut out = Vec::new();
+    for c in &table.columns {
+        if let Some(sql) = &c.generated_sql
+            && names_column(sql, column)?
+        {
+            out.push(c.name.clone());
+        }
+    }
+    Ok(out)
+}
+fn not_generated(table: &TableDescriptor, at: usize) -> SqlResult<()> {
+    let c = &table.columns[at];
+    if c.generated_sql.is_none() {
+        return Ok(());
+    }
+    let what = format!("column \"{}\" of relation \"{}\" is a generated column", c.name, table.name);
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, what))
+}
+
+/// What the name of a column begins with that is on its way out.
+const DROPPING: &str = "........pg.dropped.";
+
+pub fn is_dropping(column: &ColumnDescriptor) -> bool {
+    column.name.starts_with(DROPPING)
+}
+
+async fn add_column(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    def: &ColumnDef,
+    if_not_exists: bool,
+    constraints: &[TableConstraint],
+) -> SqlResult<()> {
+    if table.columns.iter().any(|c| c.name == def.name) {
+        if if_not_exists {
+            edit.notice(format!(
+                "column \"{}\" of relation \"{}\" already exists, skipping",
+                def.name, table.name
+            ));
+            return Ok(());
+        }
+        return Err(SqlError::new(
+            SqlState::DUPLICATE_COLUMN,
+            format!("column \"{}\" of relation \"{}\" already exists", def.name, table.name),
+        ));
+    }
+    if table.columns.len() >= create_table::COLUMNS_MAX {
+        return Err(SqlError::new(
+            SqlState::TOO_MANY_COLUMNS,
+            format!("tables can have at most {} columns", create_table::COLUMNS_MAX),
+        ));
+    }
+    let rows = index::stored_rows(edit, &table, id).await?;
+    let fresh = edit.created.contains(&id) || table.is_draft();
+    if rows == Rows::Some && (def.serial || def.identity.is_some()) {
+        return Err(SqlError::unsupported(
+            "adding a serial or identity column to a table with rows is not supported",
+        )
+        .with_hint(
+            "Add the column without it, fill it by UPDATE, then ALTER COLUMN ... SET DEFAULT nextval(...).",
+        ));
+    }
+    if table.new_primary.is_some() {
+        return Err(being_built(&table, "primary key"));
+    }
+    let state = if fresh { ElementState::Public } else { ElementState::WriteOnly };
+    let column_id = create_table::add_column(edit, id, &mut table, def, state).await?;
+    if table.is_draft() {
+        draft::fill_column(edit, &mut table, column_id)?;
+    } else if (rows != Rows::None || !fresh) && def.generated.is_none() {
+        let value = match &def.default_sql {
+            Some(sql) => match default_value(edit, sql, def.ty) {
+                // Of rows that come meanwhile the job says it.
+                Err(_) if rows == Rows::None => Datum::Null,
+                value => value?,
+            },
+            None => Datum::Null,
+        };
+        // Of rows that nobody looks at here the job says it.
+        if value.is_null() && def.not_null && rows == Rows::Some {
+            return Err(SqlError::new(
+                SqlState::NOT_NULL_VIOLATION,
+                format!("column \"{}\" of relation \"{}\" contains null values", def.name, table.name),
+            )
+            .with_hint("Give the column a DEFAULT."));
+        }
+        if !value.is_null() {
+            let mut bytes = Vec::new();
+            datum::value_format::encode(&mut bytes, &value);
+            let last = table.columns.last_mut().expect("the column was just added");
+            last.missing_value = Some(bytes.into());
+        }
+    }
+    if !fresh {
+        let job = edit
+            .add_job(JobDetails::AdvanceColumn(AdvanceColumn { table_id: id, column_id, dropping: false }))
+            .await?;
+        table.job_ids.push(job);
+    }
+    edit.put_table(id, table).await?;
+    for constraint in constraints {
+        let table = edit.snapshot().table(id).expect("it was just written");
+        Box::pin(add_constraint(edit, id, (*table.descriptor).clone(), constraint)).await?;
+    }
+    Ok(())
+}
+
+/// What rows from before the column hold: the default, evaluated once. A volatile default would have to differ by row.
+pub fn default_value(edit: &Editor<'_>, sql: &str, ty: SqlType) -> SqlResult<Datum> {
+    let unbound = || SqlError::internal(format!("the default {sql} was not bound"));
+    let statements = planner::parse(&format!("SELECT CAST(({sql}) AS {ty})"))?;
+    let plan = planner::bind(statements.first().ok_or_else(unbound)?, &edit.catalog, &[])?;
+    if plan.volatile && !is_now(sql) {
+        return Err(SqlError::unsupported(format!(
+            "a volatile default ({sql}) for a new column of a table with rows is not supported"
+        ))
+        .with_hint("Add the column without a default, fill it by UPDATE, then set the default."));
+    }
+    let planner::PlanKind::Query(rel) = &plan.kind else { return Err(unbound()) };
+    let scalar = match &rel.kind {
+        planner::RelKind::Values(rows) => rows.first().and_then(|r| r.first()),
+        planner::RelKind::Project { exprs, .. } => exprs.first(),
+        _ => None,
+    };
+    Ok(planner::eval(scalar.ok_or_else(unbound)?, &[], &[], &[], &edit.session.eval)?)
+}
+
+/// Whether an expression depends on nothing that varies by row but the transaction's time.
+fn is_now(sql: &str) -> bool {
+    let plain = sql.trim().to_ascii_lowercase();
+    matches!(plain.as_str(), "now()" | "current_timestamp" | "current_date" | "transaction_timestamp()")
+}
+
+async fn drop_column(
+    edit: &mut Editor<'_>,
+    id: u32,
+    table: TableDescriptor,
+    name: &str,
+    if_exists: bool,
+    cascade: bool,
+) -> SqlResult<()> {
+    if position(&table, name).is_err() {
+        if if_exists {
+            edit.notice(format!("column \"{name}\" of relation \"{}\" does not exist, skipping", table.name));
+            return Ok(());
+        }
+        return Err(no_column(&table, name));
+    }
+    references::release_column(edit, id, table.columns[position(&table, name)?].id, Dependents::of(cascade))
+        .await?;
+    let column = droppable(&table, name)?.id;
+    defaults::release(edit, Dropped::Column { table: id, column }, Dependents::of(cascade)).await?;
+    let (of_table, readers) = (&table.name, generated_from(&table, name)?);
+    if !readers.is_empty() && !cascade {
+        let depends = |r: &String| {
+            format!("column {r} of table {of_table} depends on column {name} of table {of_table}")
+        };
+        let details: Vec<String> = readers.iter().map(depends).collect();
+        return Err(SqlError::new(
+            SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+            format!("cannot drop column {name} of table {of_table} because other objects depend on it"),
+        )
+        .with_detail(details.join("\n"))
+        .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+    }
+    // No generated column reads another: there are no readers of readers.
+    for reader in &readers {
+        if table.column_by_name(reader).is_none() {
+            return Err(being_built(&table, &format!("generated column \"{reader}\"")));
+        }
+        edit.notice(format!("drop cascades to column {reader} of table {of_table}"));
+        references::release_column(
+            edit,
+            id,
+            table.columns[position(&table, reader)?].id,
+            Dependents::Cascade,
+        )
+        .await?;
+        drop_alone(edit, id, reader).await?;
+    }
+    drop_alone(edit, id, name).await
+}
+
+/// The column, if it can go.
+fn droppable(table: &TableDescriptor, name: &str) -> SqlResult<ColumnDescriptor> {
+    let column = table.columns[position(table, name)?].clone();
+    let refuse = |why: &str, hint: &str| {
+        let text = format!("cannot drop column \"{name}\": {why} of table \"{}\"", table.name);
+        Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text).with_hint(hint))
+    };
+    if says_region(table, column.id) {
+        return refuse(
+            "it says the region of rows",
+            "ALTER TABLE ... SET LOCALITY REGIONAL BY TABLE first; before that DROP RESIDENCY, if it has one.",
+        );
+    }
+    let says_where =
+        |used: &policy::Use| used.purpose == Purpose::Region && used.columns.iter().any(|c| c == name);
+    if policy::all_uses(table).any(|used| says_where(&used)) {
+        return refuse("a policy is asked about it for rows", "ALTER TABLE ... DROP RESIDENCY first.");
+    }
+    Ok(column)
+}
+
+/// Drops a column that no generated one reads.
+async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()> {
+    let mut table = (*edit.snapshot().table(id).expect("its column is being dropped").descriptor).clone();
+    let column = droppable(&table, name)?;
+    // Constraints over the column go with it, as in PostgreSQL.
+    if table.primary.holds_column(column.id) {
+        keys::drop_primary_key(edit, &mut table)?;
+    }
+    let mut kept = Vec::new();
+    for check in std::mem::take(&mut table.checks) {
+        if !names_column(&check.check_sql, name)? {
+            kept.push(check);
+        }
+    }
+    table.checks = kept;
+    let with_it: Vec<u32> =
+        table.indexes.iter().filter(|i| i.holds_column(column.id)).map(|i| i.id).collect();
+    edit.put_table(id, table).await?;
+    for index_id in with_it {
+        let table = edit.snapshot().table(id).expect("it was just written");
+        index::remove(edit, id, (*table.descriptor).clone(), index_id).await?;
+    }
+    if column.owned_sequence != 0 {
+        create_table::forget(edit, column.owned_sequence).await?;
+    }
+    let mut table = (*edit.snapshot().table(id).expect("it was just written").descriptor).clone();
+    if index::is_unfilled(edit, &table, id).await? {
+        table.columns.retain(|c| c.id != column.id);
+    } else {
+        let taken = format!("{DROPPING}{}........", column.id);
+        for c in table.columns.iter_mut().filter(|c| c.id == column.id) {
+            c.state = ElementState::WriteOnly as i32;
+            c.not_null = false;
+            c.default_sql = None;
+            c.generated_sql = None;
+            c.name.clone_from(&taken);
+        }
+        let details = AdvanceColumn { table_id: id, column_id: column.id, dropping: true };
+        let job = edit.add_job(JobDetails::AdvanceColumn(details)).await?;
+        table.job_ids.push(job);
+    }
+    edit.put_table(id, table).await
+}
+
+async fn validate(edit: &mut Editor<'_>, table: &mut TableDescriptor, rule: Validate) -> SqlResult<()> {
+    if index::is_unfilled(edit, table, rule.table_id).await? {
+        table.checks.iter_mut().filter(|c| c.oid == rule.constraint_oid).for_each(|c| c.not_valid = false);
+        return Ok(());
+    }
+    let job = edit.add_job(JobDetails::Validate(rule)).await?;
+    table.job_ids.push(job);
+    Ok(())
+}
+
+async fn add_constraint(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    constraint: &TableConstraint,
+) -> SqlResult<()> {
+    match constraint {
+        TableConstraint::PrimaryKey { name, columns, .. } => {
+            keys::add_primary_key(edit, id, table, name.as_deref(), columns).await
+        }
+        TableConstraint::UsingIndex { name, primary: true, index } => {
+            keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
+        }
+        TableConstraint::UsingIndex { name, primary: false, index } => {
+            keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
+        }
+        TableConstraint::Unique { name, columns, include } => {
+            let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            index::add(edit, id, table, index).await
+        }
+        TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,
+        other => {
+            let mut check = create_table::check_constraint(edit, &table, other).await?;
+            let oid = check.oid;
+            let wanted_valid = !check.not_valid;
+            check.not_valid = true;
+            table.checks.push(check);
+            if wanted_valid {
+                let rule = Validate { table_id: id, constraint_oid: oid, ..Default::default() };
+                validate(edit, &mut table, rule).await?;
+            }
+            edit.put_table(id, table).await
+        }
+    }
+}
+
+/// 55000: a change that goes through all rows would miss what the job at work writes.
+fn being_built(table: &TableDescriptor, what: &str) -> SqlError {
+    let text = format!("{what} of table \"{}\" is being built", table.name);
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint("Wait for its job (SHOW JOBS), then try again.")
+}
+
+fn no_constraint(table: &TableDescriptor, name: &str) -> SqlError {
+    SqlError::new(
+        SqlState::UNDEFINED_OBJECT,
+        format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name),
+    )
+}
+
+async fn drop_constraint(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    name: &str,
+    if_exists: bool,
+) -> SqlResult<()> {
+    if let Some(at) = table.checks.iter().position(|c| c.name == name) {
+        table.checks.remove(at);
+        return edit.put_table(id, table).await;
+    }
+    if let Some(index) = table.indexes.iter().find(|i| i.constraint && i.name == name) {
+        let index_id = index.id;
+        return index::remove(edit, id, table, index_id).await;
+    }
+    if table.primary.name == name && !name.is_empty() {
+        keys::drop_primary_key(edit, &mut table)?;
+        return edit.put_table(id, table).await;
+    }
+    if if_exists {
+        edit.notice(format!("constraint \"{name}\" of relation \"{}\" does not exist, skipping", table.name));
+        return Ok(());
+    }
+    Err(no_constraint(&table, name))
+}

@@ -1,0 +1,160 @@
+//! Databases. A database has a domicile of its own, where its tables live; its first range is made with it.
+
+use catalog::{
+    DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
+    descriptor::{AppliedScript, Grant, privilege},
+};
+use planner::parse::ddl::RegionOptions;
+use schema::editor::Editor;
+use schema::store::DomicileMaker;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+pub async fn create(
+    edit: &mut Editor<'_>,
+    domiciles: &dyn DomicileMaker,
+    name: &str,
+    if_not_exists: bool,
+    owner: Option<&str>,
+    encoding: Option<&str>,
+    template: Option<&str>,
+    regions: &RegionOptions,
+) -> SqlResult<()> {
+    if edit.snapshot().database(name).is_some() {
+        if if_not_exists {
+            edit.notice(format!("database \"{name}\" already exists, skipping"));
+            return Ok(());
+        }
+        return Err(SqlError::new(
+            SqlState::DUPLICATE_DATABASE,
+            format!("database \"{name}\" already exists"),
+        ));
+    }
+    if let Some(e) = encoding
+        .filter(|e| !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "default"))
+    {
+        return Err(SqlError::unsupported(format!("encoding \"{e}\" is not supported, only UTF8 is")));
+    }
+    if let Some(t) = template.filter(|t| !matches!(*t, "template0" | "template1" | "default")) {
+        return Err(SqlError::unsupported(format!("template database \"{t}\" is not supported")));
+    }
+    let owner = match owner {
+        Some(o) => edit.role(o)?.0,
+        None => edit.session.role_id,
+    };
+    let id = edit.new_id().await?;
+    let mut database = DatabaseDescriptor {
+        name: name.to_owned(),
+        owner,
+        grants: public_database(owner),
+        ..Default::default()
+    };
+    super::region::create(domiciles, &mut database, regions).await?;
+    let schema_id = edit.new_id().await?;
+    edit.put(schema_id, DescriptorKind::Schema(public_schema(id, owner))).await?;
+    super::region::name_regions(edit, Some(schema_id), &mut database).await?;
+    edit.put(id, DescriptorKind::Database(database)).await
+}
+
+/// What PUBLIC may do with a new database.
+pub fn public_database(owner: u32) -> Vec<Grant> {
+    let privileges = privilege::DATABASE_PUBLIC;
+    vec![Grant { grantee: 0, grantor: owner, privileges, ..Grant::default() }]
+}
+/// The schema `public`: everybody may use it, the database's owner may create in it (as in PostgreSQL 15).
+pub fn public_schema(database_id: u32, owner: u32) -> SchemaDescriptor {
+    let grants = vec![Grant { grantee: 0, grantor: owner, privileges: privilege::USAGE, ..Grant::default() }];
+    SchemaDescriptor { name: "public".into(), database_id, owner, grants }
+}
+
+pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> SqlResult<()> {
+    let Some((id, database)) = edit.snapshot().database(name).map(|(id, d)| (id, d.clone())) else {
+        if if_exists {
+            edit.notice(format!("database \"{name}\" does not exist, skipping"));
+            return Ok(());
+        }
+        return Err(undefined(name));
+    };
+    if id == edit.session.database_id {
+        return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
+    }
+    let inside: Vec<u32> =
+        edit.snapshot().entries().filter(|e| e.database_id() == Some(id)).map(|e| e.id).collect();
+    for object in inside {
+        super::table::forget(edit, object).await?;
+    }
+    let dropped = DatabaseDescriptor { dropped: true, ..(*database).clone() };
+    edit.put(id, DescriptorKind::Database(dropped)).await
+}
+
+pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
+    let (id, database) =
+        edit.snapshot().database(name).map(|(id, d)| (id, d.clone())).ok_or_else(|| undefined(name))?;
+    if edit.snapshot().database(to).is_some() {
+        return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, format!("database \"{to}\" already exists")));
+    }
+    if id == edit.session.database_id {
+        return Err(SqlError::unsupported("current database cannot be renamed"));
+    }
+    edit.put(id, DescriptorKind::Database(DatabaseDescriptor { name: to.to_owned(), ..(*database).clone() }))
+        .await
+}
+
+/// The value of CONNECTION LIMIT; none for -1.
+pub fn checked_limit(limit: i64) -> SqlResult<Option<i32>> {
+    match i32::try_from(limit) {
+        Ok(-1) => Ok(None),
+        Ok(limit @ 0..) => Ok(Some(limit)),
+        _ => Err(SqlError::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("invalid connection limit: {limit}"),
+        )),
+    }
+}
+
+pub async fn limit_connections(
+    edit: &mut Editor<'_>,
+    name: &str,
+    connection_limit: Option<i32>,
+) -> SqlResult<()> {
+    let (id, old) = edit.snapshot().database(name).ok_or_else(|| undefined(name))?;
+    let new = DatabaseDescriptor { connection_limit, ..(**old).clone() };
+
+    if !edit.snapshot().cluster_version.allows(catalog::Feature::DatabaseConnectionLimit) {
+        edit.notice(
+            "CONNECTION LIMIT of a database is ignored; set it again when the upgrade is finished".into(),
+        );
+        return Ok(());
+    }
+    edit.put(id, DescriptorKind::Database(new)).await
+}
+
+/// Writes down that a script was run, in the transaction that runs it: so it runs once, whatever becomes of whoever runs it.
+pub async fn record_script(edit: &mut Editor<'_>, database: &str, name: &str, sha256: &str) -> SqlResult<()> {
+    /// A database with more has another way to keep them.
+    const SCRIPTS_MAX: usize = 1_000;
+    let refuse = |code, text: String| Err(SqlError::new(code, text));
+    let found = edit.snapshot().database(database).map(|(id, d)| (id, d.clone()));
+    let (id, descriptor) = found.ok_or_else(|| undefined(database))?;
+    if sha256.len() != 64 || !sha256.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return refuse(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!("hash \"{sha256}\" is not 64 hexadecimal digits"),
+        );
+    }
+    let mut descriptor = (*descriptor).clone();
+    descriptor.scripts.retain(|s| s.name != name);
+    if descriptor.scripts.len() >= SCRIPTS_MAX {
+        return refuse(
+            SqlState::PROGRAM_LIMIT_EXCEEDED,
+            format!("database \"{database}\" has {SCRIPTS_MAX} scripts recorded already"),
+        );
+    }
+    let applied = edit.db.clock().now().to_timestamp();
+    let (name, sha256) = (name.to_owned(), sha256.to_ascii_lowercase());
+    descriptor.scripts.push(AppliedScript { name, sha256, applied });
+    edit.put(id, DescriptorKind::Database(descriptor)).await
+}
+
+pub fn undefined(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+}

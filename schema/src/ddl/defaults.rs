@@ -1,0 +1,115 @@
+//! Keeps defaults from naming a sequence that does not exist.
+
+use catalog::rights::Dependents;
+use datum::TypeId;
+use planner::parse::ddl::{AlterTable, Ddl};
+use planner::parse::stored::rename_relations;
+use schema::editor::Editor;
+use std::sync::Arc;
+use tables::defaults;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Checks the relations that a statement's new defaults name. It runs last, since the statement may make them itself.
+///
+/// # Errors
+/// 42P01.
+pub fn check_names(edit: &Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
+    let written: Vec<&String> = match ddl {
+        _ if !edit.outcome.catalog_changed => return Ok(()),
+        Ddl::CreateTable(table) => table.columns.iter().flat_map(|column| &column.default_sql).collect(),
+        Ddl::AlterTable { actions, .. } => actions.iter().filter_map(new_default).collect(),
+        _ => return Ok(()),
+    };
+
+    let mut names = Vec::new();
+    for sql in written {
+        rename_relations(sql, |name| {
+            names.push(name.to_owned());
+            None
+        });
+    }
+    for name in names.iter().filter(|name| name.parse::<u32>().is_err()) {
+        if edit.catalog.virtuals.reg_in(&edit.catalog, TypeId::REGCLASS.0, name)?.is_none() {
+            return Err(SqlError::new(
+                SqlState::UNDEFINED_TABLE,
+                format!("relation \"{name}\" does not exist"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn new_default(action: &AlterTable) -> Option<&String> {
+    match action {
+        AlterTable::AddColumn { column, .. } => column.default_sql.as_ref(),
+        AlterTable::SetDefault { sql, .. } => Some(sql),
+        _ => None,
+    }
+}
+
+/// What a statement drops, together with the sequences that it owns.
+#[derive(Clone, Copy)]
+pub enum Dropped<'a> {
+    Relations(&'a [u32]),
+    Column { table: u32, column: u32 },
+}
+
+impl Dropped<'_> {
+    fn includes(self, relation: u32, column_id: u32) -> bool {
+        match self {
+            Dropped::Relations(ids) => ids.contains(&relation),
+            Dropped::Column { table, column } => (table, column) == (relation, column_id),
+        }
+    }
+}
+
+/// Drops, under CASCADE, the defaults of remaining columns that name a sequence which is about to go.
+///
+/// # Errors
+/// 2BP01 without CASCADE.
+pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: Dependents) -> SqlResult<()> {
+    let catalog = edit.catalog.clone();
+    let going = |id: u32| {
+        let (_, s) = catalog.snapshot.sequence(id)?;
+        (dropped.includes(id, 0) || dropped.includes(s.owned_by_table, s.owned_by_column)).then_some(s)
+    };
+
+    for (id, old) in catalog.snapshot.tables(catalog.database_id) {
+        let mut table = old.clone();
+        for (at, column) in old.columns.iter().enumerate() {
+            if dropped.includes(id, column.id) || column.identity != 0 {
+                continue;
+            }
+            let Some(sequence) = defaults::sequences(&catalog, column).into_iter().find_map(going) else {
+                continue;
+            };
+
+            let user = format!("default value for column {} of table {}", column.name, old.name);
+            if dependents == Dependents::Restrict {
+                let text = format!(
+                    "cannot drop {} because other objects depend on it",
+                    describe(edit, dropped, sequence.owned_by_table)?
+                );
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+                    .with_detail(format!("{user} depends on sequence {}", sequence.name))
+                    .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+            }
+            edit.notice(format!("drop cascades to {user}"));
+            Arc::make_mut(&mut table).columns[at].default_sql = None;
+        }
+        if !Arc::ptr_eq(&table, old) {
+            edit.put_table(id, Arc::unwrap_or_clone(table)).await?;
+        }
+    }
+    Ok(())
+}
+
+fn describe(edit: &Editor<'_>, dropped: Dropped<'_>, table_id: u32) -> SqlResult<String> {
+    let table = edit.table_to_edit(table_id)?;
+    Ok(match dropped {
+        Dropped::Relations(_) => format!("table {}", table.name),
+        Dropped::Column { column, .. } => {
+            format!("column {} of table {}", table.column(column).map_or("", |c| &c.name), table.name)
+        }
+    })
+}

@@ -1,0 +1,352 @@
+//! Enum types. A table holds the members of those that it uses, so a change of a type is one of these tables too.
+
+use super::alter::is_dropping;
+use catalog::rights::Dependents;
+use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
+use datum::functions::string_any::quote_ident;
+use datum::{DatumError, TypeId, enums, types};
+use planner::PlanErrorKind;
+use planner::parse::ddl::{AlterType, ObjectName, ValuePlace};
+use planner::parse::types::replace_label;
+use schema::editor::Editor;
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy;
+use tables::snapshot::Object;
+
+/// Bytes of a label at most, as in PostgreSQL.
+const LABEL_BYTES_MAX: usize = 63;
+
+/// CREATE TYPE ... AS ENUM.
+pub async fn create_named(edit: &mut Editor<'_>, name: &ObjectName, labels: &[String]) -> SqlResult<()> {
+    let (schema_id, _) = edit.catalog.creation_schema(name)?;
+    let owner = edit.session.role_id;
+    create(edit, schema_id, &name.name, labels, owner).await.map(|_| ())
+}
+
+/// A new enum type with its labels in order; gives its id.
+///
+/// # Errors
+/// 42710, 42602, 23505: the name is taken, a label is too long or there twice.
+pub async fn create(
+    edit: &mut Editor<'_>,
+    schema_id: u32,
+    name: &str,
+    labels: &[String],
+    owner: u32,
+) -> SqlResult<u32> {
+    let schema = edit.snapshot().schema_by_id(schema_id).cloned();
+    let database_id = schema.ok_or_else(|| SqlError::internal(format!("no schema {schema_id}")))?.database_id;
+    check_free(edit, database_id, schema_id, name)?;
+    for (i, label) in labels.iter().enumerate() {
+        check_length(label)?;
+        if labels[..i].contains(label) {
+            return Err(SqlError::new(
+                SqlState::UNIQUE_VIOLATION,
+                format!("enum label \"{label}\" is there more than once"),
+            ));
+        }
+    }
+    let places = enums::places(labels.len());
+    let members =
+        places.into_iter().zip(labels).map(|(place, label)| EnumMember { place, label: label.clone() });
+    let ty =
+        EnumDescriptor { name: name.to_owned(), database_id, schema_id, owner, members: members.collect() };
+    let id = edit.new_type_id().await?;
+    // Nobody else can use it yet: there is nothing to wait for.
+    edit.created.insert(id);
+    edit.put(id, DescriptorKind::Enum(ty)).await?;
+    Ok(id)
+}
+
+fn check_length(label: &str) -> SqlResult<()> {
+    if label.len() <= LABEL_BYTES_MAX {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::INVALID_NAME, format!("invalid enum label \"{label}\""))
+        .with_detail(format!("Labels must be {LABEL_BYTES_MAX} bytes or less.")))
+}
+/// A table has a type of its name, so neither may be there.
+fn check_free(edit: &Editor<'_>, database_id: u32, schema_id: u32, name: &str) -> SqlResult<()> {
+    let relation = edit.snapshot().relation(database_id, schema_id, name);
+    let is_table = relation.is_some_and(|e| matches!(e.object, Object::Table(_)));
+    if is_table || edit.snapshot().enum_named(schema_id, name).is_some() {
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));
+    }
+    Ok(())
+}
+fn undefined(name: &ObjectName) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist"))
+}
+fn not_a_label(label: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("\"{label}\" is not an existing enum label"))
+}
+fn taken(label: &str) -> SqlError {
+    SqlError::new(SqlState::DUPLICATE_OBJECT, format!("enum label \"{label}\" already exists"))
+}
+
+/// An enum type by name; `None`: no type has the name.
+fn find(edit: &Editor<'_>, name: &ObjectName) -> Option<(u32, Arc<EnumDescriptor>)> {
+    let id = planner::CatalogView::enum_named(&edit.catalog, name.schema.as_deref(), &name.name)?.0;
+    Some((id, edit.snapshot().enum_by_id(id)?.clone()))
+}
+
+/// As SQL spells a built-in type of that name.
+fn builtin(name: &ObjectName) -> Option<&'static str> {
+    let fits = name.schema.as_deref().is_none_or(|s| s == "pg_catalog");
+    types::TYPES.iter().find(|t| fits && t.name == name.name).map(|t| t.sql_name)
+}
+/// # Errors
+/// 42704; 42809: it is a type of another kind.
+pub fn named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<(u32, Arc<EnumDescriptor>)> {
+    find(edit, name).ok_or_else(|| match builtin(name) {
+        Some(other) => SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{other} is not an enum")),
+        None => undefined(name),
+    })
+}
+
+pub async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterType) -> SqlResult<()> {
+    let (id, ty) = named(edit, name)?;
+    must_not_name_regions(edit, id, &ty.name)?;
+    match action {
+        AlterType::AddValue { label, if_not_exists: true, .. }
+            if ty.members.iter().any(|m| m.label == *label) =>
+        {
+            edit.notice(format!("enum label \"{label}\" already exists, skipping"));
+            Ok(())
+        }
+        AlterType::AddValue { label, place, .. } => add_value(edit, id, label, place).await,
+        AlterType::RenameValue { from, to } => rename_value(edit, id, from, to).await,
+        AlterType::Rename { to } => {
+            check_free(edit, ty.database_id, ty.schema_id, to)?;
+            put(edit, id, EnumDescriptor { name: to.clone(), ..(*ty).clone() }).await
+        }
+        AlterType::SetSchema { to } => {
+            let schema_id = super::moving::destination(edit, ty.schema_id, to)?;
+            check_free(edit, ty.database_id, schema_id, &ty.name)?;
+            put(edit, id, EnumDescriptor { schema_id, ..(*ty).clone() }).await
+        }
+    }
+}
+
+/// # Errors
+/// 2BP01: the type's labels are the regions of a database.
+fn must_not_name_regions(edit: &Editor<'_>, id: u32, name: &str) -> SqlResult<()> {
+    let is_it = |d: &DatabaseDescriptor| d.region_type_id == id && !d.regions.is_empty();
+    let Some((_, database)) = edit.snapshot().databases().find(|(_, d)| is_it(d)) else { return Ok(()) };
+    let text = format!("type \"{name}\" names the regions of database \"{}\"", database.name);
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+        .with_hint("ALTER DATABASE ... ADD REGION and DROP REGION change it."))
+}
+
+fn by_id(edit: &Editor<'_>, id: u32) -> SqlResult<EnumDescriptor> {
+    let found = edit.snapshot().enum_by_id(id).map(|t| (**t).clone());
+    found.ok_or_else(|| SqlError::internal(format!("no enum type {id}")))
+}
+
+/// Adds a label. No row changes: there is always a place between two others.
+///
+/// # Errors
+/// 42710: it is there; 22023: the one that it should stand beside is not; 42602.
+pub async fn add_value(edit: &mut Editor<'_>, id: u32, label: &str, place: &ValuePlace) -> SqlResult<()> {
+    let mut ty = by_id(edit, id)?;
+    check_length(label)?;
+    if ty.members.iter().any(|m| m.label == label) {
+        return Err(taken(label));
+    }
+    let position = |of: &str| ty.members.iter().position(|m| m.label == of).ok_or_else(|| not_a_label(of));
+    let at = match place {
+        ValuePlace::Last => ty.members.len(),
+        ValuePlace::Before(other) => position(other)?,
+        ValuePlace::After(other) => position(other)? + 1,
+    };
+    let low = at.checked_sub(1).map_or("", |i| ty.members[i].place.as_str());
+    let place = enums::place_between(low, ty.members.get(at).map(|m| m.place.as_str()));
+    ty.members.insert(at, EnumMember { place, label: label.to_owned() });
+    put(edit, id, ty).await
+}
+
+async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> SqlResult<()> {
+    let mut ty = by_id(edit, id)?;
+    let at = ty.members.iter().position(|m| m.label == from).ok_or_else(|| not_a_label(from))?;
+    check_length(to)?;
+    if ty.members.iter().any(|m| m.label == to) {
+        return Err(taken(to));
+    }
+    ty.members[at].label = to.to_owned();
+    put(edit, id, ty).await?;
+    let renamed = Renamed { id, from, to };
+    for (table_id, mut table) in users(edit, id) {
+        no_policy_knows(&table, id, from)?;
+        let schema = edit.snapshot().schema_name(table.schema_id).unwrap_or_default();
+        let of_table = format!(") FROM {}.{}", quote_ident(&schema), quote_ident(&table.name));
+        for column in &mut table.columns {
+            let of_type = format!(" AS {})", column.sql_type());
+            if let Some(sql) = &mut column.default_sql {
+                renamed.apply(edit, sql, "SELECT CAST(", &of_type)?;
+            }
+            if let Some(sql) = &mut column.generated_sql {
+                renamed.apply(edit, sql, "SELECT (", &of_table)?;
+            }
+        }
+        for check in &mut table.checks {
+            renamed.apply(edit, &mut check.check_sql, "SELECT (", &of_table)?;
+        }
+        edit.put_table(table_id, table).await?;
+    }
+    Ok(())
+}
+
+/// # Errors
+/// 2BP01: rows lie where a policy has put them by their label, and nobody would look for them there by another.
+fn no_policy_knows(table: &TableDescriptor, id: u32, label: &str) -> SqlResult<()> {
+    let is_of_type = |name: &&String| table.column_by_name(name).is_some_and(|c| c.enum_id() == Some(id));
+    for used in policy::all_uses(table) {
+        if let Some(column) = used.columns.iter().find(is_of_type) {
+            let text = format!(
+                "cannot rename label \"{label}\": a policy is asked about column \"{column}\" of table \"{}\"",
+                table.name
+            );
+            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text));
+        }
+    }
+    Ok(())
+}
+
+/// A label of an enum type that has another text now.
+struct Renamed<'a> {
+    id: u32,
+    from: &'a str,
+    to: &'a str,
+}
+
+impl Renamed<'_> {
+    /// Puts the new label into an expression that is kept as text; `before` and `after` make a query of it. Which of its
+    /// literals are of the type, the binder tells: it refuses them one after the other, now that the old label is gone.
+    fn apply(&self, edit: &Editor<'_>, sql: &mut String, before: &str, after: &str) -> SqlResult<()> {
+        loop {
+            let statements = planner::parse(&format!("{before}{sql}{after}"))?;
+            let Some(statement) = statements.first() else { return Ok(()) };
+            let Err(refused) = planner::bind(statement, &edit.catalog, &[]) else { return Ok(()) };
+            let PlanErrorKind::Datum(DatumError::InvalidEnumLabel { ty, label }) = refused.kind() else {
+                return Ok(());
+            };
+            if ty.0 != self.id || label != self.from {
+                return Ok(());
+            }
+            let at = refused.0.position.and_then(|p| p.checked_sub(before.chars().count()));
+            let changed = at.and_then(|at| replace_label(sql, at, self.from, self.to));
+            let Some(changed) = changed.filter(|c| *c != *sql) else {
+                return Err(SqlError::unsupported(format!(
+                    "renaming label \"{label}\", which the expression {sql} names, is not supported"
+                ))
+                .with_hint("Drop the default or constraint, rename the label, and add it again."));
+            };
+            *sql = changed;
+        }
+    }
+}
+
+/// Writes a type, and anew the tables that hold its members.
+async fn put(edit: &mut Editor<'_>, id: u32, ty: EnumDescriptor) -> SqlResult<()> {
+    let old = edit.snapshot().enum_by_id(id);
+    let renames_label =
+        old.is_some_and(|old| old.members.len() == ty.members.len() && old.members != ty.members);
+    edit.put(id, DescriptorKind::Enum(ty)).await?;
+    for (table_id, table) in users(edit, id) {
+        if renames_label {
+            super::index::rewrite_must_rest(&table)?; // its conversion may read or write the label
+        }
+        edit.put_table(table_id, table).await?;
+    }
+    Ok(())
+}
+fn users(edit: &Editor<'_>, id: u32) -> Vec<(u32, TableDescriptor)> {
+    let uses = |e: &tables::snapshot::Entry| match &e.object {
+        Object::Table(t) if t.enums.iter().any(|u| u.type_id == id) => Some((e.id, (**t).clone())),
+        _ => None,
+    };
+    edit.snapshot().entries().filter_map(uses).collect()
+}
+
+/// What would be left without its type, as PostgreSQL words it; tables of `except` do not count.
+pub fn dependents(edit: &Editor<'_>, id: u32, except: Option<u32>) -> Vec<String> {
+    let name = |ty: TypeId| edit.catalog.name_types(&ty.to_string()).into_owned();
+    let marked = |sql: &str| types::marked(sql).any(|t| t.0 == id);
+    let mut out = Vec::new();
+    for (_, table) in users(edit, id).into_iter().filter(|(_, t)| Some(t.schema_id) != except) {
+        let table_name = &table.name;
+        if table.rewrite.is_some() && !table.is_draft() {
+            out.push(format!(
+                "the running rewrite of table {table_name} depends on type {}",
+                name(TypeId(id))
+            ));
+        }
+        for c in table.columns.iter().filter(|c| !is_dropping(c)) {
+            if c.enum_id() == Some(id) {
+                let ty = name(TypeId(c.type_oid));
+                out.push(format!("column {} of table {table_name} depends on type {ty}", c.name));
+            } else if c.default_sql.as_deref().is_some_and(marked) {
+                let ty = name(TypeId(id));
+                out.push(format!(
+                    "default value for column {} of table {table_name} depends on type {ty}",
+                    c.name
+                ));
+            }
+        }
+        for check in table.checks.iter().filter(|c| marked(&c.check_sql)) {
+            let ty = name(TypeId(id));
+            out.push(format!("constraint {} on table {table_name} depends on type {ty}", check.name));
+        }
+    }
+    out
+}
+
+pub async fn drop_all(
+    edit: &mut Editor<'_>,
+    names: &[ObjectName],
+    if_exists: bool,
+    cascade: bool,
+) -> SqlResult<()> {
+    for name in names {
+        let Some((id, _)) = find(edit, name) else {
+            if let Some(system) = builtin(name) {
+                return Err(SqlError::new(
+                    SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                    format!("cannot drop type {system} because it is required by the database system"),
+                ));
+            }
+            if if_exists {
+                edit.notice(format!("type \"{name}\" does not exist, skipping"));
+                continue;
+            }
+            return Err(undefined(name));
+        };
+        drop_one(edit, id, Dependents::of(cascade)).await?;
+    }
+    Ok(())
+}
+
+/// Drops a type that nothing uses.
+pub async fn drop_one(edit: &mut Editor<'_>, id: u32, users: Dependents) -> SqlResult<()> {
+    must_not_name_regions(edit, id, &by_id(edit, id)?.name)?;
+    let dependents = dependents(edit, id, None);
+    if dependents.is_empty() {
+        return edit.remove(id).await;
+    }
+
+    let shown = edit.catalog.name_types(&TypeId(id).to_string()).into_owned();
+    if users == Dependents::Cascade {
+        return Err(SqlError::unsupported(format!(
+            "DROP TYPE ... CASCADE is not supported while columns use type {shown}"
+        ))
+        .with_detail(dependents.join("\n"))
+        .with_hint("Drop these columns first, or the tables."));
+    }
+    Err(SqlError::new(
+        SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+        format!("cannot drop type {shown} because other objects depend on it"),
+    )
+    .with_detail(dependents.join("\n"))
+    .with_hint("Use DROP ... CASCADE to drop the dependent objects too."))
+}

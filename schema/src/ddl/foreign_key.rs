@@ -1,0 +1,357 @@
+//! Makes, validates and alters foreign keys. What drops them is in `references`.
+
+use super::keys;
+use catalog::descriptor::privilege;
+use catalog::foreign_key::{Action, Timing};
+use catalog::job::{JobDetails, ValidateForeignKey};
+use catalog::{ForeignKey, TableDescriptor};
+use datum::functions::string_any::quote_ident;
+use planner::parse::ddl::ForeignKeyDef;
+use schema::editor::Editor;
+use std::sync::Arc;
+use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_rows, verify_table};
+use tables::compiled::rewrite::draft::Pages;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Columns of a foreign key at most, as in PostgreSQL.
+const COLUMNS_MAX: usize = 32;
+/// Stored rows that a statement tries before it leaves the rest to the job: by itself, and within a transaction block.
+const TRIED_ROWS_MAX: usize = 1_000;
+const TRIED_IN_BLOCK_ROWS_MAX: usize = 100_000;
+const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
+
+/// Why stored rows are checked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Occasion {
+    /// The constraint is new, and goes again if a row violates it.
+    Add,
+    /// The constraint stays, NOT VALID, if a row violates it.
+    Validate,
+}
+
+/// Adds a foreign key to a table that the catalog has.
+///
+/// # Errors
+/// For the client, as PostgreSQL words them.
+pub async fn add(edit: &mut Editor<'_>, table_id: u32, def: &ForeignKeyDef) -> SqlResult<()> {
+    let mut table = edit.table_to_edit(table_id)?;
+    let key = define(edit, &table, def).await?;
+    let (oid, parent_id) = (key.oid, key.parent_id);
+    table.foreign_keys.push(key);
+    edit.put_table(table_id, table).await?;
+
+    // The parent is written even if it lists the child already, so that the commit waits until its writers know the constraint.
+    let mut parent = edit.table_to_edit(parent_id)?;
+    if !parent.referenced_by.contains(&table_id) {
+        parent.referenced_by.push(table_id);
+    }
+    edit.put_table(parent_id, parent).await?;
+    super::foreign_key_regions::check_confinement(edit)?;
+
+    let (_, link) = prepare(edit, table_id, oid)?;
+    advise_index(edit, &link);
+    if !def.not_valid {
+        return validate(edit, table_id, oid, Occasion::Add).await;
+    }
+    if !is_complete(&link) {
+        let details = ValidateForeignKey { table_id, constraint_oid: oid, is_new: true, skips_rows: true };
+        edit.add_job(JobDetails::ValidateForeignKey(details)).await?;
+    }
+    Ok(())
+}
+
+async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef) -> SqlResult<ForeignKey> {
+    let name = name(edit, table, def)?;
+    let missing =
+        || SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", def.parent));
+    let (parent_id, parent) = edit.find_table(&def.parent)?.ok_or_else(missing)?;
+    check_persistence(edit, table, &parent)?;
+    [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(super::index::rewrite_must_rest)?;
+
+    let column_ids = columns(table, &def.columns)?;
+    let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;
+    let parent_column_ids = parent_columns(&parent, &def.parent_columns)?;
+    // An earlier action of the statement may have dropped what the name meant when the rights were asked.
+    edit.catalog.need(parent_id, privilege::REFERENCES)?;
+    check_generated(table, def, &column_ids)?;
+    if column_ids.len() != parent_column_ids.len() {
+        return Err(invalid("number of referencing and referenced columns for foreign key disagree"));
+    }
+
+    let key = ForeignKey {
+        oid: edit.new_id().await?,
+        name,
+        column_ids,
+        parent_id,
+        parent_column_ids,
+        match_full: def.match_full,
+        on_delete: def.on_delete as i32,
+        on_update: def.on_update as i32,
+        delete_set_column_ids,
+        timing: def.timing as i32,
+        not_valid: true,
+    };
+    check_types(&key, table, &parent)?;
+    Ok(key)
+}
+
+fn invalid(text: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INVALID_FOREIGN_KEY, text)
+}
+
+fn name(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef) -> SqlResult<String> {
+    if let Some(name) = &def.name {
+        return keys::must_be_free(table, name).map(|()| name.clone());
+    }
+    let neighbours =
+        edit.snapshot().tables(table.database_id).filter(|(_, t)| t.schema_id == table.schema_id);
+    let taken: Vec<String> = neighbours
+        .flat_map(|(_, t)| t.constraints().map(|(name, _)| name))
+        .filter(|n| n.contains("_fkey"))
+        .cloned()
+        .collect();
+    Ok(edit.choose_name(table.schema_id, &table.name, &def.columns.join("_"), "fkey", &taken))
+}
+
+fn check_persistence(edit: &Editor<'_>, table: &TableDescriptor, parent: &TableDescriptor) -> SqlResult<()> {
+    let is_temporary = |t: &TableDescriptor| edit.snapshot().is_temporary(t.schema_id);
+    let text = match (is_temporary(table), is_temporary(parent)) {
+        (false, true) => "constraints on permanent tables may reference only permanent tables",
+        (true, false) => "constraints on temporary tables may reference only temporary tables",
+        (true, true) if table.schema_id != parent.schema_id => {
+            "constraints on temporary tables must involve temporary tables of this session"
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text))
+}
+
+fn columns(table: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
+    if names.len() > COLUMNS_MAX {
+        let text = format!("cannot have more than {COLUMNS_MAX} keys in a foreign key");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, text));
+    }
+    let id = |name: &String| {
+        // A column that this transaction has added may not be public yet.
+        let column =
+            planner::column_named(table, name).or_else(|| table.columns.iter().find(|c| c.name == *name));
+        match column.filter(|c| Some(c.id) != table.row_id() && c.id != table.primary.shard_column_id) {
+            Some(column) => Ok(column.id),
+            None if SYSTEM_COLUMNS.contains(&name.as_str()) => {
+                Err(SqlError::unsupported("system columns cannot be used in foreign keys"))
+            }
+            None => Err(SqlError::new(
+                SqlState::UNDEFINED_COLUMN,
+                format!("column \"{name}\" referenced in foreign key constraint does not exist"),
+            )),
+        }
+    };
+    names.iter().map(id).collect()
+}
+
+fn delete_set_columns(table: &TableDescriptor, def: &ForeignKeyDef, key: &[u32]) -> SqlResult<Vec<u32>> {
+    let mut distinct = Vec::new();
+    for (id, name) in columns(table, &def.delete_set_columns)?.into_iter().zip(&def.delete_set_columns) {
+        if !key.contains(&id) {
+            let text =
+                format!("column \"{name}\" referenced in ON DELETE SET action must be part of foreign key");
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, text));
+        }
+        if !distinct.contains(&id) {
+            distinct.push(id);
+        }
+    }
+    Ok(distinct)
+}
+
+/// The named columns, or those of the primary key.
+fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
+    if names.is_empty() {
+        let primary =
+            parent.new_primary.iter().chain([&parent.primary]).find(|i| i.constraint && !i.name.is_empty());
+        return primary.map(|index| index.columns.iter().map(|c| c.column_id).collect()).ok_or_else(|| {
+            let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
+            SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+        });
+    }
+
+    let ids = columns(parent, names)?;
+    if ids.iter().enumerate().any(|(at, id)| ids[..at].contains(id)) {
+        return Err(invalid("foreign key referenced-columns list must not contain duplicates"));
+    }
+    if parent.key_indexes(&ids).next().is_none() {
+        return Err(invalid(format!(
+            "there is no unique constraint matching given keys for referenced table \"{}\"",
+            parent.name
+        )));
+    }
+    Ok(ids)
+}
+
+/// No action may set a generated column.
+fn check_generated(table: &TableDescriptor, def: &ForeignKeyDef, key: &[u32]) -> SqlResult<()> {
+    if !table.columns.iter().any(|c| c.generated_sql.is_some() && key.contains(&c.id)) {
+        return Ok(());
+    }
+    let event = match (def.on_update, def.on_delete) {
+        (Action::Cascade | Action::SetNull | Action::SetDefault, _) => "UPDATE",
+        (_, Action::SetNull | Action::SetDefault) => "DELETE",
+        _ => return Ok(()),
+    };
+    let text = format!("invalid ON {event} action for foreign key constraint containing generated column");
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, text))
+}
+
+/// # Errors
+/// 42804: a column of the child cannot be compared with the parent's.
+pub fn check_types(key: &ForeignKey, child: &TableDescriptor, parent: &TableDescriptor) -> SqlResult<()> {
+    let pairs = key.column_ids.iter().zip(&key.parent_column_ids);
+    for (own, other) in pairs.filter_map(|(own, other)| child.column(*own).zip(parent.column(*other))) {
+        let (own_type, other_type) = (own.sql_type().id, other.sql_type().id);
+        if !are_comparable(own_type, other_type) {
+            let text = format!("foreign key constraint \"{}\" cannot be implemented", key.name);
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, text).with_detail(format!(
+                "Key columns \"{}\" and \"{}\" are of incompatible types: {own_type} and {other_type}.",
+                own.name, other.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, Arc<Link>)> {
+    let links = Links::new(edit.catalog.snapshot.clone());
+    let link =
+        links.get(table_id, oid)?.ok_or_else(|| SqlError::internal(format!("foreign key {oid} is gone")))?;
+    Ok((
+        Scope {
+            links,
+            txn: edit.txn.clone(),
+            eval: edit.session.eval.clone(),
+            role_id: edit.session.role_id,
+        },
+        link,
+    ))
+}
+
+/// Whether no job is still adding a column of the constraint, or the index that it refers to, or has to rewrite a table.
+fn is_complete(link: &Link) -> bool {
+    let columns = &link.child.codec.descriptor().columns;
+    let is_rewritten = [&link.child, &link.parent].iter().any(|end| end.codec.descriptor().rewrite.is_some());
+    !is_rewritten && link.parent.is_point() && link.child.positions.iter().all(|at| columns[*at].is_public())
+}
+
+fn advise_index(edit: &mut Editor<'_>, link: &Link) {
+    let (key, child) = (&link.key, link.child.codec.descriptor());
+    let mut building = child.all_indexes().filter(|index| !index.is_public() && !index.name.is_empty());
+    if link.child.is_indexed() || building.any(|index| key.column_ids.contains(&index.columns[0].column_id)) {
+        return;
+    }
+
+    let columns: Vec<String> =
+        link.child.positions.iter().map(|at| quote_ident(&child.columns[*at].name)).collect();
+    let text = format!(
+        "foreign key constraint \"{}\" has no index: deleting a row of \"{}\" reads all of \"{}\"",
+        key.name,
+        link.parent.name(),
+        child.name
+    );
+    let hint = format!("CREATE INDEX ON {} ({});", quote_ident(&child.name), columns.join(", "));
+    edit.outcome.notices.push(SqlError::notice(text).with_hint(hint));
+}
+
+/// Checks the stored rows: now those of a table that this transaction made, and by a job whatever others may write meanwhile.
+///
+/// # Errors
+/// 23503.
+pub async fn validate(edit: &mut Editor<'_>, table_id: u32, oid: u32, occasion: Occasion) -> SqlResult<()> {
+    let (scope, link) = prepare(edit, table_id, oid)?;
+    let is_checked_now = edit.created.contains(&table_id) && is_complete(&link);
+    if is_checked_now {
+        verify_table(&scope, &link).await?;
+    } else if can_try_rows(edit, &link)? {
+        try_rows(edit, &scope, &link).await?;
+    }
+    drop(scope);
+
+    let mut table = edit.table_to_edit(table_id)?;
+    table
+        .foreign_keys
+        .iter_mut()
+        .filter(|key| key.oid == oid)
+        .for_each(|key| key.not_valid = !is_checked_now);
+    edit.put_table(table_id, table).await?;
+
+    if !is_checked_now || !edit.created.contains(&link.key.parent_id) {
+        let is_new = occasion == Occasion::Add && !is_checked_now;
+        let details = ValidateForeignKey { table_id, constraint_oid: oid, is_new, skips_rows: false };
+        edit.add_job(JobDetails::ValidateForeignKey(details)).await?;
+    }
+    Ok(())
+}
+
+/// Checks the stored rows again after this statement has converted those of one of the tables.
+///
+/// # Errors
+/// 23503.
+pub async fn revalidate(edit: &mut Editor<'_>, table_id: u32, oid: u32) -> SqlResult<()> {
+    let (scope, link) = prepare(edit, table_id, oid)?;
+    if !is_complete(&link) {
+        return validate(edit, table_id, oid, Occasion::Validate).await;
+    }
+    edit.txn.see_own_writes();
+    verify_table(&scope, &link).await
+}
+
+/// Whether the rows of both tables have their final values, and may be read from any region.
+fn can_try_rows(edit: &Editor<'_>, link: &Link) -> SqlResult<bool> {
+    let is_plain = |table: &TableDescriptor| {
+        let has_residency =
+            tables::policy::uses(table).any(|(_, used)| used.purpose == tables::policy::Purpose::Region);
+        table.rewrite.is_none() && table.filling_column().is_none() && !has_residency
+    };
+    let are_plain = is_plain(link.child.codec.descriptor()) && is_plain(link.parent.codec.descriptor());
+    Ok(are_plain && link.parent.is_point() && !edit.database()?.restricted)
+}
+
+/// Checks the first stored rows, so that an orphan among them fails the statement and with it the whole transaction. Only the
+/// job's pass is a proof, since others go on writing.
+async fn try_rows(edit: &Editor<'_>, scope: &Scope, link: &Arc<Link>) -> SqlResult<()> {
+    // A read by the transaction itself conflicts with every writer of the table, but only that one sees its own writes.
+    let has_written = [&link.child, &link.parent]
+        .iter()
+        .any(|end| end.codec.primary().spans().any(|span| edit.txn.may_have_written(&span)));
+    let scope =
+        Scope { txn: if has_written { edit.txn.clone() } else { edit.outside_reader() }, ..scope.clone() };
+
+    let mut left = if edit.session.in_block { TRIED_IN_BLOCK_ROWS_MAX } else { TRIED_ROWS_MAX };
+    for (domicile, span) in
+        link.child.domiciles().into_iter().zip(link.child.codec.primary().spans().collect::<Vec<_>>())
+    {
+        let mut pages = Pages::of_rows(std::iter::once(span));
+        while left > 0
+            && let Some(page) = pages.next(&scope.txn).await?
+        {
+            let rows: Vec<_> = page.into_iter().take(left).map(|row| (row.key, row.value)).collect();
+            left -= rows.len();
+            verify_rows(&scope, link, domicile, &rows).await?;
+        }
+    }
+    Ok(())
+}
+
+/// ALTER CONSTRAINT.
+///
+/// # Errors
+/// 42704, 42809.
+pub fn set_timing(table: &mut TableDescriptor, name: &str, timing: Timing) -> SqlResult<()> {
+    if let Some(key) = table.foreign_keys.iter_mut().find(|key| key.name == name) {
+        key.set_timing(timing);
+        return Ok(());
+    }
+    let (state, why) = match table.constraints().any(|(n, _)| n == name) {
+        true => (SqlState::WRONG_OBJECT_TYPE, "is not a foreign key constraint"),
+        false => (SqlState::UNDEFINED_OBJECT, "does not exist"),
+    };
+    Err(SqlError::new(state, format!("constraint \"{name}\" of relation \"{}\" {why}", table.name)))
+}

@@ -1,0 +1,416 @@
+//! Indexes: descriptors of new ones, and the job that fills one on a table that has rows.
+
+use super::{locality, operator_class, references};
+use catalog::rights::Dependents;
+use catalog::{
+    IndexColumn, IndexDescriptor, TableDescriptor,
+    descriptor::ElementState,
+    job::{BuildIndex, DropIndex, JobDetails},
+};
+use datum::TypeId;
+use futures::future::try_join_all;
+use planner::parse::ddl::{CreateIndex, ObjectName};
+use schema::editor::{Editor, undefined_table};
+use tables::error::{SqlError, SqlResult, SqlState};
+use txn::{ScanOptions, TxnError, Values};
+
+/// Columns of an index key at most, as in PostgreSQL.
+const KEY_COLUMNS_MAX: usize = 32;
+
+fn column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
+    let declared = || super::alter::position(table, name).ok().map(|at| &table.columns[at]);
+    let column =
+        planner::column_named(table, name).filter(|c| Some(c.id) != table.row_id()).or_else(declared);
+    let column = column.ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
+    })?;
+    must_have_order(column).map(|()| column.id)
+}
+
+/// As `column_id`, for a column of a primary key or unique constraint.
+fn key_column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
+    column_id(table, name).map_err(|mut error| {
+        if error.code() == SqlState::UNDEFINED_COLUMN {
+            error.0.message = format!("column \"{name}\" named in key does not exist");
+        }
+        error
+    })
+}
+
+/// # Errors
+/// 42704: values of the column's type cannot be keys.
+pub fn must_have_order(column: &catalog::ColumnDescriptor) -> SqlResult<()> {
+    let no_order = matches!(TypeId(column.type_oid), TypeId::JSON | TypeId::JSON_ARRAY);
+    if no_order || TypeId(column.type_oid).category() == 'X' {
+        return Err(SqlError::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!(
+                "data type {} has no default operator class for access method \"btree\"",
+                column.sql_type()
+            ),
+        ));
+    }
+    Ok(())
+}
+
+async fn new_index(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    name: String,
+    unique: bool,
+    columns: Vec<IndexColumn>,
+    stored: Vec<u32>,
+) -> SqlResult<IndexDescriptor> {
+    if columns.len() > KEY_COLUMNS_MAX {
+        return Err(SqlError::new(
+            SqlState::TOO_MANY_COLUMNS,
+            format!("cannot use more than {KEY_COLUMNS_MAX} columns in an index"),
+        ));
+    }
+    let id = table.next_index_id;
+    table.next_index_id += 1;
+    let mut index = IndexDescriptor {
+        id,
+        oid: edit.new_id().await?,
+        name,
+        unique,
+        columns,
+        state: ElementState::Public as i32,
+        constraint: false,
+        stored_column_ids: stored,
+        ..Default::default()
+    };
+    let database = edit.database()?;
+    locality::place(&database, &table.locality, table, &mut index)?;
+    Ok(index)
+}
+
+/// What goes through all rows, or changes what such a job goes by, waits until the job has ended.
+///
+/// # Errors
+/// 55000: an index or generated column of the table is being built, or its primary index replaced.
+pub fn must_rest(table: &TableDescriptor) -> SqlResult<()> {
+    policy_must_rest(table)?;
+    rewrite_must_rest(table)?;
+    let building = table.indexes.iter().find(|i| !i.name.is_empty() && !i.is_public());
+    let filling = table.filling_column();
+    let text = match (building, filling, &table.new_primary) {
+        (Some(index), ..) => format!("index \"{}\" of table \"{}\" is being built", index.name, table.name),
+        (_, Some(c), _) => {
+            format!("generated column \"{}\" of table \"{}\" is being built", c.name, table.name)
+        }
+        (_, _, Some(_)) => format!("the primary index of table \"{}\" is being replaced", table.name),
+        (None, None, None) => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint("Wait for its job (SHOW JOBS), then try again."))
+}
+/// # Errors
+/// 55000: the table is being rewritten, or will be when this transaction commits.
+pub fn rewrite_must_rest(table: &TableDescriptor) -> SqlResult<()> {
+    let Some(rewrite) = &table.rewrite else { return Ok(()) };
+    let hint = match table.is_draft() {
+        true => "Commit the change that rewrites it first.".to_owned(),
+        false => format!("Wait for job {} (SHOW JOBS), or cancel it, then try again.", rewrite.job_id),
+    };
+    let text = format!("table \"{}\" is being rewritten", table.name);
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
+}
+/// # Errors
+/// 55006: a job changes the table's residency policy.
+pub fn policy_must_rest(table: &TableDescriptor) -> SqlResult<()> {
+    if table.residency_change.is_none() {
+        return Ok(());
+    }
+    let text = format!("the residency policy of table \"{}\" is being changed", table.name);
+    Err(SqlError::new(SqlState::OBJECT_IN_USE, text)
+        .with_hint("Wait for its job (SHOW JOBS), or cancel it, then try again."))
+}
+
+/// Entries of an index refer to rows by the primary key: each index of the table gets a successor whose entries refer to the
+/// new one, and which takes its place together with it.
+pub async fn refer_to_new_primary(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    primary_id: u32,
+) -> SqlResult<()> {
+    for old in table.indexes.clone().into_iter().filter(|i| i.is_public()) {
+        let name = edit.choose_name(table.schema_id, &old.name, "", "ccnew", &names_of(table));
+        let (columns, stored) = (old.columns.clone(), old.stored_column_ids.clone());
+        let index = new_index(edit, table, name, old.unique, columns, stored).await?;
+        table.indexes.push(IndexDescriptor {
+            state: ElementState::DeleteOnly as i32,
+            replaces: old.id,
+            primary_id,
+            ..index
+        });
+    }
+    Ok(())
+}
+
+pub fn taken(name: &str) -> SqlError {
+    SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists"))
+}
+
+fn names_of(table: &TableDescriptor) -> Vec<String> {
+    table.all_indexes().map(|i| i.name.clone()).chain([table.name.clone()]).collect()
+}
+
+/// The primary key's index; its columns become NOT NULL.
+pub async fn primary_key(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    name: Option<&str>,
+    columns: &[String],
+) -> SqlResult<IndexDescriptor> {
+    let name = constraint_name(edit, table, name, "", "pkey")?;
+    let mut key = Vec::new();
+    for column in columns {
+        let id = key_column_id(table, column)?;
+        if key.iter().any(|c: &IndexColumn| c.column_id == id) {
+            return Err(twice(column, "primary key"));
+        }
+        key.push(IndexColumn { column_id: id, ..Default::default() });
+    }
+    for part in &key {
+        table.columns.iter_mut().filter(|c| c.id == part.column_id).for_each(|c| c.not_null = true);
+    }
+    let index = new_index(edit, table, name, true, key, Vec::new()).await?;
+    Ok(IndexDescriptor { constraint: true, ..index })
+}
+
+fn twice(column: &str, what: &str) -> SqlError {
+    SqlError::new(
+        SqlState::DUPLICATE_COLUMN,
+        format!("column \"{column}\" appears twice in {what} constraint"),
+    )
+}
+
+fn constraint_name(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    name: Option<&str>,
+    columns: &str,
+    suffix: &str,
+) -> SqlResult<String> {
+    let also = names_of(table);
+    match name {
+        Some(n) if edit.name_taken(table.schema_id, n) || also.iter().any(|a| a == n) => Err(taken(n)),
+        Some(n) => super::keys::must_be_free(table, n).map(|()| n.to_owned()),
+        None => {
+            let also = [also, table.constraints().map(|(name, _)| name.clone()).collect()].concat();
+            Ok(edit.choose_name(table.schema_id, &table.name, columns, suffix, &also))
+        }
+    }
+}
+
+/// The index of a UNIQUE constraint.
+pub async fn unique(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    name: Option<&str>,
+    columns: &[String],
+    include: &[String],
+) -> SqlResult<IndexDescriptor> {
+    let name = constraint_name(edit, table, name, &columns.join("_"), "key")?;
+    let mut key = Vec::new();
+    for column in columns {
+        let id = key_column_id(table, column)?;
+        if key.iter().any(|c: &IndexColumn| c.column_id == id) {
+            return Err(twice(column, "unique"));
+        }
+        key.push(IndexColumn { column_id: id, ..Default::default() });
+    }
+    let stored = include.iter().map(|c| column_id(table, c)).collect::<SqlResult<_>>()?;
+    let index = new_index(edit, table, name, true, key, stored).await?;
+    Ok(IndexDescriptor { constraint: true, ..index })
+}
+
+pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {
+    let (table_id, old) = edit.owned_table(&create.table)?;
+    let mut table = (*old).clone();
+    let column_names: Vec<&str> = create.columns.iter().map(|c| c.name.as_str()).collect();
+    let name = match &create.name {
+        Some(n) if edit.name_taken(table.schema_id, n) => {
+            if create.if_not_exists {
+                edit.notice(format!("relation \"{n}\" already exists, skipping"));
+                return Ok(());
+            }
+            return Err(taken(n));
+        }
+        Some(n) => n.clone(),
+        None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
+    };
+    let mut key = Vec::new();
+    let version = edit.session.catalog.snapshot.cluster_version;
+    for column in &create.columns {
+        let column_id = column_id(&table, &column.name)?;
+        let ty = table.column(column_id).map_or(TypeId::UNKNOWN, |c| c.sql_type().id);
+        key.push(IndexColumn {
+            column_id,
+            operator_class: operator_class::stored(column.operator_class, ty, version)?,
+            descending: column.descending,
+            // By default NULLs come last ascending and first descending.
+            nulls_reversed: column.nulls_first != column.descending,
+        });
+    }
+    let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
+    let index = new_index(edit, &mut table, name, create.unique, key, stored).await?;
+    add(edit, table_id, table, index).await?;
+    super::draft::end_statement(edit, table_id).await
+}
+
+/// Adds an index: at once to a table that this transaction made, else by a job.
+pub async fn add(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    mut table: TableDescriptor,
+    mut index: IndexDescriptor,
+) -> SqlResult<()> {
+    if table.columns.iter().any(|column| !column.is_public() && index.holds_column(column.id)) {
+        edit.snapshot().cluster_version.require(catalog::Feature::IndexOnNewColumn)?;
+    }
+
+    if is_unfilled(edit, &table, table_id).await? {
+        table.indexes.push(index);
+        return edit.put_table(table_id, table).await;
+    }
+    if table.new_primary.is_some() {
+        must_rest(&table)?; // it would refer to the one that goes
+    }
+    if !index.partitions.is_empty() {
+        locality::regions_must_rest(&*edit.database()?)?;
+    }
+    index.state = ElementState::DeleteOnly as i32;
+    let index_id = index.id;
+    table.indexes.push(index);
+    let job =
+        edit.add_job(JobDetails::BuildIndex(BuildIndex { table_id, index_id, ..Default::default() })).await?;
+    table.job_ids.push(job);
+    edit.put_table(table_id, table).await
+}
+
+/// What a transaction knows of a table's rows.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rows {
+    None,
+    /// It sees none, but others may have put some where this region must not look.
+    Hidden,
+    Some,
+}
+
+/// Whether a change of the table needs no job of its own: it is a draft, or this transaction made it and left it empty.
+pub async fn is_unfilled(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
+    Ok(table.is_draft() || edit.created.contains(&table_id) && is_empty(edit, table, table_id).await?)
+}
+/// Whether the transaction sees no row in the table. Where others have put rows that may not be read here, there are some.
+pub async fn is_empty(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
+    Ok(stored_rows(edit, table, table_id).await? == Rows::None)
+}
+pub async fn stored_rows(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<Rows> {
+    let (database, region) = (edit.database()?, edit.txn.gateway_region());
+    let is_new = edit.created.contains(&table_id);
+    let table = table.rewrite.as_ref().filter(|_| table.is_draft()).map_or(table, |rewrite| &rewrite.other);
+    // It must see what it has written itself.
+    let has_written =
+        table.domiciles().into_iter().any(|d| edit.txn.may_have_written(&kv::key::table_span(d, table_id)));
+    let reader = if is_new || has_written { edit.txn.clone() } else { edit.outside_reader() };
+    let looks = table.primary.domiciles().into_iter().map(|domicile| {
+        let (reader, is_hidden) = (&reader, !is_new && database.hides(domicile, region));
+        let span = kv::key::index_span(domicile, table_id, table.primary.id);
+        async move {
+            if is_hidden {
+                return Ok(Rows::Hidden);
+            }
+            let one = ScanOptions { keys_max: 1, values: Values::None, ..Default::default() };
+            match reader.scan(span, one).await {
+                Ok(page) => Ok(if page.rows.is_empty() { Rows::None } else { Rows::Some }),
+                // The table's policy keeps even their keys there.
+                Err(TxnError::TravelRefused(_)) => Ok(Rows::Hidden),
+                Err(error) => Err(error),
+            }
+        }
+    });
+    Ok(try_join_all(looks).await?.into_iter().max().unwrap_or(Rows::None))
+}
+
+pub async fn drop_all(
+    edit: &mut Editor<'_>,
+    names: &[ObjectName],
+    if_exists: bool,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    for name in names {
+        let Some((table_id, old, index_id)) = edit.find_index(name)? else {
+            if if_exists {
+                edit.notice(format!("index \"{}\" does not exist, skipping", name.name));
+                continue;
+            }
+            return Err(SqlError::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("index \"{}\" does not exist", name.name),
+            ));
+        };
+        edit.covered(table_id)?;
+        let index = old.index(index_id).ok_or_else(|| undefined_table(name))?;
+        if index.constraint {
+            return Err(SqlError::new(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!(
+                    "cannot drop index {0} because constraint {0} on table {1} requires it",
+                    name.name, old.name
+                ),
+            )
+            .with_hint(format!("You can drop constraint {} on table {} instead.", name.name, old.name)));
+        }
+        references::release_index(edit, table_id, index_id, dependents).await?;
+        remove(edit, table_id, edit.table_to_edit(table_id)?, index_id).await?;
+    }
+    Ok(())
+}
+
+/// Takes an index out: at once from a table that this transaction made, else by a job, because routers at the version
+/// before still read it and would miss rows of writers that no longer fill it. It loses its name at once.
+pub async fn remove(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    mut table: TableDescriptor,
+    index_id: u32,
+) -> SqlResult<()> {
+    if edit.created.contains(&table_id) || table.is_draft() {
+        table.indexes.retain(|i| i.id != index_id);
+        return edit.put_table(table_id, table).await;
+    }
+    if table.new_primary.is_some() {
+        must_rest(&table)?; // its successor would come back in its place
+    }
+    for index in table.indexes.iter_mut().filter(|i| i.id == index_id) {
+        index.state = ElementState::WriteOnly as i32;
+        index.name = String::new();
+        // Its constraint is gone with the statement: only the entries are kept right.
+        index.constraint = false;
+    }
+    let job = edit.add_job(JobDetails::DropIndex(DropIndex { table_id, index_id })).await?;
+    table.job_ids.push(job);
+    edit.put_table(table_id, table).await
+}
+
+pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, to: &str) -> SqlResult<()> {
+    let Some((table_id, old, index_id)) = edit.find_index(name)? else {
+        if if_exists {
+            edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
+            return Ok(());
+        }
+        return Err(undefined_table(name));
+    };
+    edit.covered(table_id)?;
+    if edit.name_taken(old.schema_id, to) {
+        return Err(taken(to));
+    }
+    let mut table = (*old).clone();
+    if table.primary.id == index_id {
+        table.primary.name = to.to_owned();
+    }
+    table.indexes.iter_mut().filter(|i| i.id == index_id).for_each(|i| i.name = to.to_owned());
+    edit.put_table(table_id, table).await
+}

@@ -1,0 +1,166 @@
+//! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
+
+use super::alter::position;
+use super::{index, locality, table::hidden_primary};
+use catalog::descriptor::ElementState;
+use catalog::job::{BuildIndex, JobDetails};
+use catalog::{IndexDescriptor, TableDescriptor};
+use schema::editor::Editor;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// A new primary index is built and swapped in; the hidden row id goes with the old one.
+pub async fn add_primary_key(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    name: Option<&str>,
+    columns: &[String],
+) -> SqlResult<()> {
+    if !table.has_hidden_primary() {
+        return Err(SqlError::new(
+            SqlState::INVALID_TABLE_DEFINITION,
+            format!("multiple primary keys for table \"{}\" are not allowed", table.name),
+        ));
+    }
+    for column in columns.iter().filter(|name| planner::column_named(&table, name).is_none()) {
+        position(&table, column)?;
+    }
+    if !table.is_draft() {
+        index::must_rest(&table)?;
+    }
+    locality::regions_must_rest(&*edit.database()?)?;
+    if index::is_unfilled(edit, &table, id).await? {
+        let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
+        let primary = index::primary_key(edit, &mut table, name, columns).await?;
+        table.columns.retain(|c| !hidden.contains(&c.id));
+        table.primary = primary;
+        return edit.put_table(id, table).await;
+    }
+    let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
+    let mut primary = index::primary_key(edit, &mut table, name, columns).await?;
+    let made_not_null =
+        nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
+    primary.state = ElementState::DeleteOnly as i32;
+    let index_id = primary.id;
+    table.new_primary = Some(primary);
+    index::refer_to_new_primary(edit, &mut table, index_id).await?;
+    let details =
+        BuildIndex { table_id: id, index_id, new_primary: true, made_not_null, ..Default::default() };
+    let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
+    table.job_ids.push(job);
+    edit.put_table(id, table).await
+}
+
+/// Gives a draft hidden row ids in place of its primary key. The key's columns stay NOT NULL.
+pub fn drop_primary_key(edit: &Editor<'_>, draft: &mut TableDescriptor) -> SqlResult<()> {
+    if !draft.is_draft() {
+        let text =
+            format!("the primary key of table \"{}\" cannot be dropped as part of this change", draft.name);
+        return Err(
+            SqlError::unsupported(text).with_hint("Drop its constraint in a statement of its own first.")
+        );
+    }
+    if draft.primary.shard_column_id != 0 {
+        return Err(SqlError::unsupported(
+            "dropping the primary key of a table with SHARD BY is not supported",
+        )
+        .with_hint("Create a new table with the wanted key and copy the rows."));
+    }
+    draft.primary = hidden_primary(edit, draft)?;
+    Ok(())
+}
+
+/// ADD PRIMARY KEY USING INDEX, in a draft. The primary index holds the rows, so it is built anew.
+pub async fn primary_key_using(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut draft: TableDescriptor,
+    name: &str,
+    index: &str,
+) -> SqlResult<()> {
+    let index = adoptable(&draft, index)?.clone();
+    let columns = index.columns.iter().filter_map(|key| draft.column(key.column_id));
+    let columns: Vec<String> = columns.map(|column| column.name.clone()).collect();
+
+    draft.indexes.retain(|other| other.id != index.id);
+    edit.put_table(id, draft.clone()).await?;
+    add_primary_key(edit, id, draft, Some(name), &columns).await
+}
+
+/// ADD UNIQUE USING INDEX: the index takes the constraint's name.
+pub async fn unique_using(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    name: &str,
+    index: &str,
+) -> SqlResult<()> {
+    let index_id = adoptable(&table, index)?.id;
+    must_be_free(&table, name)?;
+    if name != index {
+        if edit.name_taken(table.schema_id, name) {
+            return Err(index::taken(name));
+        }
+        edit.notice(format!(
+            "ALTER TABLE / ADD CONSTRAINT USING INDEX will rename index \"{index}\" to \"{name}\""
+        ));
+    }
+
+    for index in table.indexes.iter_mut().filter(|index| index.id == index_id) {
+        (index.name, index.constraint) = (name.to_owned(), true);
+    }
+    edit.put_table(id, table).await
+}
+
+/// An index that a constraint can take over.
+fn adoptable<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t IndexDescriptor> {
+    let index = index_named(table, name)?;
+    if index.constraint {
+        let text = format!("index \"{name}\" is already associated with a constraint");
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+    }
+    let text = match index.columns.iter().position(|key| key.descending || key.nulls_reversed) {
+        _ if !index.unique => format!("\"{name}\" is not a unique index"),
+        Some(at) => {
+            format!("index \"{name}\" column number {} does not have default sorting behavior", at + 1)
+        }
+        None => return Ok(index),
+    };
+    Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text)
+        .with_detail("Cannot create a primary key or unique constraint using such an index."))
+}
+
+pub fn index_named<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t IndexDescriptor> {
+    table.all_indexes().find(|index| index.name == name).ok_or_else(|| {
+        let text = format!("index \"{name}\" for table \"{}\" does not exist", table.name);
+        SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+    })
+}
+
+/// # Errors
+/// 42704: the table has no such constraint.
+pub fn constraint_oid(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
+    table.constraints().find(|(own, _)| *own == name).map(|(_, oid)| oid).ok_or_else(|| {
+        let text = format!("constraint \"{name}\" for table \"{}\" does not exist", table.name);
+        SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+    })
+}
+
+/// # Errors
+/// 42710: a constraint of the table has the name.
+pub fn must_be_free(table: &TableDescriptor, name: &str) -> SqlResult<()> {
+    if table.constraints().all(|(own, _)| own != name) {
+        return Ok(());
+    }
+    let text = format!("constraint \"{name}\" for relation \"{}\" already exists", table.name);
+    Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text))
+}
+
+/// RENAME CONSTRAINT: the new name must be free, and for a key also among the schema's relations.
+pub fn check_rename(edit: &Editor<'_>, table: &TableDescriptor, from: &str, to: &str) -> SqlResult<()> {
+    let oid = constraint_oid(table, from)?;
+    if table.all_indexes().any(|index| index.oid == oid) && edit.name_taken(table.schema_id, to) {
+        return Err(index::taken(to));
+    }
+    must_be_free(table, to)
+}

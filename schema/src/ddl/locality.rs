@@ -1,0 +1,282 @@
+//! LOCALITY of a table: where its rows live, and the column that says so row by row.
+//!
+//! Another locality is another place in the keyspace: a table with rows gets a new primary index there, which is built while others
+//! write and takes the old one's place (`catalog_store::jobs`).
+
+use super::index;
+use catalog::{
+    ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
+    descriptor::ElementState,
+    job::{BuildIndex, JobDetails},
+};
+use datum::functions::string_any::quote_ident;
+use datum::{Datum, EnumType, TypeId};
+use planner::parse::ddl::LocalityClause;
+use planner::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE};
+use schema::editor::Editor;
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy::{self, Purpose};
+
+/// What the region column holds unless a statement says otherwise.
+pub fn home_region_sql(ty: TypeId) -> String {
+    format!("default_to_database_primary_region(gateway_region())::{ty}")
+}
+
+/// The locality that a clause asks for. Adds the hidden region column, in `state`, if it needs one and there is none.
+///
+/// `region_type`: that of the database's regions, if it has one.
+///
+/// # Errors
+/// The database has no regions, or not that one; the column cannot say a region.
+pub fn resolve(
+    database: &DatabaseDescriptor,
+    region_type: Option<&EnumType>,
+    table: &mut TableDescriptor,
+    clause: &LocalityClause,
+    state: ElementState,
+) -> SqlResult<Locality> {
+    if database.regions.is_empty() {
+        let text =
+            format!("LOCALITY of table \"{}\": database \"{}\" has no regions", table.name, database.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(format!(
+            "ALTER DATABASE {} SET PRIMARY REGION \"...\" gives it the first one.",
+            database.name
+        )));
+    }
+    match clause {
+        LocalityClause::Global => Ok(Locality::global()),
+        LocalityClause::ByTable { region: None } => Ok(Locality::by_table("")),
+        LocalityClause::ByTable { region: Some(region) } => match database.region(region) {
+            Some(r) if !r.closed => Ok(Locality::by_table(region)),
+            _ => Err(unknown_region(database, region)),
+        },
+        LocalityClause::ByRow { column: Some(name) } => {
+            named_column(table, region_type, name).map(Locality::by_row)
+        }
+        LocalityClause::ByRow { column: None } => {
+            // It may have another name by now, and a policy that fills it.
+            let is_hidden = |c: &&ColumnDescriptor| c.hidden && c.id == table.locality.column_id;
+            if let Some(column) = table.columns.iter().find(is_hidden) {
+                return Ok(Locality::by_row(column.id));
+            }
+            // Whoever comes from CockroachDB makes a column of that name first, if it is to be computed.
+            let own = [REGION_COLUMN, REGION_COLUMN_ELSEWHERE];
+            let own = own.into_iter().find(|name| table.columns.iter().any(|c| c.name == *name));
+            if let Some(name) = own {
+                return named_column(table, region_type, name).map(Locality::by_row);
+            }
+            let id = table.next_column_id;
+            table.next_column_id += 1;
+            // Rows from before the column stay where they are.
+            let home = match &*table.locality.region {
+                "" => &database.primary_region,
+                region => region,
+            };
+            let (ty, home) = match region_type {
+                Some(ty) => (ty.id(), ty.value(home)?),
+                None => (TypeId::TEXT, Datum::text(home)),
+            };
+            let mut missing_value = Vec::new();
+            datum::value_format::encode(&mut missing_value, &home);
+            table.columns.push(ColumnDescriptor {
+                id,
+                name: REGION_COLUMN.to_owned(),
+                type_oid: ty.0,
+                typmod: -1,
+                not_null: true,
+                default_sql: Some(home_region_sql(ty)),
+                hidden: true,
+                state: state as i32,
+                missing_value: (state != ElementState::Public).then(|| missing_value.into()),
+                ..Default::default()
+            });
+            Ok(Locality::by_row(id))
+        }
+    }
+}
+
+fn unknown_region(database: &DatabaseDescriptor, region: &str) -> SqlError {
+    let known: Vec<&str> = database.regions.iter().filter(|r| !r.closed).map(|r| &*r.name).collect();
+    SqlError::new(
+        SqlState::UNDEFINED_OBJECT,
+        format!("region \"{region}\" is none of database \"{}\"", database.name),
+    )
+    .with_hint(format!("Its regions: {}. ALTER DATABASE ... ADD REGION adds one.", known.join(", ")))
+}
+
+fn named_column(table: &TableDescriptor, region_type: Option<&EnumType>, name: &str) -> SqlResult<u32> {
+    let refuse = |code, text: String| Err(SqlError::new(code, text));
+    let Some(column) = planner::column_named(table, name) else {
+        return refuse(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"));
+    };
+    let ty = TypeId(column.type_oid);
+    if ty != TypeId::TEXT && region_type.is_none_or(|r| r.id() != ty) {
+        let text = format!(
+            "column \"{name}\" cannot say a region: it is of type {}, not {REGION_TYPE} or text",
+            column.sql_type()
+        );
+        return refuse(SqlState::DATATYPE_MISMATCH, text);
+    }
+    if !column.not_null {
+        let text = format!("column \"{name}\" says where a row lives, so it must be NOT NULL");
+        return refuse(SqlState::INVALID_TABLE_DEFINITION, text);
+    }
+    Ok(column.id)
+}
+
+/// Puts a new index of a table where the table lives, and says how far its uniqueness reaches.
+///
+/// # Errors
+/// The region is gone; the constraint would need a look abroad that the database forbids.
+pub fn place(
+    database: &DatabaseDescriptor,
+    locality: &Locality,
+    table: &TableDescriptor,
+    index: &mut IndexDescriptor,
+) -> SqlResult<()> {
+    database.place(locality, index).ok_or_else(|| unknown_region(database, &locality.region))?;
+    settle_uniqueness(database, locality, &table.columns, &table.name, index)
+}
+
+/// Under PLACEMENT RESTRICTED no other region is asked whether it has a key: a unique index must not need that.
+///
+/// # Errors
+/// It does.
+pub fn settle_uniqueness(
+    database: &DatabaseDescriptor,
+    locality: &Locality,
+    columns: &[ColumnDescriptor],
+    table: &str,
+    index: &mut IndexDescriptor,
+) -> SqlResult<()> {
+    index.unique_by_region = false;
+    if !index.unique || locality.kind != LocalityKind::ByRow as i32 || !index.is_unique_over_regions() {
+        return Ok(());
+    }
+    let in_key = |c: &&ColumnDescriptor| index.columns.iter().any(|k| k.column_id == c.id);
+    // Indexes without a name are over hidden row ids, which are never given by hand, or on their way out.
+    let by_row_id = index.name.is_empty();
+    let made_unique = by_row_id || columns.iter().filter(in_key).any(ColumnDescriptor::makes_unique_values);
+    if !database.restricted || made_unique {
+        index.unique_by_region = by_row_id || database.restricted;
+        return Ok(());
+    }
+    let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
+    let names: Vec<&str> = columns.iter().filter(in_key).map(|c| c.name.as_str()).collect();
+    let text = format!(
+        "unique ({}) of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which PLACEMENT RESTRICTED forbids",
+        names.join(", ")
+    );
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(format!(
+        "Add \"{region}\" to the key, or use a uuid column with DEFAULT gen_random_uuid(). If it is the primary key of a table that \
+         exists, copy the rows to a new table."
+    )))
+}
+
+/// Says anew how far the uniqueness of a table's indexes reaches: its database or its columns have changed.
+///
+/// # Errors
+/// As `settle_uniqueness`.
+pub fn settle_all(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> SqlResult<()> {
+    let TableDescriptor { locality, columns, name, primary, new_primary, indexes, .. } = table;
+    let mut parted =
+        std::iter::once(primary).chain(new_primary).chain(indexes).filter(|i| !i.partitions.is_empty());
+    parted.try_for_each(|index| settle_uniqueness(database, locality, columns, name, index))
+}
+
+/// # Errors
+/// 55000: a region comes or goes, and a job over all rows would miss it.
+pub fn regions_must_rest(database: &DatabaseDescriptor) -> SqlResult<()> {
+    let Some(region) = database.regions.iter().find(|r| r.closed) else { return Ok(()) };
+    let text =
+        format!("region \"{}\" of database \"{}\" is being added or dropped", region.name, database.name);
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint("Wait for its job (SHOW JOBS), then try again."))
+}
+
+/// What keeps a table from being REGIONAL BY ROW, as a residency policy would make it.
+///
+/// # Errors
+/// As `resolve` and `place`.
+pub fn check_by_row(database: &DatabaseDescriptor, table: &TableDescriptor) -> SqlResult<()> {
+    if table.locality.kind == LocalityKind::ByRow as i32 {
+        return Ok(());
+    }
+    let mut table = table.clone();
+    let clause = LocalityClause::ByRow { column: None };
+    let locality = resolve(database, None, &mut table, &clause, ElementState::Public)?;
+    let mut indexes = std::iter::once(&table.primary).chain(&table.indexes).cloned();
+    indexes.try_for_each(|mut index| place(database, &locality, &table, &mut index))
+}
+
+/// The type of the database's regions.
+pub fn region_type(edit: &Editor<'_>, database: &DatabaseDescriptor) -> Option<Arc<EnumType>> {
+    edit.snapshot().enums().get(TypeId(database.region_type_id)).ok().cloned()
+}
+
+/// ALTER TABLE ... SET LOCALITY.
+pub async fn set(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    clause: &LocalityClause,
+) -> SqlResult<()> {
+    if policy::uses(&table).any(|(_, used)| used.purpose == Purpose::Region)
+        && !matches!(clause, LocalityClause::ByRow { column: None })
+    {
+        let text = format!("a policy says where rows of table \"{}\" live", table.name);
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+            .with_hint(format!("ALTER TABLE {} DROP RESIDENCY first.", quote_ident(&table.name))));
+    }
+    let database = edit.database()?;
+    let fresh = edit.created.contains(&id) && index::is_empty(edit, &table, id).await?;
+    if !fresh {
+        index::must_rest(&table)?;
+        regions_must_rest(&database)?;
+    }
+    let columns_before = table.columns.len();
+    let state = if fresh { ElementState::Public } else { ElementState::WriteOnly };
+    let region_type = region_type(edit, &database);
+    let locality = resolve(&database, region_type.as_deref(), &mut table, clause, state)?;
+    if locality == table.locality {
+        return Ok(());
+    }
+    super::foreign_key_regions::check_keys_outlast_locality(edit, id, &table)?;
+    let old_locality = std::mem::replace(&mut table.locality, locality.clone());
+    if fresh {
+        let described = table.clone();
+        let indexes = std::iter::once(&mut table.primary).chain(&mut table.indexes);
+        for index in indexes {
+            place(&database, &locality, &described, index)?;
+        }
+        table.domicile_id = table.primary.domicile_id;
+        return edit.put_table(id, table).await;
+    }
+    let added_column_id = match table.columns.len() > columns_before {
+        true => locality.column_id,
+        false => 0,
+    };
+    let mut primary = IndexDescriptor {
+        id: table.next_index_id,
+        oid: edit.new_id().await?,
+        state: ElementState::DeleteOnly as i32,
+        ..table.primary.clone()
+    };
+    table.next_index_id += 1;
+    place(&database, &locality, &table, &mut primary)?;
+    let index_id = primary.id;
+    table.new_primary = Some(primary);
+    index::refer_to_new_primary(edit, &mut table, index_id).await?;
+    let details = BuildIndex {
+        table_id: id,
+        index_id,
+        new_primary: true,
+        old_locality: Some(old_locality),
+        added_column_id,
+        ..Default::default()
+    };
+    let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
+    table.job_ids.push(job);
+    edit.put_table(id, table).await
+}

@@ -1,0 +1,89 @@
+//! GRANT and REVOKE of membership in roles.
+
+use catalog::DescriptorKind;
+use catalog::rights::{self, predefined};
+use schema::editor::Editor;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    Grant,
+    GrantWithAdminOption,
+    Revoke,
+    RevokeAdminOption,
+}
+
+/// Changes the membership of each of `members` in each of `roles`.
+pub async fn change(
+    edit: &mut Editor<'_>,
+    roles: &[String],
+    members: &[String],
+    change: Change,
+) -> SqlResult<()> {
+    for role in roles {
+        let (id, _) = edit.role(role)?;
+        for member in members {
+            if predefined::contains(edit.role(member)?.0) {
+                let text = format!("the memberships of predefined role \"{member}\" cannot be changed");
+                return Err(SqlError::unsupported(text));
+            }
+            match change {
+                Change::Grant | Change::GrantWithAdminOption => {
+                    grant(edit, (id, role), member, change).await?
+                }
+                Change::Revoke | Change::RevokeAdminOption => {
+                    revoke(edit, (id, role), member, change).await?
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn grant(
+    edit: &mut Editor<'_>,
+    (role_id, role): (u32, &str),
+    member: &str,
+    change: Change,
+) -> SqlResult<()> {
+    let (id, old) = edit.role(member)?;
+    if rights::memberships(edit.snapshot(), role_id).contains(&id) {
+        let text = format!("role \"{role}\" is a member of role \"{}\"", old.name);
+        return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, text));
+    }
+
+    let mut new = (*old).clone();
+    if !new.member_of.contains(&role_id) {
+        new.member_of.push(role_id);
+    }
+    if change == Change::GrantWithAdminOption && !new.admin_of.contains(&role_id) {
+        new.admin_of.push(role_id);
+    }
+
+    if new == *old {
+        edit.notice(format!("role \"{}\" is already a member of role \"{role}\"", old.name));
+        return Ok(());
+    }
+    edit.put(id, DescriptorKind::Role(new)).await
+}
+
+async fn revoke(
+    edit: &mut Editor<'_>,
+    (role_id, role): (u32, &str),
+    member: &str,
+    change: Change,
+) -> SqlResult<()> {
+    let (id, old) = edit.role(member)?;
+    if !old.member_of.contains(&role_id) {
+        let text = format!("role \"{}\" is not a member of role \"{role}\"", old.name);
+        edit.outcome.notices.push(SqlError::warning(SqlState::WARNING, text));
+        return Ok(());
+    }
+
+    let mut new = (*old).clone();
+    new.admin_of.retain(|other| *other != role_id);
+    if change == Change::Revoke {
+        new.member_of.retain(|other| *other != role_id);
+    }
+    edit.put(id, DescriptorKind::Role(new)).await
+}

@@ -1,0 +1,262 @@
+//! Schema changes, one file for each kind of object. Each edits descriptors in the client's transaction; what takes long
+//! becomes a job.
+
+mod database;
+pub use database::{public_database, public_schema};
+mod defaults;
+mod moving;
+mod references;
+mod foreign_key;
+mod foreign_key_regions;
+mod schema;
+mod operator_class;
+mod table;
+mod alter;
+pub use alter::is_dropping;
+mod alter_statement;
+mod column_type;
+pub mod draft;
+mod keys;
+mod index;
+mod locality;
+pub use locality::check_by_row;
+mod policy;
+mod policy_column;
+mod region;
+pub use region::{come_home, repartition, write_domiciles};
+mod sequence;
+pub mod enums;
+mod membership;
+mod role;
+mod grant;
+mod owner;
+mod owned;
+mod comment;
+pub mod truncate;
+
+use super::editor::Editor;
+use super::store::DomicileMaker;
+use catalog::rights::Dependents;
+use planner::parse::ddl::{AlterTable, Ddl, TEMPORARY_SCHEMA};
+use tables::error::{SqlError, SqlResult};
+use tables::policy::{PolicyModules, Reader};
+
+/// Runs one statement; the tag and what else came of it are in `edit.outcome`.
+///
+/// # Errors
+/// For the client.
+pub async fn execute(
+    edit: &mut Editor<'_>,
+    domiciles: &dyn DomicileMaker,
+    modules: &PolicyModules,
+    ddl: &Ddl,
+) -> SqlResult<()> {
+    let tag = match ddl {
+        Ddl::CreateDatabase { name, if_not_exists, owner, encoding, template, regions, connection_limit } => {
+            let limit = connection_limit.filter(|_| edit.snapshot().database(name).is_none());
+            let limit = limit.map(database::checked_limit).transpose()?.flatten();
+            database::create(
+                edit,
+                domiciles,
+                name,
+                *if_not_exists,
+                owner.as_deref(),
+                encoding.as_deref(),
+                template.as_deref(),
+                regions,
+            )
+            .await?;
+            if limit.is_some() {
+                database::limit_connections(edit, name, limit).await?;
+            }
+            "CREATE DATABASE"
+        }
+        Ddl::LimitConnections { database, limit } => {
+            database::limit_connections(edit, database, database::checked_limit(*limit)?).await?;
+            "ALTER DATABASE"
+        }
+        Ddl::AlterRegions { database, change } => {
+            region::alter(edit, domiciles, database, change).await?;
+            "ALTER DATABASE"
+        }
+        Ddl::DropDatabase { name, if_exists } => {
+            database::drop_one(edit, name, *if_exists).await?;
+            "DROP DATABASE"
+        }
+        Ddl::RenameDatabase { name, to } => {
+            database::rename(edit, name, to).await?;
+            "ALTER DATABASE"
+        }
+        Ddl::RecordScript { database, name, sha256 } => {
+            database::record_script(edit, database, name, sha256).await?;
+            "ALTER DATABASE"
+        }
+        Ddl::CreateSchema { name, if_not_exists, owner } => {
+            schema::create(edit, name, *if_not_exists, owner.as_deref()).await?;
+            "CREATE SCHEMA"
+        }
+        Ddl::DropSchema { names, if_exists, cascade } => {
+            schema::drop_all(edit, names, *if_exists, *cascade).await?;
+            "DROP SCHEMA"
+        }
+        Ddl::RenameSchema { name, to } => {
+            schema::rename(edit, name, to).await?;
+            "ALTER SCHEMA"
+        }
+        Ddl::CreateTable(create) => {
+            if create.name.schema.as_deref() == Some(TEMPORARY_SCHEMA) {
+                schema::create_temporary(edit).await?;
+            }
+            if create.residency.is_some() || create.shard_by.is_some() {
+                modules.provide(edit.snapshot(), Reader::Transaction(edit.txn)).await?;
+            }
+            table::create(edit, create).await?;
+            "CREATE TABLE"
+        }
+        Ddl::DropTable { names, if_exists, cascade } => {
+            table::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
+            "DROP TABLE"
+        }
+        Ddl::AlterTable { name, if_exists, actions } => {
+            let asks = |a: &AlterTable| {
+                matches!(a, AlterTable::SetResidency { .. } | AlterTable::RenameColumn { .. })
+            };
+            if actions.iter().any(asks) {
+                modules.provide(edit.snapshot(), Reader::Transaction(edit.txn)).await?;
+            }
+            alter_statement::alter(edit, name, *if_exists, actions).await?;
+            "ALTER TABLE"
+        }
+        Ddl::CreateIndex(create) => {
+            index::create(edit, create).await?;
+            "CREATE INDEX"
+        }
+        Ddl::DropIndex { names, if_exists, cascade, .. } => {
+            index::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
+            "DROP INDEX"
+        }
+        Ddl::RenameIndex { name, if_exists, to } => {
+            // As in PostgreSQL, both statements rename any kind of relation.
+            alter_statement::alter(edit, name, *if_exists, &[AlterTable::RenameTable { to: to.clone() }])
+                .await?;
+            "ALTER INDEX"
+        }
+        Ddl::CreateSequence { name, if_not_exists, options } => {
+            sequence::create(edit, name, *if_not_exists, options).await?;
+            "CREATE SEQUENCE"
+        }
+        Ddl::AlterSequence { name, if_exists, options } => {
+            sequence::alter(edit, name, *if_exists, options).await?;
+            "ALTER SEQUENCE"
+        }
+        Ddl::DropSequence { names, if_exists, cascade } => {
+            let dependents = if *cascade { Dependents::Cascade } else { Dependents::Restrict };
+            sequence::drop_all(edit, names, *if_exists, dependents).await?;
+            "DROP SEQUENCE"
+        }
+        Ddl::RenameSequence { name, if_exists, to } => {
+            sequence::rename(edit, name, *if_exists, to).await?;
+            "ALTER SEQUENCE"
+        }
+        Ddl::CreateEnum { name, labels } => {
+            enums::create_named(edit, name, labels).await?;
+            "CREATE TYPE"
+        }
+        Ddl::AlterType { name, action } => {
+            enums::alter(edit, name, action).await?;
+            "ALTER TYPE"
+        }
+        Ddl::DropType { names, if_exists, cascade } => {
+            enums::drop_all(edit, names, *if_exists, *cascade).await?;
+            "DROP TYPE"
+        }
+        Ddl::CreatePolicyModule { name, if_not_exists, source } => {
+            policy::create(edit, modules, name, *if_not_exists, source).await?;
+            "CREATE POLICY MODULE"
+        }
+        Ddl::ReplacePolicyModule { name, source } => {
+            policy::replace(edit, modules, name, source).await?;
+            "ALTER POLICY MODULE"
+        }
+        Ddl::DropPolicyModules { names, if_exists } => {
+            policy::drop_all(edit, names, *if_exists).await?;
+            "DROP POLICY MODULE"
+        }
+        Ddl::CreateRole { name, user, if_not_exists, options } => {
+            let mut options = options.clone();
+            // CREATE USER is CREATE ROLE ... LOGIN.
+            options.login = options.login.or(user.then_some(true));
+            role::create(edit, name, *if_not_exists, &options).await?;
+            "CREATE ROLE"
+        }
+        Ddl::AlterRole { name, options } => {
+            role::alter(edit, name, options).await?;
+            "ALTER ROLE"
+        }
+        Ddl::RenameRole { name, to } => {
+            role::rename(edit, name, to).await?;
+            "ALTER ROLE"
+        }
+        Ddl::DropRole { names, if_exists } => {
+            role::drop_all(edit, names, *if_exists).await?;
+            "DROP ROLE"
+        }
+        Ddl::Grant { privileges, on, grantees, grant_option } => {
+            let change = if *grant_option { grant::Change::GrantWithOption } else { grant::Change::Grant };
+            grant::change(edit, privileges, on, grantees, change).await?;
+            "GRANT"
+        }
+        Ddl::Revoke { privileges, on, grantees, grant_option_for, cascade } => {
+            let dependents = Dependents::of(*cascade);
+            let change = if *grant_option_for { grant::Change::RevokeOption } else { grant::Change::Revoke };
+            grant::change(edit, privileges, on, grantees, change(dependents)).await?;
+            "REVOKE"
+        }
+        Ddl::GrantRole { roles, members, admin_option } => {
+            use membership::Change::{Grant, GrantWithAdminOption};
+            let change = if *admin_option { GrantWithAdminOption } else { Grant };
+            membership::change(edit, roles, members, change).await?;
+            "GRANT ROLE"
+        }
+        Ddl::RevokeRole { roles, members, admin_option_for } => {
+            use membership::Change::{Revoke, RevokeAdminOption};
+            let change = if *admin_option_for { RevokeAdminOption } else { Revoke };
+            membership::change(edit, roles, members, change).await?;
+            "REVOKE ROLE"
+        }
+        Ddl::ReassignOwned { roles, to } => {
+            owned::reassign(edit, roles, to).await?;
+            "REASSIGN OWNED"
+        }
+        Ddl::DropOwned { roles, cascade } => {
+            owned::drop_all(edit, roles, Dependents::of(*cascade)).await?;
+            "DROP OWNED"
+        }
+        Ddl::Owner { object, owner } => owner::set(edit, object, owner).await?,
+        Ddl::Comment { on, text } => {
+            comment::comment(edit, on, text.as_deref()).await?;
+            "COMMENT"
+        }
+        Ddl::AlterRoleSet { .. } => return Err(SqlError::unsupported("ALTER ROLE ... SET is not supported")),
+        Ddl::DropTemporary => {
+            schema::drop_temporary(edit).await?;
+            "DISCARD TEMP"
+        }
+        Ddl::CreateExtension { name, .. } => {
+            return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")));
+        }
+        Ddl::DropExtension { .. } => return Err(SqlError::unsupported("DROP EXTENSION is not supported")),
+        Ddl::Truncate { names, cascade, .. } => {
+            truncate::restart_identities(edit, names, Dependents::of(*cascade)).await?;
+            "TRUNCATE TABLE"
+        }
+        // See `truncate`; CREATE TABLE AS is the session's.
+        Ddl::CreateTableAs(_) | Ddl::Vacuum { .. } | Ddl::Analyze { .. } | Ddl::Reindex | Ddl::Cluster => {
+            return Err(SqlError::internal("this statement does not change the catalog"));
+        }
+    };
+    defaults::check_names(edit, ddl)?;
+    foreign_key_regions::check_confinement(edit)?;
+    edit.outcome.tag = tag.to_owned();
+    Ok(())
+}

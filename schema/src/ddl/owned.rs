@@ -1,0 +1,99 @@
+//! REASSIGN OWNED and DROP OWNED, which clear the way for DROP ROLE. They reach the objects in the current database, and the
+//! databases themselves.
+
+use super::defaults::{self, Dropped};
+use super::{enums, grant, owner, policy, references, schema, sequence, table};
+use catalog::reserved::ROOT_ROLE_ID;
+use catalog::rights::{Acl, Dependents, Need, predefined};
+use schema::editor::Editor;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::Object;
+
+pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlResult<()> {
+    let owned = owned_by(edit, &roles(edit, names, "reassign ownership of")?);
+    let parts = owned.iter().flat_map(|id| owner::parts_of_database(edit.snapshot(), *id)).collect();
+
+    let (heir, _) = edit.role(to)?;
+    owner::hand_over(edit, &[owned, parts].concat(), heir).await
+}
+
+/// Drops what the roles own, except databases and their parts, and revokes what was granted to them.
+pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Dependents) -> SqlResult<()> {
+    let roles = roles(edit, names, "drop")?;
+    let kept = owner::parts_of_database(edit.snapshot(), edit.session.database_id);
+    let mut owned = owned_by(edit, &roles);
+    owned.retain(|id| !kept.contains(id));
+
+    // Tables use the other objects, and schemas hold them.
+    owned.sort_by_key(|id| {
+        (edit.snapshot().table(*id).is_none(), edit.snapshot().schema_by_id(*id).is_some())
+    });
+    let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
+    references::release_tables(edit, &owned[..tables], dependents).await?;
+    defaults::release(edit, Dropped::Relations(&owned[..tables]), dependents).await?;
+    for id in owned {
+        drop_one(edit, id, dependents).await?;
+    }
+
+    for role in roles {
+        revoke_all(edit, role).await?;
+    }
+    Ok(())
+}
+
+fn roles(edit: &Editor<'_>, names: &[String], verb: &str) -> SqlResult<Vec<u32>> {
+    let find = |name: &String| {
+        let (id, role) = edit.role(name)?;
+        if id == ROOT_ROLE_ID || predefined::contains(id) {
+            let text = format!(
+                "cannot {verb} objects owned by role {} because they are required by the database system",
+                role.name
+            );
+            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text));
+        }
+        Ok(id)
+    };
+    names.iter().map(find).collect()
+}
+
+fn owned_by(edit: &Editor<'_>, roles: &[u32]) -> Vec<u32> {
+    let objects = edit.snapshot().guarded_from(edit.session.database_id);
+    objects.filter(|(_, object)| roles.contains(&object.owner)).map(|(id, _)| id).collect()
+}
+
+async fn drop_one(edit: &mut Editor<'_>, id: u32, dependents: Dependents) -> SqlResult<()> {
+    // The sequence of a column has gone with its table.
+    let Some(entry) = edit.snapshot().entry(id).cloned() else { return Ok(()) };
+    match entry.object {
+        Object::Table(_) => table::forget(edit, id).await,
+        Object::Sequence(found) => {
+            sequence::detach(edit, id, &found.name, dependents).await?;
+            table::forget(edit, id).await
+        }
+        Object::Enum(_) => enums::drop_one(edit, id, dependents).await,
+        Object::PolicyModule(found) => {
+            policy::drop_all(edit, std::slice::from_ref(&found.descriptor.name), false).await
+        }
+        Object::Schema(found) => {
+            let cascade = dependents == Dependents::Cascade;
+            schema::drop_all(edit, std::slice::from_ref(&found.name), false, cascade).await
+        }
+        Object::Database(_) | Object::Role(_) => Ok(()),
+    }
+}
+
+/// An object's owner takes back what anybody has granted on it. Others take back only their own grants, as with REVOKE.
+async fn revoke_all(edit: &mut Editor<'_>, role: u32) -> SqlResult<()> {
+    let before = edit.catalog.clone();
+    let objects = before.snapshot.guarded_from(before.database_id);
+    let granted: Vec<_> = objects.filter(|(_, o)| o.owner != role && o.has_grantee(role)).collect();
+
+    for (id, object) in granted {
+        if before.may(Need::Own(object)).is_ok() {
+            grant::put_acl(edit, id, Acl::of(object).without(role)).await?;
+        } else {
+            grant::change_one(edit, id, None, &[role], grant::Change::Revoke(Dependents::Cascade)).await?;
+        }
+    }
+    Ok(())
+}

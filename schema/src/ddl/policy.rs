@@ -1,0 +1,298 @@
+//! Policy modules. A module is compiled and tested before its descriptor is written; its code is kept once for each digest.
+
+use super::index::policy_must_rest;
+use super::locality::regions_must_rest;
+use catalog::job::{JobDetails, ReplaceModule};
+use catalog::{
+    ColumnDescriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, PolicySetting, ResidencyChange,
+    TableDescriptor, reserved,
+};
+use planner::parse::ddl::{PolicyCode, PolicySource};
+use policies::Policy;
+use schema::editor::Editor;
+use sha2::{Digest, Sha256};
+use std::borrow::Cow;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy::{self, PolicyModules, Purpose, Use};
+
+/// Bytes of all names and values of a module's settings: they are part of the catalog, which every router holds in memory.
+const SETTINGS_BYTES_MAX: usize = 64 << 10;
+
+const KEPT_SETTINGS_HINT: &str =
+    "These are the settings that the module has. WITH (...) gives it others, and WITH () none.";
+
+/// CREATE POLICY MODULE.
+pub async fn create(
+    edit: &mut Editor<'_>,
+    modules: &PolicyModules,
+    name: &str,
+    if_not_exists: bool,
+    source: &PolicySource,
+) -> SqlResult<()> {
+    let database_id = edit.session.database_id;
+    if edit.snapshot().policy_module_named(database_id, name).is_some() {
+        if if_not_exists {
+            edit.notice(format!("policy module \"{name}\" already exists, skipping"));
+            return Ok(());
+        }
+        let text = format!("policy module \"{name}\" already exists");
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text)
+            .with_hint("ALTER POLICY MODULE ... REPLACE puts another one in its place."));
+    }
+    let owner = edit.session.role_id;
+    let new = PolicyModuleDescriptor { name: name.to_owned(), database_id, owner, ..Default::default() };
+    let descriptor = store(edit, modules, new, source).await?;
+    let id = edit.new_id().await?;
+    edit.created.insert(id);
+    edit.put(id, DescriptorKind::PolicyModule(descriptor)).await
+}
+
+/// ALTER POLICY MODULE ... REPLACE. If tables use it, a job asks the new one about all of their rows before it is in force.
+pub async fn replace(
+    edit: &mut Editor<'_>,
+    modules: &PolicyModules,
+    name: &str,
+    source: &PolicySource,
+) -> SqlResult<()> {
+    let (id, old) = find(edit, name).ok_or_else(|| undefined(name))?;
+    version_must_rest(edit, id)?;
+    let new = store(edit, modules, old.clone(), source).await?;
+    if new.same_policy(&old) {
+        return Ok(());
+    }
+    let users = users(edit, id);
+    let Some((_, purpose)) = users.first() else {
+        edit.put(id, DescriptorKind::PolicyModule(new)).await?;
+        return forget_code(edit, &old).await;
+    };
+    if new.kind != old.kind {
+        let purpose = if *purpose == Purpose::ShardKey { "shard keys" } else { "residency" };
+        let text = format!("the new code of policy module \"{name}\" is not for {purpose}");
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+            .with_detail(described(edit, &users, name)));
+    }
+    regions_must_rest(&*edit.database()?)?;
+    let (old_version, new) = (old.version(), new.version());
+    let both = PolicyModuleDescriptor { other: Some(new.clone()), ..old };
+    edit.put(id, DescriptorKind::PolicyModule(both)).await?;
+    modules.provide(edit.snapshot(), policy::Reader::Transaction(edit.txn)).await?;
+    for (table, _) in &users {
+        must_fit(edit, *table, id)?;
+    }
+    let details = ReplaceModule { module_id: id, old: Some(old_version), new: Some(new) };
+    let job = edit.add_job(JobDetails::ReplaceModule(details)).await?;
+    announce(edit, edit.session.database_id, job, |used| used.module == id).await
+}
+/// Says of the tables with such a residency policy that a job may move their rows: one version before it does.
+pub async fn announce(
+    edit: &mut Editor<'_>,
+    database: u32,
+    job_id: u64,
+    is_meant: impl Fn(&Use) -> bool,
+) -> SqlResult<()> {
+    let follows = |table: &TableDescriptor| {
+        policy::uses(table).any(|(_, used)| used.purpose == Purpose::Region && is_meant(&used))
+    };
+    let tables = edit.snapshot().tables(database).filter(|(_, table)| follows(table));
+    for (id, table) in tables.map(|(id, table)| (id, (**table).clone())).collect::<Vec<_>>() {
+        let residency_change = Some(ResidencyChange { job_id, ..Default::default() });
+        edit.put_table(id, TableDescriptor { residency_change, ..table }).await?;
+    }
+    Ok(())
+}
+/// # Errors
+/// 55006: a job replaces the module.
+pub fn version_must_rest(edit: &Editor<'_>, module: u32) -> SqlResult<()> {
+    let module = edit.snapshot().policy_module(module).filter(|m| m.other.is_some());
+    module.map_or(Ok(()), |module| {
+        let text = format!("policy module \"{}\" is being replaced", module.descriptor.name);
+        Err(SqlError::new(SqlState::OBJECT_IN_USE, text)
+            .with_hint("Wait for its job (SHOW JOBS), or cancel it, then try again."))
+    })
+}
+
+/// DROP POLICY MODULE.
+pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) -> SqlResult<()> {
+    for name in names {
+        let Some((id, _)) = find(edit, name) else {
+            if if_exists {
+                edit.notice(format!("policy module \"{name}\" does not exist, skipping"));
+                continue;
+            }
+            return Err(undefined(name));
+        };
+        let users = users(edit, id);
+        if !users.is_empty() {
+            let text = format!("cannot drop policy module {name} because tables use it");
+            let mut error = SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+                .with_detail(described(edit, &users, name));
+            if users.iter().any(|(_, purpose)| *purpose == Purpose::Region) {
+                error = error.with_hint(
+                    "ALTER TABLE ... DROP RESIDENCY takes it from a table; rows stay where they are.",
+                );
+            }
+            return Err(error);
+        }
+        forget(edit, id).await?;
+    }
+    Ok(())
+}
+
+/// Takes a module out of the catalog, with its code if nobody else has the same.
+pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
+    let Some(module) = edit.snapshot().policy_module(id).cloned() else { return Ok(()) };
+    edit.remove(id).await?;
+    if let Some(other) = &module.other {
+        forget_code(edit, &other.descriptor).await?;
+    }
+    forget_code(edit, &module.descriptor).await
+}
+async fn forget_code(edit: &Editor<'_>, gone: &PolicyModuleDescriptor) -> SqlResult<()> {
+    if edit.snapshot().policy_modules().any(|(_, m)| m.descriptor.needs_code(&gone.sha256)) {
+        return Ok(());
+    }
+    Ok(edit.txn.delete(reserved::policy_code_key(&gone.sha256)).await?)
+}
+
+/// Tests a module's code and stores it; gives the descriptor that goes with it.
+async fn store(
+    edit: &mut Editor<'_>,
+    modules: &PolicyModules,
+    old: PolicyModuleDescriptor,
+    source: &PolicySource,
+) -> SqlResult<PolicyModuleDescriptor> {
+    let code = code(source)?;
+    let setting =
+        |(name, value): &(String, String)| PolicySetting { name: name.clone(), value: value.clone() };
+    let mut settings: Vec<PolicySetting> = match &source.settings {
+        Some(settings) => settings.iter().map(setting).collect(),
+        None => old.settings.clone(),
+    };
+    settings.sort();
+    let bytes: usize = settings.iter().map(|s| s.name.len() + s.value.len()).sum();
+    if bytes > SETTINGS_BYTES_MAX {
+        let text = format!(
+            "settings of policy module \"{}\" have {bytes} bytes, which exceeds {SETTINGS_BYTES_MAX}",
+            old.name
+        );
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
+    }
+    let mut new = PolicyModuleDescriptor {
+        sha256: Sha256::digest(&code).to_vec(),
+        code_bytes: u32::try_from(code.len()).unwrap_or(u32::MAX),
+        settings,
+        ..old
+    };
+    let loaded = policy::load(new.clone(), code.to_vec()).await?.map_err(|e| {
+        let of_before = source.settings.is_none() && !new.settings.is_empty();
+        let refused = of_before && matches!(e, policies::Error::SettingsRefused { .. });
+        let error = SqlError::from(e);
+        if refused { error.with_hint(KEPT_SETTINGS_HINT) } else { error }
+    })?;
+    new.kind = match &loaded.policy {
+        Policy::ShardKey(_) => PolicyKind::ShardKey,
+        Policy::Residency(_) => PolicyKind::Residency,
+    } as i32;
+    for line in &loaded.log {
+        edit.notice(format!("policy module \"{}\": {line}", new.name));
+    }
+    edit.txn.put(reserved::policy_code_key(&new.sha256), code.into_owned()).await?;
+    modules.keep(new.clone(), Ok(loaded.policy));
+    Ok(new)
+}
+fn code(source: &PolicySource) -> SqlResult<Cow<'_, [u8]>> {
+    match &source.code {
+        PolicyCode::Bytes(bytes) => Ok(Cow::Borrowed(bytes)),
+        PolicyCode::Builtin(name) => policies::builtin(name).map(Cow::Borrowed).ok_or_else(|| {
+            let known: Vec<&str> = policies::BUILTINS.iter().map(|(name, _)| *name).collect();
+            let text = format!("there is no ready-made policy module '{name}'");
+            SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                .with_hint(format!("There are {}.", known.join(", ")))
+        }),
+        PolicyCode::Parameter(_) => Err(SqlError::internal("the module's parameter was not put in")),
+    }
+}
+
+fn find(edit: &Editor<'_>, name: &str) -> Option<(u32, PolicyModuleDescriptor)> {
+    let (id, module) = edit.snapshot().policy_module_named(edit.session.database_id, name)?;
+    Some((id, module.descriptor.clone()))
+}
+
+pub fn undefined(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("policy module \"{name}\" does not exist"))
+        .with_hint("SHOW POLICY MODULES lists them; CREATE POLICY MODULE adds one.")
+}
+
+/// Tables that use a module: their ids, and what for.
+fn users(edit: &Editor<'_>, module: u32) -> Vec<(u32, Purpose)> {
+    let purpose = |table| policy::all_uses(table).find(|u| u.module == module).map(|u| u.purpose);
+    let tables = edit.snapshot().tables(edit.session.database_id);
+    tables.filter_map(|(id, table)| Some((id, purpose(table)?))).collect()
+}
+fn described(edit: &Editor<'_>, users: &[(u32, Purpose)], module: &str) -> String {
+    let line = |(table, purpose): &(u32, Purpose)| {
+        let what = match purpose {
+            Purpose::Region => "residency",
+            Purpose::ShardKey => "shard key",
+        };
+        let table = edit.snapshot().table(*table).map_or(String::new(), |t| t.descriptor.name.clone());
+        format!("{what} of table {table} depends on policy module {module}")
+    };
+    users.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
+/// Whether the new version of a module takes the columns of a table, and makes keys of the form that the table's have.
+///
+/// # Errors
+/// 55000: they are of another form; 55006: the table's policy is being changed; others of the module.
+fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<()> {
+    let Some(table) = edit.snapshot().table(table) else { return Ok(()) };
+    let new = edit.snapshot().policy_module(module).and_then(|m| m.other.clone());
+    let new = new.ok_or_else(|| SqlError::internal("the new version of a policy module is not there"))?;
+    let table = &table.descriptor;
+    policy_must_rest(table)?;
+    super::index::rewrite_must_rest(table)?;
+    if let Policy::ShardKey(policy) = new.policy()? {
+        let form = |bytes: u32, buckets: u32| match buckets {
+            0 => format!("{bytes} bytes"),
+            _ => format!("{bytes} bytes for {buckets} buckets"),
+        };
+        let (shape, primary) = (policy.shape(), &table.primary);
+        let made = form(u32::try_from(shape.width).unwrap_or(0), shape.buckets.unwrap_or(0));
+        let stored = form(primary.shard_key_bytes, primary.shard_buckets);
+        if made != stored {
+            let text = format!(
+                "the new version of policy module \"{}\" makes shard keys of {made}, and those of table \"{}\" have {stored}",
+                new.descriptor.name, table.name
+            );
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+                .with_hint(policy::OTHER_KEYS_HINT));
+        }
+    }
+    for used in policy::all_uses(table).filter(|u| u.module == module) {
+        let columns: Vec<&ColumnDescriptor> =
+            used.columns.iter().filter_map(|name| table.column_by_name(name)).collect();
+        policy::accepts(edit.snapshot(), &new, used.purpose, &columns)?;
+        warn_of_names(edit, module, table, &columns)?;
+    }
+    Ok(())
+}
+
+/// Tells of names in a module's settings that a table or its database does not have. That is no error: other tables that use the module
+/// may have them.
+///
+/// # Errors
+/// The module could not be loaded here.
+pub fn warn_of_names(
+    edit: &mut Editor<'_>,
+    module: u32,
+    table: &TableDescriptor,
+    columns: &[&ColumnDescriptor],
+) -> SqlResult<()> {
+    let Some(module) = edit.snapshot().policy_module(module) else { return Ok(()) };
+    let module = module.other.as_ref().unwrap_or(module); // it is to take the place of that
+    for text in policy::unmatched_names(edit.snapshot(), module, table, columns)? {
+        edit.warn(text, "Names are as \\d shows them. ALTER POLICY MODULE ... REPLACE takes other settings.");
+    }
+    Ok(())
+}

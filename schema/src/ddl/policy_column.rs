@@ -1,0 +1,231 @@
+//! RESIDENCY and SHARD BY: hidden columns that a policy module fills. They are generated columns, so that every write computes them
+//! and no statement can set them.
+
+use super::policy::{undefined, version_must_rest, warn_of_names};
+use super::{index, locality};
+use catalog::job::{JobDetails, PlaceRows};
+use catalog::{ColumnDescriptor, LocalityKind, ResidencyChange, TableDescriptor, reserved};
+use datum::TypeId;
+use planner::REGION_COLUMN;
+use planner::parse::ddl::{LocalityClause, PolicyCall};
+use planner::parse::stored::names_column;
+use schema::editor::Editor;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy::{self, Purpose, Use};
+
+/// The hidden column in front of the primary key's own in the keys of a table with SHARD BY.
+const SHARD_COLUMN: &str = "meridian_shard";
+
+/// Lets a module say where each row of a new REGIONAL BY ROW table lives.
+///
+/// # Errors
+/// The module cannot be used; the table has no region column of its own.
+pub fn residency(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall) -> SqlResult<()> {
+    let sql = generation(edit, table, call, Purpose::Region)?;
+    region_must_be_unread(table, call)?;
+    follow(edit, table, call, &sql)
+}
+/// Of a table without rows.
+fn follow(edit: &Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall, sql: &str) -> SqlResult<()> {
+    let region = region_column(table, call)?;
+    region.default_sql = None;
+    region.generated_sql = Some(format!("{sql}::{}", TypeId(region.type_oid)));
+    table.watched_residency = None;
+    // A job that changes what the policy says has not announced itself to this table.
+    let module = edit.snapshot().policy_module_named(table.database_id, &call.module);
+    let rests = module.is_some_and(|(id, _)| version_must_rest(edit, id).is_ok());
+    table.placed = rests && locality::regions_must_rest(&*edit.database()?).is_ok();
+    Ok(())
+}
+
+/// The hidden column that a policy can fill, whatever it is called by now.
+fn region_column<'t>(
+    table: &'t mut TableDescriptor,
+    call: &PolicyCall,
+) -> SqlResult<&'t mut ColumnDescriptor> {
+    let by_row = table.locality.kind == LocalityKind::ByRow as i32;
+    let region = table.columns.iter_mut().find(|c| by_row && c.id == table.locality.column_id);
+    region.filter(|c| c.hidden).ok_or_else(|| {
+        let text = format!("RESIDENCY of table \"{}\" needs the region column that it fills", table.name);
+        SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
+            .with_hint("Use LOCALITY REGIONAL BY ROW without AS, or with a NOT VISIBLE column, or leave LOCALITY out.")
+            .with_position(call.at)
+    })
+}
+
+/// ALTER TABLE ... SET RESIDENCY: a job puts the policy in force, which first asks it about every stored row. A table that is not
+/// REGIONAL BY ROW becomes so by a job before that, which then is the one that asks.
+///
+/// # Errors
+/// As `residency`; 55000: the table is being rebuilt, or its regions change; 55006: a module is being replaced.
+pub async fn set_residency(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    call: &PolicyCall,
+    monitor: bool,
+) -> SqlResult<()> {
+    let sql = generation(edit, &table, call, Purpose::Region)?;
+    if monitor {
+        table.watched_residency = Some(sql);
+        // Its writes are counted from now on.
+        edit.txn.delete(reserved::watched_key(id)).await?;
+        return edit.put_table(id, table).await;
+    }
+    region_must_be_unread(&table, call)?;
+    if table.locality.kind == LocalityKind::ByRow as i32 {
+        if table.new_primary.is_some() {
+            index::must_rest(&table)?; // it tells why not
+        }
+        region_column(&mut table, call)?;
+    } else {
+        locality::set(edit, id, table, &LocalityClause::ByRow { column: None }).await?;
+        let changed = edit.snapshot().table(id).ok_or_else(|| SqlError::internal("the table is gone"))?;
+        table = (*changed.descriptor).clone();
+    }
+    if edit.created.contains(&id) && index::is_empty(edit, &table, id).await? {
+        follow(edit, &mut table, call, &sql)?;
+        return edit.put_table(id, table).await;
+    }
+    locality::regions_must_rest(&*edit.database()?)?;
+    // Either of two policies may be in force at the end, in the version that it has now.
+    let old = policy::uses(&table).map(|(_, used)| used.module);
+    let new = edit.snapshot().policy_module_named(table.database_id, &call.module).map(|(id, _)| id);
+    old.chain(new).try_for_each(|module| version_must_rest(edit, module))?;
+    let region = region_column(&mut table, call)?;
+    let generated_sql = format!("{sql}::{}", TypeId(region.type_oid));
+    let details = PlaceRows { table_id: id, generated_sql: generated_sql.clone() };
+    let job_id = edit.add_job(JobDetails::PlaceRows(details)).await?;
+    table.job_ids.push(job_id);
+    let generated_sql = Some(generated_sql);
+    table.residency_change = Some(ResidencyChange { job_id, generated_sql, ..Default::default() });
+    edit.put_table(id, table).await
+}
+
+/// # Errors
+/// 42P16: a generated column reads the region, which would be a generated one itself.
+fn region_must_be_unread(table: &TableDescriptor, call: &PolicyCall) -> SqlResult<()> {
+    let region = table.column(table.locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
+    let reads_it = |sql: &String| names_column(sql, region).unwrap_or(true);
+    let Some(reader) = table.columns.iter().find(|c| c.generated_sql.as_ref().is_some_and(reads_it)) else {
+        return Ok(());
+    };
+    let text = format!("generated column \"{}\" reads the region that RESIDENCY computes", reader.name);
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_position(call.at))
+}
+
+/// ALTER TABLE ... DROP RESIDENCY: rows stay where they are, and say so when its job has ended.
+///
+/// # Errors
+/// 42704: the table has no such policy.
+pub async fn drop_residency(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    call: Option<&PolicyCall>,
+) -> SqlResult<()> {
+    let meant = |used: &Use| {
+        let name = edit.snapshot().policy_module(used.module).map(|m| m.descriptor.name.clone());
+        call.is_none_or(|call| Some(&call.module) == name.as_ref() && call.columns == used.columns)
+    };
+    let in_force =
+        policy::uses(&table).find(|(_, u)| u.purpose == Purpose::Region && meant(u)).map(|(c, _)| c.id);
+    let is_watched = policy::watched(&table).is_some_and(|u| meant(&u));
+    if in_force.is_none() && !is_watched {
+        let text = format!("table \"{}\" has no such residency policy", table.name);
+        let error = SqlError::new(SqlState::UNDEFINED_OBJECT, text);
+        return Err(match call {
+            Some(call) => error.with_position(call.at),
+            None => error,
+        });
+    }
+    if is_watched {
+        table.watched_residency = None;
+    }
+    let Some(region) = table.columns.iter_mut().find(|c| Some(c.id) == in_force) else {
+        return edit.put_table(id, table).await;
+    };
+    let default_sql = Some(locality::home_region_sql(TypeId(region.type_oid)));
+    if edit.created.contains(&id) {
+        (region.generated_sql, region.default_sql) = (None, default_sql);
+        return edit.put_table(id, table).await;
+    }
+    // Nobody may go by the policy to find rows any more when the first one is put elsewhere.
+    let details = PlaceRows { table_id: id, generated_sql: String::new() };
+    let job_id = edit.add_job(JobDetails::PlaceRows(details)).await?;
+    table.job_ids.push(job_id);
+    table.residency_change = Some(ResidencyChange { job_id, default_sql, ..Default::default() });
+    edit.put_table(id, table).await
+}
+
+/// Lets a module say where in a new table's key space each row lies: puts its key in front of the primary key.
+///
+/// # Errors
+/// The module cannot be used; the primary key does not have all of its columns.
+pub fn shard_key(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall) -> SqlResult<()> {
+    let sql = generation(edit, table, call, Purpose::ShardKey)?;
+    let in_key = |name: &String| {
+        let id = table.column_by_name(name).map(|c| c.id);
+        table.primary.constraint && table.primary.columns.iter().any(|k| Some(k.column_id) == id)
+    };
+    if let Some(name) = call.columns.iter().find(|name| !in_key(name)) {
+        let text = format!("SHARD BY of table \"{}\" needs column \"{name}\" in the primary key", table.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
+            .with_hint("Without it, rows with one primary key could lie in two places.")
+            .with_position(call.at));
+    }
+    if table.columns.iter().any(|c| c.name == SHARD_COLUMN) {
+        let text = format!("column name \"{SHARD_COLUMN}\" is what SHARD BY calls its own");
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text).with_position(call.at));
+    }
+    let id = table.next_column_id;
+    table.next_column_id += 1;
+    table.columns.push(ColumnDescriptor {
+        id,
+        name: SHARD_COLUMN.to_owned(),
+        type_oid: TypeId::BYTEA.0,
+        typmod: -1,
+        not_null: true,
+        hidden: true,
+        generated_sql: Some(sql),
+        ..Default::default()
+    });
+    table.primary.shard_column_id = id;
+    if let Some(shape) = policy::shard_shape(edit.snapshot(), table.database_id, &call.module)? {
+        table.primary.shard_buckets = shape.buckets.unwrap_or(0);
+        table.primary.shard_key_bytes = u32::try_from(shape.width).unwrap_or(0);
+    }
+    Ok(())
+}
+
+/// The expression that asks the module, after it has said that it takes the columns.
+fn generation(
+    edit: &mut Editor<'_>,
+    table: &TableDescriptor,
+    call: &PolicyCall,
+    purpose: Purpose,
+) -> SqlResult<String> {
+    let module = edit.snapshot().policy_module_named(table.database_id, &call.module);
+    let (module, _) = module.ok_or_else(|| undefined(&call.module).with_position(call.at))?;
+    let refuse = |state, text: String| Err(SqlError::new(state, text).with_position(call.at));
+    let is_filled = |c: &ColumnDescriptor| {
+        c.generated_sql.is_some()
+            || c.name == REGION_COLUMN
+            || purpose == Purpose::Region && c.hidden && c.id == table.locality.column_id
+    };
+    let mut columns: Vec<&ColumnDescriptor> = Vec::with_capacity(call.columns.len());
+    for name in &call.columns {
+        match table.column_by_name(name) {
+            None => return refuse(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist")),
+            Some(c) if is_filled(c) => {
+                let text = format!("column \"{name}\" is computed, and so is what a policy says of it");
+                return refuse(SqlState::INVALID_TABLE_DEFINITION, text);
+            }
+            Some(c) => columns.push(c),
+        }
+    }
+    policy::check_columns(edit.snapshot(), module, purpose, &columns)
+        .map_err(|e| e.with_position(call.at))?;
+    warn_of_names(edit, module, table, &columns)?;
+    Ok(policy::call_sql(purpose, module, &columns))
+}

@@ -1,0 +1,406 @@
+//! The regions of a database: CREATE DATABASE ... PRIMARY REGION, and what ALTER DATABASE changes of them.
+//!
+//! ```text
+//! statement   descriptors of the database and of its REGIONAL BY ROW tables, rows of its domiciles: one transaction
+//! placement   replicas and leases follow the domiciles' rows within seconds
+//! job         a region that comes or goes is closed first: every router must look there before anybody puts rows there, and
+//!             nobody may put rows there before it is found empty; then rows move, if policies want them elsewhere now
+//! ```
+
+use super::database::undefined;
+use super::policy::{announce, version_must_rest};
+use super::{enums, index};
+use catalog::{
+    DatabaseDescriptor, DatabaseRegion, DescriptorKind, LocalityKind, TableDescriptor,
+    job::{ChangeRegion, JobDetails},
+    region::{Home, SURVIVE_REGION_MIN},
+};
+use datum::functions::string_any::quote_ident;
+use futures::future::try_join_all;
+use kv::{DomicileDescriptor, DomicileId, SurvivalGoal, key, request::WaitPolicy};
+use planner::REGION_TYPE;
+use planner::parse::ddl::{RegionChange, RegionOptions, ValuePlace};
+use prost::Message;
+use schema::editor::Editor;
+use schema::store::{DomicileMaker, Premises};
+use std::time::Duration;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tokio::time::{Instant, sleep};
+use txn::{Transaction, TxnError};
+
+/// Regions of one database at most: each has a range of its own, and each REGIONAL BY ROW index a part there.
+const REGIONS_MAX: usize = 64;
+/// How long copies abroad may take to go: some looks of the placement driver.
+const HOME_WITHIN: Duration = Duration::from_secs(60);
+/// How often somebody looks who waits for that.
+const HOME_LOOK: Duration = Duration::from_millis(200);
+/// All is well only if it still is after this: the driver may have ordered another copy before it knew.
+const HOME_AGAIN: Duration = Duration::from_secs(1);
+
+/// Gives a new database its domiciles.
+pub async fn create(
+    domiciles: &dyn DomicileMaker,
+    database: &mut DatabaseDescriptor,
+    options: &RegionOptions,
+) -> SqlResult<()> {
+    if *options == RegionOptions::default() {
+        let wanted = DomicileDescriptor::anywhere(format!("{}/primary", database.name));
+        database.domicile_id = domiciles.make(wanted).await?.0;
+        return Ok(());
+    }
+    let Some(primary) = options.primary.clone() else {
+        let text = "PRIMARY REGION must be specified if REGIONS, SURVIVE or PLACEMENT are";
+        return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text));
+    };
+    let premises = domiciles.premises().await?;
+    let mut names = vec![primary.clone()];
+    for name in &options.regions {
+        if names.contains(name) && *name != primary {
+            let text = format!("region \"{name}\" is named twice");
+            return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text));
+        }
+        if *name != primary {
+            names.push(name.clone());
+        }
+    }
+    names.iter().try_for_each(|name| must_exist(&premises, name))?;
+    if names.len() > REGIONS_MAX {
+        let text = format!("a database has at most {REGIONS_MAX} regions, not {}", names.len());
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
+    }
+    database.regions = names.into_iter().map(|name| DatabaseRegion { name, ..Default::default() }).collect();
+    database.primary_region = primary;
+    database.restricted = options.restricted.unwrap_or(false);
+    set_survival(database, options.survive_region.unwrap_or(false));
+    check(database)?;
+    make_missing(domiciles, database, premises.voters).await
+}
+
+/// Makes the type of region columns in a schema, or adds the labels that it lacks. Without that schema region columns are text. A label stays when its region goes: another table may have a column of the type.
+pub async fn name_regions(
+    edit: &mut Editor<'_>,
+    schema_id: Option<u32>,
+    database: &mut DatabaseDescriptor,
+) -> SqlResult<()> {
+    let names: Vec<String> = database.regions.iter().map(|r| r.name.clone()).collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    let Some(known) = edit.snapshot().enum_by_id(database.region_type_id).cloned() else {
+        if let Some(schema_id) = schema_id {
+            let owner = database.owner;
+            database.region_type_id = enums::create(edit, schema_id, REGION_TYPE, &names, owner).await?;
+        }
+        return Ok(());
+    };
+    for name in names.iter().filter(|n| !known.members.iter().any(|m| m.label == **n)) {
+        enums::add_value(edit, database.region_type_id, name, &ValuePlace::Last).await?;
+    }
+    Ok(())
+}
+
+fn set_survival(database: &mut DatabaseDescriptor, region: bool) {
+    database.survival = if region { SurvivalGoal::Region } else { SurvivalGoal::Zone } as i32;
+}
+
+fn check(database: &DatabaseDescriptor) -> SqlResult<()> {
+    database.check_regions().map_err(|refusal| {
+        SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, refusal.reason).with_hint(refusal.remedy)
+    })
+}
+
+fn must_exist(premises: &Premises, region: &str) -> SqlResult<()> {
+    if premises.regions.contains(region) {
+        return Ok(());
+    }
+    let known: Vec<&str> = premises.regions.iter().map(String::as_str).collect();
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("region \"{region}\" has no cells")).with_hint(
+        format!("Regions with cells: {}. SHOW REGIONS FROM CLUSTER lists them.", known.join(", ")),
+    ))
+}
+
+/// Makes the domiciles that the database does not have yet, all at once.
+async fn make_missing(
+    domiciles: &dyn DomicileMaker,
+    database: &mut DatabaseDescriptor,
+    voters: u32,
+) -> SqlResult<()> {
+    let homes = [Home::Primary, Home::Global];
+    let regions = database.regions.iter().map(|r| Home::Region(&r.name));
+    let wanted: Vec<DomicileDescriptor> =
+        homes.into_iter().chain(regions).map(|home| database.domicile(home, voters)).collect();
+    let made = wanted.into_iter().map(|domicile| async move {
+        match domicile.domicile_id {
+            0 => domiciles.make(domicile).await.map(|id| id.0),
+            there => Ok(there),
+        }
+    });
+    let ids = try_join_all(made).await?;
+    (database.domicile_id, database.global_domicile_id) = (ids[0], ids[1]);
+    for (region, id) in database.regions.iter_mut().zip(&ids[2..]) {
+        region.domicile_id = *id;
+    }
+    Ok(())
+}
+
+/// ALTER DATABASE ... ADD REGION and its kin.
+pub async fn alter(
+    edit: &mut Editor<'_>,
+    domiciles: &dyn DomicileMaker,
+    name: &str,
+    change: &RegionChange,
+) -> SqlResult<()> {
+    let found = edit.snapshot().database(name).map(|(id, d)| (id, d.clone()));
+    let (id, old) = found.ok_or_else(|| undefined(name))?;
+    let mut database = (*old).clone();
+    let premises = domiciles.premises().await?;
+    if database.regions.is_empty() && !matches!(change, RegionChange::SetPrimary(_)) {
+        let text = format!("database \"{name}\" has no regions");
+        return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
+            .with_hint(format!("ALTER DATABASE {name} SET PRIMARY REGION \"...\" gives it the first one.")));
+    }
+    super::locality::regions_must_rest(&database)?;
+    let mut by_row = false;
+    for (_, table) in tables(edit, id) {
+        let has_parts = table.all_indexes().any(|i| !i.partitions.is_empty());
+        if has_parts || table.new_primary.is_some() || table.rewrite.is_some() {
+            index::must_rest(&table)?; // its job knows only the regions of before
+            tables::policy::uses(&table).try_for_each(|(_, used)| version_must_rest(edit, used.module))?;
+        }
+        by_row |= has_parts;
+    }
+    let mut changing = None;
+    match change {
+        RegionChange::Add { name: region, if_not_exists } => {
+            if database.region(region).is_some() {
+                if *if_not_exists {
+                    edit.notice(format!("region \"{region}\" is already one of the database's, skipping"));
+                    return Ok(());
+                }
+                let text = format!("region \"{region}\" is already one of database \"{name}\"");
+                return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, text));
+            }
+            must_exist(&premises, region)?;
+            if database.regions.len() >= REGIONS_MAX {
+                let text = format!("database \"{name}\" has {REGIONS_MAX} regions already");
+                return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
+            }
+            let added = DatabaseRegion { name: region.clone(), closed: by_row, ..Default::default() };
+            database.regions.push(added);
+            make_missing(domiciles, &mut database, premises.voters).await?;
+            changing = by_row.then(|| (region.clone(), false));
+        }
+        RegionChange::Drop { name: region, if_exists } => {
+            if database.region(region).is_none() {
+                if *if_exists {
+                    edit.notice(format!("region \"{region}\" is none of the database's, skipping"));
+                    return Ok(());
+                }
+                let text = format!("region \"{region}\" is none of database \"{name}\"");
+                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
+            }
+            may_go(edit, id, &database, region)?;
+            must_keep_goal(&database, region)?;
+            if by_row {
+                let goes = database.regions.iter_mut().filter(|r| r.name == *region);
+                goes.for_each(|r| (r.closed, r.leaving) = (true, true));
+                changing = Some((region.clone(), true));
+            } else {
+                database.drop_region(region);
+            }
+            if database.regions.is_empty() {
+                // The tables stay where they are, and may live anywhere.
+                database.primary_region.clear();
+                database.restricted = false;
+                set_survival(&mut database, false);
+            }
+        }
+        RegionChange::SetPrimary(region) => {
+            if database.region(region).is_none() {
+                must_exist(&premises, region)?;
+                if !database.regions.is_empty() {
+                    let text = format!("region \"{region}\" is none of database \"{name}\"");
+                    return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                        .with_hint(format!("ALTER DATABASE {name} ADD REGION \"{region}\" first.")));
+                }
+                database.regions.push(DatabaseRegion { name: region.clone(), ..Default::default() });
+            }
+            database.primary_region.clone_from(region);
+            make_missing(domiciles, &mut database, premises.voters).await?;
+        }
+        RegionChange::Survive { region } => set_survival(&mut database, *region),
+        RegionChange::Place { restricted } => {
+            database.restricted = *restricted;
+            if *restricted {
+                edit.come_home.insert(id);
+            }
+        }
+    }
+    check(&database)?;
+    must_stay_reachable(domiciles, &old, &database).await?;
+    let public = edit.snapshot().schema(id, "public").map(|(schema_id, _)| schema_id);
+    name_regions(edit, public, &mut database).await?;
+    put(edit, id, &database, premises.voters).await?;
+    if let Some((region, dropping)) = changing {
+        let change = ChangeRegion { database_id: id, region, dropping };
+        let job = edit.add_job(JobDetails::ChangeRegion(change)).await?;
+        announce(edit, id, job, |_| true).await?;
+    }
+    Ok(())
+}
+
+/// Only cells of their own region serve restricted rows, wherever the replicas lie.
+///
+/// # Errors
+/// 55000: the change would restrict rows to a region that is missing.
+async fn must_stay_reachable(
+    domiciles: &dyn DomicileMaker,
+    old: &DatabaseDescriptor,
+    new: &DatabaseDescriptor,
+) -> SqlResult<()> {
+    let confining: Vec<String> = match (old.restricted, new.restricted) {
+        (false, true) => new.regions.iter().map(|region| region.name.clone()).collect(),
+        (true, true) if old.primary_region != new.primary_region => vec![new.primary_region.clone()],
+        _ => return Ok(()),
+    };
+
+    let Some(region) = domiciles.missing_regions(&confining).await.pop() else { return Ok(()) };
+    let text = format!("cannot restrict rows to region \"{region}\": none of its cells answers");
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_hint("Start its cells again, or drop the region first."))
+}
+
+/// # Errors
+/// 42P12: too few regions would be left for the survival goal.
+fn must_keep_goal(database: &DatabaseDescriptor, region: &str) -> SqlResult<()> {
+    let left = database.regions.len() - 1;
+    if database.survival_goal() != SurvivalGoal::Region || left >= SURVIVE_REGION_MIN {
+        return Ok(());
+    }
+
+    let text = format!(
+        "cannot drop region \"{region}\": SURVIVE REGION FAILURE needs at least {SURVIVE_REGION_MIN} regions, and {left} would be left"
+    );
+    let name = quote_ident(&database.name);
+    Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
+        .with_hint(format!("Run ALTER DATABASE {name} SURVIVE ZONE FAILURE first, or add another region.")))
+}
+
+/// Waits until the placement driver has taken away all copies of a database's rows that lie outside of their regions: what is written from
+/// now on must not get there.
+///
+/// # Errors
+/// 55000: some are still there after `HOME_WITHIN`; 57P03: that is not known.
+pub async fn come_home(domiciles: &dyn DomicileMaker, database: &DatabaseDescriptor) -> SqlResult<()> {
+    let ids: Vec<DomicileId> =
+        database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect();
+    let (begun, mut was_home) = (Instant::now(), false);
+    loop {
+        let looks = ids.iter().map(|id| domiciles.is_at_home(*id));
+        let is_home = match try_join_all(looks).await {
+            Ok(all) => all.into_iter().all(|is_home| is_home),
+            Err(error) if begun.elapsed() > HOME_WITHIN => return Err(error),
+            Err(_) => false, // it is asked again
+        };
+        if is_home && was_home {
+            return Ok(());
+        }
+        if !is_home && begun.elapsed() > HOME_WITHIN {
+            let text = format!(
+                "database \"{}\" is PLACEMENT RESTRICTED now, but some of its rows still have copies outside of their regions",
+                database.name
+            );
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(format!(
+                "They go as soon as their ranges can change. SHOW RANGES FROM DATABASE {} shows where they are.",
+                quote_ident(&database.name)
+            )));
+        }
+        was_home = is_home;
+        sleep(if is_home { HOME_AGAIN } else { HOME_LOOK }).await;
+    }
+}
+
+/// # Errors
+/// It is the primary one and not the last, or tables live there by name; without any region a table cannot have a locality.
+fn may_go(edit: &Editor<'_>, id: u32, database: &DatabaseDescriptor, region: &str) -> SqlResult<()> {
+    let is_last = database.regions.len() == 1;
+    if database.primary_region == region && !is_last {
+        let text = format!(
+            "cannot drop region \"{region}\": it is the primary one of database \"{}\"",
+            database.name
+        );
+        return Err(SqlError::new(SqlState::INVALID_DATABASE_DEFINITION, text)
+            .with_hint("ALTER DATABASE ... SET PRIMARY REGION names another one first."));
+    }
+    let lives_there = |t: &TableDescriptor| match t.locality.kind == LocalityKind::ByTable as i32 {
+        true => t.locality.region == region,
+        false => is_last,
+    };
+    let there: Vec<String> =
+        tables(edit, id).into_iter().filter(|(_, t)| lives_there(t)).map(|(_, t)| t.name).collect();
+    if there.is_empty() {
+        return Ok(());
+    }
+    let text = format!("cannot drop region \"{region}\" because tables live there: {}", there.join(", "));
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+        .with_hint("ALTER TABLE ... SET LOCALITY moves them first."))
+}
+
+fn tables(edit: &Editor<'_>, database: u32) -> Vec<(u32, TableDescriptor)> {
+    edit.snapshot().tables(database).map(|(id, t)| (id, (**t).clone())).collect()
+}
+
+/// Writes a changed database with all that follows from its regions.
+async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, voters: u32) -> SqlResult<()> {
+    for (table_id, mut table) in tables(edit, id) {
+        if follow(database, &mut table)? {
+            edit.put_table(table_id, table).await?;
+        }
+    }
+    edit.put(id, DescriptorKind::Database(database.clone())).await?;
+    Ok(write_domiciles(edit.txn, database, voters).await?)
+}
+
+/// Gives the indexes of a table the parts that its database has now; says whether that changed something.
+pub fn repartition(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> bool {
+    let (parts, mut changed) = (database.partitions(), false);
+    let indexes = std::iter::once(&mut table.primary).chain(&mut table.new_primary).chain(&mut table.indexes);
+    for index in indexes.filter(|i| !i.partitions.is_empty() && i.partitions != parts) {
+        index.partitions.clone_from(&parts);
+        changed = true;
+    }
+    changed
+}
+/// The same, and says anew how far the uniqueness of each index reaches.
+///
+/// # Errors
+/// A constraint could not be kept.
+fn follow(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> SqlResult<bool> {
+    let before = table.clone();
+    repartition(database, table);
+    super::locality::settle_all(database, table)?;
+    Ok(before != *table)
+}
+
+/// Says in the rows of a database's domiciles what it wants now; the placement driver reads them.
+///
+/// # Errors
+/// As writes of the transaction.
+pub async fn write_domiciles(
+    txn: &Transaction,
+    database: &DatabaseDescriptor,
+    voters: u32,
+) -> Result<(), TxnError> {
+    let wanted: Vec<_> = database.homes().into_iter().map(|home| database.domicile(home, voters)).collect();
+    let places: Vec<_> = wanted.iter().map(|domicile| key::domicile_row(domicile.id())).collect();
+    // With locks: one that was made for this transaction has its row since a moment after its beginning.
+    let stored = txn.get_many_for_update(&places, WaitPolicy::Block).await?;
+    for ((wanted, place), old) in wanted.into_iter().zip(places).zip(stored) {
+        let old = old.value.and_then(|b| DomicileDescriptor::decode(b).ok());
+        let version = old.as_ref().map_or(0, |d| d.version);
+        if old.as_ref() != Some(&DomicileDescriptor { version, ..wanted.clone() }) {
+            txn.put(place, DomicileDescriptor { version: version + 1, ..wanted }.encode_to_vec()).await?;
+        }
+    }
+    Ok(())
+}

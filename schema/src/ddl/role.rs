@@ -1,0 +1,194 @@
+//! Roles, their passwords (kept as SCRAM verifiers only) and their memberships.
+
+use super::membership::{self, Change};
+use catalog::rights::predefined;
+use catalog::{DescriptorKind, RoleDescriptor, reserved};
+use planner::parse::ddl::RoleOptions;
+use schema::editor::Editor;
+use std::collections::BTreeMap;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
+    if options.replication == Some(true) || options.bypass_rls == Some(true) {
+        return Err(SqlError::unsupported("REPLICATION and BYPASSRLS are not supported"));
+    }
+    if options.valid_until.as_deref().is_some_and(|v| v != "infinity") {
+        return Err(SqlError::unsupported("VALID UNTIL is not supported"));
+    }
+    if let Some(v) = options.superuser {
+        role.superuser = v;
+    }
+    if let Some(v) = options.login {
+        role.login = v;
+    }
+    if let Some(v) = options.create_role {
+        role.create_role = v;
+    }
+    if let Some(v) = options.create_database {
+        role.create_database = v;
+    }
+    if let Some(v) = options.inherit {
+        role.no_inherit = !v;
+    }
+    if let Some(v) = options.connection_limit {
+        role.connection_limit = v;
+    }
+    match &options.password {
+        Some(Some(password)) if password.is_empty() => role.scram_verifier.clear(),
+        Some(Some(password)) if is_md5_hash(password) => {
+            return Err(SqlError::unsupported("MD5 password hashes are not supported").with_hint(
+                "Give the password itself or a SCRAM-SHA-256 verifier; psql's \\password sends one.",
+            ));
+        }
+        Some(Some(password)) => role.scram_verifier = (edit.session.verifier_of)(password),
+        Some(None) => role.scram_verifier.clear(),
+        None => {}
+    }
+    Ok(())
+}
+
+fn is_md5_hash(password: &str) -> bool {
+    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    password.strip_prefix("md5").is_some_and(|hash| hash.len() == 32 && hash.bytes().all(is_digit))
+}
+
+fn reserved_name(name: &str) -> SqlError {
+    SqlError::new(SqlState::RESERVED_NAME, format!("role name \"{name}\" is reserved"))
+}
+
+fn check_name(name: &str) -> SqlResult<()> {
+    if name.starts_with("pg_") {
+        return Err(reserved_name(name).with_detail("Role names starting with \"pg_\" are reserved."));
+    }
+    Ok(())
+}
+
+fn must_not_be_predefined(id: u32, name: &str) -> SqlResult<()> {
+    if predefined::contains(id) {
+        return Err(reserved_name(name).with_detail("Cannot alter reserved roles."));
+    }
+    Ok(())
+}
+
+/// What the role is to this session, if anything.
+fn acting_as(edit: &Editor<'_>, name: &str) -> Option<&'static str> {
+    let current = (*edit.catalog.user == *name).then_some("current user");
+    current.or((*edit.catalog.session_user == *name).then_some("session user"))
+}
+
+pub async fn create(
+    edit: &mut Editor<'_>,
+    name: &str,
+    if_not_exists: bool,
+    options: &RoleOptions,
+) -> SqlResult<()> {
+    check_name(name)?;
+    if edit.snapshot().role(name).is_some() {
+        if if_not_exists {
+            edit.notice(format!("role \"{name}\" already exists, skipping"));
+            return Ok(());
+        }
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{name}\" already exists")));
+    }
+    let mut role = RoleDescriptor { name: name.to_owned(), connection_limit: -1, ..Default::default() };
+    apply(edit, &mut role, options)?;
+    let id = edit.new_id().await?;
+    edit.put(id, DescriptorKind::Role(role)).await?;
+
+    let new = [name.to_owned()];
+    membership::change(edit, &options.in_roles, &new, Change::Grant).await?;
+    membership::change(edit, &new, &options.admins, Change::GrantWithAdminOption).await?;
+    membership::change(edit, &new, &options.members, Change::Grant).await
+}
+
+pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> SqlResult<()> {
+    let (id, old) = edit.role(name)?;
+    must_not_be_predefined(id, name)?;
+
+    let mut role = (*old).clone();
+    apply(edit, &mut role, options)?;
+    edit.put(id, DescriptorKind::Role(role)).await
+}
+
+pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
+    let (id, old) = edit.role(name)?;
+    must_not_be_predefined(id, name)?;
+    check_name(to)?;
+    if edit.snapshot().role(to).is_some() {
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{to}\" already exists")));
+    }
+    if let Some(who) = acting_as(edit, &old.name) {
+        return Err(SqlError::unsupported(format!("{who} cannot be renamed")));
+    }
+    edit.put(id, DescriptorKind::Role(RoleDescriptor { name: to.to_owned(), ..(*old).clone() })).await
+}
+
+pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], if_exists: bool) -> SqlResult<()> {
+    for name in names {
+        let (id, role) = match edit.role(name) {
+            Ok(found) => found,
+            Err(_) if if_exists => {
+                edit.notice(format!("role \"{name}\" does not exist, skipping"));
+                continue;
+            }
+            Err(e) => return Err(e),
+        };
+        if let Some(who) = acting_as(edit, &role.name) {
+            return Err(SqlError::new(SqlState::OBJECT_IN_USE, format!("{who} cannot be dropped")));
+        }
+        if id == reserved::ROOT_ROLE_ID || predefined::contains(id) {
+            return Err(SqlError::new(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!("cannot drop role {name} because it is required by the database system"),
+            ));
+        }
+        let owns = dependents(edit, id);
+        if !owns.is_empty() {
+            return Err(SqlError::new(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!("role \"{name}\" cannot be dropped because some objects depend on it"),
+            )
+            .with_detail(owns.join("\n")));
+        }
+        let members: Vec<(u32, RoleDescriptor)> = edit
+            .snapshot()
+            .roles()
+            .filter(|(_, r)| r.member_of.contains(&id))
+            .map(|(id, r)| (id, (**r).clone()))
+            .collect();
+        for (member, mut role) in members {
+            role.member_of.retain(|m| *m != id);
+            role.admin_of.retain(|m| *m != id);
+            edit.put(member, DescriptorKind::Role(role)).await?;
+        }
+        edit.remove(id).await?;
+    }
+    Ok(())
+}
+
+/// What keeps a role from being dropped. The objects of other databases are counted and not named.
+fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
+    let snapshot = edit.snapshot();
+    let mut lines = Vec::new();
+    let mut elsewhere: BTreeMap<u32, usize> = BTreeMap::new();
+    for entry in snapshot.entries() {
+        let Some(object) = snapshot.guarded(entry.id).filter(|o| o.owner == role || o.has_grantee(role))
+        else {
+            continue;
+        };
+        match entry.database_id() {
+            Some(id)
+                if super::owner::parts_of_database(snapshot, id).contains(&entry.id)
+                    && object.owner == role => {}
+            Some(id) if id != edit.session.database_id => *elsewhere.entry(id).or_default() += 1,
+            _ if object.owner == role => lines.push(format!("owner of {} {}", object.kind, object.name)),
+            _ => lines.push(format!("privileges for {} {}", object.kind, object.name)),
+        }
+    }
+
+    for (id, count) in elsewhere {
+        let database = snapshot.database_by_id(id).map_or("", |database| &database.name);
+        lines.push(format!("{count} object{} in database {database}", if count == 1 { "" } else { "s" }));
+    }
+    lines
+}

@@ -1,0 +1,172 @@
+//! Schemas.
+
+use super::defaults::{self, Dropped};
+use super::references;
+use super::{enums, table};
+use catalog::rights::Dependents;
+use catalog::{DescriptorKind, SchemaDescriptor, reserved};
+use schema::editor::Editor;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::Object;
+
+pub async fn create(
+    edit: &mut Editor<'_>,
+    name: &str,
+    if_not_exists: bool,
+    owner: Option<&str>,
+) -> SqlResult<()> {
+    check_name(name)?;
+    if planner::CatalogView::schema_exists(&edit.catalog, name) {
+        if if_not_exists {
+            edit.notice(format!("schema \"{name}\" already exists, skipping"));
+            return Ok(());
+        }
+        return Err(SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{name}\" already exists")));
+    }
+    let owner = match owner {
+        Some(o) => edit.role(o)?.0,
+        None => edit.session.role_id,
+    };
+    let id = edit.new_id().await?;
+    let database_id = edit.session.database_id;
+    let schema = SchemaDescriptor { name: name.to_owned(), database_id, owner, grants: Vec::new() };
+    edit.put(id, DescriptorKind::Schema(schema)).await
+}
+
+fn check_name(name: &str) -> SqlResult<()> {
+    if name.starts_with("pg_") {
+        return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
+            .with_detail("The prefix \"pg_\" is reserved for system schemas."));
+    }
+    Ok(())
+}
+
+pub async fn drop_all(
+    edit: &mut Editor<'_>,
+    names: &[String],
+    if_exists: bool,
+    cascade: bool,
+) -> SqlResult<()> {
+    for name in names {
+        let (id, _) = match edit.schema(name) {
+            Ok(found) => found,
+            Err(_) if if_exists => {
+                edit.notice(format!("schema \"{name}\" does not exist, skipping"));
+                continue;
+            }
+            Err(e) => return Err(e),
+        };
+        let inside: Vec<(u32, String)> = edit
+            .snapshot()
+            .entries()
+            .filter_map(|e| match &e.object {
+                Object::Table(t) if t.schema_id == id => Some((e.id, format!("table {name}.{}", t.name))),
+                Object::Sequence(s) if s.schema_id == id => {
+                    Some((e.id, format!("sequence {name}.{}", s.name)))
+                }
+                Object::Enum(t) if t.schema_id == id => Some((e.id, format!("type {name}.{}", t.name))),
+                _ => None,
+            })
+            .collect();
+        if !inside.is_empty() && !cascade {
+            let detail: Vec<String> =
+                inside.iter().map(|(_, what)| format!("{what} depends on schema {name}")).collect();
+            return Err(SqlError::new(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!("cannot drop schema {name} because other objects depend on it"),
+            )
+            .with_detail(detail.join("\n"))
+            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+        }
+        for (object, what) in &inside {
+            let users = enums::dependents(edit, *object, Some(id));
+            if !users.is_empty() {
+                return Err(SqlError::unsupported(format!(
+                    "DROP SCHEMA ... CASCADE is not supported while tables of other schemas use {what}"
+                ))
+                .with_detail(users.join("\n"))
+                .with_hint("Drop these columns first, or the tables."));
+            }
+        }
+        let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
+        references::release_tables(edit, &ids, Dependents::Cascade).await?;
+        defaults::release(edit, Dropped::Relations(&ids), Dependents::Cascade).await?;
+        for (object, what) in inside {
+            edit.notice(format!("drop cascades to {what}"));
+            table::forget(edit, object).await?;
+        }
+        edit.remove(id).await?;
+    }
+    Ok(())
+}
+
+pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
+    let (id, schema) = edit.schema(name)?;
+    check_name(to)?;
+    if edit.snapshot().is_temporary(id) {
+        return Err(SqlError::unsupported("cannot rename a temporary schema"));
+    }
+    if planner::CatalogView::schema_exists(&edit.catalog, to) {
+        return Err(SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{to}\" already exists")));
+    }
+
+    let before = edit.catalog.clone();
+    edit.put(id, DescriptorKind::Schema(SchemaDescriptor { name: to.to_owned(), ..(*schema).clone() }))
+        .await?;
+    super::moving::follow_sequences(edit, &before).await
+}
+
+/// The schema of the session's temporary tables, unless it is there. The names of such schemas say which start of which
+/// router they are from: what an earlier start of this one has left is dropped here.
+pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
+    let Some(name) = edit.catalog.temporary_schema.clone() else {
+        return Err(SqlError::internal("a session without a temporary schema makes a temporary table"));
+    };
+    let database_id = edit.session.database_id;
+    if edit.snapshot().schema(database_id, &name).is_some() {
+        return Ok(());
+    }
+    for stale in stale_schemas(edit, &name) {
+        drop_with_contents(edit, stale).await?;
+    }
+    let id = edit.new_id().await?;
+    let schema = SchemaDescriptor {
+        name: name.to_string(),
+        database_id,
+        // It serves whichever role the session takes on, and keeps none of them from being dropped.
+        owner: reserved::ROOT_ROLE_ID,
+        grants: Vec::new(),
+    };
+    edit.put(id, DescriptorKind::Schema(schema)).await
+}
+fn stale_schemas(edit: &Editor<'_>, name: &str) -> Vec<u32> {
+    let Some((start, _)) = name.rsplit_once('_') else { return Vec::new() };
+    let Some((router, _)) = start.rsplit_once('_') else { return Vec::new() };
+    let (start, router) = (format!("{start}_"), format!("{router}_"));
+    let of_this_router = |e: &tables::snapshot::Entry| match &e.object {
+        Object::Schema(s) => s.name.starts_with(&router) && !s.name.starts_with(&start),
+        _ => false,
+    };
+    edit.snapshot().entries().filter(|e| of_this_router(e)).map(|e| e.id).collect()
+}
+/// DISCARD TEMP: the schema goes with all that is in it, whoever owns that.
+pub async fn drop_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
+    let Some(name) = edit.catalog.temporary_schema.clone() else { return Ok(()) };
+    match edit.snapshot().schema(edit.session.database_id, &name).map(|(id, _)| id) {
+        Some(id) => drop_with_contents(edit, id).await,
+        None => Ok(()),
+    }
+}
+async fn drop_with_contents(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
+    let inside = |e: &tables::snapshot::Entry| match &e.object {
+        Object::Table(t) => t.schema_id == id,
+        Object::Sequence(s) => s.schema_id == id,
+        Object::Enum(t) => t.schema_id == id,
+        _ => false,
+    };
+    let objects: Vec<u32> = edit.snapshot().entries().filter(|e| inside(e)).map(|e| e.id).collect();
+    for object in objects {
+        table::forget(edit, object).await?;
+    }
+    edit.remove(id).await
+}

@@ -1,0 +1,188 @@
+//! TRUNCATE, VACUUM and ANALYZE: statements that name tables like schema changes do, and change no table's descriptor.
+//!
+//! TRUNCATE deletes every entry of every index inside the transaction: it is serializable with all other statements and can
+//! be rolled back, as in PostgreSQL, at the price of one tombstone for each row.
+
+use crate::seam::DdlSession;
+use catalog::SequenceDescriptor;
+use catalog::descriptor::ElementState;
+use catalog::rewrite::RewriteStage;
+use catalog::rights::Dependents;
+use datum::Datum;
+use planner::parse::ddl::{Ddl, ObjectName, SequenceOptions};
+use planner::{CatalogView, Relation, TableRef};
+use schema::editor::{Editor, undefined_table};
+use tables::compiled::rewrite::draft::Pages;
+use tables::compiled::table::TableCodec;
+use tables::error::{SqlError, SqlResult};
+use tables::snapshot::{CatalogSnapshot, Entry, Object};
+use txn::{ScanOptions, Transaction, TxnError, Values};
+
+/// Entries deleted between two flushes.
+const PAGE_ENTRIES: u64 = 5_000;
+
+fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
+    session.catalog.use_schema_of(name)?;
+    match session.catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) => Ok(table),
+        _ => Err(undefined_table(name)),
+    }
+}
+
+fn must_exist(session: &DdlSession, name: &ObjectName, columns: &[String]) -> SqlResult<()> {
+    let table = table(session, name)?;
+    columns.iter().try_for_each(|column| super::alter::position(&table.descriptor, column).map(drop))
+}
+
+/// Runs the statement if it is of this kind; the command's tag. There is none yet if `restart_identities` has to follow.
+///
+/// # Errors
+/// 42P01, 42501; as writes of the transaction.
+pub async fn run(
+    txn: &Transaction,
+    session: &DdlSession,
+    statement: &Ddl,
+    notices: &mut Vec<SqlError>,
+) -> SqlResult<Option<&'static str>> {
+    match statement {
+        Ddl::Truncate { names, restart_identity, cascade } => {
+            let allowed = session.catalog.allow_change(statement)?;
+            let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
+            let tables = with_children(session, named, Dependents::of(*cascade), notices)?;
+            for table in &tables {
+                allowed.covers(&session.catalog.snapshot, table.id)?;
+                truncate(txn, table).await?;
+            }
+            let restarts =
+                *restart_identity && !owned_sequences(&session.catalog.snapshot, &tables).is_empty();
+            Ok((!restarts).then_some("TRUNCATE TABLE"))
+        }
+        Ddl::Vacuum { tables, .. } => {
+            tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
+            Ok(Some("VACUUM"))
+        }
+        Ddl::Analyze { tables } => {
+            tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
+            Ok(Some("ANALYZE"))
+        }
+        Ddl::Reindex => Err(SqlError::unsupported("REINDEX is not supported: indexes do not bloat")),
+        Ddl::Cluster => {
+            Err(SqlError::unsupported("CLUSTER is not supported: rows lie in the order of the primary key"))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// The tables, and under CASCADE all that refer to them.
+fn with_children(
+    session: &DdlSession,
+    mut tables: Vec<TableRef>,
+    children: Dependents,
+    notices: &mut Vec<SqlError>,
+) -> SqlResult<Vec<TableRef>> {
+    let mut next = 0;
+    while let Some(parent) = tables.get(next).cloned() {
+        next += 1;
+        for (child, _) in session.catalog.snapshot.references_to(parent.id) {
+            if tables.iter().any(|table| table.id == child.id) {
+                continue;
+            }
+            let name = &child.descriptor.name;
+            if children == Dependents::Restrict {
+                return Err(SqlError::unsupported(
+                    "cannot truncate a table referenced in a foreign key constraint",
+                )
+                .with_detail(format!("Table \"{name}\" references \"{}\".", parent.descriptor.name))
+                .with_hint(format!(
+                    "Truncate table \"{name}\" at the same time, or use TRUNCATE ... CASCADE."
+                )));
+            }
+            notices.push(SqlError::notice(format!("truncate cascades to table \"{name}\"")));
+            tables.push(child);
+        }
+    }
+    Ok(tables)
+}
+
+/// Whether a job may yet write entries for the rows that the table has now.
+fn is_being_filled(table: &TableRef) -> bool {
+    let table = &table.descriptor;
+    table.rewrite_stage() == Some(RewriteStage::WriteOnly)
+        || table
+            .all_indexes()
+            .any(|index| index.element_state() == ElementState::WriteOnly && !index.name.is_empty())
+        || table.new_primary.as_ref().is_some_and(|new| new.element_state() == ElementState::WriteOnly)
+}
+
+/// Deletes row by row, as DELETE does. That leaves a tombstone also where a job has yet to put the row's entry.
+async fn delete_rows(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
+    let codec = TableCodec::new(table)?;
+    let all = vec![true; codec.columns_len()];
+
+    let mut pages = Pages::of_rows(codec.primary().spans());
+    while let Some(page) = pages.next(txn).await? {
+        for stored in page {
+            let mut row = vec![Datum::Null; all.len()];
+            codec.primary().decode(&stored.key, &stored.value, &all, &mut row)?;
+            codec.delete(txn, &row).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
+    if is_being_filled(table) {
+        Box::pin(delete_rows(txn, table)).await?;
+    }
+
+    for index in table.descriptor.all_indexes().chain(table.descriptor.other_indexes()) {
+        for domicile in index.domiciles() {
+            let mut span = Some(kv::key::index_span(domicile, table.id, index.id));
+            while let Some(next) = span {
+                let options =
+                    ScanOptions { keys_max: PAGE_ENTRIES, values: Values::None, ..Default::default() };
+                let page = txn.scan(next, options).await.map_err(|error| match error {
+                    // It looks into all regions, so no other one is a better place.
+                    TxnError::TravelRefused(_) => SqlError::from(error).with_hint(
+                        "TRUNCATE reads the keys of all regions. DELETE the rows of each region there instead.",
+                    ),
+                    other => other.into(),
+                })?;
+                for row in page.rows {
+                    txn.delete(row.key).await?;
+                }
+                txn.flush().await?;
+                span = page.resume;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn owned_sequences(catalog: &CatalogSnapshot, tables: &[TableRef]) -> Vec<(u32, SequenceDescriptor)> {
+    let owned = |entry: &Entry| match &entry.object {
+        Object::Sequence(s) if tables.iter().any(|t| t.id == s.owned_by_table) => {
+            Some((entry.id, (**s).clone()))
+        }
+        _ => None,
+    };
+    catalog.entries().filter_map(owned).collect()
+}
+
+/// RESTART IDENTITY. It changes the catalog, since every session has to give up the values that it holds.
+pub async fn restart_identities(
+    edit: &mut Editor<'_>,
+    names: &[ObjectName],
+    children: Dependents,
+) -> SqlResult<()> {
+    let session = edit.session;
+    let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
+    let tables = with_children(session, named, children, &mut edit.outcome.notices)?;
+
+    let restart = SequenceOptions { restart: Some(None), ..Default::default() };
+    for (id, sequence) in owned_sequences(edit.snapshot(), &tables) {
+        edit.covered(id)?;
+        super::sequence::set_options(edit, id, sequence, &restart).await?;
+    }
+    Ok(())
+}

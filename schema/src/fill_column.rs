@@ -1,0 +1,131 @@
+//! Computes a new generated column for the rows that were there before it.
+//!
+//! From the moment that the column is write-only, every writer computes it. The keys of all rows are read at a later
+//! timestamp, and each row that is still there is written anew as it is then.
+//!
+//! Of a column that must not be NULL and has no value for such rows it sees that there are none.
+
+use super::backfill::validate_in;
+use super::errands;
+use super::pass::{self, PageWork, Part};
+use super::steps;
+use super::store::KvCatalogStore;
+use catalog::job::{AdvanceColumn, Job, Validate};
+use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved, row::IndexCodec};
+use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
+use kv::{Bytes, Key, Timestamp, reply::Row, request::WaitPolicy};
+use planner::TableRef;
+use std::sync::Arc;
+use tables::compiled::stored::{bound_insert, contains_nulls, enums};
+use tables::error::SqlResult;
+use txn::{Db, Transaction, TxnError};
+
+/// Rows that one transaction locks and writes.
+const WRITTEN_TOGETHER: usize = 500;
+
+/// # Errors
+/// 23502, or what the expression says of a row; others for the store.
+pub async fn fill(store: &Arc<KvCatalogStore>, job: &Job, advance: &AdvanceColumn) -> SqlResult<()> {
+    let Some(table) = unfilled(store, advance).await? else { return Ok(()) };
+    errands::everywhere(store, job, table.primary.domiciles()).await
+}
+/// The same for the rows of one domicile.
+///
+/// # Errors
+/// As `fill`.
+pub async fn fill_in(store: &KvCatalogStore, part: Part, advance: &AdvanceColumn) -> SqlResult<()> {
+    let (table_id, column_id) = (advance.table_id, advance.column_id);
+    let Some(table) = unfilled(store, advance).await? else { return Ok(()) };
+    if table.column(column_id).is_some_and(|c| c.generated_sql.is_none()) {
+        let no_null = Validate { table_id, column_id, ..Default::default() };
+        return validate_in(store, part, &no_null).await;
+    }
+    let source = IndexCodec::new(table_id, &table, &table.primary)?;
+    pass::run_in(&store.db, part, &source, Arc::new(Fill { table_id, column_id })).await
+}
+/// The table, if its stored rows matter to the column.
+async fn unfilled(store: &KvCatalogStore, advance: &AdvanceColumn) -> SqlResult<Option<TableDescriptor>> {
+    let table = steps::table(&store.db, advance.table_id).await?;
+    // The statement that adds a column without values has seen no row. It has not seen those of other regions, nor what others wrote
+    // that did not know the column.
+    let matter = |c: &ColumnDescriptor| c.generated_sql.is_some() || c.not_null && c.missing_value.is_none();
+    let is_new = |c: &&ColumnDescriptor| !c.is_public();
+    Ok(table.filter(|table| table.column(advance.column_id).filter(is_new).is_some_and(matter)))
+}
+
+struct Fill {
+    table_id: u32,
+    column_id: u32,
+}
+
+impl PageWork for Fill {
+    fn page(self: Arc<Self>, db: Db, _: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
+        Box::pin(async move {
+            for lot in rows.chunks(WRITTEN_TOGETHER) {
+                let (me, keys) =
+                    (self.clone(), Arc::new(lot.iter().map(|r| r.key.clone()).collect::<Vec<_>>()));
+                let written = db.run(Default::default(), move |txn| {
+                    let (me, keys) = (me.clone(), keys.clone());
+                    async move { me.write(&txn, &keys).await }
+                });
+                written.await??;
+            }
+            Ok(())
+        })
+    }
+}
+
+impl Fill {
+    async fn write(&self, txn: &Transaction, keys: &[Key]) -> Result<SqlResult<()>, TxnError> {
+        // The table may change meanwhile: this transaction commits before the change, or goes by it.
+        let Some(table) = txn.get(reserved::descriptor_key(self.table_id)).await? else { return Ok(Ok(())) };
+        let rows = txn.get_many_for_update(keys, WaitPolicy::Block).await?;
+        let rows = keys.iter().zip(rows).filter_map(|(key, found)| Some((key, found.value?)));
+        match self.computed(&table, rows) {
+            Ok(rows) => {
+                for (key, value) in rows {
+                    txn.put(key, value).await?;
+                }
+                Ok(Ok(()))
+            }
+            Err(error) => Ok(Err(error)),
+        }
+    }
+    /// The rows that the column changes.
+    fn computed<'k>(
+        &self,
+        table: &Bytes,
+        rows: impl Iterator<Item = (&'k Key, Bytes)>,
+    ) -> SqlResult<Vec<(Key, Bytes)>> {
+        let Descriptor { version, kind, .. } = Descriptor::decode_checked(self.table_id, table)?;
+        let Some(DescriptorKind::Table(descriptor)) = kind else { return Ok(Vec::new()) };
+        let table = TableRef { id: self.table_id, version, descriptor: Arc::new(descriptor) };
+        let descriptor = &table.descriptor;
+        let (insert, positions) = bound_insert(&table)?;
+        let at = descriptor.columns.iter().position(|c| c.id == self.column_id);
+        let Some((at, generated)) =
+            at.and_then(|at| Some((at, insert.generated.iter().find(|g| positions[g.column] == at)?)))
+        else {
+            return Ok(Vec::new()); // dropped since
+        };
+        let codec = IndexCodec::new(table.id, descriptor, &descriptor.primary)?;
+        let wanted = vec![true; descriptor.columns.len()];
+        let mut row = vec![Datum::Null; wanted.len()];
+        let ctx = EvalContext { enums: enums(descriptor), ..EvalContext::default() };
+        let mut out = Vec::new();
+        for (key, stored) in rows {
+            codec.decode(key, &stored, &wanted, &mut row)?;
+            let seen: Vec<Datum> = positions.iter().map(|p| row[*p].clone()).collect();
+            row[at] = planner::eval(&generated.value, &seen, &[], &[], &ctx)?;
+            if row[at].is_null() && descriptor.columns[at].not_null {
+                return Err(contains_nulls(descriptor, at));
+            }
+            let value = codec.encode_value(&row);
+            if value != stored {
+                out.push((key.clone(), value));
+            }
+        }
+        Ok(out)
+    }
+}

@@ -1,0 +1,108 @@
+//! What sessions ask of the stored catalog, and what they hand down to it.
+
+use async_trait::async_trait;
+use catalog::RoleDescriptor;
+use datum::{Datum, EvalContext};
+use kv::TxnId;
+use planner::parse::ddl::Ddl;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult};
+use tables::snapshot::CatalogSnapshot;
+use txn::Transaction;
+
+/// Who asks for a change of the catalog, and from where.
+#[derive(Clone)]
+pub struct DdlSession {
+    pub database_id: u32,
+    /// Current role.
+    pub role_id: u32,
+    /// Existing and missing schemas of the search path, as set.
+    pub search_path: Vec<String>,
+    /// The statement's text: for the job's description.
+    pub statement: Arc<str>,
+    /// Other statements may commit together with this one.
+    pub in_block: bool,
+    pub catalog: Arc<SessionCatalog>,
+    pub eval: EvalContext,
+    /// Gives what is stored in the place of a password.
+    pub verifier_of: fn(&str) -> String,
+}
+
+/// What a schema change did inside its transaction.
+#[derive(Default)]
+pub struct DdlOutcome {
+    /// CommandComplete's tag.
+    pub tag: String,
+    pub notices: Vec<SqlError>,
+    /// Jobs that begin when the transaction commits; the session waits for them after it.
+    pub jobs: Vec<u64>,
+    /// The transaction's catalog differs from the committed one now: ask `within` for it.
+    pub catalog_changed: bool,
+    /// Rows, for SHOW JOBS and its kin.
+    pub rows: Vec<Vec<Datum>>,
+}
+
+/// Held by a transaction as long as it goes by a version of the catalog: schema changes wait for it.
+pub struct CatalogPin {
+    _pins: Arc<()>,
+}
+
+impl CatalogPin {
+    pub fn new(pins: Arc<()>) -> CatalogPin {
+        CatalogPin { _pins: pins }
+    }
+}
+
+/// Keeps the catalog: loads it, holds leases on it, changes it.
+#[async_trait]
+pub trait CatalogStore: Send + Sync {
+    /// The newest known catalog if its lease is good for a while: no wait.
+    fn current(&self) -> Option<Arc<CatalogSnapshot>>;
+    /// A catalog that is loaded and leased now.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>>;
+    /// The catalog by which rows are read as of `time`, with the privileges of now.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read as of that time.
+    async fn at(&self, time: kv::Timestamp) -> SqlResult<Arc<CatalogSnapshot>>;
+    /// Keeps the promise on a version while a transaction goes by it; `None`: the promise was taken back, the transaction
+    /// must not commit by that version.
+    fn pin(&self, version: u64) -> Option<CatalogPin>;
+    /// Where transactions that went by `version` must commit below; zero: the promise was taken back.
+    fn expiration(&self, version: u64) -> kv::Timestamp;
+    /// The catalog as `txn` sees it, with its own uncommitted changes over `base`.
+    ///
+    /// # Errors
+    /// As reads of the transaction.
+    async fn within(&self, txn: &Transaction, base: &Arc<CatalogSnapshot>)
+    -> SqlResult<Arc<CatalogSnapshot>>;
+    /// Carries out a schema change inside `txn`.
+    ///
+    /// # Errors
+    /// For the client.
+    async fn execute_ddl(&self, txn: &Transaction, session: &DdlSession, ddl: &Ddl) -> SqlResult<DdlOutcome>;
+    /// After the commit of `txn`, which changed the catalog: waits until its jobs are done, until this router sees the change, and
+    /// until rows have no copies where they must not have any now. Dropping the future leaves the jobs running.
+    ///
+    /// # Errors
+    /// A job failed or was cancelled: its error. 55000: such copies are still there.
+    async fn committed(&self, txn: TxnId, jobs: &[u64]) -> SqlResult<()>;
+    /// The role of that name, read as newly as a log-in needs.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>>;
+    /// SHOW JOBS, PAUSE, RESUME, CANCEL JOB, SHOW RANGES: rows for the columns that the planner declares.
+    ///
+    /// # Errors
+    /// For the client.
+    async fn session_command(
+        &self,
+        session: &DdlSession,
+        command: &planner::parse::ddl::Session,
+    ) -> SqlResult<DdlOutcome>;
+}

@@ -1,0 +1,107 @@
+//! The catalog of a new cluster: the first role, the first databases. Written once, in one transaction.
+
+use super::ddl::{public_database, public_schema};
+use super::editor;
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
+use kv::DomicileId;
+use prost::Message;
+use tables::error::{SqlResult, came_of};
+use txn::{Db, Transaction};
+
+/// The database that every PostgreSQL has. Here it is a second name for the domicile of the first one.
+const MAINTENANCE_DATABASE: &str = "postgres";
+
+/// What a new cluster begins with.
+#[derive(Clone, Debug)]
+pub struct SeedOptions {
+    pub database: String,
+    pub user: String,
+    /// Of the user's password.
+    pub verifier: String,
+    /// The database's domicile, whose first range exists.
+    pub domicile: DomicileId,
+}
+
+/// Seeds the catalog if it is empty, and says whether it was.
+///
+/// # Errors
+/// The system domicile cannot be written.
+pub async fn seed(db: &Db, options: &SeedOptions) -> SqlResult<bool> {
+    let role = RoleDescriptor {
+        name: options.user.clone(),
+        login: true,
+        superuser: true,
+        create_role: true,
+        create_database: true,
+        scram_verifier: options.verifier.clone(),
+        connection_limit: -1,
+        ..Default::default()
+    };
+    let owner = reserved::ROOT_ROLE_ID;
+    let database_id = reserved::FIRST_USER_ID;
+    let schema_id = database_id + 1;
+    let database = DatabaseDescriptor {
+        name: options.database.clone(),
+        owner,
+        domicile_id: options.domicile.0,
+        grants: public_database(owner),
+        ..Default::default()
+    };
+    // Tools connect to this one when they are told no other, as to list databases or to make one.
+    let maintenance = DatabaseDescriptor { name: MAINTENANCE_DATABASE.to_owned(), ..database.clone() };
+    let mut descriptors = vec![
+        catalog::ClusterVersion::CURRENT.descriptor(),
+        Descriptor::new(owner, DescriptorKind::Role(role)),
+        Descriptor::new(database_id, DescriptorKind::Database(database)),
+        Descriptor::new(schema_id, DescriptorKind::Schema(public_schema(database_id, owner))),
+    ];
+    if options.database != MAINTENANCE_DATABASE {
+        let id = schema_id + 1;
+        descriptors.push(Descriptor::new(id, DescriptorKind::Database(maintenance)));
+        descriptors.push(Descriptor::new(id + 1, DescriptorKind::Schema(public_schema(id, owner))));
+    }
+    let seeded = db.run(Default::default(), |txn| {
+        let descriptors = &descriptors;
+        async move { came_of(put_first(&txn, descriptors).await) }
+    });
+    seeded.await?
+}
+async fn put_first(txn: &Transaction, descriptors: &[Descriptor]) -> SqlResult<bool> {
+    let (version, found) = editor::load(txn, true).await?;
+    if version > 0 || !found.is_empty() {
+        return Ok(false);
+    }
+    for d in descriptors {
+        txn.put(reserved::descriptor_key(d.id), d.encode_to_vec()).await?;
+    }
+    let last_id = descriptors.iter().map(|d| i64::from(d.id)).max().unwrap_or_default();
+    txn.put(reserved::catalog_version_key(), 1u64.to_be_bytes().to_vec()).await?;
+    txn.put(reserved::id_counter_key(), last_id.to_be_bytes().to_vec()).await?;
+    Ok(true)
+}
+
+/// Gives a role a new password without a session; says whether there is such a role.
+///
+/// # Errors
+/// The system domicile cannot be written.
+pub async fn set_password(db: &Db, role: &str, verifier: String) -> SqlResult<bool> {
+    let set = db.run(Default::default(), |txn| {
+        let verifier = verifier.clone();
+        async move { came_of(put_verifier(&txn, role, verifier).await) }
+    });
+    set.await?
+}
+async fn put_verifier(txn: &Transaction, name: &str, verifier: String) -> SqlResult<bool> {
+    let (version, descriptors) = editor::load(txn, true).await?;
+    for mut descriptor in descriptors {
+        match &mut descriptor.kind {
+            Some(DescriptorKind::Role(role)) if role.name == name => role.scram_verifier = verifier,
+            _ => continue,
+        }
+        descriptor.version += 1;
+        txn.put(reserved::descriptor_key(descriptor.id), descriptor.encode_to_vec()).await?;
+        txn.put(reserved::catalog_version_key(), (version + 1).to_be_bytes().to_vec()).await?;
+        return Ok(true);
+    }
+    Ok(false)
+}

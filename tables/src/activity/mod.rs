@@ -1,0 +1,11 @@
+//! What sessions show of themselves to the system views.
+
+mod backend;
+mod survey;
+pub mod listing;
+pub mod statistics;
+mod state;
+
+pub use backend::Backend;
+pub use state::{Connection, Encryption, RouterState, SessionState};
+pub use survey::Survey;

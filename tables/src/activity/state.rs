@@ -1,0 +1,44 @@
+//! What views and schema changes may ask of a running session. The router implements it.
+
+use super::listing::{CursorRow, StatementRow};
+use super::statistics::DatabaseCounters;
+use crate::sequence::Sequences;
+use datum::context::SessionInfo;
+use parking_lot::Mutex;
+use std::sync::Arc;
+
+/// The TLS of a connection.
+#[derive(Clone, Debug)]
+pub struct Encryption {
+    pub version: &'static str,
+    pub cipher: String,
+    /// The length of the cipher's key.
+    pub bits: i32,
+}
+
+/// A connection to this router.
+pub struct Connection {
+    pub pid: i32,
+    /// The role that logged in.
+    pub user_id: Option<u32>,
+    pub database_id: u32,
+    pub age_micros: i64,
+    pub encryption: Option<Encryption>,
+}
+
+/// The router of a session.
+pub trait RouterState: Send + Sync {
+    fn connections(&self) -> Vec<Connection>;
+    fn counters(&self, database_id: u32) -> Arc<DatabaseCounters>;
+    /// Microseconds since 2000-01-01.
+    fn started_micros(&self) -> i64;
+}
+
+/// A running session.
+pub trait SessionState: SessionInfo {
+    fn sequences(&self) -> &Mutex<Sequences>;
+    fn cursors(&self) -> Vec<CursorRow>;
+    fn statements(&self) -> Vec<StatementRow>;
+    /// `None` once the router has stopped.
+    fn router(&self) -> Option<Arc<dyn RouterState>>;
+}

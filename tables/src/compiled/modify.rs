@@ -1,0 +1,523 @@
+//! INSERT, UPDATE and DELETE, batch by batch: the source's rows come from this road or from the query runner, and memory
+//! holds one batch and the transaction's write buffer.
+
+use super::eval::{Env, eval, passes};
+use super::foreign_key::Changes;
+use super::generate::compute;
+use super::row_locks::{Rekeyed, read_to_update};
+use super::table::{TableCodec, Tables};
+use super::travel::Travel;
+use super::write::MovedEntries;
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::query::RowBatch;
+use catalog::descriptor::ElementState;
+use datum::{Datum, EvalContext};
+use kv::Key;
+use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, Update};
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use txn::Transaction;
+
+/// What a write runs with.
+#[derive(Clone)]
+pub struct WriteContext {
+    pub eval: EvalContext,
+    pub params: Arc<[Datum]>,
+    pub slots: Arc<[Datum]>,
+    pub txn: Transaction,
+    /// Makes hidden row ids.
+    pub row_ids: Arc<RowIds>,
+}
+
+impl WriteContext {
+    fn env(&self) -> Env<'_> {
+        Env { ctx: &self.eval, params: &self.params, slots: &self.slots }
+    }
+}
+
+/// Makes ids for rows of tables without a primary key: unique over the cluster, roughly in order of time.
+///
+/// ```text
+/// 0 | 48 bits: units of 10 microseconds since 1970 | 15 bits: router
+/// ```
+pub struct RowIds {
+    router: u64,
+    last: std::sync::atomic::AtomicU64,
+    clock: Arc<txn::Clock>,
+}
+
+impl RowIds {
+    pub fn new(router_id: u64, clock: Arc<txn::Clock>) -> RowIds {
+        RowIds { router: router_id & 0x7FFF, last: std::sync::atomic::AtomicU64::new(0), clock }
+    }
+    pub fn next(&self) -> i64 {
+        use std::sync::atomic::Ordering::Relaxed;
+        let now = self.clock.now().wall_ns / 10_000;
+        let step = |last: u64| Some(now.max(last + 1));
+        let last = self.last.fetch_update(Relaxed, Relaxed, step).unwrap_or_else(|last| last);
+        ((now.max(last + 1) << 15 | self.router) & i64::MAX as u64) as i64
+    }
+}
+
+/// A write that is ready to run.
+pub struct Write {
+    pub codec: Arc<TableCodec>,
+    /// Position in the descriptor of each of the plan's `columns`.
+    positions: Vec<usize>,
+    generated: Vec<Generated>,
+    kind: Kind,
+    /// Columns of the source beyond `positions`.
+    has_extra: bool,
+    /// Of INSERT ... ON CONFLICT DO UPDATE, which reads the rows that are there.
+    travel: Option<Travel>,
+}
+
+enum Kind {
+    Insert {
+        checks: Vec<Check>,
+        conflict: Option<Conflict>,
+        returning: Option<Returning>,
+        /// Numbers of the indexes whose keys are made to be unique over all regions.
+        known_unique: Vec<usize>,
+    },
+    Update {
+        assignments: Vec<(usize, planner::Scalar)>,
+        checks: Vec<Check>,
+        returning: Option<Returning>,
+    },
+    Delete {
+        returning: Option<Returning>,
+    },
+}
+
+struct Conflict {
+    /// Numbers of the indexes whose conflicts count.
+    arbiters: Vec<usize>,
+    action: ConflictAction,
+}
+
+/// What an INSERT ... ON CONFLICT knows before it sees a row.
+struct Settled<'a> {
+    checks: &'a [Check],
+    conflict: &'a Conflict,
+    known_unique: &'a [usize],
+}
+
+/// What accumulates over the batches of one statement.
+pub struct Progress {
+    pub count: u64,
+    pub changes: Changes,
+    /// To be written after the last batch.
+    pub moved: MovedEntries,
+    /// Keys that this statement has written: of arbiters (INSERT ... ON CONFLICT), or of target rows.
+    seen: HashSet<Key>,
+    /// Keys of arbiters that updated rows have given up.
+    freed: HashSet<Key>,
+}
+
+impl Progress {
+    pub fn new(changes: Changes) -> Progress {
+        Progress {
+            count: 0,
+            changes,
+            moved: MovedEntries::default(),
+            seen: HashSet::new(),
+            freed: HashSet::new(),
+        }
+    }
+}
+
+impl Write {
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn insert(plan: &Insert, tables: &mut Tables) -> SqlResult<Write> {
+        let codec = tables.codec(&plan.table)?;
+        let conflict = plan.on_conflict.as_ref().map(|c| {
+            let counts = |(at, i): (usize, &super::table::IndexEntry)| {
+                let unique = i.unique && i.state != ElementState::DeleteOnly;
+                (unique && (c.arbiters.is_empty() || c.arbiters.contains(&i.id))).then_some(at)
+            };
+            Conflict {
+                arbiters: codec.indexes.iter().enumerate().filter_map(counts).collect(),
+                action: c.action.clone(),
+            }
+        });
+        Ok(Write {
+            positions: codec.positions(&plan.columns)?,
+            generated: plan.generated.clone(),
+            kind: Kind::Insert {
+                checks: plan.checks.clone(),
+                conflict,
+                returning: plan.returning.clone(),
+                known_unique: codec.indexes_over(&plan.made_unique),
+            },
+            has_extra: false,
+            travel: plan.on_conflict.as_ref().and_then(|_| Travel::of(&codec, &[(0, &codec.column_ids())])),
+            codec,
+        })
+    }
+    /// # Errors
+    /// As `insert`.
+    pub fn update(plan: &Update, tables: &mut Tables) -> SqlResult<Write> {
+        let codec = tables.codec(&plan.table)?;
+        Ok(Write {
+            positions: codec.positions(&plan.columns)?,
+            generated: plan.generated.clone(),
+            kind: Kind::Update {
+                assignments: plan.assignments.clone(),
+                checks: plan.checks.clone(),
+                returning: plan.returning.clone(),
+            },
+            has_extra: plan.source.columns.len() > plan.columns.len(),
+            travel: None,
+            codec,
+        })
+    }
+    /// # Errors
+    /// As `insert`.
+    pub fn delete(plan: &Delete, tables: &mut Tables) -> SqlResult<Write> {
+        let codec = tables.codec(&plan.table)?;
+        Ok(Write {
+            positions: codec.positions(&plan.columns)?,
+            generated: Vec::new(),
+            kind: Kind::Delete { returning: plan.returning.clone() },
+            has_extra: plan.source.columns.len() > plan.columns.len(),
+            travel: None,
+            codec,
+        })
+    }
+    pub fn tag(&self, count: u64) -> String {
+        match self.kind {
+            Kind::Insert { .. } => format!("INSERT 0 {count}"),
+            Kind::Update { .. } => format!("UPDATE {count}"),
+            Kind::Delete { .. } => format!("DELETE {count}"),
+        }
+    }
+    pub fn returns_rows(&self) -> bool {
+        match &self.kind {
+            Kind::Insert { returning, .. } | Kind::Update { returning, .. } | Kind::Delete { returning } => {
+                returning.is_some()
+            }
+        }
+    }
+
+    /// Writes one batch of the source's rows; rows of RETURNING go to `returned`.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub async fn run(
+        &self,
+        cx: &WriteContext,
+        batch: RowBatch,
+        progress: &mut Progress,
+        returned: &mut RowBatch,
+    ) -> SqlResult<()> {
+        match &self.kind {
+            Kind::Insert { checks, conflict: None, returning, known_unique } => {
+                let mut batch = batch;
+                compute(&self.generated, &mut batch, cx.env())?;
+                for row in batch {
+                    let full = self.spread(cx, &row);
+                    self.check(cx, checks, &row, &full)?;
+                    self.codec.insert(&cx.txn, &full, known_unique).await?;
+                    progress.changes.inserted(&full)?;
+                    self.codec.show_written(&full, &cx.eval);
+                    progress.count += 1;
+                    give(returning.as_ref(), &self.gather(&full), cx, returned)?;
+                }
+                Ok(())
+            }
+            Kind::Insert { checks, conflict: Some(conflict), returning, known_unique } => {
+                let settled = Settled { checks, conflict, known_unique };
+                self.insert_or(cx, batch, settled, returning.as_ref(), progress, returned).await
+            }
+            Kind::Update { assignments, checks, returning } => {
+                let mut rekeyed = Rekeyed::default();
+                for row in batch {
+                    if !self.is_first(&row, progress)? {
+                        continue;
+                    }
+                    let env = cx.env();
+                    let mut new = row.clone();
+                    for (at, value) in assignments {
+                        new[*at] = eval(value, &row, env)?;
+                    }
+                    compute(&self.generated, std::slice::from_mut(&mut new), env)?;
+                    let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
+                    self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
+                    self.codec.update_among(&cx.txn, &old_full, &new_full, &mut progress.moved).await?;
+                    rekeyed.note(&self.codec, &old_full, &new_full)?;
+                    progress.changes.updated(&old_full, &new_full)?;
+                    self.codec.show_written(&new_full, &cx.eval);
+                    progress.count += 1;
+                    give(returning.as_ref(), &new, cx, returned)?;
+                }
+                rekeyed.lock(&cx.txn).await
+            }
+            Kind::Delete { returning } => {
+                for row in batch {
+                    if !self.is_first(&row, progress)? {
+                        continue;
+                    }
+                    let full = self.spread(cx, &row);
+                    self.codec.delete(&cx.txn, &full).await?;
+                    progress.changes.deleted(&full)?;
+                    progress.count += 1;
+                    give(returning.as_ref(), &row, cx, returned)?;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// From the plan's row to the descriptor's positions; a missing row id is made.
+    fn spread<'r>(&self, cx: &WriteContext, row: &'r [Datum]) -> Cow<'r, [Datum]> {
+        if self.codec.row_id.is_none() && self.is_in_place() {
+            return Cow::Borrowed(&row[..self.positions.len()]);
+        }
+        let mut full = vec![Datum::Null; self.codec.columns_len()];
+        for (at, value) in self.positions.iter().zip(row) {
+            full[*at] = value.clone();
+        }
+        if let Some(at) = self.codec.row_id.filter(|at| full[*at].is_null()) {
+            full[at] = Datum::Int8(cx.row_ids.next());
+        }
+        Cow::Owned(full)
+    }
+    /// From the descriptor's positions to the plan's row.
+    fn gather<'r>(&self, full: &'r [Datum]) -> Cow<'r, [Datum]> {
+        if self.is_in_place() {
+            return Cow::Borrowed(full);
+        }
+        self.positions.iter().map(|p| full[*p].clone()).collect()
+    }
+    /// Whether the plan's columns are the descriptor's, in the same order: then no row needs to be copied.
+    fn is_in_place(&self) -> bool {
+        self.positions.iter().copied().eq(0..self.codec.columns_len())
+    }
+    fn check(&self, cx: &WriteContext, checks: &[Check], row: &[Datum], full: &[Datum]) -> SqlResult<()> {
+        self.codec.check_row(checks, row, full, cx.env())
+    }
+    /// Whether a target row comes for the first time; it may come again only through a join.
+    fn is_first(&self, row: &[Datum], progress: &mut Progress) -> SqlResult<bool> {
+        if !self.has_extra {
+            return Ok(true);
+        }
+        let mut full = vec![Datum::Null; self.codec.columns_len()];
+        for (at, value) in self.positions.iter().zip(row) {
+            full[*at] = value.clone();
+        }
+        Ok(progress.seen.insert(self.codec.primary().encode_key(&full)?))
+    }
+
+    async fn insert_or(
+        &self,
+        cx: &WriteContext,
+        mut batch: RowBatch,
+        Settled { checks, conflict, known_unique }: Settled<'_>,
+        returning: Option<&Returning>,
+        progress: &mut Progress,
+        returned: &mut RowBatch,
+    ) -> SqlResult<()> {
+        compute(&self.generated, &mut batch, cx.env())?;
+        let rows: Vec<_> = batch.iter().map(|r| self.spread(cx, r)).collect();
+        // Also those that will not be written must be fit for the table, as in PostgreSQL.
+        for (row, full) in batch.iter().zip(&rows) {
+            self.check(cx, checks, row, full)?;
+        }
+        // Arbiter keys of all rows, locked and read together: (arbiter, key), those in the row's own region first.
+        let mut keys: Vec<Vec<(usize, Key)>> = Vec::with_capacity(rows.len());
+        for row in &rows {
+            let mut mine = Vec::with_capacity(conflict.arbiters.len());
+            for at in &conflict.arbiters {
+                mine.push((*at, self.codec.indexes[*at].codec.encode_key(row)?));
+            }
+            for n in 0..conflict.arbiters.len() {
+                let index = &self.codec.indexes[mine[n].0];
+                if index.over_regions && !known_unique.contains(&mine[n].0) {
+                    let elsewhere = index.codec.elsewhere(&mine[n].1).map(|k| (mine[n].0, k));
+                    let elsewhere: Vec<_> = elsewhere.collect();
+                    mine.extend(elsewhere);
+                }
+            }
+            keys.push(mine);
+        }
+        let found = self.lock_arbiters(cx, &keys, conflict).await?;
+        let settled: Vec<usize> = known_unique.iter().chain(&conflict.arbiters).copied().collect();
+        let mut rekeyed = Rekeyed::default();
+        for (n, full) in rows.iter().enumerate() {
+            let mine = &keys[n];
+            let is_taken = |k: &&(usize, Key)| {
+                (found.contains_key(&k.1) && !progress.freed.contains(&k.1)) || progress.seen.contains(&k.1)
+            };
+            if let Some((arbiter, key)) = mine.iter().find(is_taken) {
+                let ConflictAction::Update { assignments, filter } = &conflict.action else { continue };
+                let index = &self.codec.indexes[*arbiter];
+                let Some(value) = found.get(key).filter(|_| !progress.seen.contains(key)) else {
+                    return Err(twice());
+                };
+                let Some(existing) = self.existing(cx, index, key, value).await? else { continue };
+                let both = [self.gather(&existing), self.gather(full)].concat();
+                if !passes(filter.as_ref(), &both, cx.env())? {
+                    continue;
+                }
+                let mut new = both[..self.positions.len()].to_vec();
+                for (column, value) in assignments {
+                    new[*column] = eval(value, &both, cx.env())?;
+                }
+                compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
+                let new_full = self.spread(cx, &new);
+                self.check(cx, checks, &new, &new_full)?;
+                self.codec.update(&cx.txn, &existing, &new_full).await?;
+                rekeyed.note(&self.codec, &existing, &new_full)?;
+                self.move_arbiters(conflict, &existing, &new_full, progress)?;
+                progress.changes.updated(&existing, &new_full)?;
+                self.codec.show_written(&new_full, &cx.eval);
+                progress.count += 1;
+                give(returning, &new, cx, returned)?;
+                continue;
+            }
+            self.codec.insert(&cx.txn, full, &settled).await?;
+            progress.changes.inserted(full)?;
+            self.codec.show_written(full, &cx.eval);
+            progress.seen.extend(mine.iter().map(|k| k.1.clone()));
+            progress.count += 1;
+            give(returning, &self.gather(full), cx, returned)?;
+        }
+        rekeyed.lock(&cx.txn).await
+    }
+
+    /// Later rows of the statement find an updated row at its new keys, and its old ones free.
+    fn move_arbiters(
+        &self,
+        conflict: &Conflict,
+        old: &[Datum],
+        new: &[Datum],
+        progress: &mut Progress,
+    ) -> SqlResult<()> {
+        for at in &conflict.arbiters {
+            let codec = &self.codec.indexes[*at].codec;
+            let (old, new) = (codec.encode_key(old)?, codec.encode_key(new)?);
+            progress.freed.extend((old != new).then_some(old));
+            progress.seen.insert(new);
+        }
+        Ok(())
+    }
+
+    /// Locks, for each arbiter of each row, the one key that decides: where the row is, or in the row's own region if it is nowhere.
+    /// (Locking both would let two statements about one row wait for each other.) The first keys of a row are those of its own
+    /// region, one for each arbiter. Returns what is there; without its value if nobody reads that.
+    async fn lock_arbiters(
+        &self,
+        cx: &WriteContext,
+        keys: &[Vec<(usize, Key)>],
+        conflict: &Conflict,
+    ) -> SqlResult<HashMap<Key, kv::Bytes>> {
+        let own = conflict.arbiters.len();
+        let there = locate_arbiters(&cx.txn, keys, own).await?;
+        let mut wanted = Vec::with_capacity(keys.len() * own);
+        for row in keys {
+            for (arbiter, key) in &row[..own] {
+                let of_it = row.iter().filter(|(a, k)| a == arbiter && there.contains(k)).map(|(_, k)| k);
+                let before = wanted.len();
+                wanted.extend(of_it.cloned());
+                if wanted.len() == before {
+                    wanted.push(key.clone());
+                }
+            }
+        }
+        wanted.sort_unstable();
+        wanted.dedup();
+        let reads = matches!(conflict.action, ConflictAction::Update { .. });
+        if reads && self.travel.is_none() {
+            let locked = read_to_update(&cx.txn, &wanted).await?;
+            return Ok(wanted
+                .into_iter()
+                .zip(locked)
+                .filter_map(|(key, reply)| Some((key, reply.value?)))
+                .collect());
+        }
+        let locked = cx.txn.are_there(&wanted, true).await?;
+        let taken = wanted.into_iter().zip(locked).filter_map(|(key, there)| there.then_some(key));
+        if !reads {
+            return Ok(taken.map(|key| (key, kv::Bytes::new())).collect());
+        }
+        // A policy is asked about rows that are there, wherever they are; for new ones nothing travels.
+        let taken: Vec<Key> = taken.collect();
+        if let Some(travel) = &self.travel {
+            let is_read = |prefix: &[u8]| taken.iter().any(|key| key.starts_with(prefix));
+            let parts = conflict.arbiters.iter().flat_map(|at| self.codec.indexes[*at].codec.parts());
+            travel.check(parts.filter(|part| is_read(&part.prefix)), cx.txn.gateway_region(), &cx.eval)?;
+        }
+        let values = txn::Values::Columns(self.codec.column_ids());
+        let read = cx.txn.read_many(&taken, values, None).await?;
+        Ok(taken.into_iter().zip(read).filter_map(|(key, reply)| Some((key, reply.value?))).collect())
+    }
+
+    /// The whole row behind an arbiter's entry, locked.
+    async fn existing(
+        &self,
+        cx: &WriteContext,
+        index: &super::table::IndexEntry,
+        key: &Key,
+        value: &kv::Bytes,
+    ) -> SqlResult<Option<Vec<Datum>>> {
+        let all = vec![true; self.codec.columns_len()];
+        let mut full = vec![Datum::Null; all.len()];
+        if index.holds_rows {
+            index.codec.decode(key, value, &all, &mut full)?;
+            return Ok(Some(full));
+        }
+        let mut wanted = vec![false; all.len()];
+        self.codec.primary().row_key().for_each(|p| wanted[p] = true);
+        index.codec.decode(key, value, &wanted, &mut full)?;
+        let primary_key = self.codec.primary().encode_key(&full)?;
+        let reply = read_to_update(&cx.txn, std::slice::from_ref(&primary_key)).await?.pop();
+        let Some(row) = reply.and_then(|reply| reply.value) else { return Ok(None) };
+        self.codec.primary().decode(&primary_key, &row, &all, &mut full)?;
+        Ok(Some(full))
+    }
+}
+
+/// The keys that exist, of the rows whose arbiters span regions. An arbiter is unique over all of them, so the other regions are
+/// asked only about what the row's own region does not have. The first `own` keys of a row are those of its own region.
+async fn locate_arbiters(
+    txn: &txn::Transaction,
+    keys: &[Vec<(usize, Key)>],
+    own: usize,
+) -> SqlResult<HashSet<Key>> {
+    let spread: Vec<_> = keys.iter().filter(|row| row.len() > own).map(|row| row.split_at(own)).collect();
+    let near = spread.iter().flat_map(|(near, _)| *near).map(|(_, key)| key.clone()).collect();
+    let mut there = existing_keys(txn, near).await?;
+
+    let mut far = Vec::new();
+    for (near, elsewhere) in spread {
+        let is_found = |arbiter: usize| near.iter().any(|(at, key)| *at == arbiter && there.contains(key));
+        far.extend(elsewhere.iter().filter(|(arbiter, _)| !is_found(*arbiter)).map(|(_, key)| key.clone()));
+    }
+    there.extend(existing_keys(txn, far).await?);
+    Ok(there)
+}
+
+async fn existing_keys(txn: &txn::Transaction, keys: Vec<Key>) -> SqlResult<HashSet<Key>> {
+    let seen = txn.are_there(&keys, false).await?;
+    Ok(keys.into_iter().zip(seen).filter_map(|(key, there)| there.then_some(key)).collect())
+}
+
+fn twice() -> SqlError {
+    SqlError::new(SqlState::CARDINALITY_VIOLATION, "ON CONFLICT DO UPDATE command cannot affect row a second time")
+        .with_hint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+}
+
+fn give(
+    returning: Option<&Returning>,
+    row: &[Datum],
+    cx: &WriteContext,
+    out: &mut RowBatch,
+) -> SqlResult<()> {
+    if let Some(r) = returning {
+        out.push(r.exprs.iter().map(|e| eval(e, row, cx.env())).collect::<Result<Vec<_>, _>>()?);
+    }
+    Ok(())
+}

@@ -1,0 +1,561 @@
+//! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
+
+use super::entries::{Entries, Entry, PageOptions, get};
+use super::eval::{Env, eval, is_compilable, passes};
+use super::skip_locked::{SEARCH, Search};
+use super::span;
+use super::table::{TableCodec, Tables};
+use super::travel::Travel;
+use crate::error::{Retry, SqlError, SqlResult, SqlState};
+use crate::query::RowBatch;
+use catalog::row::IndexCodec;
+use datum::{Datum, EvalContext};
+use kv::request::ColumnIds;
+use kv::{Bytes, Key};
+use planner::Scalar;
+use planner::plan::{IndexSpan, Rel, RelKind, RowLock};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use txn::Transaction;
+
+/// A read that is ready to run with any parameters.
+pub struct Pipeline {
+    source: Source,
+    /// From the source upwards.
+    stages: Vec<Stage>,
+    /// What runs instead if this text is empty (`Scan::uncertain_prefix`).
+    without_prefix: Option<(Scalar, Arc<Pipeline>)>,
+}
+
+enum Source {
+    Values(Vec<Vec<Scalar>>),
+    Scan(Box<ScanOp>),
+}
+
+struct ScanOp {
+    codec: Arc<TableCodec>,
+    /// Number of the index in `codec`.
+    index: usize,
+    index_join: bool,
+    spans: Vec<IndexSpan>,
+    reverse: bool,
+    ordered: bool,
+    /// Positions in the descriptor that are decoded.
+    wanted: Vec<bool>,
+    /// Of an index join: what its entries must give (the primary key).
+    entry_wanted: Vec<bool>,
+    /// What is needed of the values of the index's entries, and of the rows themselves.
+    entry_columns: ColumnIds,
+    row_columns: ColumnIds,
+    /// Position in the descriptor of each fetched column.
+    fetch: Vec<usize>,
+    filter: Option<Scalar>,
+    output: Vec<usize>,
+    limit: Option<Scalar>,
+    lock: Option<RowLock>,
+    travel: Option<Travel>,
+}
+
+#[derive(Clone)]
+enum Stage {
+    Filter(Scalar),
+    Project(Vec<Scalar>),
+    Limit { limit: Option<Scalar>, offset: Option<Scalar> },
+}
+
+impl Pipeline {
+    /// Compiles `rel` if it is of the shape that this road runs.
+    ///
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn compile(rel: &Rel, tables: &mut Tables) -> SqlResult<Option<Pipeline>> {
+        let mut stages = Vec::new();
+        let mut at = rel;
+        let source = loop {
+            match &at.kind {
+                RelKind::Filter { input, predicate } => {
+                    stages.push(Stage::Filter(predicate.clone()));
+                    at = input;
+                }
+                RelKind::Project { input, exprs } => {
+                    stages.push(Stage::Project(exprs.clone()));
+                    at = input;
+                }
+                RelKind::Limit { input, limit, offset, ties } if ties.is_empty() => {
+                    stages.push(Stage::Limit { limit: limit.clone(), offset: offset.clone() });
+                    at = input;
+                }
+                RelKind::Values(rows) => break Source::Values(rows.clone()),
+                RelKind::Scan(scan) => match ScanOp::compile(scan, tables)? {
+                    Some(op) => break Source::Scan(Box::new(op)),
+                    None => return Ok(None),
+                },
+                _ => return Ok(None),
+            }
+        };
+        stages.reverse();
+
+        let mut without_prefix = None;
+        if let RelKind::Scan(scan) = &at.kind
+            && let Some(prefix) = scan.uncertain_prefix()
+            && let Some(op) = ScanOp::compile(&scan.over_primary(), tables)?
+        {
+            let whole =
+                Pipeline { source: Source::Scan(Box::new(op)), stages: stages.clone(), without_prefix: None };
+            without_prefix = Some((prefix.clone(), Arc::new(whole)));
+        }
+
+        let pipeline = Pipeline { source, stages, without_prefix };
+        Ok(pipeline.is_compilable().then_some(pipeline))
+    }
+    fn is_compilable(&self) -> bool {
+        let stages = self.stages.iter().all(|s| match s {
+            Stage::Filter(f) => is_compilable(f),
+            Stage::Project(exprs) => exprs.iter().all(is_compilable),
+            Stage::Limit { limit, offset } => limit.iter().chain(offset).all(is_compilable),
+        });
+        stages
+            && match &self.source {
+                Source::Values(rows) => rows.iter().flatten().all(is_compilable),
+                Source::Scan(s) => s.filter.iter().chain(&s.limit).all(is_compilable),
+            }
+    }
+}
+
+impl ScanOp {
+    fn compile(scan: &planner::plan::Scan, tables: &mut Tables) -> SqlResult<Option<ScanOp>> {
+        let codec = tables.codec(&scan.table)?;
+        let Some(index) = codec.indexes.iter().position(|i| i.id == scan.index_id) else { return Ok(None) };
+        let fetch = codec.positions(&scan.fetch)?;
+        let mut wanted = vec![false; codec.columns_len()];
+        fetch.iter().for_each(|p| wanted[*p] = true);
+        let mut entry_wanted = vec![false; codec.columns_len()];
+        codec.primary().row_key().for_each(|p| entry_wanted[p] = true);
+        // Locks are on rows, so a locking scan by a secondary index goes to the rows, too.
+        let index_join = scan.index_join || (scan.lock.is_some() && index != 0);
+        if !index_join && wanted.iter().enumerate().any(|(p, w)| *w && !codec.indexes[index].codec.covers(p))
+        {
+            return Ok(None);
+        }
+        let needed = if index_join { &entry_wanted } else { &wanted };
+        let entry_columns = ColumnIds { ids: codec.indexes[index].codec.value_ids(needed) };
+        let row_columns = ColumnIds { ids: codec.primary().value_ids(&wanted) };
+        let reads = [(index, &entry_columns), (0, &row_columns)];
+        Ok(Some(ScanOp {
+            travel: Travel::of(&codec, if index_join { &reads } else { &reads[..1] }),
+            entry_columns,
+            row_columns,
+            index,
+            index_join,
+            spans: scan.spans.clone(),
+            reverse: scan.reverse,
+            ordered: scan.ordered,
+            wanted,
+            entry_wanted,
+            fetch,
+            filter: scan.filter.clone(),
+            output: scan.output.clone(),
+            limit: scan.limit.clone(),
+            lock: scan.lock,
+            codec,
+        }))
+    }
+}
+
+impl ScanOp {
+    /// The primary keys of the rows of entries. `full`: room for a row.
+    fn row_keys(&self, entries: &[Entry], full: &mut [Datum]) -> SqlResult<Vec<Key>> {
+        let row_key = |(key, value): &Entry| {
+            if !self.index_join {
+                return Ok(key.clone());
+            }
+            self.codec.indexes[self.index].codec.decode(key, value, &self.entry_wanted, full)?;
+            Ok(self.codec.primary().encode_key(full)?)
+        };
+        entries.iter().map(row_key).collect()
+    }
+
+    /// The rows of the primary index that pass the filter.
+    fn admitted(&self, rows: Vec<Entry>, full: &mut [Datum], env: Env<'_>) -> SqlResult<Vec<Entry>> {
+        let mut out = Vec::new();
+        for (key, value) in rows {
+            if self.admits(self.codec.primary(), &key, &value, full, env)? {
+                out.push((key, value));
+            }
+        }
+        Ok(out)
+    }
+
+    /// Whether a row passes the filter. `full`: room for it.
+    fn admits(
+        &self,
+        codec: &IndexCodec,
+        key: &Key,
+        value: &Bytes,
+        full: &mut [Datum],
+        env: Env<'_>,
+    ) -> SqlResult<bool> {
+        codec.decode(key, value, &self.wanted, full)?;
+        let fetched: Vec<Datum> = self.fetch.iter().map(|p| full[*p].clone()).collect();
+        Ok(passes(self.filter.as_ref(), &fetched, env)?)
+    }
+}
+
+/// A running read.
+pub struct Cursor {
+    pipeline: Arc<Pipeline>,
+    params: Arc<[Datum]>,
+    slots: Arc<[Datum]>,
+    ctx: EvalContext,
+    txn: Transaction,
+    state: State,
+    /// Of each stage: rows to skip and rows left.
+    limits: Vec<(u64, u64)>,
+    /// Rows that the scan itself may still yield.
+    scan_left: u64,
+    /// Rows after which the caller stops.
+    expected: u64,
+    /// The error that follows the rows which were given out last.
+    failure: Option<SqlError>,
+    search: Option<Search>,
+}
+
+enum State {
+    Start,
+    /// Without entries: the source is values.
+    Reading(Option<Entries>),
+    Done,
+}
+
+/// The result of one row: whether rows after it are of use.
+enum Flow {
+    Go,
+    Stop,
+}
+
+impl Cursor {
+    pub fn new(
+        pipeline: Arc<Pipeline>,
+        params: Arc<[Datum]>,
+        slots: Arc<[Datum]>,
+        ctx: EvalContext,
+        txn: Transaction,
+    ) -> Cursor {
+        Cursor {
+            pipeline,
+            params,
+            slots,
+            ctx,
+            txn,
+            state: State::Start,
+            limits: Vec::new(),
+            scan_left: u64::MAX,
+            expected: u64::MAX,
+            failure: None,
+            search: None,
+        }
+    }
+
+    /// Tells that the caller wants only the first row, so that reads stay near if they can.
+    pub fn expect_one_row(&mut self) {
+        self.expected = 1;
+    }
+
+    /// The next rows; `None` at the end.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub async fn next(&mut self) -> SqlResult<Option<RowBatch>> {
+        if let (State::Start, Some((prefix, whole))) = (&self.state, &self.pipeline.without_prefix) {
+            let env = Env { ctx: &self.ctx, params: &self.params, slots: &self.slots };
+            if eval(prefix, &[], env)?.as_str() == Some("") {
+                self.pipeline = whole.clone();
+            }
+        }
+
+        let pipeline = self.pipeline.clone();
+        if matches!(self.state, State::Start) {
+            self.start(&pipeline)?;
+            if let (Source::Scan(op), State::Reading(Some(entries))) = (&pipeline.source, &self.state)
+                && let Some(lock) = op.lock
+                && !entries.are_keys()
+                && (op.index_join || op.filter.is_some() || !entries.is_one_part())
+            {
+                self.search = Box::pin(Search::begin(&self.txn, lock)).await?;
+            }
+        }
+        loop {
+            if matches!(self.state, State::Done) {
+                return self.failure.take().map_or(Ok(None), Err);
+            }
+            let mut batch = RowBatch::new();
+            let read = match &pipeline.source {
+                Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
+                Source::Scan(op) if self.search.is_some() => {
+                    Box::pin(self.searched_page(&pipeline, op, &mut batch)).await
+                }
+                Source::Scan(op) => self.page(&pipeline, op, &mut batch).await,
+            };
+            match read {
+                Err(error) if error.retry() == Retry::Never => {
+                    (self.state, self.failure) = (State::Done, Some(error))
+                }
+                other => other?,
+            }
+            if !batch.is_empty() {
+                return Ok(Some(batch));
+            }
+        }
+    }
+
+    fn start(&mut self, pipeline: &Pipeline) -> SqlResult<()> {
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+        for stage in &pipeline.stages {
+            let bounds = match stage {
+                Stage::Limit { limit, offset } => {
+                    let skip =
+                        row_count(offset.as_ref(), env, 0, "OFFSET", SqlState::INVALID_ROW_COUNT_IN_OFFSET)?;
+                    let left = row_count(
+                        limit.as_ref(),
+                        env,
+                        u64::MAX,
+                        "LIMIT",
+                        SqlState::INVALID_ROW_COUNT_IN_LIMIT,
+                    )?;
+                    (skip, left)
+                }
+                _ => (0, u64::MAX),
+            };
+            self.limits.push(bounds);
+        }
+        self.state = State::Reading(None);
+        if let Source::Scan(op) = &pipeline.source {
+            let index = &op.codec.indexes[op.index];
+            let targets = span::targets(&index.codec, index.unique, &op.spans, env)?;
+            let home = self.txn.gateway_region();
+            let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
+                .with_columns(&op.entry_columns)
+                .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
+            self.scan_left =
+                row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
+            let limits = self.limits.iter().map(|(skip, left)| skip.saturating_add(*left));
+            let limit = limits.fold(self.scan_left.min(self.expected), u64::min);
+            self.state = State::Reading(Some(entries.limited(limit, home)));
+        }
+        if self.limits.iter().any(|l| l.1 == 0) || self.scan_left == 0 {
+            self.state = State::Done;
+        }
+        Ok(())
+    }
+
+    fn values(&mut self, pipeline: &Pipeline, rows: &[Vec<Scalar>], out: &mut RowBatch) -> SqlResult<()> {
+        self.state = State::Done;
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+        out.reserve(rows.len());
+        for exprs in rows {
+            let row = exprs.iter().map(|e| eval(e, &[], env)).collect::<Result<Vec<_>, _>>()?;
+            if let Flow::Stop = self.apply(pipeline, row, env, out)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes one row through the stages.
+    fn apply(
+        &mut self,
+        pipeline: &Pipeline,
+        mut row: Vec<Datum>,
+        env: Env<'_>,
+        out: &mut RowBatch,
+    ) -> SqlResult<Flow> {
+        let mut flow = Flow::Go;
+        for (at, stage) in pipeline.stages.iter().enumerate() {
+            match stage {
+                Stage::Filter(f) => {
+                    if !passes(Some(f), &row, env)? {
+                        return Ok(flow);
+                    }
+                }
+                Stage::Project(exprs) => {
+                    row = exprs.iter().map(|e| eval(e, &row, env)).collect::<Result<Vec<_>, _>>()?;
+                }
+                Stage::Limit { .. } => {
+                    let (skip, left) = &mut self.limits[at];
+                    if *skip > 0 {
+                        *skip -= 1;
+                        return Ok(flow);
+                    }
+                    *left -= 1;
+                    if *left == 0 {
+                        flow = Flow::Stop;
+                    }
+                }
+            }
+        }
+        out.push(row);
+        Ok(flow)
+    }
+
+    /// Reads one page of the scan.
+    async fn page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+        let State::Reading(Some(entries)) = &mut self.state else { return Ok(()) };
+        let index = &op.codec.indexes[op.index].codec;
+        let lock = op.lock.filter(|_| op.index == 0);
+        let options = PageOptions {
+            wanted: if op.filter.is_some() { u64::MAX } else { self.scan_left },
+            lock_keys: lock,
+            lock_spans: lock.filter(|_| op.filter.is_none()),
+        };
+        let of_rows = entries.values_of(&op.row_columns);
+        let Some(page) = entries.next(&self.txn, options).await? else {
+            self.state = State::Done;
+            return Ok(());
+        };
+        // Whether rows were read with their lock already.
+        let mut locked = page.locked;
+        let rows = page.entries;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+        let mut full = vec![Datum::Null; op.codec.columns_len()];
+        let mut primary_rows = rows;
+        if op.index_join {
+            let primary_keys = op.row_keys(&primary_rows, &mut full)?;
+            let direct = op.lock.filter(|_| op.filter.is_none());
+            locked = direct.is_some();
+            primary_rows = get(&self.txn, primary_keys, &of_rows, direct).await?;
+        }
+        let codec = if op.index_join { op.codec.primary() } else { index };
+        if let Some(lock) = op.lock.filter(|_| !locked) {
+            // Lock only what passes the filter, then look again at the newest version. Of what is skipped or has changed, the rows
+            // that follow take the place.
+            let (mut rest, mut granted) = (primary_rows.into_iter(), Vec::new());
+            loop {
+                let mut chosen = Vec::new();
+                while ((granted.len() + chosen.len()) as u64) < self.scan_left
+                    && let Some((key, value)) = rest.next()
+                {
+                    if op.admits(codec, &key, &value, &mut full, env)? {
+                        chosen.push(key);
+                    }
+                }
+                if chosen.is_empty() {
+                    break;
+                }
+                for (key, value) in get(&self.txn, chosen, &of_rows, Some(lock)).await? {
+                    if op.admits(codec, &key, &value, &mut full, env)? {
+                        granted.push((key, value));
+                    }
+                }
+            }
+            primary_rows = granted;
+        }
+        self.give(pipeline, op, &primary_rows, env, out)
+    }
+
+    /// Reads one page of candidates for SKIP LOCKED, and locks as many of them as are wanted.
+    async fn searched_page(&mut self, pipeline: &Pipeline, op: &ScanOp, out: &mut RowBatch) -> SqlResult<()> {
+        let (State::Reading(Some(entries)), Some(search)) = (&mut self.state, &mut self.search) else {
+            return Ok(());
+        };
+        let (of_entries, of_rows) =
+            (entries.values_of(&op.entry_columns), entries.values_of(&op.row_columns));
+        let Some(page) =
+            entries.next(&self.txn, PageOptions { lock_spans: Some(SEARCH), ..PageOptions::all() }).await?
+        else {
+            self.state = State::Done;
+            return Ok(());
+        };
+
+        let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
+        let env = Env { ctx: &ctx, params: &params, slots: &slots };
+        let mut full = vec![Datum::Null; op.codec.columns_len()];
+        let mut candidates = op.row_keys(&page.entries, &mut full)?;
+        let entry_of: HashMap<Key, Key> =
+            candidates.iter().cloned().zip(page.entries.iter().map(|entry| entry.0.clone())).collect();
+        if op.filter.is_some() {
+            let rows = match op.index_join {
+                true => get(&self.txn, candidates, &of_rows, Some(SEARCH)).await?,
+                false => page.entries,
+            };
+            candidates = op.admitted(rows, &mut full, env)?.into_iter().map(|row| row.0).collect();
+        }
+
+        let mut granted = Vec::new();
+        while !candidates.is_empty() && (granted.len() as u64) < self.scan_left {
+            let wanted = self.scan_left - granted.len() as u64;
+            let mut rows = search.lock_next(&self.txn, &mut candidates, wanted, &of_rows).await?;
+            if op.index_join && search.may_be_stale(&self.txn) {
+                // The conditions that chose the entry hold only if the row still has it.
+                let keys = rows.iter().filter_map(|row| entry_of.get(&row.0).cloned()).collect();
+                let still: HashSet<Key> = op
+                    .row_keys(&get(&self.txn, keys, &of_entries, None).await?, &mut full)?
+                    .into_iter()
+                    .collect();
+                rows.retain(|row| still.contains(&row.0));
+            }
+            granted.extend(op.admitted(rows, &mut full, env)?);
+        }
+        self.give(pipeline, op, &granted, env, out)
+    }
+
+    /// Takes the rows of a page through the filter and the stages.
+    fn give(
+        &mut self,
+        pipeline: &Pipeline,
+        op: &ScanOp,
+        rows: &[Entry],
+        env: Env<'_>,
+        out: &mut RowBatch,
+    ) -> SqlResult<()> {
+        let codec = if op.index_join { op.codec.primary() } else { &op.codec.indexes[op.index].codec };
+        let mut full = vec![Datum::Null; op.codec.columns_len()];
+        out.reserve(rows.len().min(1024));
+        for (key, value) in rows {
+            codec.decode(key, value, &op.wanted, &mut full)?;
+            // The last use of a column takes it, earlier ones copy.
+            let fetched: Vec<Datum> = op.fetch.iter().map(|p| full[*p].clone()).collect();
+            if !passes(op.filter.as_ref(), &fetched, env)? {
+                continue;
+            }
+            let row = if is_identity(&op.output, fetched.len()) {
+                fetched
+            } else {
+                op.output.iter().map(|p| fetched[*p].clone()).collect()
+            };
+            self.scan_left -= 1;
+            let flow = self.apply(pipeline, row, env, out)?;
+            if matches!(flow, Flow::Stop) || self.scan_left == 0 {
+                self.state = State::Done;
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_identity(output: &[usize], len: usize) -> bool {
+    output.len() == len && output.iter().enumerate().all(|(i, p)| i == *p)
+}
+
+fn row_count(
+    value: Option<&Scalar>,
+    env: Env<'_>,
+    default: u64,
+    what: &str,
+    code: SqlState,
+) -> SqlResult<u64> {
+    let Some(value) = value else { return Ok(default) };
+    match eval(value, &[], env)? {
+        Datum::Null => Ok(default),
+        v => v
+            .as_i64()
+            .and_then(|n| u64::try_from(n).ok())
+            .ok_or_else(|| SqlError::new(code, format!("{what} must not be negative"))),
+    }
+}

@@ -1,0 +1,60 @@
+//! The sequences that stored defaults name.
+//!
+//! A default is stored as text, but it means one sequence whoever inserts: neither the search path nor the USAGE of a schema has a
+//! say. So the text names the sequence with its schema, except that SERIAL leaves `public` out. Release 0.1 stored names as they
+//! were written; those are looked up along the search path, and then in the whole database if only one has the name.
+
+use crate::SessionCatalog;
+use crate::names;
+use catalog::ColumnDescriptor;
+use planner::parse::stored::rename_relations;
+
+/// The sequence that `text` means in the default of `column`.
+pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str) -> Option<u32> {
+    let snapshot = &catalog.snapshot;
+    let mut parts = names::split_name(text).ok()?;
+    let name = parts.pop()?;
+
+    let owned = snapshot
+        .sequence(column.owned_sequence)
+        .filter(|(_, s)| s.name == name)
+        .map(|_| column.owned_sequence);
+    let in_schema = |schema: &String| {
+        let (schema_id, _) = snapshot.schema(catalog.database_id, schema)?;
+        let id = snapshot.relation(catalog.database_id, schema_id, &name)?.id;
+        snapshot.sequence(id).map(|_| id)
+    };
+    let anywhere = || {
+        let mut found = catalog.sequences().filter(|(_, s)| s.name == name).map(|(id, _)| id);
+        found.next().filter(|_| found.next().is_none())
+    };
+    match parts.last() {
+        Some(schema) => in_schema(schema).or(owned),
+        None => owned.or_else(|| catalog.schemas(true).iter().find_map(in_schema)).or_else(anywhere),
+    }
+}
+
+/// All sequences that the default of a column names.
+pub fn sequences(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Vec<u32> {
+    let mut ids = Vec::new();
+    renamed(catalog, column, |id| {
+        ids.push(id);
+        None
+    });
+    ids
+}
+
+/// The default of a column with other names for its sequences.
+pub fn renamed(
+    catalog: &SessionCatalog,
+    column: &ColumnDescriptor,
+    mut name: impl FnMut(u32) -> Option<String>,
+) -> Option<String> {
+    Some(rename_relations(column.default_sql.as_ref()?, |text| name(sequence(catalog, column, text)?)))
+}
+
+/// `schema.name` of a sequence.
+pub fn qualified(catalog: &SessionCatalog, id: u32) -> Option<String> {
+    let (_, sequence) = catalog.snapshot.sequence(id)?;
+    Some(names::qualified(&catalog.snapshot.schema_name(sequence.schema_id)?, &sequence.name))
+}

@@ -1,0 +1,29 @@
+//! Rows as key-value requests, and the catalog in memory by which statements read and write them. The lowest crate that knows SQLSTATE.
+//!
+//! ```text
+//! error            errors as clients get them
+//! policy           policies in WebAssembly: loading modules, asking them
+//! snapshot         descriptors in memory
+//! sequence         counters, and the blocks of them that sessions cache
+//! activity         what sessions show of themselves
+//! session_catalog  the catalog as one session sees it; `lookup` and `defaults` find names in it
+//! rights           proofs that a right was asked for
+//! query            the seam to the executor of other queries
+//! compiled         plans -> key-value requests of a transaction
+//! ```
+
+pub mod error;
+pub mod names;
+pub mod policy;
+pub mod snapshot;
+pub mod sequence;
+pub mod activity;
+mod session_catalog;
+mod lookup;
+pub mod defaults;
+pub mod rights;
+pub mod query;
+pub mod compiled;
+
+pub use error::{SqlError, SqlResult, SqlState};
+pub use session_catalog::{SessionCatalog, SettingRow, VirtualCatalog};

@@ -1,0 +1,61 @@
+//! What functions and settings require. Each call asks, since its arguments may be computed.
+
+use crate::SessionCatalog;
+use crate::snapshot::{CatalogSnapshot, Entry};
+use catalog::descriptor::privilege::{CONNECT, SELECT, USAGE};
+use catalog::rights::{Need, Object};
+use datum::{Datum, DatumError};
+
+/// PostgreSQL reserves more parameters, which have no effect here.
+pub const SUPERUSER_PARAMETERS: [&str; 1] = ["log_statement"];
+
+impl CatalogSnapshot {
+    /// Whether a role may set a parameter: by SET, by `set_config` or when it connects.
+    ///
+    /// # Errors
+    /// `InsufficientPrivilege`.
+    pub fn may_set(&self, who: u32, parameter: &str) -> Result<(), DatumError> {
+        let Some(name) = SUPERUSER_PARAMETERS.iter().find(|name| name.eq_ignore_ascii_case(parameter)) else {
+            return Ok(());
+        };
+        self.may(who, Need::Superuser).map_err(|_| {
+            DatumError::InsufficientPrivilege(format!("permission denied to set parameter \"{name}\""))
+        })
+    }
+}
+
+impl SessionCatalog {
+    /// Whether an OID is that of an object in another database. For this session there is no such object.
+    pub fn is_foreign(&self, oid: u32) -> bool {
+        let id = self.snapshot.index_by_oid(oid).map_or(oid, |(table, _)| table.id);
+        self.snapshot.entry(id).and_then(Entry::database_id).is_some_and(|id| id != self.database_id)
+    }
+
+    /// Asks for what a function over the catalog requires. Those that draw from a sequence take a proof instead.
+    ///
+    /// # Errors
+    /// For the client.
+    pub fn may_call(&self, function: &str, args: &[Datum]) -> Result<(), DatumError> {
+        match (function, args.first()) {
+            ("policy_region" | "policy_verdict" | "policy_shard_key", Some(Datum::Oid(id)))
+                if self.is_foreign(*id) =>
+            {
+                Err(DatumError::UndefinedObject(format!("policy module {id} does not exist")))
+            }
+            ("pg_sequence_last_value", Some(Datum::Oid(id))) => {
+                self.allow_sequence(*id, USAGE | SELECT).map(drop)
+            }
+            ("pg_database_size", Some(database)) => self.may_measure(database),
+            _ => Ok(()),
+        }
+    }
+
+    fn may_measure(&self, database: &Datum) -> Result<(), DatumError> {
+        let found = match database {
+            Datum::Oid(id) => self.snapshot.database_by_id(*id),
+            name => name.as_str().and_then(|name| self.snapshot.database(name)).map(|(_, found)| found),
+        };
+        let Some(database) = found else { return Ok(()) };
+        Ok(self.may(Need::Monitor).or_else(|_| self.may(Need::All(Object::database(database), CONNECT)))?)
+    }
+}

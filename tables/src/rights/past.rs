@@ -1,0 +1,41 @@
+//! The rights by which the past is read: those of the present.
+
+use crate::snapshot::{CatalogSnapshot, Object};
+use catalog::rights::Acl;
+use catalog::{Descriptor, DescriptorKind};
+
+impl CatalogSnapshot {
+    /// Who was allowed to read then may not be now: roles, and owners and grants of what is still there, are those of `present`.
+    pub fn take_privileges(&mut self, present: &CatalogSnapshot) {
+        self.privileges_version = Some(present.version);
+        let is_role = |e: &&crate::snapshot::Entry| matches!(e.object, Object::Role(_));
+        let old: Vec<u32> = self.entries().filter(is_role).map(|e| e.id).collect();
+        old.into_iter().for_each(|id| self.remove(id));
+
+        for entry in present.entries() {
+            match (&entry.object, present.guarded(entry.id)) {
+                (Object::Role(role), _) => {
+                    self.put(Descriptor::new(entry.id, DescriptorKind::Role((**role).clone())))
+                }
+                // A module would lose its loaded code, and has no grants.
+                (Object::PolicyModule(_), _) | (_, None) => {}
+                (_, Some(now)) => self.set_acl(entry.id, Acl::of(now)),
+            }
+        }
+    }
+
+    /// Leaves tables and sequences that are gone to their owners. The catalog does not keep what was revoked before the drop.
+    pub fn close_dropped(&mut self, present: &CatalogSnapshot) {
+        let gone = self.entries().filter(|e| e.schema_id().is_some() && present.entry(e.id).is_none());
+        let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
+        for (id, owner) in owners {
+            self.set_acl(id, Acl::initial(owner, 0));
+        }
+    }
+
+    fn set_acl(&mut self, id: u32, acl: Acl) {
+        if let Some((version, kind)) = self.entry(id).and_then(|e| Some((e.version, e.with_acl(acl)?))) {
+            self.put(Descriptor { version, ..Descriptor::new(id, kind) });
+        }
+    }
+}

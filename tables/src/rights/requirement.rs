@@ -1,0 +1,206 @@
+//! Turns the requirements of a statement into questions for `catalog::rights::may`.
+
+use super::Change;
+use super::target::{self, Found};
+use crate::SessionCatalog;
+use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::descriptor::privilege::{CREATE, REFERENCES, SELECT, TEMPORARY, TRUNCATE};
+use catalog::rights::{Acl, Dependents, Need, Object};
+use planner::needs::{Requirement, Target};
+use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
+use planner::plan::AccessObject;
+use std::collections::BTreeSet;
+
+/// The questions of one statement, and what their answers have allowed so far.
+pub struct Asking<'a> {
+    catalog: &'a SessionCatalog,
+    change: Change,
+    /// Tables whose sequences were asked about.
+    restarted: BTreeSet<u32>,
+}
+
+fn denied(text: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
+}
+
+impl<'a> Asking<'a> {
+    pub fn new(catalog: &'a SessionCatalog) -> Self {
+        Asking { catalog, change: Change::default(), restarted: BTreeSet::new() }
+    }
+
+    /// # Errors
+    /// 42501 for the first requirement that the role does not meet.
+    pub fn ask_all(mut self, requirements: impl IntoIterator<Item = Requirement<'a>>) -> SqlResult<Change> {
+        requirements.into_iter().try_for_each(|requirement| self.ask(requirement))?;
+        Ok(self.change)
+    }
+
+    fn ask(&mut self, requirement: Requirement<'a>) -> SqlResult<()> {
+        use Requirement as R;
+        let catalog = self.catalog;
+        let role = |name: &str| catalog.role_named(name).map(|(id, _)| id);
+        let on = |id: Option<u32>, privileges| id.map_or(Ok(()), |id| catalog.need(id, privileges));
+
+        match requirement {
+            R::Privileges(access) => {
+                let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
+                catalog.need(id, access.privileges)
+            }
+            R::Read(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), SELECT),
+            R::Truncate(name, children) => self.truncate(name, children),
+            R::RestartIdentity(name, children) => self.restart_identity(name, children),
+            R::Refer { parent, created } => on(target::parent(catalog, parent, created)?, REFERENCES),
+            R::GrantOn(objects) => self.grant_on(objects),
+
+            R::Own(name) => self.if_found(name, |me, found| me.cover(found.id, Need::Own(found.object))),
+            R::Remove(name) => self.if_found(name, Self::remove),
+            R::GiveTo(name, heir) => self.if_found(name, |me, found| me.give(found, role(heir)?)),
+            R::DisposeOf { role: old, heir } => self.dispose_of(role(old)?, heir.map(role).transpose()?),
+
+            R::Create(name) if name.schema.as_deref() == Some(TEMPORARY_SCHEMA) => self.create_temporary(),
+            R::Create(name) => self.create_in(catalog.creation_schema(name)?.0),
+            R::CreateBeside(name) => {
+                self.if_found(name, |me, found| found.schema_id.map_or(Ok(()), |id| me.create_in(id)))
+            }
+            R::CreateIn(schema) => self.if_found(Target::Schema(schema), |me, found| me.create_in(found.id)),
+            R::CreateInDatabase => catalog.need(catalog.database_id, CREATE),
+            R::CreateDatabase { unless_exists: Some(name) } if catalog.snapshot.database(name).is_some() => {
+                Ok(())
+            }
+            R::CreateDatabase { .. } => Ok(catalog.may(Need::CreateDatabase)?),
+            R::RenameDatabase => self.may_to(Need::CreateDatabase, "rename database"),
+            R::Temporary => {
+                self.change.temporary = true;
+                Ok(())
+            }
+
+            R::CreateRole => self.cover_roles(Need::CreateRole),
+            R::Become(name) => Ok(catalog.may(Need::Become(role(name)?))?),
+            R::ManageOwnRole(name) if role(name)? == catalog.user_id => {
+                self.cover(catalog.user_id, Need::Inherit(catalog.user_id))
+            }
+            R::ManageRole(name) | R::ManageOwnRole(name) => {
+                role(name).map_or(Ok(()), |id| self.cover_roles(Need::Manage(id)))
+            }
+            R::GrantRole(name) => self.cover_roles(Need::GrantRole(role(name)?)),
+            R::Superuser(action) => {
+                catalog.may(Need::Superuser).map_err(|_| denied(format!("must be superuser to {action}")))
+            }
+            R::SetParameter(name) => Ok(catalog.snapshot.may_set(catalog.user_id, name)?),
+        }
+    }
+
+    fn if_found(
+        &mut self,
+        name: Target<'a>,
+        ask: impl FnOnce(&mut Self, Found<'a>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        target::find(self.catalog, name)?.map_or(Ok(()), |found| ask(self, found))
+    }
+
+    fn may_to(&self, need: Need<'_>, action: &str) -> SqlResult<()> {
+        self.catalog.may(need).map_err(|_| denied(format!("permission denied to {action}")))
+    }
+
+    /// Asks, and adds the object to the proof.
+    fn cover(&mut self, id: u32, need: Need<'_>) -> SqlResult<()> {
+        self.catalog.may(need)?;
+        self.change.objects.insert(id);
+        Ok(())
+    }
+
+    fn cover_roles(&mut self, need: Need<'_>) -> SqlResult<()> {
+        self.catalog.may(need)?;
+        self.change.roles = true;
+        Ok(())
+    }
+
+    fn truncate(&mut self, name: &ObjectName, children: Dependents) -> SqlResult<()> {
+        let tables = target::truncated(self.catalog, name, children, &mut self.change.objects)?;
+        tables.iter().try_for_each(|table| self.catalog.need(table.id, TRUNCATE))
+    }
+
+    fn restart_identity(&mut self, name: &ObjectName, children: Dependents) -> SqlResult<()> {
+        let tables = target::truncated(self.catalog, name, children, &mut self.restarted)?;
+        let owned = tables.iter().flat_map(|table| self.catalog.snapshot.sequences_of(table.id));
+        for sequence in owned.filter_map(|id| self.catalog.snapshot.guarded(id)) {
+            self.catalog.may(Need::Own(sequence))?;
+        }
+        Ok(())
+    }
+
+    fn grant_on(&mut self, objects: &'a GrantObject) -> SqlResult<()> {
+        for Found { id, object, .. } in target::granted(self.catalog, objects)? {
+            Acl::grantor(&*self.catalog.snapshot, self.catalog.user_id, object, object.privileges)?;
+            self.change.objects.insert(id);
+        }
+        Ok(())
+    }
+
+    fn remove(&mut self, found: Found<'a>) -> SqlResult<()> {
+        let schema = found.schema_id.and_then(|id| self.catalog.snapshot.schema_by_id(id));
+        self.cover(found.id, schema.map_or(Need::Own(found.object), |s| Need::Drop(found.object, s.owner)))
+    }
+
+    /// A change of owner must achieve nothing that dropping the object and making it anew as the heir could not.
+    fn give(&self, found: Found<'_>, heir: u32) -> SqlResult<()> {
+        let (catalog, snapshot) = (self.catalog, &self.catalog.snapshot);
+        if found.object.owner == heir || catalog.may(Need::Superuser).is_ok() {
+            return Ok(());
+        }
+        catalog.may(Need::Become(heir))?;
+
+        let (holder, privilege) = match found.schema_id {
+            Some(schema) if snapshot.is_temporary(schema) => (catalog.database_id, TEMPORARY),
+            Some(schema) => (schema, CREATE),
+            None if snapshot.database_by_id(found.id).is_some() => {
+                return self.may_to(Need::CreateDatabase, "change owner of database");
+            }
+            None => return catalog.need(catalog.database_id, CREATE),
+        };
+        let ask = |holder: Object<'_>| snapshot.may(heir, Need::All(holder, privilege));
+        Ok(snapshot.guarded(holder).map_or(Ok(()), ask)?)
+    }
+
+    fn dispose_of(&mut self, role: u32, heir: Option<u32>) -> SqlResult<()> {
+        let action = if heir.is_some() { "reassign objects" } else { "drop objects" };
+        [role].into_iter().chain(heir).try_for_each(|role| self.may_to(Need::Inherit(role), action))?;
+
+        for (id, object) in self.catalog.snapshot.guarded_from(self.catalog.database_id) {
+            if object.owner == role || (heir.is_none() && object.has_grantee(role)) {
+                self.change.objects.insert(id);
+            }
+
+            // As in PostgreSQL, only schemas and databases need what OWNER TO needs.
+            if object.owner == role
+                && matches!(object.kind, "schema" | "database")
+                && let Some((found, heir)) = target::by_id(self.catalog, id).zip(heir)
+            {
+                self.give(found, heir)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A temporary schema takes names only from its own session.
+    fn create_in(&mut self, schema_id: u32) -> SqlResult<()> {
+        let snapshot = &self.catalog.snapshot;
+        if !snapshot.is_temporary(schema_id) {
+            return self.catalog.need(schema_id, CREATE);
+        }
+        if snapshot.schema_name(schema_id).as_deref() != self.catalog.temporary_schema.as_deref() {
+            let text = "cannot create relations in temporary schemas of other sessions";
+            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
+        }
+        self.create_temporary()
+    }
+
+    fn create_temporary(&mut self) -> SqlResult<()> {
+        let database = &self.catalog.database;
+        self.catalog.need(self.catalog.database_id, TEMPORARY).map_err(|_| {
+            denied(format!("permission denied to create temporary tables in database \"{database}\""))
+        })?;
+        self.change.temporary = true;
+        Ok(())
+    }
+}

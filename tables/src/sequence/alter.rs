@@ -1,0 +1,218 @@
+//! Makes ALTER SEQUENCE and RESTART IDENTITY hold in every session, and roll back with their transaction.
+//!
+//! Such a change gives the descriptor a new *generation*, and a session drops its blocks when its catalog shows another one. A
+//! restarted generation counts in the memory of its session until the commit writes the counter. So the transaction holds no lock
+//! for which `nextval` would wait, and a rollback to a savepoint finds the counter that belongs to the restored descriptor.
+
+use super::{Sequences, counter_row, key, position};
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::sequence::CACHE_DEFAULT;
+use crate::snapshot::CatalogSnapshot;
+use catalog::SequenceDescriptor;
+use kv::request::WaitPolicy;
+use kv::{Bytes, KvError};
+use parking_lot::Mutex;
+use txn::{Db, Transaction, TxnError};
+
+/// A counter that only its transaction sees.
+#[derive(Clone, Debug)]
+pub(super) struct Restarted {
+    last: i64,
+    /// What the shared counter must still hold at the commit, if this one was derived from it.
+    derived_from: Option<Bytes>,
+}
+
+fn row_of(last: i64) -> Bytes {
+    Bytes::copy_from_slice(&last.to_be_bytes())
+}
+
+impl Sequences {
+    /// Drops the blocks of sequences that have another generation in this catalog.
+    pub fn follow(&mut self, catalog: &CatalogSnapshot) {
+        self.generations.retain(|id, held| {
+            let is_current = catalog.sequence(*id).is_none_or(|(_, sequence)| sequence.generation == *held);
+            if !is_current {
+                self.blocks.remove(id);
+                self.discarded.remove(id);
+            }
+            is_current
+        });
+    }
+
+    pub fn has_restarts(&self) -> bool {
+        !self.restarted.is_empty()
+    }
+
+    /// Forgets the counters of a transaction that has rolled back.
+    pub fn forget_restarts(&mut self) {
+        self.restarted.clear();
+    }
+
+    /// `last_value` and `is_called` as this session sees them, given the row of the shared counter. Values that it holds without
+    /// having asked for a CACHE do not count as used.
+    pub fn position(&self, id: u32, sequence: &SequenceDescriptor, shared: Option<Bytes>) -> (i64, bool) {
+        let row = self.restarted.get(&(id, sequence.generation)).map(|own| row_of(own.last)).or(shared);
+        match self.unused(id, sequence, row.as_ref()).filter(|_| sequence.cache == CACHE_DEFAULT) {
+            Some(next) => position(sequence, Some(&counter_row(sequence, next))),
+            None => position(sequence, row.as_deref()),
+        }
+    }
+
+    /// The first unused value of the session's newest block, if the counter has given out nothing after that block.
+    fn unused(&self, id: u32, sequence: &SequenceDescriptor, row: Option<&Bytes>) -> Option<i64> {
+        let block = self.blocks.get(&id)?.back().filter(|block| block.left > 0)?;
+        let last = block.next.wrapping_add((block.left - 1).wrapping_mul(block.increment));
+        let is_newest = self.generations.get(&id) == Some(&sequence.generation)
+            && position(sequence, Some(row?)) == (last, true);
+        is_newest.then_some(block.next)
+    }
+}
+
+/// The counter of a sequence for one session: the one that its transaction has restarted, or else the shared one.
+pub struct Counter<'a> {
+    pub db: &'a Db,
+    pub sequences: &'a Mutex<Sequences>,
+    pub id: u32,
+    pub sequence: &'a SequenceDescriptor,
+}
+
+impl Counter<'_> {
+    fn private<T>(&self, using: impl FnOnce(&mut Restarted) -> T) -> Option<T> {
+        self.sequences.lock().restarted.get_mut(&(self.id, self.sequence.generation)).map(using)
+    }
+
+    pub(super) fn is_private(&self) -> bool {
+        self.private(|_| ()).is_some()
+    }
+
+    async fn row(&self) -> Result<Option<Bytes>, TxnError> {
+        match self.private(|own| row_of(own.last)) {
+            Some(row) => Ok(Some(row)),
+            None => self.db.get(key(self.id, self.sequence)).await,
+        }
+    }
+
+    pub(super) async fn set_next(&self, next: i64) -> Result<(), TxnError> {
+        match self.private(|own| own.last = next.wrapping_sub(self.sequence.increment)) {
+            Some(()) => Ok(()),
+            None => self.db.put(key(self.id, self.sequence), counter_row(self.sequence, next)).await,
+        }
+    }
+
+    pub(super) async fn add(&self, step: i64) -> Result<i64, TxnError> {
+        let moved = self.private(|own| own.last.checked_add(step).inspect(|last| own.last = *last));
+        match moved {
+            Some(Some(last)) => Ok(last),
+            Some(None) => {
+                Err(KvError::CounterOverflow(kv::error::Message::new("the counter leaves 64 bits")).into())
+            }
+            None => self.db.increment(key(self.id, self.sequence), step).await,
+        }
+    }
+
+    /// Gives up the session's blocks, and moves the counter back to the last value that may have been used: a block can reach beyond
+    /// the limit of the sequence, and this session knows what it has left of its own.
+    async fn return_unused(&self) -> Result<(), TxnError> {
+        let Some(row) = self.row().await? else { return Ok(()) };
+        let (unused, fetched_at) = {
+            let mut sequences = self.sequences.lock();
+            let unused = sequences.unused(self.id, self.sequence, Some(&row));
+            sequences.blocks.remove(&self.id);
+            (unused, sequences.fetched_at.get(&self.id).copied())
+        };
+        let (last, true) = position(self.sequence, Some(&row)) else { return Ok(()) };
+        let after_last = last.wrapping_add(self.sequence.increment);
+        if self.is_private() {
+            return self.set_next(unused.unwrap_or(after_last)).await;
+        }
+
+        // Another session may have brought the counter to the same value by way of `setval`.
+        let key = key(self.id, self.sequence);
+        let next = match unused.zip(fetched_at) {
+            Some((next, at)) if self.db.get_if_unchanged(key.clone(), at).await.is_some() => next,
+            _ => after_last,
+        };
+        match self.db.cput(key, counter_row(self.sequence, next), Some(row)).await {
+            // A gap is harmless.
+            Err(TxnError::ConditionFailed { .. } | TxnError::Ambiguous { .. }) => Ok(()),
+            other => other,
+        }
+    }
+
+    /// Makes `new` the next generation of the sequence. It goes on from where this one stands, or from `restart`.
+    ///
+    /// # Errors
+    /// 22023: it has passed the new limit. Or the sequence's domicile does not answer.
+    pub async fn hand_over(&self, new: &mut SequenceDescriptor, restart: Option<i64>) -> SqlResult<()> {
+        self.return_unused().await?;
+        new.generation = rand::random();
+
+        let before = |next: i64| next.wrapping_sub(new.increment);
+        let mut own = self.private(|own| own.clone());
+        let row = self.row().await?;
+        if let Some(next) = restart {
+            own = Some(Restarted { last: before(next), derived_from: None });
+            new.restarted_at = Some(next);
+        } else if let (next, false) = position(self.sequence, row.as_deref()) {
+            // The counter stands one increment before its first value, so it moves with the increment.
+            let next = if (new.min..=new.max).contains(&next) { next } else { new.start };
+            if row.as_ref().is_some_and(|row| *row != row_of(before(next))) {
+                own = Some(Restarted {
+                    last: before(next),
+                    derived_from: own.map_or(row, |own| own.derived_from),
+                });
+            }
+            new.restarted_at = Some(next);
+        } else {
+            let (last, _) = position(self.sequence, row.as_deref());
+            check_limit(new, last)?;
+            // Counting the other way must not move the shared counter before the commit: after a rollback, values would come twice.
+            if own.is_none() && new.increment.signum() != self.sequence.increment.signum() {
+                own = Some(Restarted { last, derived_from: row });
+            }
+        }
+
+        self.sequences.lock().restarted.extend(own.map(|own| ((self.id, new.generation), own)));
+        Ok(())
+    }
+}
+
+/// Refuses a limit that `last` has passed. `return_unused` would move the counter back to it, and values would come twice.
+fn check_limit(sequence: &SequenceDescriptor, last: i64) -> SqlResult<()> {
+    let beyond = match sequence.increment {
+        _ if sequence.cycle => return Ok(()),
+        1.. if last > sequence.max => format!("greater than MAXVALUE ({})", sequence.max),
+        ..=-1 if last < sequence.min => format!("less than MINVALUE ({})", sequence.min),
+        _ => return Ok(()),
+    };
+
+    let text = format!("RESTART value ({last}) cannot be {beyond}");
+    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
+        .with_hint("Values that sessions have cached count as used. Add RESTART WITH to the statement."))
+}
+
+/// Before a commit: writes the restarted counters whose generations are in the transaction's `catalog`.
+///
+/// # Errors
+/// 40001: another session has begun to use a sequence that was altered as an unused one.
+pub async fn publish(
+    txn: &Transaction,
+    sequences: &Mutex<Sequences>,
+    catalog: &CatalogSnapshot,
+) -> SqlResult<()> {
+    let restarted = std::mem::take(&mut sequences.lock().restarted);
+    for ((id, generation), own) in restarted {
+        let Some((_, sequence)) = catalog.sequence(id).filter(|(_, s)| s.generation == generation) else {
+            continue;
+        };
+
+        let shared = txn.get_for_update(key(id, sequence), WaitPolicy::Block).await?.value;
+        if own.derived_from.is_some() && own.derived_from != shared {
+            return Err(txn
+                .retry(format!("sequence \"{}\" was used while it was altered", sequence.name))
+                .into());
+        }
+        txn.put(key(id, sequence), row_of(own.last)).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,236 @@
+//! The catalog as one session sees it, and the seam to the tables that are computed from it.
+
+use crate::activity::{SessionState, Survey};
+use crate::defaults;
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::query::QueryError;
+use crate::snapshot::CatalogSnapshot;
+use async_trait::async_trait;
+use catalog::RoleDescriptor;
+use catalog::descriptor::privilege;
+use catalog::rights::{self, Denied, Need};
+use datum::{Datum, DatumError, EnumTypes, TypeId, types};
+use kv::DomicileId;
+use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
+use planner::view::{CatalogView, VirtualTable};
+use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
+use std::borrow::Cow;
+use std::sync::{Arc, Weak};
+
+/// Tables of pg_catalog, information_schema and meridian_catalog, and functions over the catalog.
+#[async_trait]
+pub trait VirtualCatalog: Send + Sync {
+    fn find(&self, schema: &str, name: &str) -> Option<VirtualTable>;
+    /// All rows of a virtual table, with all its columns.
+    ///
+    /// # Errors
+    /// For the client.
+    async fn scan(
+        &self,
+        schema: &str,
+        name: &str,
+        catalog: &Arc<SessionCatalog>,
+    ) -> Result<Vec<Vec<Datum>>, QueryError>;
+    /// Resolves a reg* name (`datum::context::SessionInfo::reg_in`).
+    ///
+    /// # Errors
+    /// Malformed names.
+    fn reg_in(&self, catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError>;
+    fn reg_out(&self, catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<String>;
+    /// `datum::context::SessionInfo::catalog_function`.
+    ///
+    /// # Errors
+    /// For the client.
+    fn function(&self, catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<Datum, DatumError>;
+}
+
+/// The catalog as one session sees it: a snapshot, and whose eyes.
+#[derive(Clone)]
+pub struct SessionCatalog {
+    pub snapshot: Arc<CatalogSnapshot>,
+    pub database_id: u32,
+    pub database: Arc<str>,
+    /// Current role.
+    pub user_id: u32,
+    pub user: Arc<str>,
+    pub session_user: Arc<str>,
+    /// As set; `$user` already replaced. Schemas that do not exist are still in it.
+    pub search_path: Arc<[String]>,
+    /// Of the session's temporary tables, once it has had one.
+    pub temporary_schema: Option<Arc<str>>,
+    /// For views and schema changes that concern the state of the session.
+    pub session: Option<Weak<dyn SessionState>>,
+    pub virtuals: Arc<dyn VirtualCatalog>,
+    /// Settings of the session at this moment, for pg_settings: (name, value).
+    pub settings: Arc<dyn Fn() -> Vec<SettingRow> + Send + Sync>,
+    /// The sessions of all routers when the statement began, for pg_stat_activity and pg_locks.
+    pub survey: Arc<dyn Fn() -> Arc<Survey> + Send + Sync>,
+}
+
+/// One row of pg_settings.
+#[derive(Clone, Debug)]
+pub struct SettingRow {
+    pub name: &'static str,
+    pub value: String,
+    pub reset_value: String,
+    pub description: &'static str,
+    pub unit: Option<&'static str>,
+}
+
+/// Schemas that every database has.
+const VIRTUAL_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", "meridian_catalog"];
+
+impl SessionCatalog {
+    /// The session, unless it has ended.
+    pub fn session(&self) -> Option<Arc<dyn SessionState>> {
+        self.session.as_ref()?.upgrade()
+    }
+
+    /// Whether the current role meets a need.
+    ///
+    /// # Errors
+    /// It does not.
+    pub fn may(&self, need: Need<'_>) -> Result<(), Denied> {
+        self.snapshot.may(self.user_id, need)
+    }
+
+    /// Requires all of `privileges` on the object with this id.
+    ///
+    /// # Errors
+    /// 42501; 42704 if the object is gone.
+    pub fn need(&self, id: u32, privileges: u32) -> SqlResult<()> {
+        let gone = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("object {id} does not exist"));
+        Ok(self.may(Need::All(self.snapshot.guarded(id).ok_or_else(gone)?, privileges))?)
+    }
+
+    /// The schemas of the search path that exist and that the role may use; with pg_catalog in front unless the path names it.
+    pub fn schemas(&self, implicit: bool) -> Vec<String> {
+        let mut out: Vec<String> = Vec::with_capacity(self.search_path.len() + 2);
+        if let Some(temporary) = self.implicit_temporary().filter(|s| implicit && self.schema_exists(s)) {
+            out.push(temporary.to_owned());
+        }
+        if implicit && !self.search_path.iter().any(|s| s == "pg_catalog") {
+            out.push("pg_catalog".to_owned());
+        }
+        for name in self.search_path.iter().map(|name| self.real_schema(name)) {
+            if self.schema_exists(name) && self.use_schema(name).is_ok() && !out.iter().any(|s| s == name) {
+                out.push(name.to_owned());
+            }
+        }
+        out
+    }
+
+    /// The temporary schema if it is searched first, which it is unless the search path names it.
+    pub fn implicit_temporary(&self) -> Option<&str> {
+        let is_named = |own: &str| self.search_path.iter().any(|name| self.real_schema(name) == own);
+        self.temporary_schema.as_deref().filter(|own| !is_named(own))
+    }
+
+    /// Checks USAGE on the schema of a qualified name.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn use_schema_of(&self, name: &ObjectName) -> SqlResult<()> {
+        Ok(name.schema.iter().try_for_each(|schema| self.use_schema(schema))?)
+    }
+
+    /// The name of a schema; `pg_temp` is the session's own.
+    pub fn real_schema<'a>(&'a self, name: &'a str) -> &'a str {
+        match &self.temporary_schema {
+            Some(own) if name == TEMPORARY_SCHEMA => own,
+            _ => name,
+        }
+    }
+    /// Whether rows of a domicile of the session's database may not be shown in a region.
+    pub fn hides(&self, domicile: DomicileId, region: &str) -> bool {
+        self.snapshot.database_by_id(self.database_id).is_some_and(|d| d.hides(domicile, region))
+    }
+    /// Puts names in the place of marks for types of the catalog, in a message or in SQL text.
+    pub fn name_types<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        types::name_marked(text, |ty| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0))
+    }
+    fn enum_in(&self, schema: &str, name: &str) -> Option<TypeId> {
+        let (schema_id, _) = self.snapshot.schema(self.database_id, self.real_schema(schema))?;
+        let id = |name: &str| self.snapshot.enum_named(schema_id, name).map(TypeId);
+        id(name).or_else(|| id(name.strip_prefix('_')?)?.array())
+    }
+    fn relation_in(&self, schema: &str, name: &str) -> Option<planner::Relation> {
+        use crate::snapshot::Object;
+        let schema = self.real_schema(schema);
+        if VIRTUAL_SCHEMAS.contains(&schema) {
+            return self.virtuals.find(schema, name).map(planner::Relation::Virtual);
+        }
+        let (schema_id, _) = self.snapshot.schema(self.database_id, schema)?;
+        let entry = self.snapshot.relation(self.database_id, schema_id, name)?;
+        match &entry.object {
+            Object::Table(d) => Some(planner::Relation::Table(planner::TableRef {
+                id: entry.id,
+                version: entry.version,
+                descriptor: d.clone(),
+            })),
+            Object::Sequence(d) => Some(planner::Relation::Sequence {
+                id: entry.id,
+                version: entry.version,
+                descriptor: d.clone(),
+            }),
+            _ => None,
+        }
+    }
+}
+
+impl CatalogView for SessionCatalog {
+    fn current_database(&self) -> &str {
+        &self.database
+    }
+    fn current_user(&self) -> &str {
+        &self.user
+    }
+    fn search_path(&self) -> Vec<String> {
+        self.schemas(true)
+    }
+    fn schema_exists(&self, name: &str) -> bool {
+        VIRTUAL_SCHEMAS.contains(&name) || self.snapshot.schema(self.database_id, name).is_some()
+    }
+    fn use_schema(&self, name: &str) -> Result<(), DatumError> {
+        match self.snapshot.schema(self.database_id, name) {
+            Some((_, schema)) if self.temporary_schema.as_deref() != Some(name) => {
+                Ok(self.may(Need::All(rights::Object::schema(schema), privilege::USAGE))?)
+            }
+            _ => Ok(()),
+        }
+    }
+    fn relation(&self, schema: Option<&str>, name: &str) -> Option<planner::Relation> {
+        match schema {
+            Some(s) => self.relation_in(s, name),
+            None => self.schemas(true).iter().find_map(|s| self.relation_in(s, name)),
+        }
+    }
+    fn table_by_id(&self, id: u32) -> Option<planner::TableRef> {
+        self.snapshot.table(id)
+    }
+    fn schema_name(&self, id: u32) -> Option<String> {
+        self.snapshot.schema_name(id)
+    }
+    fn role(&self, name: &str) -> Option<Arc<RoleDescriptor>> {
+        self.snapshot.role(name).map(|r| r.1.clone())
+    }
+    fn enum_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        let name = if name == REGION_TYPE_ELSEWHERE { REGION_TYPE } else { name };
+        match schema {
+            Some(s) => self.enum_in(s, name),
+            None => self.schemas(true).iter().find_map(|s| self.enum_in(s, name)),
+        }
+    }
+    fn sequence_of_default(&self, column: &catalog::ColumnDescriptor, name: &str) -> Option<u32> {
+        defaults::sequence(self, column, name)
+    }
+    fn qualify_sequence(&self, name: &str) -> Result<Option<String>, DatumError> {
+        Ok(self.virtuals.reg_in(self, TypeId::REGCLASS.0, name)?.and_then(|id| defaults::qualified(self, id)))
+    }
+    fn enums(&self) -> EnumTypes {
+        self.snapshot.enums_of(self.database_id)
+    }
+    fn policy_module(&self, name: &str) -> Option<u32> {
+        self.snapshot.policy_module_named(self.database_id, name).map(|(id, _)| id)
+    }
+}

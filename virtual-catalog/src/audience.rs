@@ -1,0 +1,78 @@
+//! Who sees the rows of a computed table. `tables.txt` names the audience of each, and every scan passes through here.
+
+use super::RangeRow;
+use super::definition::{Audience, Definition, Rows};
+use catalog::PolicyModuleDescriptor;
+use catalog::rights::{Denied, Need, Object, predefined};
+use datum::Datum;
+use std::collections::HashSet;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult};
+
+/// Whether a role may read the table at all.
+///
+/// # Errors
+/// 42501.
+pub fn may_read(catalog: &SessionCatalog, role: u32, definition: &Definition) -> SqlResult<()> {
+    let meets = |need: Need<'_>| catalog.snapshot.may(role, need).is_ok();
+    let reads_all = || meets(Need::Inherit(predefined::READ_ALL_DATA));
+    let inspects = || catalog.snapshot.guarded(catalog.database_id).is_some_and(|d| meets(Need::Inspect(d)));
+    let denied = || {
+        let kind = if definition.kind == b'v' { "view" } else { "table" };
+        SqlError::from(Denied::NoPrivilege { kind: kind.into(), name: definition.table.name.to_string() })
+    };
+
+    match definition.audience {
+        Audience::All | Audience::Database | Audience::Owner => Ok(()),
+        Audience::Monitor if inspects() || reads_all() => Ok(()),
+        Audience::Monitor => {
+            Err(denied().with_hint("The database's owner and members of pg_monitor may read it."))
+        }
+        Audience::Superuser if reads_all() => Ok(()),
+        Audience::Superuser => Err(denied()),
+    }
+}
+
+/// The rows that the current role sees. It sees none whose database or owner is unknown.
+pub fn visible(catalog: &SessionCatalog, definition: &Definition, made: Rows<'_>) -> Vec<Vec<Datum>> {
+    let mut rows = made.rows;
+    match definition.audience {
+        Audience::All | Audience::Monitor | Audience::Superuser => {}
+        Audience::Database => {
+            let seen = catalog.snapshot.databases().filter(|(id, _)| sees_into(catalog, *id));
+            let seen: HashSet<&str> = seen.map(|(_, database)| database.name.as_str()).collect();
+            let column = definition.table.columns.iter().position(|(name, _)| &**name == "database");
+            rows.retain(|row| column.and_then(|at| row[at].as_str()).is_some_and(|name| seen.contains(name)));
+        }
+        Audience::Owner => {
+            let mut owners = made.owners.into_iter();
+            rows.retain(|_| owners.next().is_some_and(|owner| catalog.may(Need::Observe(owner)).is_ok()));
+        }
+    }
+    rows
+}
+
+fn sees_into(catalog: &SessionCatalog, database: u32) -> bool {
+    database == catalog.database_id
+        || catalog.snapshot.guarded(database).is_some_and(|d| catalog.may(Need::Inspect(d)).is_ok())
+}
+
+/// The ranges of the system, and of the databases that the current role sees into.
+pub fn ranges(catalog: &SessionCatalog, mut ranges: Vec<RangeRow>) -> Vec<RangeRow> {
+    if catalog.may(Need::Monitor).is_err() {
+        let seen = catalog.snapshot.databases().filter(|(id, _)| sees_into(catalog, *id));
+        let seen: HashSet<_> =
+            seen.flat_map(|(_, d)| d.domiciles()).chain([kv::DomicileId::SYSTEM]).collect();
+        ranges
+            .retain(|range| kv::key::domicile_of(&range.span.start).ok().is_none_or(|id| seen.contains(&id)));
+    }
+    ranges
+}
+
+/// The settings of a policy module hold values of rows, such as the names of tenants.
+pub fn sees_settings(catalog: &SessionCatalog, module: &PolicyModuleDescriptor) -> bool {
+    let own = Need::Own(Object::owned("policy module", &module.name, module.owner));
+    let own_database = catalog.snapshot.guarded(module.database_id).map(Need::Own);
+    let mut enough = [own, Need::Inherit(predefined::READ_ALL_DATA)].into_iter().chain(own_database);
+    enough.any(|need| catalog.may(need).is_ok())
+}

@@ -1,0 +1,163 @@
+//! What the tables of meridian_catalog show of the cluster: asked for when they are read, never kept.
+
+use super::definition::{Rows, row, texts};
+use async_trait::async_trait;
+use catalog::WatchedWrites;
+use datum::Datum;
+use kv::key::Redacted;
+use kv::{Span, Timestamp};
+use std::collections::BTreeSet;
+use tables::query::QueryError;
+
+/// Tells of cells, ranges and jobs. Implemented by `meridian`.
+#[async_trait]
+pub trait ClusterInfo: Send + Sync {
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn cells(&self) -> Result<Vec<CellRow>, QueryError>;
+    /// # Errors
+    /// The addressing records cannot be read.
+    async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError>;
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn jobs(&self) -> Result<Vec<JobRow>, QueryError>;
+    /// What policies in MODE MONITOR would have done with written rows: table id, counts.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn watched_writes(&self) -> Result<Vec<(u32, WatchedWrites)>, QueryError>;
+    /// The present value of the counter of a sequence.
+    ///
+    /// # Errors
+    /// Its domicile cannot be read.
+    async fn counter(&self, key: kv::Key) -> Result<Option<kv::Bytes>, QueryError>;
+    /// What went between regions, as far as the processes that answer know.
+    async fn traffic(&self) -> Vec<TrafficRow>;
+}
+
+/// A cell as it last reported.
+#[derive(Clone, Debug, Default)]
+pub struct CellRow {
+    pub store_id: u64,
+    pub address: String,
+    pub region: String,
+    pub zone: String,
+    pub version: String,
+    pub state: String,
+    /// Its last heartbeat, microseconds since 2000-01-01 UTC.
+    pub heartbeat_micros: Option<i64>,
+    pub replicas: u32,
+    pub leases: u32,
+    pub bytes: u64,
+}
+
+/// A range. Its keys are shown without row values.
+#[derive(Clone, Debug, Default)]
+pub struct RangeRow {
+    pub range_id: u64,
+    pub domicile: String,
+    pub span: Span,
+    pub generation: u64,
+    pub replicas: Vec<String>,
+    /// The region of each replica; empty: its cell is not known.
+    pub replica_regions: Vec<String>,
+    /// Those of them that only read.
+    pub non_voters: Vec<String>,
+    pub leaseholder: Option<String>,
+    pub leaseholder_region: Option<String>,
+    pub bytes: u64,
+    /// ok, under_replicated or unavailable.
+    pub state: String,
+    /// Why it lies where it lies, or what will happen to it.
+    pub placement: String,
+}
+
+/// A job.
+#[derive(Clone, Debug, Default)]
+pub struct JobRow {
+    pub id: u64,
+    /// Its description is a statement, with all that was written there: only they and monitors see it.
+    pub owner_role: u32,
+    pub description: String,
+    pub state: String,
+    /// 0 to 1.
+    pub progress: f64,
+    /// Microseconds since 2000-01-01 UTC.
+    pub created_micros: i64,
+    pub finished_micros: Option<i64>,
+    pub error: Option<String>,
+}
+
+/// What went from one region to another, or stayed, since the processes began.
+#[derive(Clone, Debug, Default)]
+pub struct TrafficRow {
+    pub from_region: String,
+    pub to_region: String,
+    pub class: String,
+    pub messages: u64,
+    pub bytes: u64,
+}
+
+/// A time of the clock as SQL has it: microseconds since 2000-01-01 UTC.
+pub fn micros(at: Timestamp) -> i64 {
+    /// Microseconds from 1970 to 2000.
+    const EPOCH: i64 = 946_684_800_000_000;
+    i64::try_from(at.wall_ns / 1_000).unwrap_or(i64::MAX).saturating_sub(EPOCH)
+}
+
+/// Numbers beyond the range of bigint do not occur; the largest stands for them.
+fn bigint(v: u64) -> i64 {
+    i64::try_from(v).unwrap_or(i64::MAX)
+}
+fn integer(v: u32) -> i32 {
+    i32::try_from(v).unwrap_or(i32::MAX)
+}
+
+pub(super) fn versions(rows: &mut Rows<'_>, cluster: catalog::ClusterVersion) {
+    row!(rows, { version: cluster.to_string(), router_version: catalog::ClusterVersion::CURRENT.to_string() });
+}
+
+pub(super) fn zones(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
+    for (region, zone) in cells.into_iter().map(|c| (c.region, c.zone)).collect::<BTreeSet<_>>() {
+        row!(rows, { region: region, zone: zone });
+    }
+}
+
+pub(super) fn cells(rows: &mut Rows<'_>, cells: Vec<CellRow>) {
+    for c in cells {
+        row!(rows, {
+            store_id: bigint(c.store_id), address: c.address, region: c.region, zone: c.zone, version: c.version,
+            state: c.state, heartbeat: c.heartbeat_micros.map(Datum::Timestamptz), replicas: integer(c.replicas),
+            leases: integer(c.leases), bytes: bigint(c.bytes),
+        });
+    }
+}
+pub(super) fn ranges(rows: &mut Rows<'_>, ranges: Vec<RangeRow>) {
+    for r in ranges {
+        row!(rows, {
+            range_id: bigint(r.range_id), domicile: r.domicile, start_key: Redacted(&r.span.start).to_string(),
+            end_key: Redacted(&r.span.end).to_string(), leaseholder_region: r.leaseholder_region,
+            replica_regions: texts(r.replica_regions), non_voters: texts(r.non_voters),
+            generation: bigint(r.generation), replicas: texts(r.replicas), leaseholder: r.leaseholder,
+            bytes: bigint(r.bytes), state: r.state, placement: r.placement,
+        });
+    }
+}
+pub(super) fn jobs(rows: &mut Rows<'_>, jobs: Vec<JobRow>) {
+    for j in jobs {
+        rows.owners.push(j.owner_role);
+        row!(rows, {
+            id: bigint(j.id), description: j.description, state: j.state, progress: Datum::Float8(j.progress),
+            created: Datum::Timestamptz(j.created_micros), finished: j.finished_micros.map(Datum::Timestamptz),
+            error: j.error,
+        });
+    }
+}
+pub(super) fn traffic(rows: &mut Rows<'_>, traffic: Vec<TrafficRow>) {
+    for t in traffic {
+        row!(rows, {
+            from_region: t.from_region, to_region: t.to_region, class: t.class, messages: bigint(t.messages),
+            bytes: bigint(t.bytes),
+        });
+    }
+}

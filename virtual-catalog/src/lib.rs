@@ -1,0 +1,228 @@
+//! Computed tables: pg_catalog and information_schema as PostgreSQL 15 has them, meridian_catalog over the cluster, and
+//! the functions and reg* names over the catalog. Rows are made from the session's snapshot each time they are read.
+//!
+//! ```text
+//! definition          columns of every table (tables.txt), rows by names of columns
+//! audience            who sees which rows
+//! backends            the sessions of all routers, and their locks
+//! built_in            what pg_dump must take for part of the system
+//! cluster             meridian_catalog: what the cluster tells
+//! regions, policies   meridian_catalog: where databases and tables live, and what decides it
+//! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
+//! print               SQL text of indexes, constraints, access lists
+//! create_table        SHOW CREATE TABLE, with its locality
+//! plain_dump          tables with localities and hidden columns, as pg_dump gets them
+//! names               reg* types, visibility
+//! defaults            defaults of columns as text
+//! relations, roles    pg_class and its kin; roles, databases, schemas, settings
+//! sequences           where they stand
+//! sessions            cursors, prepared statements, TLS, counters of databases
+//! time_zones          their names and abbreviations
+//! information_schema  the standard's views
+//! foreign_keys        their rows in both, and their SQL text
+//! privileges          has_*_privilege
+//! functions           all other functions over the catalog
+//! ```
+//!
+//! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
+//! (triggers, views, publications, ...). Comments on objects other than tables and columns are not kept.
+
+mod audience;
+mod backends;
+mod built_in;
+pub mod cluster;
+mod create_table;
+mod defaults;
+mod definition;
+mod keywords;
+mod foreign_keys;
+mod functions;
+mod information_schema;
+mod locality;
+mod names;
+pub mod plain_dump;
+mod print;
+mod policies;
+mod privileges;
+mod regions;
+mod relations;
+mod roles;
+mod routines;
+mod sequences;
+mod sessions;
+mod time_zones;
+mod types;
+
+#[cfg(test)]
+mod tests;
+
+pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
+pub use create_table::create_statements;
+
+use async_trait::async_trait;
+use datum::{Datum, DatumError};
+use definition::Rows;
+use planner::view::VirtualTable;
+use std::sync::Arc;
+use tables::query::QueryError;
+use tables::{SessionCatalog, VirtualCatalog};
+
+/// The virtual catalog of a router.
+pub struct Virtuals {
+    cluster: Arc<dyn ClusterInfo>,
+}
+
+impl Virtuals {
+    pub fn new(cluster: Arc<dyn ClusterInfo>) -> Virtuals {
+        Virtuals { cluster }
+    }
+}
+
+#[async_trait]
+impl VirtualCatalog for Virtuals {
+    fn find(&self, schema: &str, name: &str) -> Option<VirtualTable> {
+        definition::find(schema, name).map(|d| d.table.clone())
+    }
+    async fn scan(
+        &self,
+        schema: &str,
+        name: &str,
+        catalog: &Arc<SessionCatalog>,
+    ) -> Result<Vec<Vec<Datum>>, QueryError> {
+        if schema == VirtualTable::SEQUENCES {
+            return Ok(vec![sequences::as_table(&*self.cluster, catalog, name).await?]);
+        }
+        let Some(definition) = definition::find(schema, name) else {
+            return Err(QueryError::Internal(format!("no computed table {schema}.{name}")));
+        };
+        audience::may_read(catalog, catalog.user_id, definition).map_err(QueryError::Sql)?;
+
+        let mut rows = Rows::new(definition);
+        match schema {
+            "pg_catalog" if name == "pg_sequences" => {
+                sequences::pg_sequences(&mut rows, &*self.cluster, catalog).await?
+            }
+            "pg_catalog" => pg_catalog(&mut rows, name, &plain_dump::shown(catalog)),
+            "information_schema" => {
+                standard(&mut rows, name, catalog);
+                foreign_keys::standard(&mut rows, name, catalog);
+            }
+            _ => match name {
+                "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),
+                "cluster" => cluster::versions(&mut rows, catalog.snapshot.cluster_version),
+                "ranges" => {
+                    cluster::ranges(&mut rows, audience::ranges(catalog, self.cluster.ranges().await?))
+                }
+                "databases" => regions::databases(&mut rows, catalog),
+                "regions" => regions::regions(&mut rows, catalog),
+                "tables" => regions::tables(&mut rows, catalog),
+                "table_ranges" => regions::table_ranges(&mut rows, catalog, &self.cluster.ranges().await?),
+                "policy_modules" => policies::policy_modules(&mut rows, catalog),
+                "policy_warnings" => policies::policy_warnings(&mut rows, catalog).await?,
+                "watched_policies" => {
+                    policies::watched_policies(&mut rows, catalog, &self.cluster.watched_writes().await?);
+                }
+                "scripts" => roles::scripts(&mut rows, catalog),
+                "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
+                "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
+                "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),
+                _ => {}
+            },
+        }
+        Ok(audience::visible(catalog, definition, rows))
+    }
+    fn reg_in(&self, catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError> {
+        names::reg_in(catalog, type_oid, text)
+    }
+    fn reg_out(&self, catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<String> {
+        names::reg_out(catalog, type_oid, oid)
+    }
+    fn function(&self, catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
+        functions::function(catalog, name, args)
+    }
+}
+
+fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
+    match name {
+        "pg_class" => relations::pg_class(rows, catalog),
+        "pg_attribute" => relations::pg_attribute(rows, catalog),
+        "pg_index" => relations::pg_index(rows, catalog),
+        "pg_constraint" => {
+            relations::pg_constraint(rows, catalog);
+            foreign_keys::pg_constraint(rows, catalog);
+        }
+        "pg_attrdef" => relations::pg_attrdef(rows, catalog),
+        "pg_sequence" => relations::pg_sequence(rows, catalog),
+        "pg_depend" => {
+            relations::pg_depend(rows, catalog);
+            foreign_keys::pg_depend(rows, catalog);
+        }
+        "pg_description" => relations::pg_description(rows, catalog),
+        "pg_tables" => relations::pg_tables(rows, catalog),
+        "pg_indexes" => relations::pg_indexes(rows, catalog),
+        "pg_stat_all_tables" | "pg_stat_user_tables" | "pg_statio_all_tables" | "pg_statio_user_tables" => {
+            relations::pg_stat_tables(rows, catalog);
+        }
+        "pg_stat_all_indexes"
+        | "pg_stat_user_indexes"
+        | "pg_statio_all_indexes"
+        | "pg_statio_user_indexes" => {
+            relations::pg_stat_indexes(rows, catalog);
+        }
+        "pg_extension" => built_in::pg_extension(rows, catalog),
+        "pg_authid" => roles::pg_authid(rows, catalog),
+        "pg_roles" => roles::pg_roles(rows, catalog),
+        "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),
+        "pg_group" => roles::pg_group(rows, catalog),
+        "pg_auth_members" => roles::pg_auth_members(rows, catalog),
+        "pg_database" => roles::pg_database(rows, catalog),
+        "pg_namespace" => roles::pg_namespace(rows, catalog),
+        "pg_tablespace" => roles::pg_tablespace(rows),
+        "pg_settings" => roles::pg_settings(rows, catalog),
+        "pg_stat_activity" => backends::pg_stat_activity(rows, catalog),
+        "pg_locks" => backends::pg_locks(rows, catalog),
+        "pg_type" => types::pg_type(rows, catalog),
+        "pg_cursors" => sessions::pg_cursors(rows, catalog),
+        "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),
+        "pg_stat_ssl" => sessions::pg_stat_ssl(rows, catalog),
+        "pg_stat_database" => sessions::pg_stat_database(rows, catalog),
+        "pg_timezone_names" => time_zones::pg_timezone_names(rows, catalog),
+        "pg_timezone_abbrevs" => time_zones::pg_timezone_abbrevs(rows, catalog),
+        "pg_enum" => types::pg_enum(rows, catalog),
+        "pg_proc" => types::pg_proc(rows),
+        "pg_operator" => types::pg_operator(rows),
+        "pg_cast" => types::pg_cast(rows),
+        "pg_aggregate" => types::pg_aggregate(rows),
+        "pg_am" => types::pg_am(rows),
+        "pg_collation" => types::pg_collation(rows),
+        "pg_opclass" => types::pg_opclass(rows),
+        "pg_opfamily" => types::pg_opfamily(rows),
+        "pg_language" => types::pg_language(rows),
+        _ => {}
+    }
+}
+
+fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
+    match name {
+        "tables" => information_schema::tables(rows, catalog),
+        "columns" => information_schema::columns(rows, catalog),
+        "column_column_usage" => information_schema::column_column_usage(rows, catalog),
+        "schemata" => information_schema::schemata(rows, catalog),
+        "sequences" => information_schema::sequences(rows, catalog),
+        "table_constraints" => information_schema::table_constraints(rows, catalog),
+        "check_constraints" => information_schema::check_constraints(rows, catalog),
+        "key_column_usage" => information_schema::key_column_usage(rows, catalog),
+        "constraint_column_usage" => information_schema::constraint_column_usage(rows, catalog),
+        "constraint_table_usage" => information_schema::constraint_table_usage(rows, catalog),
+        "table_privileges" | "role_table_grants" => information_schema::table_privileges(rows, catalog),
+        "information_schema_catalog_name" => information_schema::catalog_name(rows, catalog),
+        "column_privileges" | "role_column_grants" => information_schema::column_privileges(rows, catalog),
+        "routines" => information_schema::routines(rows, catalog),
+        "enabled_roles" => information_schema::enabled_roles(rows, catalog),
+        "applicable_roles" | "administrable_role_authorizations" => {
+            roles::applicable_roles(rows, catalog);
+        }
+        "character_sets" => information_schema::character_sets(rows, catalog),
+        _ => {}
+    }
+}

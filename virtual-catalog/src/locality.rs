@@ -1,0 +1,27 @@
+//! Where a table's rows live, as `CREATE TABLE` says it.
+
+use catalog::{LocalityKind, TableDescriptor};
+use planner::REGION_COLUMN;
+use tables::SessionCatalog;
+
+/// What follows the closing parenthesis of `CREATE TABLE`, with a space in front; empty: the database has no regions.
+pub fn locality_clause(catalog: &SessionCatalog, table: &TableDescriptor) -> String {
+    locality(catalog, table).map_or_else(String::new, |place| format!(" LOCALITY {place}"))
+}
+
+/// What follows `LOCALITY`; `None`: the database has no regions.
+pub fn locality(catalog: &SessionCatalog, table: &TableDescriptor) -> Option<String> {
+    catalog.snapshot.database_by_id(table.database_id).filter(|d| !d.regions.is_empty())?;
+    let locality = &table.locality;
+    Some(match LocalityKind::try_from(locality.kind).unwrap_or(LocalityKind::ByTable) {
+        LocalityKind::Global => "GLOBAL".to_owned(),
+        LocalityKind::ByTable if locality.region.is_empty() => {
+            "REGIONAL BY TABLE IN PRIMARY REGION".to_owned()
+        }
+        LocalityKind::ByTable => format!("REGIONAL BY TABLE IN \"{}\"", locality.region),
+        LocalityKind::ByRow => match table.column(locality.column_id) {
+            Some(column) if column.name != REGION_COLUMN => format!("REGIONAL BY ROW AS \"{}\"", column.name),
+            _ => "REGIONAL BY ROW".to_owned(),
+        },
+    })
+}

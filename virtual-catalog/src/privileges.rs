@@ -1,0 +1,262 @@
+//! has_*_privilege and pg_has_role.
+
+use super::names;
+use catalog::descriptor::privilege;
+use catalog::rights::{self, Need};
+use datum::{Datum, DatumError};
+use tables::SessionCatalog;
+use tables::snapshot::Object;
+
+/// Whether `role` has any of `wanted` on the object; `grant_option`: may pass it on.
+fn has_any(
+    catalog: &SessionCatalog,
+    role: u32,
+    object: rights::Object<'_>,
+    (wanted, grant_option): (u32, bool),
+) -> bool {
+    let need = if grant_option { Need::GrantOption(object, wanted) } else { Need::Any(object, wanted) };
+    catalog.snapshot.may(role, need).is_ok()
+}
+
+fn is_superuser(catalog: &SessionCatalog, role: u32) -> bool {
+    catalog.snapshot.may(role, Need::Superuser).is_ok()
+}
+
+/// Whether `role` may do any of `wanted` to the relation; `None`: there is no such relation.
+pub fn on_relation(catalog: &SessionCatalog, role: u32, oid: u32, wanted: (u32, bool)) -> Option<bool> {
+    if catalog.is_foreign(oid) {
+        return None;
+    }
+    if let Some(definition) = super::definition::by_oid(oid) {
+        let readable = wanted.0 & privilege::SELECT != 0
+            && !wanted.1
+            && super::audience::may_read(catalog, role, definition).is_ok();
+        return Some(is_superuser(catalog, role) || readable);
+    }
+    match catalog.snapshot.entry(oid).map(|e| &e.object) {
+        Some(Object::Table(t)) => Some(has_any(catalog, role, rights::Object::table(t), wanted)),
+        Some(Object::Sequence(s)) => Some(has_any(catalog, role, rights::Object::sequence(s), wanted)),
+        _ => {
+            let (t, index) = catalog.snapshot.index_by_oid(oid)?;
+            Some(has_any(
+                catalog,
+                role,
+                rights::Object::owned("index", &index.name, t.descriptor.owner),
+                wanted,
+            ))
+        }
+    }
+}
+
+/// A list like `SELECT, INSERT WITH GRANT OPTION`: each entry is enough.
+fn parse(text: &str) -> Result<Vec<(u32, bool)>, DatumError> {
+    let parse_one = |word: &str| {
+        let upper = word.trim().to_ascii_uppercase();
+        let (name, option) = match upper.strip_suffix(" WITH GRANT OPTION") {
+            Some(name) => (name, true),
+            None => (upper.as_str(), false),
+        };
+        let bit = match name {
+            "TEMP" => Some(privilege::TEMPORARY),
+            "RULE" => Some(0),
+            _ => super::print::PRIVILEGES.iter().find(|p| p.2 == name).map(|p| p.0),
+        };
+        let bit = bit.ok_or_else(|| unrecognized(word.trim()))?;
+        Ok((bit, option))
+    };
+    text.split(',').map(parse_one).collect()
+}
+
+fn find_role(catalog: &SessionCatalog, arg: &Datum) -> Result<u32, DatumError> {
+    match arg {
+        Datum::Text(name) if **name == *"public" => Ok(0),
+        Datum::Text(name) => catalog
+            .snapshot
+            .role(name)
+            .map(|(id, _)| id)
+            .ok_or_else(|| DatumError::UndefinedObject(format!("role \"{name}\" does not exist"))),
+        other => Ok(super::functions::oid(other)),
+    }
+}
+/// The role, and the rest of the arguments: `count` of them; one more means that the role is given.
+fn split<'a>(
+    catalog: &SessionCatalog,
+    args: &'a [Datum],
+    count: usize,
+) -> Result<(u32, &'a [Datum]), DatumError> {
+    match args.len() {
+        n if n == count => Ok((catalog.user_id, args)),
+        n if n == count + 1 => Ok((find_role(catalog, &args[0])?, &args[1..])),
+        n => Err(DatumError::Internal(format!("{n} arguments of a function over privileges"))),
+    }
+}
+fn relation_oid(catalog: &SessionCatalog, arg: &Datum) -> Result<u32, DatumError> {
+    match arg {
+        Datum::Text(name) => {
+            names::find_relation(catalog, name)?.ok_or_else(|| DatumError::UndefinedTable(name.to_string()))
+        }
+        other => Ok(super::functions::oid(other)),
+    }
+}
+fn text(arg: &Datum) -> &str {
+    arg.as_str().unwrap_or_default()
+}
+/// NULL where the object is not there, else whether any of the privileges holds.
+fn any(wanted: &str, mut holds: impl FnMut((u32, bool)) -> Option<bool>) -> Result<Datum, DatumError> {
+    let mut answer = Some(false);
+    for one in parse(wanted)? {
+        match holds(one) {
+            Some(held) => answer = answer.map(|a| a || held),
+            None => return Ok(Datum::Null),
+        }
+    }
+    Ok(answer.map_or(Datum::Null, Datum::Bool))
+}
+
+/// Answers the functions of this family; `None`: not one of them.
+///
+/// # Errors
+/// Unknown names of objects, roles and privileges.
+pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
+    Some(match name {
+        "has_sequence_privilege" => sequence(catalog, args),
+        "has_table_privilege" | "has_any_column_privilege" => relation(catalog, args),
+        "has_column_privilege" => column(catalog, args),
+        "has_schema_privilege" => schema(catalog, args),
+        "has_database_privilege" => database(catalog, args),
+        "acldefault" => initial_access_list(catalog, args),
+        "pg_has_role" => role(catalog, args),
+        // Functions, types and languages are the system's, for all to use.
+        "has_function_privilege" | "has_type_privilege" | "has_language_privilege" => everyone(catalog, args),
+        "has_tablespace_privilege" | "has_server_privilege" | "has_foreign_data_wrapper_privilege" => {
+            split(catalog, args, 2).map(|(role, _)| Datum::Bool(is_superuser(catalog, role)))
+        }
+        "has_parameter_privilege" => {
+            split(catalog, args, 2).map(|(role, _)| Datum::Bool(is_superuser(catalog, role)))
+        }
+        _ => return None,
+    })
+}
+
+/// `acldefault(kind, owner)`: what an access list that is NULL stands for.
+fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let [Datum::Char(kind), owner] = args else { return Ok(Datum::Null) };
+    let (for_owner, for_public) = match kind {
+        b'c' => (0, 0),
+        b'r' => (privilege::TABLE_ALL, 0),
+        b's' => (privilege::SEQUENCE_ALL, 0),
+        b'n' => (privilege::SCHEMA_ALL, 0),
+        b'd' => (privilege::DATABASE_ALL, privilege::DATABASE_PUBLIC),
+        b'f' => (privilege::EXECUTE, privilege::EXECUTE),
+        b'l' | b'T' => (privilege::USAGE, privilege::USAGE),
+        b'F' | b'S' => (privilege::USAGE, 0),
+        b'L' => (privilege::SELECT | privilege::UPDATE, 0),
+        b't' => (privilege::CREATE, 0),
+        other => {
+            let text = format!("unrecognized object type abbreviation: {}", char::from(*other));
+            return Err(DatumError::InvalidParameterValue(text));
+        }
+    };
+
+    let acl = rights::Acl::initial(super::functions::oid(owner), for_public);
+    let mut entries = acl.into_listed(for_owner);
+    entries.reverse(); // PUBLIC comes first.
+    Ok(super::print::access_items(&catalog.snapshot, &entries))
+}
+
+fn everyone(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    split(catalog, args, 2).map(|_| Datum::Bool(true))
+}
+fn relation(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let oid = relation_oid(catalog, &args[0])?;
+    any(text(&args[1]), |one| on_relation(catalog, role, oid, one))
+}
+
+fn sequence(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let oid = relation_oid(catalog, &split(catalog, args, 2)?.1[0])?;
+    match names::relation(catalog, oid).filter(|_| catalog.snapshot.sequence(oid).is_none()) {
+        Some((_, name)) => Err(DatumError::WrongObjectType(format!("\"{name}\" is not a sequence"))),
+        None => relation(catalog, args),
+    }
+}
+
+/// Whether a relation has a column with this number; those of PostgreSQL's system columns count.
+fn has_column(catalog: &SessionCatalog, oid: u32, number: i16) -> bool {
+    let Ok(number) = u16::try_from(number) else { return number >= -6 };
+    match (super::definition::by_oid(oid), catalog.snapshot.table(oid)) {
+        (Some(d), _) => (1..=d.table.columns.len()).contains(&usize::from(number)),
+        (None, Some(t)) => t.descriptor.column(u32::from(number)).is_some_and(|c| c.is_public()),
+        (None, None) => number > 0,
+    }
+}
+
+/// Privileges are held on whole tables only.
+fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 3)?;
+    let oid = relation_oid(catalog, &args[0])?;
+    if matches!(args[1], Datum::Int2(number) if !has_column(catalog, oid, number)) {
+        return Ok(Datum::Null);
+    }
+    if let (Datum::Text(column), Some((_, table))) = (&args[1], names::relation(catalog, oid)) {
+        let known = match (super::definition::by_oid(oid), catalog.snapshot.table(oid)) {
+            (Some(d), _) => d.table.columns.iter().any(|(n, _)| *n == *column),
+            (None, Some(t)) => t.descriptor.column_by_name(column).is_some(),
+            (None, None) => true,
+        };
+        if !known {
+            let why = format!("column \"{column}\" of relation \"{table}\" does not exist");
+            return Err(DatumError::UndefinedObject(why));
+        }
+    }
+    any(text(&args[2]), |one| on_relation(catalog, role, oid, one))
+}
+fn schema(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let oid = match &args[0] {
+        Datum::Text(name) => {
+            names::schema_oid(catalog, name).ok_or_else(|| DatumError::UndefinedSchema(name.to_string()))?
+        }
+        other => super::functions::oid(other),
+    };
+    any(text(&args[1]), |one| {
+        if names::VIRTUAL_SCHEMAS.iter().any(|s| s.0 == oid) {
+            return Some(is_superuser(catalog, role) || one == (privilege::USAGE, false));
+        }
+        catalog.snapshot.schema_by_id(oid).map(|s| has_any(catalog, role, rights::Object::schema(s), one))
+    })
+}
+fn database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let oid = match &args[0] {
+        Datum::Text(name) => {
+            let missing = || DatumError::UndefinedDatabase(name.to_string());
+            catalog.snapshot.database(name).ok_or_else(missing)?.0
+        }
+        other => super::functions::oid(other),
+    };
+    any(text(&args[1]), |one| {
+        catalog.snapshot.database_by_id(oid).map(|d| has_any(catalog, role, rights::Object::database(d), one))
+    })
+}
+fn role(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let of = find_role(catalog, &args[0])?;
+
+    let mut holds = false;
+    for word in text(&args[1]).split(',').map(str::trim) {
+        let upper = word.to_ascii_uppercase();
+        let need = match upper.split_once(" WITH ").unwrap_or((&upper, "")) {
+            ("MEMBER", "") => Need::Become(of),
+            ("USAGE", "") => Need::Inherit(of),
+            ("MEMBER" | "USAGE", "ADMIN OPTION" | "GRANT OPTION") => Need::AdminOption(of),
+            _ => return Err(unrecognized(word)),
+        };
+        holds |= catalog.snapshot.may(role, need).is_ok();
+    }
+    Ok(Datum::Bool(holds))
+}
+
+fn unrecognized(privilege: &str) -> DatumError {
+    DatumError::InvalidParameterValue(format!("unrecognized privilege type: \"{privilege}\""))
+}

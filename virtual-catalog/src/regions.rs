@@ -1,0 +1,93 @@
+//! Where databases and tables live: regions, goals, and the ranges that hold each part of each index.
+
+use super::cluster::RangeRow;
+use super::definition::{Rows, row, texts};
+use super::locality::locality;
+use super::policies;
+use catalog::{DatabaseDescriptor, IndexDescriptor};
+use kv::key::{Redacted, index_span};
+use kv::{DomicileId, SurvivalGoal};
+use tables::SessionCatalog;
+
+fn survival_goal(d: &DatabaseDescriptor) -> &'static str {
+    match d.survival_goal() {
+        SurvivalGoal::Zone => "zone",
+        SurvivalGoal::Region => "region",
+    }
+}
+
+/// Databases; what is about regions is NULL where there are none.
+pub fn databases(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (_, d) in catalog.snapshot.databases() {
+        let has_regions = !d.regions.is_empty();
+        let placement = if d.restricted { "restricted" } else { "default" };
+        row!(rows, {
+            name: &d.name, primary_region: has_regions.then_some(&d.primary_region),
+            regions: texts(d.regions.iter().map(|r| r.name.clone())),
+            survival_goal: has_regions.then(|| survival_goal(d)), placement: has_regions.then_some(placement),
+        });
+    }
+}
+
+pub fn regions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (_, d) in catalog.snapshot.databases() {
+        for r in &d.regions {
+            let state = if r.closed { "changing" } else { "public" };
+            row!(rows, {
+                database: &d.name, region: &r.name, is_primary: r.name == d.primary_region, state: state,
+                domicile_id: i64::from(r.domicile_id),
+            });
+        }
+    }
+}
+
+/// Tables of all databases. While one moves to another locality, it has the new one already and the state says so.
+pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let snapshot = &catalog.snapshot;
+    for (database_id, database) in snapshot.databases() {
+        for (id, table) in snapshot.tables(database_id) {
+            let schema = snapshot.schema_name(table.schema_id).unwrap_or_default();
+            let state = if table.new_primary.is_some() { "changing" } else { "public" };
+            let (residency, watched) = policies::residency(catalog, table);
+            row!(rows, {
+                database: &database.name, schema_name: &schema, table_name: &table.name, table_id: id,
+                locality: locality(catalog, table), state: state,
+                residency: residency, watched_residency: watched,
+            });
+        }
+    }
+}
+
+/// The parts of an index: region, if it has one, and domicile.
+fn parts(index: &IndexDescriptor) -> Vec<(Option<&str>, DomicileId)> {
+    if index.partitions.is_empty() {
+        return vec![(None, DomicileId(index.domicile_id))];
+    }
+    index.partitions.iter().map(|p| (Some(&*p.region), DomicileId(p.domicile_id))).collect()
+}
+
+/// A row for each range that holds a piece of a part of an index; small tables of a domicile share one.
+pub fn table_ranges(rows: &mut Rows<'_>, catalog: &SessionCatalog, ranges: &[RangeRow]) {
+    let snapshot = &catalog.snapshot;
+    for (database_id, database) in snapshot.databases() {
+        for (id, table) in snapshot.tables(database_id) {
+            let schema = snapshot.schema_name(table.schema_id).unwrap_or_default();
+            for index in table.all_indexes().filter(|i| i.is_public() || i.id == table.primary.id) {
+                for (region, domicile) in parts(index) {
+                    let span = index_span(domicile, id, index.id);
+                    for r in ranges.iter().filter(|r| r.span.overlaps(&span)) {
+                        row!(rows, {
+                            database: &database.name, schema_name: &schema, table_name: &table.name, table_id: id,
+                            index_name: &index.name, index_id: index.oid, region: region,
+                            range_id: i64::try_from(r.range_id).unwrap_or(i64::MAX), domicile: &r.domicile,
+                            leaseholder: r.leaseholder.as_ref(), leaseholder_region: r.leaseholder_region.as_ref(),
+                            replicas: texts(r.replicas.clone()), replica_regions: texts(r.replica_regions.clone()),
+                            start_key: Redacted(&r.span.start).to_string(), end_key: Redacted(&r.span.end).to_string(),
+                            bytes: i64::try_from(r.bytes).unwrap_or(i64::MAX), state: &r.state, placement: &r.placement,
+                        });
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,391 @@
+//! pg_class and what hangs on it: columns, indexes, constraints, defaults, sequences, dependencies, comments.
+
+use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
+use super::{defaults, names, print, types};
+use catalog::descriptor::ElementState;
+use catalog::rights;
+use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
+use datum::operator_class::OperatorClass;
+use datum::{Datum, SqlType, TypeId as T};
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::snapshot::Object;
+
+pub const PG_CLASS: u32 = 1259;
+pub const PG_CONSTRAINT: u32 = 2606;
+const PG_ATTRDEF: u32 = 2604;
+const AM_HEAP: u32 = 2;
+const AM_BTREE: u32 = 403;
+
+/// Indexes that the catalog shows: not the one over hidden row ids, and not a primary index in the making.
+pub fn shown_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
+    let primary = (!table.has_hidden_primary()).then_some(&table.primary);
+    primary.into_iter().chain(table.indexes.iter())
+}
+/// The user's tables of the session's database.
+pub fn tables(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
+    catalog.snapshot.tables(catalog.database_id)
+}
+/// The user's sequences of the session's database.
+/// `pg_attrdef.oid`: there is no other number for a default.
+fn default_oid(table: u32, column: u32) -> u32 {
+    table.wrapping_shl(11).wrapping_add(column)
+}
+
+pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let snapshot = &catalog.snapshot;
+    for d in definition::all() {
+        row!(rows, {
+            oid: d.table.oid, relname: &d.table.name, relnamespace: names::virtual_schema_oid(&d.table.schema),
+            relowner: reserved::ROOT_ROLE_ID, relam: if d.kind == b'r' { AM_HEAP } else { 0 }, relfilenode: 0u32,
+            reltuples: Datum::Float4(-1.0), relpersistence: b'p', relkind: d.kind,
+            relnatts: count(d.table.columns.len()), relispopulated: true, relreplident: b'n',
+        });
+    }
+    for (id, t) in tables(catalog) {
+        let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.name.starts_with("pg_temp_"));
+        row!(rows, {
+            oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_HEAP, relfilenode: id,
+            reltuples: Datum::Float4(-1.0), relhasindex: shown_indexes(t).next().is_some(),
+            relpersistence: if temporary { b't' } else { b'p' },
+            relkind: b'r', relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
+            relispopulated: true, relreplident: b'd', relhastriggers: t.has_references(),
+            relacl: print::access_list(snapshot, rights::Object::table(t)),
+        });
+        for index in shown_indexes(t) {
+            row!(rows, {
+                oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_BTREE,
+                relfilenode: index.oid, reltuples: Datum::Float4(-1.0), relpersistence: b'p', relkind: b'i',
+                relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
+                relreplident: b'n',
+            });
+        }
+    }
+    for (id, s) in catalog.sequences() {
+        row!(rows, {
+            oid: id, relname: &s.name, relnamespace: s.schema_id, relowner: s.owner, relfilenode: id,
+            reltuples: Datum::Float4(1.0), relpersistence: b'p', relkind: b'S', relnatts: 3i16, relispopulated: true,
+            relreplident: b'n', relacl: print::access_list(snapshot, rights::Object::sequence(s)),
+        });
+    }
+}
+
+/// What one row of pg_attribute tells beyond its type.
+#[derive(Default)]
+struct Attribute<'a> {
+    relation: u32,
+    name: &'a str,
+    number: i16,
+    not_null: bool,
+    has_default: bool,
+    identity: u8,
+    generated: u8,
+}
+fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
+    let layout = types::layout(ty.id);
+    row!(rows, {
+        attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: -1, attlen: layout.len, attnum: a.number,
+        attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
+        attalign: layout.align, attstorage: layout.storage, attnotnull: a.not_null, atthasdef: a.has_default,
+        attidentity: a.identity, attgenerated: a.generated, attislocal: true, attcollation: layout.collation,
+    });
+}
+
+/// Fills the number of a dropped or hidden column: clients rely on numbers without gaps.
+fn dropped_attribute(rows: &mut Rows<'_>, relation: u32, number: u32) {
+    row!(rows, {
+        attrelid: relation, attname: format!("........pg.dropped.{number}........"), attlen: -1i16, attnum: attnum(number),
+        attcacheoff: -1, atttypmod: -1, attalign: b'i', attstorage: b'p', attisdropped: true, attislocal: true,
+    });
+}
+
+/// `pg_attribute.attidentity`.
+fn identity(column: &ColumnDescriptor) -> u8 {
+    match column.identity {
+        1 => b'a',
+        2 => b'd',
+        _ => 0,
+    }
+}
+
+/// As in PostgreSQL, an identity column shows no default, and DEFAULT NULL is none unless the type has a modifier.
+fn has_default(column: &ColumnDescriptor) -> bool {
+    let is_kept = |sql: &String| !sql.eq_ignore_ascii_case("null") || column.typmod >= 0;
+    column.identity == 0 && column.default_sql.as_ref().is_some_and(is_kept)
+}
+
+pub fn shown_default(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
+    let written = defaults::shown(catalog, column).filter(|_| has_default(column))?;
+    Some(planner::bind::shown_default(&written, column.sql_type().id, catalog).unwrap_or(written))
+}
+/// `pg_attrdef.adbin`: of a default, or of a generated column.
+fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Option<String> {
+    shown_default(catalog, column).or_else(|| print::generation(column))
+}
+
+pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for d in definition::all() {
+        for (i, (name, ty)) in d.table.columns.iter().enumerate() {
+            let (relation, not_null) = (d.table.oid, d.not_null[i]);
+            attribute(
+                rows,
+                &Attribute { relation, name, number: count(i + 1), not_null, ..Attribute::default() },
+                *ty,
+            );
+        }
+    }
+    for (id, t) in tables(catalog) {
+        let mut next = 1;
+        for c in t.visible_columns() {
+            (next..c.id).for_each(|number| dropped_attribute(rows, id, number));
+            next = c.id + 1;
+            let a = Attribute {
+                relation: id,
+                name: &c.name,
+                number: attnum(c.id),
+                not_null: c.not_null,
+                has_default: has_default(c) || c.generated_sql.is_some(),
+                identity: identity(c),
+                generated: if c.generated_sql.is_some() { b's' } else { 0 },
+            };
+            attribute(rows, &a, c.sql_type());
+        }
+        for index in shown_indexes(t) {
+            for (i, id) in index_columns(index).enumerate() {
+                let Some(c) = t.column(id) else { continue };
+                let a = Attribute {
+                    relation: index.oid,
+                    name: &c.name,
+                    number: count(i + 1),
+                    ..Attribute::default()
+                };
+                attribute(rows, &a, c.sql_type());
+            }
+        }
+    }
+    for (id, _) in catalog.sequences() {
+        for (i, (name, ty)) in planner::view::VirtualTable::SEQUENCE_COLUMNS.into_iter().enumerate() {
+            let a = Attribute {
+                relation: id,
+                name,
+                number: count(i + 1),
+                not_null: true,
+                ..Attribute::default()
+            };
+            attribute(rows, &a, SqlType::new(ty, -1));
+        }
+    }
+}
+/// Key columns, then stored ones.
+fn index_columns(index: &IndexDescriptor) -> impl Iterator<Item = u32> {
+    index.columns.iter().map(|c| c.column_id).chain(index.stored_column_ids.iter().copied())
+}
+
+pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, t) in tables(catalog) {
+        for index in shown_indexes(t) {
+            let key_types = || {
+                index.columns.iter().map(|c| t.column(c.column_id).map_or(T::UNKNOWN, |c| c.sql_type().id))
+            };
+            let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
+                0 => OperatorClass::default_for(ty).map_or(0, |class| class.oid),
+                named => named,
+            };
+            // Bit 0: descending; bit 1: NULLs first.
+            let option = |c: &catalog::IndexColumn| {
+                i16::from(c.descending) | i16::from(c.descending != c.nulls_reversed) << 1
+            };
+            let primary = index.id == t.primary.id;
+            row!(rows, {
+                indexrelid: index.oid, indrelid: id, indnatts: count(index_columns(index).count()),
+                indnkeyatts: count(index.columns.len()), indisunique: index.unique || primary, indisprimary: primary,
+                indimmediate: true, indisvalid: index.is_public(),
+                indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
+                indkey: int2_vector(index_columns(index).map(attnum)),
+                indcollation: oid_vector(key_types().map(|t| types::layout(t).collation)),
+                indclass: oid_vector(index.columns.iter().zip(key_types()).map(class)),
+                indoption: int2_vector(index.columns.iter().map(option)),
+            });
+        }
+    }
+}
+
+/// Primary keys and unique constraints of a table.
+pub fn key_constraints(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
+    shown_indexes(table).filter(|i| i.constraint || i.id == table.primary.id)
+}
+/// Columns that a check or a generated column names, found by their names in its text.
+pub fn check_columns<'a>(table: &'a TableDescriptor, sql: &str) -> Vec<&'a ColumnDescriptor> {
+    let names = names::identifiers(sql);
+    table.visible_columns().filter(|c| names.contains(&c.name)).collect()
+}
+
+pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, t) in tables(catalog) {
+        for index in key_constraints(t) {
+            // The constraint has its index's number: they are numbers of different tables.
+            row!(rows, {
+                oid: index.oid, conname: &index.name, connamespace: t.schema_id,
+                contype: if index.id == t.primary.id { b'p' } else { b'u' }, convalidated: true, conrelid: id,
+                conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true,
+                connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.column_id))),
+            });
+        }
+        for check in &t.checks {
+            let columns = check_columns(t, &check.check_sql);
+            row!(rows, {
+                oid: check.oid, conname: &check.name, connamespace: t.schema_id, contype: b'c',
+                convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
+                confmatchtype: b' ', conislocal: true, conkey: int2s(columns.iter().map(|c| attnum(c.id))),
+                conbin: &check.check_sql,
+            });
+        }
+    }
+}
+
+pub fn pg_attrdef(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, t) in tables(catalog) {
+        for c in t.visible_columns() {
+            if let Some(sql) = shown_expression(catalog, c) {
+                row!(rows, { oid: default_oid(id, c.id), adrelid: id, adnum: attnum(c.id), adbin: sql });
+            }
+        }
+    }
+}
+
+pub fn pg_sequence(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, s) in catalog.sequences() {
+        row!(rows, {
+            seqrelid: id, seqtypid: sequence_type(s), seqstart: s.start, seqincrement: s.increment, seqmax: s.max,
+            seqmin: s.min, seqcache: s.cache, seqcycle: s.cycle,
+        });
+    }
+}
+pub fn sequence_type(s: &SequenceDescriptor) -> T {
+    if s.type_oid == 0 { T::INT8 } else { T(s.type_oid) }
+}
+
+pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::built_in::pg_depend(rows);
+    for (id, s) in catalog.sequences() {
+        let Some(t) = catalog.snapshot.table(s.owned_by_table) else { continue };
+        let identity = t.descriptor.column(s.owned_by_column).is_some_and(|c| c.identity != 0);
+        row!(rows, {
+            classid: PG_CLASS, objid: id, refclassid: PG_CLASS, refobjid: s.owned_by_table,
+            refobjsubid: i32::from(attnum(s.owned_by_column)), deptype: if identity { b'i' } else { b'a' },
+        });
+    }
+    for (id, t) in tables(catalog) {
+        let constraints: Vec<u32> = key_constraints(t).map(|i| i.oid).collect();
+        for index in shown_indexes(t) {
+            if constraints.contains(&index.oid) {
+                row!(rows, {
+                    classid: PG_CLASS, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: index.oid, deptype: b'i',
+                });
+            }
+            let class = if constraints.contains(&index.oid) { PG_CONSTRAINT } else { PG_CLASS };
+            for column in index_columns(index) {
+                row!(rows, {
+                    classid: class, objid: index.oid, refclassid: PG_CLASS, refobjid: id,
+                    refobjsubid: i32::from(attnum(column)), deptype: b'a',
+                });
+            }
+        }
+        for c in t.visible_columns().filter(|c| has_default(c) || c.generated_sql.is_some()) {
+            let generated = c.generated_sql.as_deref();
+            row!(rows, {
+                classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,
+                refobjsubid: i32::from(attnum(c.id)), deptype: if generated.is_some() { b'i' } else { b'a' },
+            });
+            for sequence in tables::defaults::sequences(catalog, c) {
+                row!(rows, {
+                    classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: sequence, deptype: b'n',
+                });
+            }
+            for read in generated.map_or_else(Vec::new, |sql| check_columns(t, sql)) {
+                row!(rows, {
+                    classid: PG_ATTRDEF, objid: default_oid(id, c.id), refclassid: PG_CLASS, refobjid: id,
+                    refobjsubid: i32::from(attnum(read.id)), deptype: b'n',
+                });
+            }
+        }
+    }
+}
+
+/// The comments on a table's indexes and constraints, each with the OIDs of its catalog and of its object.
+fn element_comments(table: &TableDescriptor) -> impl Iterator<Item = (u32, u32, &String)> {
+    let indexes =
+        shown_indexes(table).filter_map(|i| Some((PG_CLASS, i.oid, table.index_comments.get(&i.oid)?)));
+    let on_constraint = |(_, oid)| Some((PG_CONSTRAINT, oid, table.constraint_comments.get(&oid)?));
+    indexes.chain(table.constraints().filter_map(on_constraint))
+}
+
+/// The comment on an index or a constraint.
+pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option<String> {
+    let mut all = tables(catalog).flat_map(|(_, table)| element_comments(table));
+    all.find(|comment| (comment.0, comment.1) == (class, oid)).map(|(_, _, text)| text.clone())
+}
+
+pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::built_in::pg_description(rows, catalog);
+    for (id, t) in tables(catalog) {
+        for (class, oid, text) in element_comments(t) {
+            row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });
+        }
+        let is_shown = |id: u32| id == 0 || t.visible_columns().any(|c| c.id == id);
+        for c in t.comments.iter().filter(|c| is_shown(c.column_id)) {
+            row!(rows, {
+                objoid: id, classoid: PG_CLASS, objsubid: i32::from(attnum(c.column_id)), description: &c.text,
+            });
+        }
+    }
+}
+
+pub fn pg_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for d in definition::all().iter().filter(|d| d.kind == b'r') {
+        row!(rows, {
+            schemaname: &d.table.schema, tablename: &d.table.name, tableowner: owner(catalog, reserved::ROOT_ROLE_ID),
+            hasindexes: false, hasrules: false, hastriggers: false, rowsecurity: false,
+        });
+    }
+    for (_, t) in tables(catalog) {
+        row!(rows, {
+            schemaname: catalog.snapshot.schema_name(t.schema_id), tablename: &t.name, tableowner: owner(catalog, t.owner),
+            hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references(),
+            rowsecurity: false,
+        });
+    }
+}
+fn owner(catalog: &SessionCatalog, id: u32) -> String {
+    names::role_name(&catalog.snapshot, id)
+}
+
+pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (_, t) in tables(catalog) {
+        let schema = catalog.snapshot.schema_name(t.schema_id).unwrap_or_default();
+        for index in shown_indexes(t) {
+            row!(rows, {
+                schemaname: &schema, tablename: &t.name, indexname: &index.name,
+                indexdef: print::index_definition(&print::qualified(&schema, &t.name), t, index),
+            });
+        }
+    }
+}
+
+/// The statistics views of user tables: names only, nothing is counted.
+pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, t) in tables(catalog) {
+        row!(rows, { relid: id, schemaname: catalog.snapshot.schema_name(t.schema_id), relname: &t.name });
+    }
+}
+/// As `pg_stat_tables`, for indexes.
+pub fn pg_stat_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (id, t) in tables(catalog) {
+        for index in shown_indexes(t) {
+            row!(rows, {
+                relid: id, indexrelid: index.oid, schemaname: catalog.snapshot.schema_name(t.schema_id),
+                relname: &t.name, indexrelname: &index.name,
+            });
+        }
+    }
+}

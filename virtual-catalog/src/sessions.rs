@@ -1,0 +1,73 @@
+//! The views of a session's cursors and prepared statements, and of this router's connections and counters.
+
+use super::definition::{Rows, row};
+use catalog::rights::Need;
+use datum::{Datum, TypeId};
+use std::collections::HashMap;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::activity::RouterState;
+
+fn router(catalog: &SessionCatalog) -> Option<Arc<dyn RouterState>> {
+    catalog.session()?.router()
+}
+
+pub fn pg_cursors(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let Some(session) = catalog.session() else { return };
+    for c in session.cursors() {
+        row!(rows, {
+            name: c.name, statement: &c.statement, is_holdable: c.is_holdable, is_binary: c.is_binary,
+            is_scrollable: false, creation_time: Datum::Timestamptz(c.created_micros),
+        });
+    }
+}
+
+/// Plans keep their parameters symbolic, so every execution counts as one of a generic plan.
+pub fn pg_prepared_statements(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let Some(session) = catalog.session() else { return };
+    for s in session.statements() {
+        let types = s.parameters.iter().map(|ty| Datum::Oid(ty.id.0)).collect();
+        row!(rows, {
+            name: s.name, statement: &s.statement, prepare_time: Datum::Timestamptz(s.created_micros),
+            parameter_types: Datum::array(TypeId::REGTYPE, types), from_sql: s.from_sql,
+            generic_plans: s.executions, custom_plans: 0i64,
+        });
+    }
+}
+
+pub fn pg_stat_ssl(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let Some(router) = router(catalog) else { return };
+    for session in router.connections() {
+        if session.user_id.is_none_or(|user| catalog.may(Need::Observe(user)).is_err()) {
+            continue;
+        }
+        let tls = session.encryption.as_ref();
+        row!(rows, {
+            pid: session.pid, ssl: tls.is_some(), version: tls.map(|t| t.version), cipher: tls.map(|t| &t.cipher),
+            bits: tls.map(|t| t.bits),
+        });
+    }
+}
+
+/// Columns that nothing measures are NULL.
+pub fn pg_stat_database(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let Some(router) = router(catalog) else { return };
+    let mut ages: HashMap<u32, Vec<i64>> = HashMap::new();
+    for session in router.connections() {
+        ages.entry(session.database_id).or_default().push(session.age_micros);
+    }
+
+    let millis = |micros: i64| Datum::Float8(micros as f64 / 1e3);
+    for (id, database) in catalog.snapshot.databases() {
+        let (c, ages) = (router.counters(id), ages.remove(&id).unwrap_or_default());
+        row!(rows, {
+            datid: id, datname: &database.name, numbackends: i32::try_from(ages.len()).ok(),
+            xact_commit: c.commits.get(), xact_rollback: c.rollbacks.get(), tup_inserted: c.inserted.get(),
+            tup_updated: c.updated.get(), tup_deleted: c.deleted.get(), deadlocks: c.deadlocks.get(),
+            session_time: millis(c.session_micros.get() + ages.iter().sum::<i64>()),
+            active_time: millis(c.active_micros.get()), sessions: c.sessions.get(),
+            sessions_abandoned: c.abandoned.get(), sessions_fatal: c.fatal.get(), sessions_killed: c.killed.get(),
+            stats_reset: Datum::Timestamptz(router.started_micros()),
+        });
+    }
+}

@@ -1,0 +1,259 @@
+//! Types, functions, operators, casts, aggregates, and what else is the same in every database.
+
+use super::definition::{Rows, count, oid_vector, row};
+use super::routines;
+use catalog::EnumDescriptor;
+use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
+use datum::function::{CastContext, Volatility};
+use datum::operator_class::{self, OperatorClass};
+use datum::types::{TYPES, TypeInfo};
+use datum::{Datum, TypeId as T, aggregates, cast, operators};
+use std::collections::HashMap;
+use std::sync::OnceLock;
+use tables::SessionCatalog;
+use tables::snapshot::Object;
+
+const LANGUAGE_INTERNAL: u32 = 12;
+const AM_BTREE: u32 = 403;
+/// The collations of PostgreSQL that we order by: all by bytes.
+const COLLATIONS: [(u32, &str, u8); 3] = [(100, "default", b'd'), (950, "C", b'c'), (951, "POSIX", b'c')];
+
+/// How PostgreSQL lays a type out, and the functions that it names.
+#[derive(Clone, Copy, Default)]
+pub struct Layout {
+    pub len: i16,
+    pub by_value: bool,
+    pub align: u8,
+    pub storage: u8,
+    pub collation: u32,
+    /// subscript, input, output, receive, send, modifier in, modifier out, analyze.
+    functions: [u32; 8],
+}
+
+fn parse(line: &str) -> Option<(u32, Layout)> {
+    let mut words = line.split_ascii_whitespace();
+    let oid: u32 = words.next()?.parse().ok()?;
+    let mut layout = Layout {
+        len: T(oid).info()?.len,
+        by_value: words.next()? == "t",
+        align: *words.next()?.as_bytes().first()?,
+        storage: *words.next()?.as_bytes().first()?,
+        collation: words.next()?.parse().ok()?,
+        functions: [0; 8],
+    };
+    for slot in &mut layout.functions {
+        *slot = words.next()?.parse().ok()?;
+    }
+    Some((oid, layout))
+}
+/// As PostgreSQL lays out every enum type, and the type of its arrays.
+const ENUM: Layout = Layout {
+    len: 4,
+    by_value: true,
+    align: b'i',
+    storage: b'p',
+    collation: 0,
+    functions: [0, 3506, 3507, 3532, 3533, 0, 0, 0],
+};
+const ENUM_ARRAY: Layout = Layout {
+    len: -1,
+    by_value: false,
+    align: b'i',
+    storage: b'x',
+    collation: 0,
+    functions: [6179, 750, 751, 2400, 2401, 0, 0, 3816],
+};
+
+/// The layout of a type; of an unknown one: that of a varying type.
+pub fn layout(ty: T) -> Layout {
+    if ty.info().is_none() {
+        return if ty.is_enum() { ENUM } else { ENUM_ARRAY };
+    }
+    static LAYOUTS: OnceLock<HashMap<u32, Layout>> = OnceLock::new();
+    let layouts = LAYOUTS.get_or_init(|| include_str!("types.txt").lines().filter_map(parse).collect());
+    let unknown = Layout { len: -1, align: b'i', storage: b'x', ..Layout::default() };
+    layouts.get(&ty.0).copied().unwrap_or(unknown)
+}
+
+/// What a row of pg_type tells that only the catalog knows.
+struct Named<'a> {
+    name: &'a str,
+    schema: u32,
+    owner: u32,
+    kind: u8,
+}
+fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
+    let l = layout(ty);
+    let [subscript, input, output, receive, send, modin, modout, analyze] = l.functions;
+    let (element, array) = match ty.info() {
+        Some(t) => (t.element, listed_array(t)),
+        None => (ty.element().unwrap_or(T(0)), ty.array().unwrap_or(T(0))),
+    };
+    row!(rows, {
+        oid: ty, typname: n.name, typnamespace: n.schema, typowner: n.owner, typlen: ty.width(),
+        typbyval: l.by_value, typtype: n.kind, typcategory: ty.category() as u8,
+        typispreferred: ty.info().is_some_and(|t| t.preferred), typisdefined: true, typdelim: b',',
+        typsubscript: subscript, typelem: element, typarray: array, typinput: input, typoutput: output,
+        typreceive: receive, typsend: send, typmodin: modin, typmodout: modout, typanalyze: analyze,
+        typalign: l.align, typstorage: l.storage, typtypmod: -1, typcollation: l.collation,
+    });
+}
+
+/// `pg_type.typarray`.
+fn listed_array(ty: &TypeInfo) -> T {
+    const RECORD_ARRAY: T = T(2287);
+    if ty.id == T::RECORD { RECORD_ARRAY } else { ty.array }
+}
+
+/// Lists an array type that no value has here. Drivers follow `typarray` of every type when they connect.
+fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo, kind: u8) {
+    let [subscript, input, output, receive, send, _, _, analyze] = ENUM_ARRAY.functions;
+    row!(rows, {
+        oid: listed_array(element), typname: format!("_{}", element.name), typnamespace: PG_CATALOG_OID,
+        typowner: ROOT_ROLE_ID, typlen: ENUM_ARRAY.len, typtype: kind, typcategory: if kind == b'p' { b'P' } else { b'A' },
+        typisdefined: true, typdelim: b',', typsubscript: subscript, typelem: element.id, typinput: input,
+        typoutput: output, typreceive: receive, typsend: send, typanalyze: analyze, typalign: layout(element.id).align,
+        typstorage: ENUM_ARRAY.storage, typtypmod: -1,
+    });
+}
+
+/// The enum types of the session's database.
+fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)> {
+    catalog.snapshot.entries().filter_map(move |e| match &e.object {
+        Object::Enum(d) if d.database_id == catalog.database_id => Some((T(e.id), &**d)),
+        _ => None,
+    })
+}
+pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for t in TYPES {
+        let kind = if matches!(t.category, 'P' | 'X') { b'p' } else { b'b' };
+        let named = Named { name: t.name, schema: PG_CATALOG_OID, owner: ROOT_ROLE_ID, kind };
+        type_row(rows, t.id, &named);
+        if listed_array(t).0 != 0 && t.id.array().is_none() {
+            array_without_values(rows, t, kind);
+        }
+    }
+    for (ty, d) in enums(catalog) {
+        type_row(rows, ty, &Named { name: &d.name, schema: d.schema_id, owner: d.owner, kind: b'e' });
+        let name = format!("_{}", d.name);
+        let array = Named { name: &name, schema: d.schema_id, owner: d.owner, kind: b'b' };
+        type_row(rows, T(ty.0 + 1), &array);
+    }
+}
+pub fn pg_enum(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (ty, d) in enums(catalog) {
+        for (i, member) in d.members.iter().enumerate() {
+            // There is no other number for a label.
+            let oid = ty.0.wrapping_shl(11).wrapping_add(i as u32);
+            let order = Datum::Float4((i + 1) as f32);
+            row!(rows, { oid: oid, enumtypid: ty, enumsortorder: order, enumlabel: &member.label });
+        }
+    }
+}
+
+fn volatility(v: Volatility) -> u8 {
+    match v {
+        Volatility::Immutable => b'i',
+        Volatility::Stable => b's',
+        Volatility::Volatile => b'v',
+    }
+}
+pub fn pg_proc(rows: &mut Rows<'_>) {
+    for r in routines::all() {
+        let variadic = r.args.last().filter(|_| r.variadic).map_or(0, |t| t.0);
+        row!(rows, {
+            oid: r.oid, proname: r.name, pronamespace: PG_CATALOG_OID, proowner: ROOT_ROLE_ID,
+            prolang: LANGUAGE_INTERNAL, procost: Datum::Float4(1.0),
+            prorows: Datum::Float4(if r.set { 1000.0 } else { 0.0 }), provariadic: variadic, prokind: r.kind,
+            proisstrict: r.strict, proretset: r.set, provolatile: volatility(r.volatility), proparallel: b's',
+            pronargs: count(r.args.len()), pronargdefaults: i16::from(r.optional), prorettype: r.result,
+            proargtypes: oid_vector(r.args.iter().map(|t| t.0)), prosrc: r.name,
+        });
+    }
+}
+/// What `operators.txt` tells of an operator.
+#[derive(Clone, Copy, Default)]
+struct OperatorFacts {
+    /// function, commutator, negator, restriction and join estimators.
+    oids: [u32; 5],
+    can_merge: bool,
+    can_hash: bool,
+}
+fn parse_operator(line: &str) -> Option<(u32, OperatorFacts)> {
+    let mut words = line.split_ascii_whitespace();
+    let oid: u32 = words.next()?.parse().ok()?;
+    let mut facts = OperatorFacts::default();
+    for slot in &mut facts.oids {
+        *slot = words.next()?.parse().ok()?;
+    }
+    (facts.can_merge, facts.can_hash) = (words.next()? == "t", words.next()? == "t");
+    Some((oid, facts))
+}
+pub fn pg_operator(rows: &mut Rows<'_>) {
+    static FACTS: OnceLock<HashMap<u32, OperatorFacts>> = OnceLock::new();
+    let facts =
+        FACTS.get_or_init(|| include_str!("operators.txt").lines().filter_map(parse_operator).collect());
+    for o in operators::all() {
+        let OperatorFacts { oids: [code, commutator, negator, restrict, join], can_merge, can_hash } =
+            facts.get(&o.oid).copied().unwrap_or_default();
+        row!(rows, {
+            oid: o.oid, oprname: o.name, oprnamespace: PG_CATALOG_OID, oprowner: ROOT_ROLE_ID,
+            oprkind: if o.left.is_some() { b'b' } else { b'l' }, oprcanmerge: can_merge, oprcanhash: can_hash,
+            oprleft: o.left.map_or(0, |t| t.0), oprright: o.right, oprresult: o.result, oprcom: commutator,
+            oprnegate: negator, oprcode: code, oprrest: restrict, oprjoin: join,
+        });
+    }
+}
+pub fn pg_cast(rows: &mut Rows<'_>) {
+    for (oid, c) in (10_000u32..).zip(cast::casts()) {
+        let context = match c.context {
+            CastContext::Implicit => b'i',
+            CastContext::Assignment => b'a',
+            CastContext::Explicit => b'e',
+        };
+        row!(rows, { oid: oid, castsource: c.from, casttarget: c.to, castcontext: context, castmethod: b'f' });
+    }
+}
+pub fn pg_aggregate(rows: &mut Rows<'_>) {
+    for a in aggregates::all() {
+        row!(rows, {
+            aggfnoid: a.oid, aggkind: if a.direct_args.is_some() { b'o' } else { b'n' },
+            aggnumdirectargs: i16::from(a.direct_args.unwrap_or(0)), aggfinalmodify: b'r', aggmfinalmodify: b'r',
+            aggtranstype: a.state.first().map_or(0, |t| t.0),
+        });
+    }
+}
+pub fn pg_am(rows: &mut Rows<'_>) {
+    row!(rows, { oid: 2u32, amname: "heap", amhandler: 3u32, amtype: b't' });
+    row!(rows, { oid: AM_BTREE, amname: "btree", amhandler: 330u32, amtype: b'i' });
+}
+pub fn pg_collation(rows: &mut Rows<'_>) {
+    for (oid, name, provider) in COLLATIONS {
+        let locale = (provider == b'c').then_some(name);
+        row!(rows, {
+            oid: oid, collname: name, collnamespace: PG_CATALOG_OID, collowner: ROOT_ROLE_ID, collprovider: provider,
+            collisdeterministic: true, collencoding: -1, collcollate: locale, collctype: locale,
+        });
+    }
+}
+pub fn pg_opclass(rows: &mut Rows<'_>) {
+    for &OperatorClass { oid, name, family, input, is_default } in operator_class::CLASSES {
+        row!(rows, {
+            oid: oid, opcmethod: AM_BTREE, opcname: name, opcnamespace: PG_CATALOG_OID, opcowner: ROOT_ROLE_ID,
+            opcfamily: family, opcintype: input, opcdefault: is_default,
+        });
+    }
+}
+pub fn pg_opfamily(rows: &mut Rows<'_>) {
+    for &(oid, name) in operator_class::FAMILIES {
+        row!(rows, {
+            oid: oid, opfmethod: AM_BTREE, opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
+        });
+    }
+}
+pub fn pg_language(rows: &mut Rows<'_>) {
+    for (oid, name, trusted) in [(LANGUAGE_INTERNAL, "internal", false), (13, "c", false), (14, "sql", true)]
+    {
+        row!(rows, { oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanpltrusted: trusted });
+    }
+}
