@@ -38,6 +38,8 @@ pub enum Feature {
     ExpressionsOf0_3,
     NetworkTypes,
     OperatorClasses,
+    /// Locks and waits by object, rows for names, and jobs that work for an open transaction.
+    IndependentChanges,
 }
 
 impl Feature {
@@ -61,6 +63,7 @@ impl Feature {
             Feature::ExpressionsOf0_3 => (ClusterVersion::V0_3, "this expression in a table's definition"),
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
+            Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),
         }
     }
 }
@@ -118,8 +121,9 @@ impl ClusterVersion {
     pub const V0_1: ClusterVersion = ClusterVersion { major: 0, minor: 1 };
     pub const V0_2: ClusterVersion = ClusterVersion { major: 0, minor: 2 };
     pub const V0_3: ClusterVersion = ClusterVersion { major: 0, minor: 3 };
+    pub const V0_4: ClusterVersion = ClusterVersion { major: 0, minor: 4 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_3;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_4;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {

@@ -10,6 +10,7 @@
 //! Two-version safety: F1's online schema change (Rae et al., VLDB 2013). A change of an existing table never lets a router
 //! at the version before write what a router at the version after would misread.
 
+mod change;
 mod seam;
 mod seed;
 mod lease;
@@ -36,6 +37,7 @@ mod upgrade;
 mod store;
 
 pub use abandoned::{TemporarySchemas, sweep_temporary};
+pub use change::DescriptorChange;
 pub use ddl::check_by_row;
 pub use outage::used_domiciles;
 pub use seam::{CatalogPin, CatalogStore, DdlOutcome, DdlSession};
