@@ -2,13 +2,12 @@
 
 use super::editor;
 use super::store::KvCatalogStore;
-use catalog::rights::Acl;
-use catalog::{Descriptor, DescriptorKind, reserved};
+use catalog::reserved;
 use kv::Timestamp;
 use std::sync::Arc;
 use tables::error::SqlResult;
 use tables::policy::Reader;
-use tables::snapshot::{CatalogSnapshot, Object};
+use tables::snapshot::CatalogSnapshot;
 use txn::TxnOptions;
 
 /// Catalogs of the past that are kept; the oldest is dropped first.

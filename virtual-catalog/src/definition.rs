@@ -162,7 +162,7 @@ impl<V: IntoDatum> IntoDatum for Option<V> {
 /// `row!(rows, { column: value, ... })`.
 macro_rules! row {
     ($rows:expr, { $($name:ident: $value:expr),* $(,)? }) => {
-        $rows.add([$((stringify!($name), $virtual_catalog::definition::IntoDatum::into_datum($value))),*])
+        $rows.add([$((stringify!($name), $crate::definition::IntoDatum::into_datum($value))),*])
     };
 }
 pub(crate) use row;

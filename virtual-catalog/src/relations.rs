@@ -9,7 +9,6 @@ use datum::operator_class::OperatorClass;
 use datum::{Datum, SqlType, TypeId as T};
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::snapshot::Object;
 
 pub const PG_CLASS: u32 = 1259;
 pub const PG_CONSTRAINT: u32 = 2606;

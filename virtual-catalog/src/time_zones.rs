@@ -1,7 +1,6 @@
 //! pg_timezone_names and pg_timezone_abbrevs, as of now.
 
 use super::definition::{Rows, row};
-use datum::context::SessionInfo;
 use datum::datetime::zone_list;
 use datum::{Datum, Interval};
 use tables::SessionCatalog;

@@ -4,6 +4,7 @@ use super::defaults::{self, Dropped};
 use super::foreign_key::{self, Occasion};
 use super::index::{self, Rows};
 use super::{draft, keys, locality, policy_column, references, sequence, table as create_table};
+use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor,
@@ -13,7 +14,6 @@ use catalog::{
 use datum::{Datum, SqlType, TypeId};
 use planner::parse::ddl::{AlterTable, ColumnDef, TableConstraint};
 use planner::parse::stored::{names_column, rename_columns};
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy::{self, Purpose};
 

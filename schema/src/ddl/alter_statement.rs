@@ -4,10 +4,10 @@ use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
 use super::index::{self, Rows};
 use super::{draft, sequence};
+use crate::editor::{Editor, undefined_table};
 use catalog::{Feature, TableDescriptor};
 use planner::parse::ddl::{AlterTable, ColumnDef, ObjectName, TableConstraint};
 use planner::{CatalogView, Relation};
-use schema::editor::{Editor, undefined_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// The order of the actions in a statement that changes types or rewrites, as in PostgreSQL.

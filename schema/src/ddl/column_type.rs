@@ -3,6 +3,7 @@
 
 use super::alter::{generated_from, position, says_region};
 use super::draft;
+use crate::editor::Editor;
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -10,7 +11,6 @@ use datum::{CastContext, SqlType, TypeId};
 use planner::bind::conversion::{assigned_value, converted_default, is_plain_cast, no_cast};
 use planner::bind::resolve::can_coerce;
 use planner::parse::ddl::AlterTable;
-use schema::editor::Editor;
 use tables::compiled::rewrite::references::foreign_keys_of;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;

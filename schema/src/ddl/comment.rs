@@ -1,8 +1,8 @@
 //! COMMENT ON tables, columns, indexes and constraints; other objects take none yet.
 
+use crate::editor::{Editor, undefined_table};
 use catalog::{TableDescriptor, descriptor::Comment};
 use planner::parse::ddl::{CommentObject, ObjectName};
-use schema::editor::{Editor, undefined_table};
 use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 

@@ -1,12 +1,12 @@
 //! Databases. A database has a domicile of its own, where its tables live; its first range is made with it.
 
+use crate::editor::Editor;
+use crate::store::DomicileMaker;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
     descriptor::{AppliedScript, Grant, privilege},
 };
 use planner::parse::ddl::RegionOptions;
-use schema::editor::Editor;
-use schema::store::DomicileMaker;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 pub async fn create(

@@ -1,10 +1,10 @@
 //! Keeps defaults from naming a sequence that does not exist.
 
+use crate::editor::Editor;
 use catalog::rights::Dependents;
 use datum::TypeId;
 use planner::parse::ddl::{AlterTable, Ddl};
 use planner::parse::stored::rename_relations;
-use schema::editor::Editor;
 use std::sync::Arc;
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};

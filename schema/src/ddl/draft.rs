@@ -5,6 +5,8 @@
 //! statement converts the rows.
 
 use super::{alter::is_dropping, index, locality, policy};
+use crate::editor::Editor;
+use crate::steps;
 use catalog::descriptor::ElementState;
 use catalog::job::{JobDetails, RewriteTables};
 use catalog::rewrite::{Assignment, ConversionStep, Rewrite, RewriteStage};
@@ -13,8 +15,6 @@ use kv::Key;
 use planner::TableRef;
 use planner::bind::conversion::assigned_value;
 use planner::parse::stored::column_names;
-use schema::editor::Editor;
-use schema::steps;
 use std::collections::HashSet;
 use tables::compiled::rewrite::conversion::Conversion;
 use tables::compiled::rewrite::draft::{Pages, copy_rows};

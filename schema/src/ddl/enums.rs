@@ -1,6 +1,7 @@
 //! Enum types. A table holds the members of those that it uses, so a change of a type is one of these tables too.
 
 use super::alter::is_dropping;
+use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -8,7 +9,6 @@ use datum::{DatumError, TypeId, enums, types};
 use planner::PlanErrorKind;
 use planner::parse::ddl::{AlterType, ObjectName, ValuePlace};
 use planner::parse::types::replace_label;
-use schema::editor::Editor;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy;

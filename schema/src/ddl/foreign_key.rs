@@ -1,13 +1,13 @@
 //! Makes, validates and alters foreign keys. What drops them is in `references`.
 
 use super::keys;
+use crate::editor::Editor;
 use catalog::descriptor::privilege;
 use catalog::foreign_key::{Action, Timing};
 use catalog::job::{JobDetails, ValidateForeignKey};
 use catalog::{ForeignKey, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use planner::parse::ddl::ForeignKeyDef;
-use schema::editor::Editor;
 use std::sync::Arc;
 use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_rows, verify_table};
 use tables::compiled::rewrite::draft::Pages;

@@ -3,10 +3,10 @@
 //! A check takes the child's key to the parent, and the removal of a parent takes its key to the children. Under PLACEMENT RESTRICTED
 //! that key must be known everywhere (the parent is GLOBAL), or both rows must live in one region.
 
+use crate::editor::Editor;
 use catalog::{DatabaseDescriptor, ForeignKey, IndexDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
-use schema::editor::Editor;
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::{CatalogSnapshot, Object};

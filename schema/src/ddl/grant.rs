@@ -1,9 +1,9 @@
 //! GRANT and REVOKE of privileges, over all kinds of objects.
 
+use crate::editor::{Editor, undefined_table};
 use catalog::rights::{Acl, AclError, Dependents, Held, PUBLIC};
 use catalog::{Feature, descriptor::privilege};
 use planner::parse::ddl::{GrantObject, Privilege};
-use schema::editor::{Editor, undefined_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 

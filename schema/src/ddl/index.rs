@@ -1,6 +1,7 @@
 //! Indexes: descriptors of new ones, and the job that fills one on a table that has rows.
 
 use super::{locality, operator_class, references};
+use crate::editor::{Editor, undefined_table};
 use catalog::rights::Dependents;
 use catalog::{
     IndexColumn, IndexDescriptor, TableDescriptor,
@@ -10,7 +11,6 @@ use catalog::{
 use datum::TypeId;
 use futures::future::try_join_all;
 use planner::parse::ddl::{CreateIndex, ObjectName};
-use schema::editor::{Editor, undefined_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{ScanOptions, TxnError, Values};
 

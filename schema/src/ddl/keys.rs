@@ -2,10 +2,10 @@
 
 use super::alter::position;
 use super::{index, locality, table::hidden_primary};
+use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::job::{BuildIndex, JobDetails};
 use catalog::{IndexDescriptor, TableDescriptor};
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// A new primary index is built and swapped in; the hidden row id goes with the old one.

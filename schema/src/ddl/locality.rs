@@ -4,6 +4,7 @@
 //! write and takes the old one's place (`catalog_store::jobs`).
 
 use super::index;
+use crate::editor::Editor;
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
     descriptor::ElementState,
@@ -13,7 +14,6 @@ use datum::functions::string_any::quote_ident;
 use datum::{Datum, EnumType, TypeId};
 use planner::parse::ddl::LocalityClause;
 use planner::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE};
-use schema::editor::Editor;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy::{self, Purpose};

@@ -1,8 +1,8 @@
 //! GRANT and REVOKE of membership in roles.
 
+use crate::editor::Editor;
 use catalog::DescriptorKind;
 use catalog::rights::{self, predefined};
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! SET SCHEMA, and what follows when a sequence gets another name or schema.
 
+use crate::editor::Editor;
 use catalog::{DescriptorKind, SequenceDescriptor, TableDescriptor};
 use planner::parse::ddl::TEMPORARY_SCHEMA;
-use schema::editor::Editor;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::defaults;

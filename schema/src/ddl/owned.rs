@@ -3,9 +3,9 @@
 
 use super::defaults::{self, Dropped};
 use super::{enums, grant, owner, policy, references, schema, sequence, table};
+use crate::editor::Editor;
 use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{Acl, Dependents, Need, predefined};
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 

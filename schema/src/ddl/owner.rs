@@ -1,9 +1,9 @@
 //! OWNER TO. Grants follow the owner, and a table or a database takes its parts along.
 
 use super::{database, enums, grant};
+use crate::editor::{Editor, undefined_table};
 use catalog::rights::Acl;
 use planner::parse::ddl::OwnedObject;
-use schema::editor::{Editor, undefined_table};
 use tables::error::{SqlError, SqlResult};
 use tables::snapshot::CatalogSnapshot;
 

@@ -2,6 +2,7 @@
 
 use super::index::policy_must_rest;
 use super::locality::regions_must_rest;
+use crate::editor::Editor;
 use catalog::job::{JobDetails, ReplaceModule};
 use catalog::{
     ColumnDescriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, PolicySetting, ResidencyChange,
@@ -9,7 +10,6 @@ use catalog::{
 };
 use planner::parse::ddl::{PolicyCode, PolicySource};
 use policies::Policy;
-use schema::editor::Editor;
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
 use tables::error::{SqlError, SqlResult, SqlState};

@@ -3,13 +3,13 @@
 
 use super::policy::{undefined, version_must_rest, warn_of_names};
 use super::{index, locality};
+use crate::editor::Editor;
 use catalog::job::{JobDetails, PlaceRows};
 use catalog::{ColumnDescriptor, LocalityKind, ResidencyChange, TableDescriptor, reserved};
 use datum::TypeId;
 use planner::REGION_COLUMN;
 use planner::parse::ddl::{LocalityClause, PolicyCall};
 use planner::parse::stored::names_column;
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy::{self, Purpose, Use};
 

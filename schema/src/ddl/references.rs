@@ -1,9 +1,9 @@
 //! Drops foreign keys: by name, with their table or column, and under CASCADE with what they refer to.
 
+use crate::editor::Editor;
 use catalog::ForeignKey;
 use catalog::rights::Dependents;
 use planner::TableRef;
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// A foreign key, and the object that it depends on as messages name it.

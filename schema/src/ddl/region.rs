@@ -10,6 +10,8 @@
 use super::database::undefined;
 use super::policy::{announce, version_must_rest};
 use super::{enums, index};
+use crate::editor::Editor;
+use crate::store::{DomicileMaker, Premises};
 use catalog::{
     DatabaseDescriptor, DatabaseRegion, DescriptorKind, LocalityKind, TableDescriptor,
     job::{ChangeRegion, JobDetails},
@@ -21,8 +23,6 @@ use kv::{DomicileDescriptor, DomicileId, SurvivalGoal, key, request::WaitPolicy}
 use planner::REGION_TYPE;
 use planner::parse::ddl::{RegionChange, RegionOptions, ValuePlace};
 use prost::Message;
-use schema::editor::Editor;
-use schema::store::{DomicileMaker, Premises};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, sleep};

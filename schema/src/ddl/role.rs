@@ -1,10 +1,10 @@
 //! Roles, their passwords (kept as SCRAM verifiers only) and their memberships.
 
 use super::membership::{self, Change};
+use crate::editor::Editor;
 use catalog::rights::predefined;
 use catalog::{DescriptorKind, RoleDescriptor, reserved};
 use planner::parse::ddl::RoleOptions;
-use schema::editor::Editor;
 use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 

@@ -3,9 +3,9 @@
 use super::defaults::{self, Dropped};
 use super::references;
 use super::{enums, table};
+use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, SchemaDescriptor, reserved};
-use schema::editor::Editor;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 

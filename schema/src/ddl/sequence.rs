@@ -1,10 +1,10 @@
 //! Sequences: options as PostgreSQL checks them. The counter is a row of the sequence's domicile.
 
+use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{ColumnDescriptor, DescriptorKind, SequenceDescriptor, TableDescriptor};
 use datum::TypeId;
 use planner::parse::ddl::{ObjectName, SequenceOptions};
-use schema::editor::Editor;
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::sequence::CACHE_DEFAULT;

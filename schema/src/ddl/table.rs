@@ -3,6 +3,7 @@
 use super::defaults::{self, Dropped};
 use super::references;
 use super::{foreign_key, index, locality, policy_column, sequence};
+use crate::editor::{Editor, undefined_table};
 use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexColumn, IndexDescriptor, SequenceDescriptor,
@@ -12,7 +13,6 @@ use datum::TypeId;
 use planner::parse::ddl::{
     ColumnDef, CreateTable, ForeignKeyDef, LocalityClause, ObjectName, TableConstraint,
 };
-use schema::editor::{Editor, undefined_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 

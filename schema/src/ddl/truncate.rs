@@ -3,6 +3,7 @@
 //! TRUNCATE deletes every entry of every index inside the transaction: it is serializable with all other statements and can
 //! be rolled back, as in PostgreSQL, at the price of one tombstone for each row.
 
+use crate::editor::{Editor, undefined_table};
 use crate::seam::DdlSession;
 use catalog::SequenceDescriptor;
 use catalog::descriptor::ElementState;
@@ -11,7 +12,6 @@ use catalog::rights::Dependents;
 use datum::Datum;
 use planner::parse::ddl::{Ddl, ObjectName, SequenceOptions};
 use planner::{CatalogView, Relation, TableRef};
-use schema::editor::{Editor, undefined_table};
 use tables::compiled::rewrite::draft::Pages;
 use tables::compiled::table::TableCodec;
 use tables::error::{SqlError, SqlResult};
