@@ -1,7 +1,7 @@
 //! Where sequences stand. As in PostgreSQL, that is of the present and not of the transaction's snapshot.
 
 use super::definition::{Rows, row};
-use super::{ClusterInfo, names};
+use super::{ClusterInfo, names, relations};
 use catalog::SequenceDescriptor;
 use catalog::descriptor::privilege::{SELECT, USAGE};
 use datum::Datum;

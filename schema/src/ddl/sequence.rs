@@ -219,7 +219,7 @@ pub async fn alter(
             edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
             return Ok(());
         }
-        return Err(schema::editor::undefined_table(name));
+        return Err(crate::editor::undefined_table(name));
     };
     edit.covered(id)?;
     set_options(edit, id, (*old).clone(), options).await
@@ -327,7 +327,7 @@ pub async fn rename(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, t
             edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
             return Ok(());
         }
-        return Err(schema::editor::undefined_table(name));
+        return Err(crate::editor::undefined_table(name));
     };
     edit.covered(id)?;
     if edit.name_taken(s.schema_id, to) {
