@@ -104,6 +104,7 @@ pub fn of_plan(plan: &Plan) -> Vec<Requirement<'_>> {
 fn of_command(command: &Session) -> Vec<Requirement<'_>> {
     match command {
         Session::LockTable { tables, .. } => tables.iter().map(Read).collect(),
+        Session::CheckTable { tables } => tables.iter().map(|name| Own(Relation(name))).collect(),
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load => vec![Superuser("load a library")],
         // The inner statement has a plan and a proof of its own.

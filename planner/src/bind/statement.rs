@@ -138,7 +138,7 @@ impl Binder<'_> {
                         self.require_types(statement, types)?;
                     }
                     // A name that fails here is looked up again in the newest catalog.
-                    Session::LockTable { tables, .. } => {
+                    Session::LockTable { tables, .. } | Session::CheckTable { tables } => {
                         tables.iter().try_for_each(|name| self.relation(name).map(drop))?;
                     }
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,

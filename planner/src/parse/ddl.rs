@@ -755,6 +755,9 @@ pub enum Session {
         channel: String,
         payload: Option<String>,
     },
+    CheckTable {
+        tables: Vec<ObjectName>,
+    },
     Checkpoint,
     Load,
     ShowJobs,

@@ -141,6 +141,10 @@ impl Parser<'_> {
                 let payload = if self.eat_punct(',') { Some(self.string()?) } else { None };
                 Session::Notify { channel, payload }
             }
+            "check" => {
+                self.expect("table")?;
+                Session::CheckTable { tables: self.object_names()? }
+            }
             "checkpoint" => Session::Checkpoint,
             _ => {
                 self.pos -= 1;
