@@ -63,6 +63,9 @@ pub const EDGES: &[(&str, &[&str])] = &[
     ("tidy", &[]),
 ];
 
+/// The tests of a crate may also name these.
+pub const TEST_EDGES: &[(&str, &[&str])] = &[("schema", &["cell", "control", "sim", "virtual-catalog", "router"])];
+
 /// These build without what is heavy, so that an edit there is checked in seconds.
 pub const LIGHT: &[&str] = &["kv", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
 /// What a light crate must not pull in, by the start of the package's name.

@@ -9,6 +9,7 @@ pub struct Member {
     pub name: String,
     pub dependencies: BTreeSet<String>,
     pub build_dependencies: BTreeSet<String>,
+    pub dev_dependencies: BTreeSet<String>,
 }
 
 /// The root folder of the workspace, seen from this crate's, where cargo runs its tests. A path fixed at build time would
@@ -52,6 +53,7 @@ fn member(manifest: &str) -> Member {
             "package" if key == "name" => out.name = right.trim().trim_matches('"').to_owned(),
             "dependencies" => drop(out.dependencies.insert(key)),
             "build-dependencies" => drop(out.build_dependencies.insert(key)),
+            "dev-dependencies" => drop(out.dev_dependencies.insert(key)),
             _ => {}
         }
     }

@@ -21,6 +21,12 @@ fn a_crate_names_only_those_that_the_map_allows() {
                 assert!(allowed.contains(target), "{folder} must not depend on {target}");
             }
         }
+
+        let in_tests = rules::TEST_EDGES.iter().find(|(of, _)| of == folder).map_or(&[][..], |(_, to)| to);
+        for target in member.dev_dependencies.iter().filter_map(|dep| by_name.get(dep.as_str())) {
+            let is_allowed = allowed.contains(target) || in_tests.contains(target);
+            assert!(is_allowed, "the tests of {folder} must not depend on {target}");
+        }
     }
 }
 

@@ -1,0 +1,1 @@
+//! Real routers on simulated cells.
