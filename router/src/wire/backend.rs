@@ -1,7 +1,6 @@
 //! Messages to the client, written straight into the output buffer.
 
 use bytes::{BufMut, BytesMut};
-use datum::SqlType;
 use tables::compiled::Field;
 use tables::error::SqlError;
 
