@@ -7,7 +7,6 @@
 //! column, index:  DeleteOnly -> WriteOnly -> (backfill) -> Public          dropping goes the other way
 //! ```
 
-use crate::CatalogError;
 use crate::foreign_key::ForeignKey;
 use crate::policy::{PolicyModuleDescriptor, ResidencyChange};
 use datum::{EnumType, SqlType, TypeId};
@@ -30,6 +29,9 @@ pub struct Descriptor {
     pub version: u64,
     #[prost(oneof = "DescriptorKind", tags = "4,5,6,7,8,9,10,30")]
     pub kind: Option<DescriptorKind>,
+    /// Unset if a release before 0.4 has stored it: see `legacy`.
+    #[prost(bool, tag = "150")]
+    pub has_states: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -215,6 +217,21 @@ pub struct SchemaDescriptor {
     pub owner: u32,
     #[prost(message, repeated, tag = "4")]
     pub grants: Vec<Grant>,
+    /// Set in the schema of a session's temporary objects.
+    #[prost(message, optional, tag = "150")]
+    pub temporary: Option<TemporarySession>,
+}
+
+/// The session with which a temporary schema ends.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub struct TemporarySession {
+    #[prost(uint64, tag = "1")]
+    pub router_id: u64,
+    /// Tells the starts of one router apart.
+    #[prost(int64, tag = "2")]
+    pub started_micros: i64,
+    #[prost(int32, tag = "3")]
+    pub pid: i32,
 }
 
 /// A role; a user is a role that may log in.
@@ -291,6 +308,14 @@ pub enum ElementState {
     WriteOnly = 2,
 }
 
+/// Which way a column or index goes while it is not public.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Direction {
+    Coming = 0,
+    Leaving = 1,
+}
+
 #[derive(Clone, PartialEq, Message)]
 pub struct ColumnDescriptor {
     /// Stable within the table, never reused; `attnum` of pg_attribute.
@@ -324,6 +349,8 @@ pub struct ColumnDescriptor {
     /// SQL text of GENERATED ALWAYS AS (...) STORED: every write computes the value from the row's other columns.
     #[prost(string, optional, tag = "12")]
     pub generated_sql: Option<String>,
+    #[prost(enumeration = "Direction", tag = "150")]
+    pub direction: i32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -388,6 +415,11 @@ pub struct IndexDescriptor {
     pub shard_buckets: u32,
     #[prost(uint32, tag = "17")]
     pub shard_key_bytes: u32,
+    #[prost(enumeration = "Direction", tag = "150")]
+    pub direction: i32,
+    /// It is the primary index of a table without a primary key, and has no name.
+    #[prost(bool, tag = "151")]
+    pub over_row_ids: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -463,6 +495,9 @@ pub struct TableDescriptor {
     pub watched_residency: Option<String>,
     #[prost(message, optional, tag = "22")]
     pub residency_change: Option<ResidencyChange>,
+    /// The last job of SET or DROP RESIDENCY that has succeeded; 0: none is known.
+    #[prost(uint64, tag = "150")]
+    pub residency_job_id: u64,
     /// Each row lies where the residency policy in force wants it, unless `residency_change` says that this may end.
     #[prost(bool, tag = "23")]
     pub placed: bool,
@@ -538,17 +573,7 @@ pub struct CatalogLease {
 
 impl Descriptor {
     pub fn new(id: u32, kind: DescriptorKind) -> Descriptor {
-        Descriptor { format: DESCRIPTOR_FORMAT, id, version: 1, kind: Some(kind) }
-    }
-    /// # Errors
-    /// `MalformedDescriptor`, `NewerFormat`: stop and say so.
-    pub fn decode_checked(id: u32, bytes: &[u8]) -> Result<Descriptor, CatalogError> {
-        let d = Descriptor::decode(bytes)
-            .map_err(|e| CatalogError::MalformedDescriptor { id, why: e.to_string() })?;
-        if d.format > DESCRIPTOR_FORMAT {
-            return Err(CatalogError::NewerFormat { id, found: d.format, known: DESCRIPTOR_FORMAT });
-        }
-        Ok(d)
+        Descriptor { format: DESCRIPTOR_FORMAT, id, version: 1, kind: Some(kind), has_states: true }
     }
 }
 
@@ -578,6 +603,11 @@ impl ColumnDescriptor {
     pub fn is_public(&self) -> bool {
         self.element_state() == ElementState::Public
     }
+
+    pub fn is_leaving(&self) -> bool {
+        self.direction() == Direction::Leaving
+    }
+
     /// Whether its default gives a value that no other row has, in whatever region.
     pub fn makes_unique_values(&self) -> bool {
         // As somebody wrote it.
@@ -596,6 +626,21 @@ impl IndexDescriptor {
     pub fn is_public(&self) -> bool {
         self.element_state() == ElementState::Public
     }
+
+    pub fn is_leaving(&self) -> bool {
+        self.direction() == Direction::Leaving
+    }
+
+    /// Whether it is being built.
+    pub fn is_coming(&self) -> bool {
+        !self.is_public() && !self.is_leaving()
+    }
+
+    /// Whether statements can name it.
+    pub fn is_named(&self) -> bool {
+        !self.over_row_ids && !self.is_leaving()
+    }
+
     /// The columns of its keys: the declared ones, and in front of them the shard key.
     pub fn key_columns(&self) -> impl Iterator<Item = IndexColumn> {
         let shard = IndexColumn { column_id: self.shard_column_id, ..Default::default() };
@@ -736,8 +781,7 @@ impl TableDescriptor {
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
     /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
-        // An index without a name is over hidden row ids, or is being dropped.
-        self.all_indexes().filter(|index| index.unique && !index.name.is_empty()).filter(move |index| {
+        self.all_indexes().filter(|index| index.unique && index.is_named()).filter(move |index| {
             let declared = || index.columns.iter().map(|c| c.column_id);
             declared().all(|id| column_ids.contains(&id))
                 && column_ids.iter().all(|id| *id == index.region_column_id || declared().any(|d| d == *id))

@@ -7,6 +7,7 @@ pub mod policy;
 pub mod foreign_key;
 pub mod descriptor;
 pub mod rewrite;
+mod legacy;
 pub mod rights;
 pub mod job;
 pub mod version;

@@ -224,7 +224,7 @@ pub async fn run(store: &Arc<KvCatalogStore>, job: &Job) -> SqlResult<()> {
             last_step(store, advance.table_id, job.id, move |t| {
                 t.columns
                     .iter_mut()
-                    .filter(|c| c.id == column_id && !super::ddl::is_dropping(c))
+                    .filter(|c| c.id == column_id && !c.is_leaving())
                     .for_each(|c| c.state = Public as i32);
                 forget(t)
             })
@@ -262,10 +262,9 @@ pub fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
     let Some(new) = table.new_primary.take_if(|p| p.id == index_id) else { return false };
     let mut old = std::mem::replace(&mut table.primary, new);
     let old_id = old.id;
-    old.name = String::new();
+    old.retire();
     table.domicile_id = table.primary.domicile_id;
     table.primary.state = ElementState::Public as i32;
-    old.state = ElementState::WriteOnly as i32;
     table.new_primary = Some(old);
     let indexes = &mut table.indexes;
     for at in 0..indexes.len() {
@@ -278,10 +277,9 @@ pub fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
         if let Some(before) = indexes.iter().position(|i| i.id == replaced) {
             let [new, old] =
                 indexes.get_disjoint_mut([at, before]).expect("an index does not replace itself");
-            new.name = std::mem::take(&mut old.name);
+            new.name = old.retire();
             new.constraint = std::mem::take(&mut old.constraint);
             std::mem::swap(&mut new.oid, &mut old.oid);
-            old.state = ElementState::WriteOnly as i32;
             old.primary_id = old_id;
         }
     }

@@ -93,7 +93,7 @@ impl CatalogSnapshot {
 
     /// Whether a schema holds the temporary tables of some session.
     pub fn is_temporary(&self, schema: u32) -> bool {
-        self.schema_by_id(schema).is_some_and(|s| s.name.starts_with("pg_temp_"))
+        self.schema_by_id(schema).is_some_and(|s| s.temporary.is_some())
     }
 
     /// Adds or replaces a descriptor.
@@ -124,7 +124,7 @@ impl CatalogSnapshot {
         self.by_name.entry(place).or_default().insert(name, id);
         if let Object::Table(t) = &entry.object {
             for index in t.all_indexes() {
-                if !index.name.is_empty() {
+                if index.is_named() {
                     self.indexes.entry(place).or_default().insert(index.name.clone(), id);
                 }
                 self.index_oids.insert(index.oid, id);

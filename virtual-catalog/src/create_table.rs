@@ -15,7 +15,8 @@ use tables::sequence::CACHE_DEFAULT;
 pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> String {
     let schema = catalog.snapshot.schema_name(table.schema_id).unwrap_or_default();
     // A session's own schema has another name in every session.
-    let schema = if schema.starts_with("pg_temp_") { TEMPORARY_SCHEMA.to_owned() } else { schema };
+    let schema =
+        if catalog.snapshot.is_temporary(table.schema_id) { TEMPORARY_SCHEMA.to_owned() } else { schema };
     let name = print::qualified(&schema, &table.name);
     let is_filled = |c: &ColumnDescriptor| policy::uses(table).any(|(filled, _)| filled.id == c.id);
     // What a policy fills comes with the clause that names it, but a region column that was renamed is named by the locality.

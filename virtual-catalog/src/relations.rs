@@ -42,7 +42,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
     for (id, t) in tables(catalog) {
-        let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.name.starts_with("pg_temp_"));
+        let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.temporary.is_some());
         row!(rows, {
             oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_HEAP, relfilenode: id,
             reltuples: Datum::Float4(-1.0), relhasindex: shown_indexes(t).next().is_some(),

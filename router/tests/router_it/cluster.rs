@@ -182,6 +182,7 @@ fn snapshot() -> CatalogSnapshot {
                     grants: to_public(privilege::USAGE),
                     database_id: 100,
                     owner: 10,
+                    temporary: None,
                 }),
             ),
             Descriptor::new(102, DescriptorKind::Table(account)),

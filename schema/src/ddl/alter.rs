@@ -28,7 +28,7 @@ fn no_column(table: &TableDescriptor, column: &str) -> SqlError {
 pub fn position(table: &TableDescriptor, column: &str) -> SqlResult<usize> {
     let own = |id: u32| Some(id) == table.row_id() || id == table.primary.shard_column_id;
     let shown =
-        |c: &ColumnDescriptor| (c.is_public() || !is_dropping(c) && c.generated_sql.is_none()) && !own(c.id);
+        |c: &ColumnDescriptor| (c.is_public() || !c.is_leaving() && c.generated_sql.is_none()) && !own(c.id);
     let found = table.columns.iter().position(|c| shown(c) && c.name == column);
     found.ok_or_else(|| no_column(table, column))
 }
@@ -326,13 +326,6 @@ fn not_generated(table: &TableDescriptor, at: usize) -> SqlResult<()> {
     Err(SqlError::new(SqlState::SYNTAX_ERROR, what))
 }
 
-/// What the name of a column begins with that is on its way out.
-const DROPPING: &str = "........pg.dropped.";
-
-pub fn is_dropping(column: &ColumnDescriptor) -> bool {
-    column.name.starts_with(DROPPING)
-}
-
 async fn add_column(
     edit: &mut Editor<'_>,
     id: u32,
@@ -541,14 +534,7 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
     if index::is_unfilled(edit, &table, id).await? {
         table.columns.retain(|c| c.id != column.id);
     } else {
-        let taken = format!("{DROPPING}{}........", column.id);
-        for c in table.columns.iter_mut().filter(|c| c.id == column.id) {
-            c.state = ElementState::WriteOnly as i32;
-            c.not_null = false;
-            c.default_sql = None;
-            c.generated_sql = None;
-            c.name.clone_from(&taken);
-        }
+        table.columns.iter_mut().filter(|c| c.id == column.id).for_each(ColumnDescriptor::retire);
         let details = AdvanceColumn { table_id: id, column_id: column.id, dropping: true };
         let job = edit.add_job(JobDetails::AdvanceColumn(details)).await?;
         table.job_ids.push(job);
@@ -631,7 +617,7 @@ async fn drop_constraint(
         let index_id = index.id;
         return index::remove(edit, id, table, index_id).await;
     }
-    if table.primary.name == name && !name.is_empty() {
+    if table.primary.constraint && table.primary.name == name {
         keys::drop_primary_key(edit, &mut table)?;
         return edit.put_table(id, table).await;
     }

@@ -4,7 +4,7 @@
 //! were new. After the commit one job makes all of them true, or none. A table that no other session can see needs no job: its
 //! statement converts the rows.
 
-use super::{alter::is_dropping, index, locality, policy};
+use super::{index, locality, policy};
 use crate::editor::Editor;
 use crate::steps;
 use catalog::descriptor::ElementState;
@@ -92,9 +92,9 @@ fn after_jobs(mut table: TableDescriptor) -> TableDescriptor {
         steps::forget_old_primary(&mut table, newest);
     }
 
-    table.indexes.retain(|index| !index.name.is_empty());
+    table.indexes.retain(|index| !index.is_leaving());
     table.indexes.iter_mut().for_each(|index| index.state = ElementState::Public as i32);
-    table.columns.retain(|column| !is_dropping(column));
+    table.columns.retain(|column| !column.is_leaving());
     for column in &mut table.columns {
         column.state = ElementState::Public as i32;
         column.missing_value = None;

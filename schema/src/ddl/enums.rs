@@ -1,6 +1,5 @@
 //! Enum types. A table holds the members of those that it uses, so a change of a type is one of these tables too.
 
-use super::alter::is_dropping;
 use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
@@ -282,7 +281,7 @@ pub fn dependents(edit: &Editor<'_>, id: u32, except: Option<u32>) -> Vec<String
                 name(TypeId(id))
             ));
         }
-        for c in table.columns.iter().filter(|c| !is_dropping(c)) {
+        for c in table.columns.iter().filter(|c| !c.is_leaving()) {
             if c.enum_id() == Some(id) {
                 let ty = name(TypeId(c.type_oid));
                 out.push(format!("column {} of table {table_name} depends on type {ty}", c.name));

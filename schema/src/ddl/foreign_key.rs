@@ -168,7 +168,7 @@ fn delete_set_columns(table: &TableDescriptor, def: &ForeignKeyDef, key: &[u32])
 fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
     if names.is_empty() {
         let primary =
-            parent.new_primary.iter().chain([&parent.primary]).find(|i| i.constraint && !i.name.is_empty());
+            parent.new_primary.iter().chain([&parent.primary]).find(|i| i.constraint && !i.is_leaving());
         return primary.map(|index| index.columns.iter().map(|c| c.column_id).collect()).ok_or_else(|| {
             let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
             SqlError::new(SqlState::UNDEFINED_OBJECT, text)
@@ -243,7 +243,7 @@ fn is_complete(link: &Link) -> bool {
 
 fn advise_index(edit: &mut Editor<'_>, link: &Link) {
     let (key, child) = (&link.key, link.child.codec.descriptor());
-    let mut building = child.all_indexes().filter(|index| !index.is_public() && !index.name.is_empty());
+    let mut building = child.all_indexes().filter(|index| index.is_coming() && index.is_named());
     if link.child.is_indexed() || building.any(|index| key.column_ids.contains(&index.columns[0].column_id)) {
         return;
     }

@@ -92,7 +92,7 @@ async fn new_index(
 pub fn must_rest(table: &TableDescriptor) -> SqlResult<()> {
     policy_must_rest(table)?;
     rewrite_must_rest(table)?;
-    let building = table.indexes.iter().find(|i| !i.name.is_empty() && !i.is_public());
+    let building = table.indexes.iter().find(|i| i.is_coming());
     let filling = table.filling_column();
     let text = match (building, filling, &table.new_primary) {
         (Some(index), ..) => format!("index \"{}\" of table \"{}\" is being built", index.name, table.name),
@@ -385,8 +385,7 @@ pub async fn remove(
         must_rest(&table)?; // its successor would come back in its place
     }
     for index in table.indexes.iter_mut().filter(|i| i.id == index_id) {
-        index.state = ElementState::WriteOnly as i32;
-        index.name = String::new();
+        index.retire();
         // Its constraint is gone with the statement: only the entries are kept right.
         index.constraint = false;
     }

@@ -155,8 +155,8 @@ pub fn settle_uniqueness(
         return Ok(());
     }
     let in_key = |c: &&ColumnDescriptor| index.columns.iter().any(|k| k.column_id == c.id);
-    // Indexes without a name are over hidden row ids, which are never given by hand, or on their way out.
-    let by_row_id = index.name.is_empty();
+    // Row ids are never given by hand, and an index that leaves promises nothing.
+    let by_row_id = index.over_row_ids || index.is_leaving();
     let made_unique = by_row_id || columns.iter().filter(in_key).any(ColumnDescriptor::makes_unique_values);
     if !database.restricted || made_unique {
         index.unique_by_region = by_row_id || database.restricted;

@@ -12,7 +12,6 @@ mod schema;
 mod operator_class;
 mod table;
 mod alter;
-pub use alter::is_dropping;
 mod alter_statement;
 mod column_type;
 pub mod draft;

@@ -25,7 +25,7 @@ pub fn stored(class: Option<&OperatorClass>, ty: TypeId, version: ClusterVersion
 /// As `stored`.
 pub fn check_new_type(table: &TableDescriptor, new: &ColumnDescriptor) -> SqlResult<()> {
     // An index without a name has been dropped.
-    let keys = table.all_indexes().filter(|index| !index.name.is_empty()).flat_map(|index| &index.columns);
+    let keys = table.all_indexes().filter(|index| index.is_named()).flat_map(|index| &index.columns);
     keys.filter(|key| key.column_id == new.id)
         .filter_map(|key| OperatorClass::by_oid(key.operator_class))
         .try_for_each(|class| must_accept(class, new.sql_type().id))

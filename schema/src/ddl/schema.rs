@@ -29,7 +29,7 @@ pub async fn create(
     };
     let id = edit.new_id().await?;
     let database_id = edit.session.database_id;
-    let schema = SchemaDescriptor { name: name.to_owned(), database_id, owner, grants: Vec::new() };
+    let schema = SchemaDescriptor { name: name.to_owned(), database_id, owner, ..Default::default() };
     edit.put(id, DescriptorKind::Schema(schema)).await
 }
 
@@ -136,6 +136,7 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
         // It serves whichever role the session takes on, and keeps none of them from being dropped.
         owner: reserved::ROOT_ROLE_ID,
         grants: Vec::new(),
+        temporary: catalog::descriptor::TemporarySession::named(&name),
     };
     edit.put(id, DescriptorKind::Schema(schema)).await
 }

@@ -188,6 +188,7 @@ pub fn hidden_primary(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResu
     let mut index = IndexDescriptor {
         id,
         unique: true,
+        over_row_ids: true,
         columns: vec![IndexColumn { column_id, ..Default::default() }],
         ..Default::default()
     };

@@ -110,8 +110,7 @@ fn is_being_filled(table: &TableRef) -> bool {
     table.rewrite_stage() == Some(RewriteStage::WriteOnly)
         || table
             .all_indexes()
-            .any(|index| index.element_state() == ElementState::WriteOnly && !index.name.is_empty())
-        || table.new_primary.as_ref().is_some_and(|new| new.element_state() == ElementState::WriteOnly)
+            .any(|index| index.element_state() == ElementState::WriteOnly && !index.is_leaving())
 }
 
 /// Deletes row by row, as DELETE does. That leaves a tombstone also where a job has yet to put the row's entry.

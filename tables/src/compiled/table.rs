@@ -61,13 +61,12 @@ impl TableCodec {
                 codec: IndexCodec::new(table.id, d, index)?,
                 holds_rows,
                 is_replaced: index.element_state() == ElementState::WriteOnly
-                    && index.name.is_empty()
+                    && !index.is_named()
                     && (holds_rows || index.primary_id != 0),
                 over_regions: (index.unique || holds_rows) && index.is_unique_over_regions(),
-                // One without a name is on its way out.
                 is_filling: index.element_state() == ElementState::WriteOnly
                     && (index.unique || holds_rows)
-                    && !index.name.is_empty()
+                    && index.is_named()
                     && !d.is_kept_apart(index),
             })
         };
