@@ -60,6 +60,12 @@ impl Db {
     pub fn clock(&self) -> &Arc<Clock> {
         &self.services.clock
     }
+
+    /// Random numbers that repeat in the simulator. Secrets must not come from here.
+    pub fn entropy(&self) -> &Arc<dyn Entropy> {
+        &self.services.entropy
+    }
+
     pub fn sender(&self) -> &Arc<dyn Sender> {
         &self.services.sender
     }
