@@ -1,0 +1,166 @@
+"""The measurements of bench-schema.sh. The two servers take turns, and times are medians."""
+
+import argparse
+import itertools
+import re
+import subprocess
+import time
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from random import randrange
+from statistics import median
+
+import psycopg
+
+WAN_MS = 50
+TABLE = "create table {t} (id int primary key, a int, b int)"
+INDEXES = ["create index on {t} (a)", "create index on {t} (b)"]
+# One round, in this order. Each string is a message of its own.
+CHANGES = {
+    "CREATE TABLE, two indexes": ["; ".join([TABLE, *INDEXES])],
+    "ADD COLUMN with a default": ["alter table {t} add column c int not null default 7"],
+    "plan and run a query": ["select c from {t} where id = 1"],
+    "DROP TABLE": ["drop table {t}"],
+    "table and indexes, three commits": [TABLE, *INDEXES],
+    "CREATE TEMP TABLE": ["create temp table {t}_temp (id int primary key, a int)"],
+    "a block that alters and drops": ["begin", "alter table {t} add d int", "drop table {t}, {t}_temp", "commit"],
+}
+names = (f"t{number}" for number in itertools.count())
+
+
+def connect(url):
+    return psycopg.connect(url, autocommit=True, prepare_threshold=None)
+
+
+def timed_ms(action, *arguments):
+    started = time.perf_counter()
+    action(*arguments)
+    return (time.perf_counter() - started) * 1000
+
+
+def run(client, statements):
+    for statement in statements:
+        client.execute(statement)
+
+
+def create_tables(client, count):
+    run(client, ["begin", *(TABLE.format(t=next(names)) for _ in range(count)), "commit"])
+
+
+def one_round(client, times):
+    table = next(names)
+    for name, statements in CHANGES.items():
+        times[name].append(timed_ms(run, client, [statement.format(t=table) for statement in statements]))
+
+
+def compare(options):
+    """Gives PostgreSQL's and Meridian's milliseconds by case. Meridian's rounds go through its three routers in turn."""
+    theirs, ours = defaultdict(list), defaultdict(list)
+    postgres, routers = connect(options.postgres), [connect(url) for url in options.meridian]
+    for number in range(options.rounds):
+        router = number % len(routers)
+        for client, url, times in (postgres, options.postgres, theirs), (routers[router], options.meridian[router], ours):
+            one_round(client, times)
+            times["log in"].append(timed_ms(lambda: connect(url).close()))
+
+    for client, times in (postgres, theirs), (routers[0], ours):
+        run(client, ["create schema thousand", "set search_path = thousand"])
+        times["1,000 CREATE TABLE in a block"].append(timed_ms(create_tables, client, 1000))
+        client.execute("drop schema thousand cascade")
+    return {name: (median(theirs[name]), median(ours[name])) for name in ours}
+
+
+def show(title, figures, before=None):
+    print(f"\n{title:36} postgres_ms meridian_ms   rate" + ("  time_to_empty" if before else ""))
+    for name, (theirs, ours) in figures.items():
+        growth = f"{ours / before[name][1]:15.2f}" if before else ""
+        print(f"{name:36} {theirs:11.2f} {ours:11.2f} {theirs / ours:6.2f}{growth}")
+
+
+def crowd(options):
+    """Only Meridian is filled, so PostgreSQL's column shows whether the machine has kept its pace."""
+    client = connect(options.meridian[0])
+    tables_ms = timed_ms(create_tables, client, options.tables)
+    databases_ms = timed_ms(run, client, [f"create database d{number}" for number in range(options.databases)])
+    print(f"\nmade {options.tables} tables in {tables_ms / 1000:.1f} s and {options.databases} databases in {databases_ms / 1000:.1f} s")
+
+
+def load(client, rows):
+    """Column a is in no order, so the index has to sort."""
+    client.execute("create table big (id int primary key, a int)")
+    for first in range(0, rows, 5000):
+        last = min(first + 5000, rows) - 1
+        client.execute(f"insert into big select n, n::bigint * 1103515245 % 2147483647 from generate_series({first}, {last}) n")
+
+
+def p99_of_reads(reader, rows, is_over):
+    times = []
+    while not times or not is_over():
+        times.append(timed_ms(lambda: reader.execute("select a from big where id = %s", [randrange(rows)])))
+    return sorted(times)[len(times) * 99 // 100]
+
+
+def index(options):
+    print(f"\n{f'an index on {options.rows} rows':28} alone_s  with_reader_s  p99_before_ms  p99_during_ms  p99_ratio")
+    alone = {}
+    for name, url in ("PostgreSQL", options.postgres), ("Meridian", options.meridian[0]):
+        client, reader = connect(url), psycopg.connect(url, autocommit=True)
+        load(client, options.rows)
+
+        # The first turn lets the server digest the load.
+        for seconds in 15, 5:
+            end = time.monotonic() + seconds
+            before = p99_of_reads(reader, options.rows, lambda: time.monotonic() > end)
+
+        alone[name] = timed_ms(client.execute, "create index on big (a)") / 1000
+        with ThreadPoolExecutor() as pool:
+            build = pool.submit(timed_ms, client.execute, "create index on big (a)")
+            during = p99_of_reads(reader, options.rows, build.done)
+        print(f"{name:28} {alone[name]:7.1f} {build.result() / 1000:14.1f} {before:14.2f} {during:14.2f} {during / before:10.2f}")
+    print(f"Meridian takes {alone['Meridian'] / alone['PostgreSQL']:.1f} times as long")
+
+
+def far(options):
+    arguments = f"--no-sample --wan-ms {WAN_MS} --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0".split()
+    demo = subprocess.Popen([options.binary, "demo", "--data-dir", f"{options.work}/demo", *arguments], stdout=subprocess.PIPE, text=True)
+    try:
+        greeting = "".join(itertools.takewhile(lambda line: "Ctrl-C stops" not in line, demo.stdout))
+        regions = [(connect(url), defaultdict(list)) for url in re.findall(r"postgresql://[^']*", greeting)]
+        for client, times in regions:
+            for _ in range(5):
+                one_round(client, times)
+    finally:
+        demo.kill()
+        demo.wait()
+
+    print(f"\nround trips of {WAN_MS} ms, from each region")
+    for name in CHANGES:
+        print(f"{name:36}" + "".join(f"{median(times[name]) / WAN_MS:7.1f}" for _, times in regions))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    for name in "--binary", "--work", "--postgres":
+        parser.add_argument(name, required=True)
+    parser.add_argument("--meridian", nargs="+", required=True)
+    parser.add_argument("--cases", default="quick,far,crowded,index")
+    for name, default in ("--rounds", 90), ("--tables", 10_000), ("--databases", 300), ("--rows", 10_000_000):
+        parser.add_argument(name, type=int, default=default)
+    options = parser.parse_args()
+
+    cases = set(options.cases.split(","))
+    if unknown := cases - set(parser.get_default("cases").split(",")):
+        parser.error(f"unknown case {min(unknown)}; there are {parser.get_default('cases')}")
+
+    if cases & {"quick", "crowded"}:
+        show("an empty cluster", empty := compare(options))
+    if "far" in cases:
+        far(options)
+    if "crowded" in cases:
+        crowd(options)
+        show("a crowded cluster", compare(options), empty)
+    if "index" in cases:
+        index(options)
+
+
+main()
