@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -33,9 +33,10 @@ test-root: ## tests that need root: power loss on loop devices, a full disk
 test-starvation: bin/meridian ## starves three cells of processor and disk, and floods them; needs root; ARGS=--short takes a minute
 	@scripts/test-starvation.sh $(ARGS)
 
-test-upgrade: bin/meridian ## rolls three cells and a router from 0.1 and from 0.2 to this release and back, under load
+test-upgrade: bin/meridian ## rolls three cells and a router from each earlier release to this one and back, under load
 	@scripts/test-upgrade.sh e9ab9c8
 	@scripts/test-upgrade.sh 939b409
+	@scripts/test-upgrade.sh 9803600
 
 test-apps: bin/meridian ## five real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)
@@ -49,6 +50,10 @@ generate: ## writes the definitions in the chart and the Kustomize base from the
 bench: ## Meridian beside PostgreSQL 15, release build; ARGS="--seconds 5 --clients 8 --cases read,update"
 	@$(CARGO) build --release --workspace --bin meridian
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench.sh $(ARGS)
+
+bench-schema: ## schema changes beside PostgreSQL 15, release build; ARGS="--cases quick,far,crowded,index"
+	@$(CARGO) build --release --workspace --bin meridian
+	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-schema.sh $(ARGS)
 
 bench-policies: ## what a shard key by a policy module costs, against the same table without; release build
 	@$(CARGO) build --release --workspace --bin meridian

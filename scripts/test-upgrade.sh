@@ -83,9 +83,8 @@ all_serve() { # CHANGER NAME
 }
 
 # What the previous release would misread.
-gated=(
-  "grant pg_monitor to keeper"
-)
+gated=()
+[ "$from" = 0.3 ] || gated+=("grant pg_monitor to keeper")
 [ "$from" != 0.1 ] || gated+=(
   "create table children (id int primary key, parent int references parents)"
   "alter table parents alter column size type bigint"
@@ -119,6 +118,22 @@ for statement in "${gated[@]}"; do
 done
 roll "$old" router cell3 cell2 cell1
 
+# --- the old release leaves two jobs unfinished: an index that can be built, and one that cannot
+on router "create table sound (id int primary key, v int); insert into sound values (1, 1), (2, 2);
+  create table twins (id int primary key, v int); insert into twins values (1, 1), (2, 1)"
+job() { on cell1 "select $1 from meridian_catalog.jobs where description like 'create unique index on $2 %'"; }
+job_is() { [ "$(job state "$1")" = "$2" ]; }
+for table in sound twins; do
+  # The jobs wait for the frozen router, so the pause reaches them in time.
+  on router "select from $table" >/dev/null
+  kill -STOP "$(pid router)"
+  on cell1 "create unique index on $table (v)" 2>/dev/null &
+  until_true "the job on $table runs" 60 job_is $table running
+  on cell1 "pause job $(job id $table)"
+  until_true "the job on $table is paused" 60 job_is $table paused
+  kill -CONT "$(pid router)"
+done
+
 # --- forward for good
 roll "$new" cell1 cell2 cell3
 refused "an old router holds the upgrade up" "a router that runs $from" admin upgrade finish
@@ -137,10 +152,15 @@ stop router
 refused "an old router does not start" "$shut_out" \
   timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
 stop cell3
-refused "an old cell does not open its store" "store of version 3" timeout 60 "$old" cell --store "$dir/cell3" \
+refused "an old cell does not open its store" "store of version 4" timeout 60 "$old" cell --store "$dir/cell3" \
   --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
 start "$new"
 all_serve router "the upgrade is finished"
+
+for table in sound twins; do on router "resume job $(job id $table)"; done
+until_true "a job of $from is finished" 60 job_is sound succeeded
+until_true "a job of $from is taken back" 60 job_is twins failed
+is "its indexes agree with their tables" "sound_v_idx|0" "$(on router "check table sound, twins" | cut -d'|' -f2,5 | grep _idx)"
 
 for statement in "${gated[@]}"; do
   on cell1 "$statement" && ok "allowed after the finish: $statement" || fail "$statement"
