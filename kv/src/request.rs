@@ -466,6 +466,9 @@ pub struct Ingest {
     pub span: Span,
     #[prost(bytes = "bytes", tag = "2")]
     pub versions: Bytes,
+    /// No other row can claim these keys, so the range need not look at them and names none. Cells before 0.4 look all the same.
+    #[prost(bool, tag = "3")]
+    pub is_uncontested: bool,
 }
 
 impl From<Request> for RequestUnion {

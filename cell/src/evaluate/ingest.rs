@@ -9,7 +9,7 @@
 //! same time, other      nothing                           yes, with that value
 //! ```
 //! The index's writers keep it right from before the block's timestamp on, so whatever is newer is right; only a unique
-//! index must look again at the keys that are named.
+//! index must look again at the keys that are named. The blocks of other indexes are written without a look.
 
 use super::{Evaluator, Stop};
 use crate::{concurrency::lock_table::Want, mvcc::Walk};
@@ -26,9 +26,11 @@ impl Evaluator<'_> {
         let at = self.input.header.timestamp;
         self.out.adds_data = true;
         let count = r.check(at).map_err(|e| KvError::invalid(e.to_string()))?;
-        if count == 0 {
+        if r.is_uncontested || count == 0 {
+            self.workspace.put_versions(&r.versions, count);
             return Ok(Reply::Ingest(IngestReply::default()));
         }
+
         let mut contested = Vec::new();
         let reader = self.input.reader;
         let mut walk = Walk::new(reader, &r.span);
