@@ -18,6 +18,10 @@ pub enum JobState {
 }
 
 impl JobState {
+    pub fn has_ended(self) -> bool {
+        matches!(self, JobState::Succeeded | JobState::Failed | JobState::Cancelled)
+    }
+
     /// As people read it.
     pub fn name(self) -> &'static str {
         match self {
@@ -74,6 +78,39 @@ pub struct Job {
     /// Domiciles whose rows its worker has done in that pass.
     #[prost(uint32, repeated, tag = "20")]
     pub done_domiciles: Vec<u32>,
+    /// The open transaction that takes the last step of an attached job; `None`: the job is detached.
+    #[prost(message, optional, tag = "130")]
+    pub client: Option<kv::Txn>,
+    /// Over all of its passes.
+    #[prost(uint64, tag = "131")]
+    pub rows_done: u64,
+    /// An estimate for the present pass, once there is one.
+    #[prost(uint64, optional, tag = "132")]
+    pub rows_left: Option<u64>,
+    /// Over the last few seconds.
+    #[prost(uint64, tag = "133")]
+    pub recent_rows_per_second: u64,
+    /// Empty: it waits for nothing.
+    #[prost(string, tag = "134")]
+    pub waiting_for: String,
+}
+
+impl Job {
+    /// The recent rate of a running job, and the average of one that has ended.
+    pub fn rows_per_second(&self) -> Option<f64> {
+        let seconds = self.finished.wall_ns.saturating_sub(self.created.wall_ns) as f64 / 1e9;
+        match self.state() {
+            _ if self.rows_done == 0 => None,
+            JobState::Running => Some(self.recent_rows_per_second as f64),
+            _ => (seconds > 0.0).then(|| (self.rows_done as f64 / seconds).round()),
+        }
+    }
+
+    /// How long the present pass still takes at the recent rate.
+    pub fn seconds_left(&self) -> Option<u64> {
+        let advances = self.state() == JobState::Running && self.recent_rows_per_second > 0;
+        self.rows_left.filter(|_| advances).map(|left| left.div_ceil(self.recent_rows_per_second))
+    }
 }
 
 /// What a job asks of the routers of one region: to do its work with the rows of a domicile that nobody else may read.
@@ -101,6 +138,11 @@ pub struct Errand {
     pub error: String,
     #[prost(string, tag = "9")]
     pub error_code: String,
+    /// As in `Job`, for this domicile and pass.
+    #[prost(uint64, tag = "130")]
+    pub rows_done: u64,
+    #[prost(uint64, optional, tag = "131")]
+    pub rows_left: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]

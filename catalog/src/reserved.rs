@@ -10,6 +10,8 @@
 //! /system/20/1/ sha256                   -> code of policy modules
 //! /system/21/1/ region, job id, domicile  -> Errand
 //! /system/22/1/ table id                 -> WatchedWrites
+//! /system/68/ JobIndex / ...             -> ended jobs, and what workers share
+//! /system/69/1/ id, version              -> what the eraser has to delete
 //! ```
 
 use kv::{DomicileId, Key, Span, encoding, key};
@@ -21,6 +23,8 @@ pub const TABLE_JOBS: u32 = 17;
 pub const TABLE_CATALOG_LEASE: u32 = 18;
 pub const TABLE_CATALOG_VERSION: u32 = 19;
 pub const TABLE_POLICY_CODE: u32 = 20;
+pub const TABLE_JOB_STATE: u32 = 68;
+pub const TABLE_GARBAGE: u32 = 69;
 pub const TABLE_ERRANDS: u32 = 21;
 pub const TABLE_WATCHED: u32 = 22;
 
@@ -61,6 +65,36 @@ pub fn job_key(id: u64) -> Key {
 pub fn jobs_span() -> Span {
     key::index_span(DomicileId::SYSTEM, TABLE_JOBS, 1)
 }
+
+/// The indexes of `TABLE_JOB_STATE`.
+#[derive(Clone, Copy)]
+pub enum JobIndex {
+    /// id -> a `Job` that has ended.
+    Ended = 1,
+    /// The wall time of its end, id -> the id.
+    EndedByTime = 2,
+    /// id -> whether the client of an attached job has committed.
+    Verdict = 3,
+    /// One row: the eraser's claim.
+    Eraser = 4,
+    /// One row: when a long pass was last at work.
+    Passing = 5,
+    /// One row: when statements last suffered beside a pass.
+    Strained = 6,
+}
+
+impl JobIndex {
+    pub fn key(self, columns: &[u64]) -> Key {
+        let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_JOB_STATE, self as u32);
+        columns.iter().for_each(|column| encoding::put_u64(&mut out, *column));
+        out.into()
+    }
+
+    pub fn span(self) -> Span {
+        key::index_span(DomicileId::SYSTEM, TABLE_JOB_STATE, self as u32)
+    }
+}
+
 pub fn catalog_lease_key(router_id: u64, version: u64) -> Key {
     let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_CATALOG_LEASE, 1);
     encoding::put_u64(&mut out, router_id);

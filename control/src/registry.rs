@@ -261,7 +261,12 @@ pub async fn first_range(db: &Db, domicile: DomicileId) -> ControlResult<Option<
 /// # Errors
 /// The system domicile does not answer, or a row is corrupt.
 pub async fn jobs(db: &Db) -> ControlResult<Vec<catalog::job::Job>> {
-    rows(db, catalog::reserved::jobs_span()).await
+    // A job moves from the first span to the second, so this order misses none.
+    let mut jobs: Vec<catalog::job::Job> = rows(db, catalog::reserved::jobs_span()).await?;
+    jobs.append(&mut rows(db, catalog::reserved::JobIndex::Ended.span()).await?);
+    jobs.sort_by_key(|job| job.id);
+    jobs.dedup_by_key(|job| job.id);
+    Ok(jobs)
 }
 
 async fn rows<M: Message + Default>(db: &Db, span: Span) -> ControlResult<Vec<M>> {

@@ -101,6 +101,10 @@ impl ClusterInfo for ClusterTables {
         let row = |j: Job| JobRow {
             id: j.id,
             owner_role: j.owner_role,
+            rows_done: j.rows_done,
+            rows_per_second: j.rows_per_second(),
+            seconds_left: j.seconds_left(),
+            waiting_for: (!j.waiting_for.is_empty()).then_some(j.waiting_for),
             description: j.description,
             state: JobState::try_from(j.state).map_or("unknown", JobState::name).to_owned(),
             progress: f64::from(j.progress_millionths) / 1e6,

@@ -86,6 +86,10 @@ pub struct JobRow {
     pub created_micros: i64,
     pub finished_micros: Option<i64>,
     pub error: Option<String>,
+    pub rows_done: u64,
+    pub rows_per_second: Option<f64>,
+    pub seconds_left: Option<u64>,
+    pub waiting_for: Option<String>,
 }
 
 /// What went from one region to another, or stayed, since the processes began.
@@ -149,7 +153,8 @@ pub(super) fn jobs(rows: &mut Rows<'_>, jobs: Vec<JobRow>) {
         row!(rows, {
             id: bigint(j.id), description: j.description, state: j.state, progress: Datum::Float8(j.progress),
             created: Datum::Timestamptz(j.created_micros), finished: j.finished_micros.map(Datum::Timestamptz),
-            error: j.error,
+            error: j.error, rows_done: bigint(j.rows_done), rows_per_second: j.rows_per_second.map(Datum::Float8),
+            seconds_left: j.seconds_left.map(bigint), waiting_for: j.waiting_for,
         });
     }
 }
