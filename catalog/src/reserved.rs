@@ -12,6 +12,8 @@
 //! /system/22/1/ table id                 -> WatchedWrites
 //! /system/68/ JobIndex / ...             -> ended jobs, and what workers share
 //! /system/69/1/ id, version              -> what the eraser has to delete
+//! /system/72/1/ domicile                 -> since when no database uses it
+//! /system/72/2/ domicile                 -> tombstone of a removed domicile
 //! ```
 
 use kv::{DomicileId, Key, Span, encoding, key};
@@ -27,6 +29,7 @@ pub const TABLE_JOB_STATE: u32 = 68;
 pub const TABLE_GARBAGE: u32 = 69;
 pub const TABLE_ERRANDS: u32 = 21;
 pub const TABLE_WATCHED: u32 = 22;
+pub const TABLE_UNUSED_DOMICILES: u32 = 72;
 
 /// The first id that a user object gets, as in PostgreSQL: below it lie the OIDs of computed tables. It is the table number in keys, too.
 pub const FIRST_USER_ID: u32 = datum::types::FIRST_CATALOG_TYPE;
@@ -59,6 +62,17 @@ pub fn setting_key(name: &str) -> Key {
     encoding::put_bytes(&mut out, name.as_bytes());
     out.into()
 }
+
+pub fn unused_domicile_key(domicile: DomicileId) -> Key {
+    key::system_row(TABLE_UNUSED_DOMICILES, domicile.0.into())
+}
+
+pub fn removed_domicile_key(domicile: DomicileId) -> Key {
+    let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_UNUSED_DOMICILES, 2);
+    encoding::put_u32(&mut out, domicile.0);
+    out.into()
+}
+
 pub fn job_key(id: u64) -> Key {
     key::system_row(TABLE_JOBS, id)
 }

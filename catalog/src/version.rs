@@ -38,6 +38,8 @@ pub enum Feature {
     ExpressionsOf0_3,
     NetworkTypes,
     OperatorClasses,
+    /// Older cells would call an election in a sleeping range, and keep the replicas of a removed domicile.
+    IdleRanges,
     /// Locks and waits by object, rows for names, and jobs that work for an open transaction.
     IndependentChanges,
 }
@@ -61,6 +63,7 @@ impl Feature {
             }
             Feature::NewExpressions => (ClusterVersion::V0_2, "this expression in a table's definition"),
             Feature::ExpressionsOf0_3 => (ClusterVersion::V0_3, "this expression in a table's definition"),
+            Feature::IdleRanges => (ClusterVersion::V0_4, "sleeping and removed ranges"),
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
             Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),

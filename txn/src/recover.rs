@@ -154,9 +154,10 @@ pub async fn finish(sender: &dyn Sender, pushee: &Pushee) -> Result<TxnReply, Kv
         // As if it had begun just now: where it has no record any more, none is made.
         let young = Pushee { start: Timestamp::MAX, ..pushee.clone() };
         for domicile in record.domiciles.iter().map(|d| DomicileId(*d)) {
-            let local = push_record(sender, &young, domicile, PushKind::Query, Timestamp::ZERO, None).await?;
-            if local.txn_status() == TxnStatus::Delegated {
-                return Ok(record);
+            match push_record(sender, &young, domicile, PushKind::Query, Timestamp::ZERO, None).await {
+                Ok(local) if local.txn_status() == TxnStatus::Delegated => return Ok(record),
+                Err(error) if error != crate::route::no_domicile(domicile) => return Err(error),
+                _ => {}
             }
         }
     }

@@ -113,7 +113,7 @@ impl Distributor {
             return Ok(Some(found));
         }
         let Some(row) = self.system_row(call, key::root(domicile)).await? else { return Ok(None) };
-        let Some(row) = row else { return Err(KvError::invalid(format!("no domicile {domicile}"))) };
+        let Some(row) = row else { return Err(no_domicile(domicile)) };
         let range = RangeDescriptor::decode(row)
             .map_err(|e| KvError::bug(format!("root row of domicile {domicile}: {e}")))?;
         Ok(Some(self.learn_first(&head, range)))
@@ -163,6 +163,11 @@ impl Distributor {
             Sent::Reroute => Ok(None),
         }
     }
+}
+
+/// The error for a key whose domicile was removed, or never made.
+pub(crate) fn no_domicile(domicile: DomicileId) -> KvError {
+    KvError::invalid(format!("no domicile {domicile}"))
 }
 
 /// A key just before `end`: no range is likely to begin between the two.

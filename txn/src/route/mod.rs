@@ -20,4 +20,5 @@ mod split;
 
 pub use cache::{CachedRange, RangeCache};
 pub use distributor::{Distributor, RouteOptions};
+pub(crate) use lookup::no_domicile;
 pub use outage::names_missing_region;
