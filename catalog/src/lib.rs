@@ -8,6 +8,7 @@ pub mod foreign_key;
 pub mod descriptor;
 pub mod rewrite;
 mod legacy;
+pub mod names;
 pub mod rights;
 pub mod job;
 pub mod version;

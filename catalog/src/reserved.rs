@@ -14,6 +14,7 @@
 //! /system/69/1/ id, version              -> what the eraser has to delete
 //! /system/72/1/ domicile                 -> since when no database uses it
 //! /system/72/2/ domicile                 -> tombstone of a removed domicile
+//! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 
 use kv::{DomicileId, Key, Span, encoding, key};

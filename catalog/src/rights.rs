@@ -61,6 +61,11 @@ impl<'a> Object<'a> {
         self.grants.iter().any(|grant| grant.grantee == role)
     }
 
+    /// The owner and the grantees.
+    pub fn roles(&self) -> impl Iterator<Item = u32> {
+        self.grants.iter().map(|grant| grant.grantee).chain([self.owner])
+    }
+
     fn withheld(&self) -> u32 {
         self.grants.iter().fold(0, |all, grant| all | grant.withheld)
     }

@@ -11,6 +11,7 @@
 //! at the version before write what a router at the version after would misread.
 
 mod change;
+mod rows;
 mod seam;
 mod seed;
 mod lease;
@@ -40,6 +41,7 @@ pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use change::DescriptorChange;
 pub use ddl::check_by_row;
 pub use outage::used_domiciles;
+pub use rows::check_catalog;
 pub use seam::{CatalogPin, CatalogStore, DdlOutcome, DdlSession};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::{CatalogOptions, DomicileMaker, KvCatalogStore, Premises};

@@ -555,6 +555,9 @@ impl From<txn::TxnError> for SqlError {
             E::Deadlock { .. } => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
                 .with_detail(text)
                 .with_hint("Lock rows in the same order everywhere, and try again.").with_retry(Retry::Restart(kv::Timestamp::ZERO)),
+            E::ConditionFailed { key, .. } if catalog::names::all_span().contains(key) => {
+                serialization("another schema change has taken the same name").with_retry(Retry::NewCatalog)
+            }
             // Whoever attached the tag knows the constraint; see `compiled::conflict`.
             E::ConditionFailed { .. } => {
                 let mut error = SqlError::internal(text);

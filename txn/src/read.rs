@@ -85,6 +85,8 @@ pub(crate) struct BatchLimits {
     pub keys_max: u64,
     pub bytes_max: u64,
     pub values: Values,
+    /// So many requests at its end only lock, and do not count as reads.
+    pub untracked: usize,
 }
 
 impl Coordinator {
@@ -211,7 +213,7 @@ impl Coordinator {
         let ScanOptions { reverse, lock, wait, skips_newer, keys_max, bytes_max, values } = options;
         let lock = self.state.lock().strength(lock);
         let requests = spans.into_iter().map(|span| Request::Scan(Scan { span, reverse, lock: lock as i32 }));
-        let limits = BatchLimits { skips_newer, keys_max, bytes_max, values };
+        let limits = BatchLimits { skips_newer, keys_max, bytes_max, values, untracked: 0 };
 
         let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, view).await?;
         let pages = reply.replies.into_iter().map(|r| match r.reply {
@@ -268,7 +270,7 @@ impl Coordinator {
                         if locking {
                             self.state.lock().footprint.granted(locked_keys(&requests, &reply));
                         }
-                        self.track(&requests, &reply, wait, view);
+                        self.track(&requests[..requests.len() - limits.untracked], &reply, wait, view);
                         if self.state.lock().footprint.has_intents() {
                             self.confirm_alive(keys).await?;
                         }

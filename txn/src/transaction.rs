@@ -147,6 +147,11 @@ impl Transaction {
         self.inner.get_many(keys, strength, wait, self.view, values).await
     }
 
+    /// Takes locks in one round trip for each range. Afterwards the read timestamp lies above all versions in their spans.
+    pub async fn lock_all(&self, locks: Vec<crate::LockRequest>) -> Result<(), TxnError> {
+        self.inner.lock_all(locks, self.view).await
+    }
+
     /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
     pub fn allow_weak_locks(&self) {
         self.inner.state.lock().has_weak_locks = true;

@@ -1,0 +1,209 @@
+//! The locks of schema changes: key-value locks of the changing transaction, on keys that never hold a value.
+//!
+//! ```text
+//! lock       key                         conflicts with     if the lock is lost, the commit fails by
+//! Change     /system/66/1/ id            Change             the version of the descriptor
+//! Name       the name's row              Name               the condition that the row is absent
+//! Rely       /system/66/2/ fact          Withdraw           its read of that key, which Withdraw marks
+//! Withdraw   the same                    Rely, Withdraw     its read of /system/66/3/ fact, below which Rely marks
+//! ```
+//! A *mark* is a deletion that the commit writes. A locking read that meets a newer mark moves its transaction's read timestamp
+//! above it. So a catalog that is current at that timestamp holds all that earlier holders of the lock have committed.
+
+use super::references::{living, needed_by};
+use crate::change::DescriptorChange;
+use catalog::names::{self, Name, NameKind};
+use catalog::{DescriptorKind, TableDescriptor};
+use kv::{DomicileId, Key, Span, encoding, key, mvcc::LockStrength};
+use std::collections::BTreeSet;
+use tables::error::SqlResult;
+use txn::{LockRequest, Transaction};
+
+const TABLE_LOCKS: u32 = 66;
+const INDEX_CHANGES: u32 = 1;
+const INDEX_FACTS: u32 = 2;
+const INDEX_DEPENDENTS: u32 = 3;
+
+/// Something that other changes build on.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fact {
+    /// The object exists, and what others copy from it stays: the regions of a database, the labels of a type.
+    Object(u32),
+    /// The role is a member of no further roles.
+    Memberships(u32),
+    /// The code with this digest is stored. Modules of all databases share it.
+    Code(Vec<u8>),
+}
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Lock {
+    Change(u32),
+    Name(Name),
+    Rely(Fact),
+    Withdraw(Fact),
+}
+
+impl Fact {
+    fn key(&self, index: u32) -> Vec<u8> {
+        let (kind, subject) = match self {
+            Fact::Object(id) => (1, &id.to_be_bytes()[..]),
+            Fact::Memberships(id) => (2, &id.to_be_bytes()[..]),
+            Fact::Code(sha256) => (3, &sha256[..]),
+        };
+        [&key::index_prefix(DomicileId::SYSTEM, TABLE_LOCKS, index)[..], &[kind], subject].concat()
+    }
+}
+
+impl Lock {
+    /// The object that others must know to want this lock; 0 if they need none.
+    pub fn object(&self) -> u32 {
+        match self {
+            Lock::Change(id) => *id,
+            Lock::Name(name) if name.schema != 0 => name.schema,
+            Lock::Name(name) => name.database,
+            Lock::Rely(fact) | Lock::Withdraw(fact) => match fact {
+                Fact::Object(id) | Fact::Memberships(id) => *id,
+                Fact::Code(_) => 0,
+            },
+        }
+    }
+
+    pub fn key(&self) -> Key {
+        match self {
+            Lock::Change(id) => {
+                let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_LOCKS, INDEX_CHANGES);
+                encoding::put_u32(&mut out, *id);
+                out.into()
+            }
+            Lock::Name(name) => name.key(),
+            Lock::Rely(fact) | Lock::Withdraw(fact) => fact.key(INDEX_FACTS).into(),
+        }
+    }
+
+    pub fn strength(&self) -> LockStrength {
+        if matches!(self, Lock::Rely(_)) { LockStrength::Share } else { LockStrength::Exclusive }
+    }
+}
+
+/// The locks that follow from a change.
+pub fn needed_for(change: &DescriptorChange) -> BTreeSet<Lock> {
+    let (before, after) = (living(change.before.as_ref()), living(change.after.as_ref()));
+    let mut locks = BTreeSet::new();
+
+    if let Some(before) = before {
+        locks.insert(Lock::Change(change.id));
+        if concerns_dependents(before, after) {
+            locks.insert(Lock::Withdraw(Fact::Object(change.id)));
+        }
+    }
+
+    let (old_code, new_code) = (code_of(before), code_of(after));
+    locks.extend(old_code.difference(&new_code).cloned().map(Lock::Withdraw));
+    locks.extend(new_code.difference(&old_code).cloned().map(Lock::Rely));
+    let Some(after) = after else { return locks };
+
+    let mut needed = needed_by(after);
+    if let DescriptorKind::Table(table) = after {
+        needed.extend(table.enums.iter().map(|used| used.type_id));
+        needed.extend(checked_parents(before, table));
+    }
+    locks.extend(needed.into_iter().map(|id| Lock::Rely(Fact::Object(id))));
+
+    for name in names::of(after).difference(&before.map(names::of).unwrap_or_default()) {
+        // A table has a type of its name.
+        if matches!(after, DescriptorKind::Table(table) if table.name == name.name) {
+            locks.insert(Lock::Name(Name { kind: NameKind::Type, ..name.clone() }));
+        } else if name.kind == NameKind::Type {
+            locks.insert(Lock::Name(Name { kind: NameKind::Relation, ..name.clone() }));
+        }
+        locks.insert(Lock::Name(name.clone()));
+    }
+    locks
+}
+
+/// Whether a change must see all objects that depend on the changed one.
+fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) -> bool {
+    use DescriptorKind as Kind;
+    match (before, after) {
+        // The first foreign key to a table changes the table's own descriptor.
+        (Kind::Table(old), _) => !old.referenced_by.is_empty(),
+        (_, None) | (Kind::PolicyModule(_), _) => true,
+        (Kind::Database(old), Some(Kind::Database(new))) => {
+            (&old.regions, &old.primary_region, old.restricted)
+                != (&new.regions, &new.primary_region, new.restricted)
+        }
+        (Kind::Enum(old), Some(Kind::Enum(new))) => old.members != new.members,
+        // Defaults name a sequence with its schema.
+        (Kind::Schema(_) | Kind::Sequence(_), Some(after)) => names::of(before) != names::of(after),
+        _ => false,
+    }
+}
+
+/// The parents against which a change of their child is checked: that of a new foreign key, and all if the rows move.
+fn checked_parents(before: Option<&DescriptorKind>, new: &TableDescriptor) -> Vec<u32> {
+    let is_settled = |oid: u32| {
+        matches!(before, Some(DescriptorKind::Table(old)) if old.foreign_key(oid).is_some()
+            && (old.primary.id, &old.new_primary, &old.locality) == (new.primary.id, &new.new_primary, &new.locality))
+    };
+    new.foreign_keys.iter().filter(|key| !is_settled(key.oid)).map(|key| key.parent_id).collect()
+}
+
+fn code_of(object: Option<&DescriptorKind>) -> BTreeSet<Fact> {
+    let Some(DescriptorKind::PolicyModule(module)) = object else { return BTreeSet::new() };
+    let digests = module.other.iter().map(|other| &other.sha256).chain([&module.sha256]);
+    digests.cloned().map(Fact::Code).collect()
+}
+
+/// Takes locks in one request. The holder calls `mark` for each before it commits.
+///
+/// # Errors
+/// 55P03, 40P01; 40001 if an earlier holder has changed what `txn` has read.
+pub async fn acquire(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()> {
+    let mut requests = Vec::new();
+    for lock in locks {
+        let (strength, is_read) = (lock.strength(), matches!(lock, Lock::Rely(_)));
+        requests.push(LockRequest { span: Span::point(lock.key()), strength, is_read });
+        if let Lock::Withdraw(fact) = lock {
+            requests.push(LockRequest {
+                span: Span::prefix(&fact.key(INDEX_DEPENDENTS)),
+                strength,
+                is_read: true,
+            });
+        }
+    }
+
+    txn.allow_weak_locks();
+    Ok(txn.lock_all(requests).await?)
+}
+
+/// Buffers the mark of a lock.
+pub async fn mark(txn: &Transaction, lock: &Lock) -> SqlResult<()> {
+    let key = match lock {
+        Lock::Name(_) => return Ok(()),
+        Lock::Change(_) | Lock::Withdraw(_) => lock.key(),
+        // Each dependent has a key of its own, so their commits do not meet.
+        Lock::Rely(fact) => [&fact.key(INDEX_DEPENDENTS)[..], &txn.id().0[..]].concat().into(),
+    };
+    Ok(txn.delete(key).await?)
+}
+
+/// Locks and marks objects for a transaction without a client, before it reads their descriptors.
+pub async fn take(txn: &Transaction, ids: &[u32]) -> SqlResult<()> {
+    take_all(txn, &ids.iter().copied().map(Lock::Change).collect()).await
+}
+
+/// Locks and marks what changes need, for a transaction that has itself read all that they follow from. It needs
+/// `Feature::IndependentChanges`.
+pub async fn take_for(txn: &Transaction, changes: &[DescriptorChange]) -> SqlResult<()> {
+    let locks = changes.iter().flat_map(needed_for).collect();
+    take_all(txn, &locks).await
+}
+
+async fn take_all(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()> {
+    acquire(txn, locks).await?;
+    for lock in locks {
+        mark(txn, lock).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,11 @@
+//! The catalog's rows in the system domicile: descriptors, names, and the keys that schema changes lock.
+
+mod read;
+mod references;
+pub mod locks;
+mod write;
+mod verify;
+
+pub use read::{counter_value, locked_version, read, read_all, scan_all, stored_cluster_version};
+pub use verify::check_catalog;
+pub use write::write;

@@ -1,0 +1,56 @@
+//! Reads descriptors and counters past the cache.
+
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, reserved};
+use kv::{Key, Span, reply::Row, request::WaitPolicy};
+use tables::error::{SqlError, SqlResult};
+use txn::{ScanOptions, Transaction};
+
+/// Rows that one read brings.
+const PAGE_ROWS: u64 = 2_000;
+
+/// The stored descriptors with these ids, in their order.
+pub async fn read(txn: &Transaction, ids: &[u32]) -> SqlResult<Vec<Option<Descriptor>>> {
+    let keys: Vec<Key> = ids.iter().map(|id| reserved::descriptor_key(*id)).collect();
+    let rows = ids.iter().zip(txn.get_many(&keys).await?);
+    rows.map(|(id, row)| Ok(row.map(|bytes| Descriptor::decode_checked(*id, &bytes)).transpose()?)).collect()
+}
+
+/// All stored descriptors by ascending id, the dropped ones too.
+pub async fn read_all(txn: &Transaction) -> SqlResult<Vec<Descriptor>> {
+    let decode = |row: Row| {
+        let id = row.key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes));
+        Ok(Descriptor::decode_checked(id, &row.value)?)
+    };
+    scan_all(txn, reserved::descriptor_span()).await?.into_iter().map(decode).collect()
+}
+
+/// All rows of a span, read page by page.
+pub async fn scan_all(txn: &Transaction, span: Span) -> SqlResult<Vec<Row>> {
+    let (mut rows, mut rest) = (Vec::new(), Some(span));
+    while let Some(span) = rest {
+        let page = txn.scan(span, ScanOptions { keys_max: PAGE_ROWS, ..Default::default() }).await?;
+        rows.extend(page.rows);
+        rest = page.resume;
+    }
+    Ok(rows)
+}
+
+pub async fn stored_cluster_version(txn: &Transaction) -> SqlResult<ClusterVersion> {
+    match read(txn, &[reserved::CLUSTER_ID]).await?.pop().flatten().map(|descriptor| descriptor.kind) {
+        None => Ok(ClusterVersion::default()),
+        Some(Some(DescriptorKind::Cluster(cluster))) => Ok(cluster.into()),
+        Some(_) => Err(SqlError::internal("the cluster's descriptor is of another kind")),
+    }
+}
+
+/// Locks the catalog's version, so that no other change of the cluster commits before `txn` ends.
+pub async fn locked_version(txn: &Transaction) -> SqlResult<u64> {
+    let counter = txn.get_for_update(reserved::catalog_version_key(), WaitPolicy::Block).await?.value;
+    counter.map_or(Ok(0), |bytes| counter_value(&bytes))
+}
+
+/// The value of a counter row (8 bytes, big-endian).
+pub fn counter_value(bytes: &[u8]) -> SqlResult<u64> {
+    let bytes: [u8; 8] = bytes.try_into().map_err(|_| SqlError::internal("a counter is not 8 bytes long"))?;
+    Ok(u64::from_be_bytes(bytes))
+}

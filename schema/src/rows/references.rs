@@ -1,0 +1,41 @@
+//! Which other objects a descriptor needs.
+
+use catalog::rights::{self, predefined};
+use catalog::{Descriptor, DescriptorKind, reserved};
+use std::collections::BTreeSet;
+
+/// The object of a descriptor, unless it is dropped.
+pub fn living(descriptor: Option<&Descriptor>) -> Option<&DescriptorKind> {
+    descriptor?.kind.as_ref().filter(|kind| match kind {
+        DescriptorKind::Table(table) => !table.dropped,
+        DescriptorKind::Sequence(sequence) => !sequence.dropped,
+        DescriptorKind::Database(database) => !database.dropped,
+        _ => true,
+    })
+}
+
+/// The databases, schemas, roles, types and modules without which an object cannot be, except those that nobody can drop.
+pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
+    let mut ids = BTreeSet::new();
+    let mut add = |guarded: rights::Object<'_>, holders: &[u32]| {
+        ids.extend(guarded.roles());
+        ids.extend(holders.iter().copied());
+    };
+    match object {
+        DescriptorKind::Database(d) => add(rights::Object::database(d), &[]),
+        DescriptorKind::Schema(d) => add(rights::Object::schema(d), &[d.database_id]),
+        DescriptorKind::Sequence(d) => add(rights::Object::sequence(d), &[d.database_id, d.schema_id]),
+        DescriptorKind::Table(d) => {
+            add(rights::Object::table(d), &[d.database_id, d.schema_id]);
+            ids.extend(d.columns.iter().filter(|c| !c.is_leaving()).filter_map(|c| c.enum_id()));
+            ids.extend(tables::policy::all_uses(d).map(|used| used.module));
+        }
+        DescriptorKind::Enum(d) => ids.extend([d.database_id, d.schema_id, d.owner]),
+        DescriptorKind::PolicyModule(d) => ids.extend([d.database_id, d.owner]),
+        DescriptorKind::Role(d) => ids.extend(d.member_of.iter().copied()),
+        DescriptorKind::Cluster(_) => {}
+    }
+
+    ids.retain(|id: &u32| ![0, reserved::ROOT_ROLE_ID].contains(id) && !predefined::contains(*id));
+    ids
+}

@@ -1,0 +1,46 @@
+//! Locks of different strengths in one request, for callers that want no values.
+
+use crate::{
+    TxnError,
+    coordinator::Coordinator,
+    read::{BatchLimits, READS_MAX, Values},
+    view::View,
+};
+use kv::{
+    Request, Span,
+    mvcc::LockStrength,
+    request::{Get, Scan, WaitPolicy},
+};
+use std::sync::Arc;
+
+/// A lock on one key, which may be absent, or on the rows of a span.
+#[derive(Clone, Debug)]
+pub struct LockRequest {
+    pub span: Span,
+    pub strength: LockStrength,
+    /// The span counts as read, so the commit fails if the lock was lost and somebody has written there. Without this the caller
+    /// needs a condition of its own.
+    pub is_read: bool,
+}
+
+impl Coordinator {
+    pub async fn lock_all(self: &Arc<Self>, mut locks: Vec<LockRequest>, view: View) -> Result<(), TxnError> {
+        locks.sort_by_key(|lock| !lock.is_read);
+        for lot in locks.chunks(READS_MAX) {
+            let requests = lot.iter().map(|lock| self.request_for(lock)).collect();
+            let untracked = lot.iter().filter(|lock| !lock.is_read).count();
+            let limits = BatchLimits { values: Values::None, untracked, ..BatchLimits::default() };
+            self.read(requests, limits, true, WaitPolicy::Block, view).await?;
+        }
+        Ok(())
+    }
+
+    fn request_for(&self, wanted: &LockRequest) -> Request {
+        let (span, lock) = (wanted.span.clone(), self.state.lock().strength(wanted.strength) as i32);
+        if span.is_point() {
+            Request::Get(Get { key: span.start, lock })
+        } else {
+            Request::Scan(Scan { span, reverse: false, lock })
+        }
+    }
+}
