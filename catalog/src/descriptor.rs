@@ -506,6 +506,8 @@ pub struct TableDescriptor {
     /// The tables whose foreign keys refer to it. One whose constraint a job has taken back stays listed.
     #[prost(uint32, repeated, tag = "25")]
     pub referenced_by: Vec<u32>,
+    #[prost(message, repeated, tag = "140")]
+    pub scaffolds: Vec<crate::scaffold::Scaffold>,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -775,7 +777,7 @@ impl TableDescriptor {
 
     /// Whether the table is the child or the parent of a foreign key.
     pub fn has_references(&self) -> bool {
-        !self.foreign_keys.is_empty() || !self.referenced_by.is_empty()
+        self.enforced_foreign_keys().next().is_some() || !self.referenced_by.is_empty()
     }
 
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come

@@ -176,6 +176,28 @@ pub enum JobDetails {
     ValidateForeignKey(ValidateForeignKey),
 }
 
+/// What one statement needs of the stored rows of a table.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct FitRows {
+    #[prost(uint32, tag = "1")]
+    pub table_id: u32,
+    /// The indexes to fill.
+    #[prost(uint32, repeated, tag = "2")]
+    pub index_ids: Vec<u32>,
+    #[prost(uint32, repeated, tag = "3")]
+    pub check_oids: Vec<u32>,
+    #[prost(uint32, repeated, tag = "4")]
+    pub not_null_column_ids: Vec<u32>,
+    #[prost(uint32, repeated, tag = "5")]
+    pub foreign_key_oids: Vec<u32>,
+    /// The table and the parents of those foreign keys, as the statement's transaction sees them.
+    #[prost(message, repeated, tag = "6")]
+    pub tables: Vec<crate::Descriptor>,
+    /// The tables that carry a scaffold of the job.
+    #[prost(uint32, repeated, tag = "7")]
+    pub scaffolded_ids: Vec<u32>,
+}
+
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct BuildIndex {
     #[prost(uint32, tag = "1")]

@@ -4,6 +4,8 @@ use crate::{
     Clock, Entropy, ScanOptions, ScanPage, Sender, Transaction, TxnError, TxnErrorKind, TxnOptions,
     coordinator::{Coordinator, Services},
     resolve::Resolver,
+    sequence::Sequences,
+    state::State,
 };
 use kv::{
     BatchReply, BatchRequest, Bytes, Header, Key, KvError, Reply, Request, Span, Timestamp,
@@ -72,6 +74,18 @@ impl Db {
     pub fn begin(&self, options: TxnOptions) -> Transaction {
         Transaction::new(Coordinator::new(self.services.clone(), options))
     }
+
+    /// A reader at `at` that also sees the writes which `writer` has shared, and never waits for its locks. The writer need not refresh
+    /// these reads. It must neither write nor roll back while their answers matter.
+    pub fn begin_as(&self, writer: &kv::Txn, at: Timestamp) -> Transaction {
+        let options = TxnOptions { name: "shared writes".to_owned(), start: Some(at), ..Default::default() };
+        let mut state = State::new(at, at, &options);
+        state.sequences = Sequences::after(writer, writer.sequence);
+
+        let id = kv::TxnId::from_slice(&writer.id).unwrap_or_default();
+        Transaction::new(Coordinator::with_state(self.services.clone(), options, id, writer.start_ts, state))
+    }
+
     /// Runs `work` in a transaction and commits it; again from the beginning when it must restart.
     ///
     /// # Errors

@@ -245,6 +245,13 @@ impl Transaction {
         self.inner.flush().await
     }
 
+    /// Flushes, and returns what `Db::begin_as` needs to see the writes so far, in any process.
+    pub async fn share_writes(&self) -> Result<kv::Txn, TxnError> {
+        self.inner.flush().await?;
+        let state = self.inner.state.lock();
+        Ok(state.proto(self.id(), self.start_ts(), state.sequences.last()))
+    }
+
     /// Flushes, has a cell of another region run a part of this transaction, and returns its answer. The task reads at the write
     /// timestamp, and sees the own writes that a read here would see.
     ///

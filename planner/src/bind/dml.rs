@@ -66,7 +66,11 @@ impl Binder<'_> {
             self.scopes = scopes;
             return self.coerce(bound?, ty, CastContext::Assignment, 0);
         }
-        Ok(Scalar::null(ty))
+
+        // A row that is written before the column is public gets the value of the older rows.
+        let missing = c.missing_value.as_ref().filter(|_| !c.is_public() && !c.is_leaving());
+        let missing = missing.and_then(|bytes| datum::value_format::decode(&mut &bytes[..]).ok());
+        Ok(missing.map_or(Scalar::null(ty), |value| Scalar::constant(value, ty.id)))
     }
     /// Casts a value for storing it in a column.
     pub(super) fn assign(&mut self, value: Scalar, c: &ColumnDescriptor, at: usize) -> Result<Scalar> {
@@ -131,7 +135,7 @@ impl Binder<'_> {
     }
     pub(super) fn checks(&mut self, table: &TableRef, columns: &[ColumnDescriptor]) -> Result<Vec<Check>> {
         let mut out = Vec::new();
-        let checks = table.descriptor.checks.iter().map(|c| (c.name.clone(), c.check_sql.clone()));
+        let checks = table.descriptor.enforced_checks().map(|c| (c.name.clone(), c.check_sql.clone()));
         // What a policy refuses that is about to be in force, or may be so again, is not written. (It says so itself.)
         let change = table.descriptor.residency_change.as_ref();
         let policy = change.and_then(|c| c.generated_sql.as_ref()).map(|sql| format!("{sql} IS NOT NULL"));

@@ -70,7 +70,7 @@ impl TableCodec {
                     && !d.is_kept_apart(index),
             })
         };
-        let mut indexes = d.all_indexes().map(entry).collect::<Result<Vec<_>, _>>()?;
+        let mut indexes = d.written_indexes().map(entry).collect::<Result<Vec<_>, _>>()?;
         if let Some(primary) = indexes.first_mut() {
             (primary.unique, primary.state) = (true, ElementState::Public);
             (primary.is_filling, primary.is_replaced) = (false, false);
@@ -83,7 +83,9 @@ impl TableCodec {
             .enumerate()
             .filter(|(_, c)| {
                 c.element_state() != ElementState::DeleteOnly
-                    && (c.not_null || key_ids.contains(&c.id))
+                    && (c.not_null
+                        || key_ids.contains(&c.id)
+                        || d.scaffolds.iter().any(|s| s.not_null_column_ids.contains(&c.id)))
                     && Some(c.id) != row_id
             })
             .map(|(at, _)| at)

@@ -221,7 +221,7 @@ impl Guarded {
     }
     /// Names of the columns that go along with entries of an index. `value_ids`: those that are wanted of their values.
     fn columns(&self, index: IndexId, value_ids: Option<&[u32]>) -> Result<Vec<String>, CatalogError> {
-        let Some(index) = self.table.index(index) else {
+        let Some(index) = self.table.written_indexes().find(|written| written.id == index) else {
             // One of before: it may hold any column.
             return Ok(named_columns(&self.table, |_| true));
         };

@@ -73,14 +73,13 @@ impl Changes {
     /// A descriptor is malformed.
     pub fn of(links: &Links, table: &TableRef) -> SqlResult<Changes> {
         let mut changes = Changes::default();
-        for key in &table.descriptor.foreign_keys {
+        for key in table.descriptor.enforced_foreign_keys() {
             changes
                 .written
                 .extend(links.get(table.id, key.oid)?.map(|link| (Suspects::new(&link, Side::Child), 0)));
         }
 
-        for (child, key) in links.catalog.references_to(table.id) {
-            let Some(link) = links.get(child.id, key.oid)? else { continue };
+        for link in links.referring_to(table)? {
             for event in [Event::Delete, Event::Update] {
                 let width = event.width(&link);
                 changes.removed.push(Removals { link: link.clone(), event, keys: KeyList::new(width) });

@@ -11,6 +11,7 @@ use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
 use datum::{Datum, EvalContext};
 use parking_lot::Mutex;
+use planner::TableRef;
 use std::collections::HashMap;
 use std::sync::Arc;
 use txn::Transaction;
@@ -60,7 +61,8 @@ impl Links {
         }
 
         let Some(child) = self.catalog.table(child_id) else { return Ok(None) };
-        let Some(key) = child.descriptor.foreign_key(oid).cloned() else { return Ok(None) };
+        let key = child.descriptor.enforced_foreign_keys().find(|key| key.oid == oid).cloned();
+        let Some(key) = key else { return Ok(None) };
         let Some(parent) = self.catalog.table(key.parent_id) else { return Ok(None) };
         let (child, parent) = (tables.codec(&child)?, tables.codec(&parent)?);
         let (Ok(of_child), Ok(of_parent)) =
@@ -79,6 +81,21 @@ impl Links {
         let link = Arc::new(Link { key, child: End::new(child, of_child, &searchable), parent });
         links.insert(oid, link.clone());
         Ok(Some(link))
+    }
+
+    /// The foreign keys that the writers of a parent enforce, in the order of their OIDs.
+    ///
+    /// # Errors
+    /// As `get`.
+    pub fn referring_to(&self, parent: &TableRef) -> SqlResult<Vec<Arc<Link>>> {
+        let mut found = Vec::new();
+        for child in parent.descriptor.referenced_by.iter().filter_map(|id| self.catalog.table(*id)) {
+            for key in child.descriptor.enforced_foreign_keys().filter(|key| key.parent_id == parent.id) {
+                found.extend(self.get(child.id, key.oid)?);
+            }
+        }
+        found.sort_by_key(|link| link.key.oid);
+        Ok(found)
     }
 }
 

@@ -42,7 +42,7 @@ impl Mirror {
             RewriteStage::DeleteOnly => Direction::Delete,
             _ => Direction::Forward,
         };
-        let first_tag = table.descriptor.all_indexes().count() as u64;
+        let first_tag = table.descriptor.written_indexes().count() as u64;
         Ok(Some(Box::new(Mirror { conversion, direction, first_tag })))
     }
 

@@ -120,7 +120,7 @@ impl Task<'_> {
 
         let mut tables = BTreeSet::from([child.id, link.key.parent_id]);
         if acts {
-            tables.extend(child.descriptor.foreign_keys.iter().map(|key| key.parent_id));
+            tables.extend(child.descriptor.enforced_foreign_keys().map(|key| key.parent_id));
             tables.extend(&child.descriptor.referenced_by);
         }
         let order = Order {
