@@ -31,6 +31,8 @@ pub const TABLE_GARBAGE: u32 = 69;
 pub const TABLE_ERRANDS: u32 = 21;
 pub const TABLE_WATCHED: u32 = 22;
 pub const TABLE_UNUSED_DOMICILES: u32 = 72;
+pub const TABLE_ROSTER: u32 = 63;
+pub const TABLE_ROUTER_MAIL: u32 = 64;
 
 /// The first id that a user object gets, as in PostgreSQL: below it lie the OIDs of computed tables. It is the table number in keys, too.
 pub const FIRST_USER_ID: u32 = datum::types::FIRST_CATALOG_TYPE;

@@ -386,6 +386,11 @@ impl Transaction {
         }
     }
 
+    /// The commit must lie at `at` or above, and what was read must be unchanged there.
+    pub fn set_commit_from(&self, at: Timestamp) {
+        self.inner.state.lock().write_ts.forward(at);
+    }
+
     /// The commit must lie below `at`: the earliest expiry of the descriptor leases used. The lowest of all calls counts.
     pub fn set_commit_below(&self, at: Timestamp) {
         let mut state = self.inner.state.lock();
