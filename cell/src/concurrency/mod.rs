@@ -73,6 +73,15 @@ impl Concurrency {
         self.locks.clear();
         self.waits.clear();
     }
+
+    /// The replica sleeps and has given its lease up. Of its reads only the highest timestamp stays in memory.
+    pub(crate) fn on_sleep(&self) {
+        self.on_lease_end();
+        let summary = self.read_summary();
+        self.timestamps.lock().reset(summary);
+        self.presences.lock().reset(summary);
+    }
+
     /// The range was cut by an applied command: returns the state of the right half on this store. Its reads start at the
     /// split's summary; it holds the locks of its keys, and writes nothing at or below what the split's command has `closed`.
     pub fn on_split(&self, split: &Split, closed: Timestamp) -> Arc<Concurrency> {

@@ -708,7 +708,7 @@ impl Executor {
 }
 
 /// Whether a batch asks for nothing but what this replica knows of ranges.
-fn asks_only(batch: &BatchRequest) -> bool {
+pub(crate) fn asks_only(batch: &BatchRequest) -> bool {
     batch.iter().all(|r| matches!(r, Request::RangeInfo(_) | Request::LookupRange(_)))
 }
 fn stopped(stop: Stop) -> KvError {

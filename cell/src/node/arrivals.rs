@@ -164,7 +164,8 @@ impl Inner {
         let (range, vote) = (request.range_id, part.vote().ok_or_else(|| refused("no vote"))?);
         let head = install::staged_head(&*self.config.state, range).map_err(refused)?;
         if let Some(Slot { replica, .. }) = self.slot(range) {
-            let raft = replica.raft().ok_or_else(|| refused("the replica is starting"))?;
+            replica.wake().await;
+            let raft = replica.raft().ok_or_else(|| refused("the replica has stopped"))?;
             let meta =
                 SnapshotMeta { last_log_id: Some(head.applied.log_id()), last_membership: head.membership };
             let answer = raft.install_full_snapshot(vote, Snapshot { meta, snapshot: () }).await;

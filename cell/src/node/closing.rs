@@ -1,5 +1,5 @@
 //! Closes timestamps where no command does it: while somebody reads the past, and always in ranges of GLOBAL domiciles, whose
-//! leaseholders close the future. An idle range with non-voters gets an empty command every few seconds; any other costs nothing.
+//! leaseholders close the future. An idle range with non-voters gets an empty command every few seconds until it sleeps.
 //!
 //! ```text
 //! a replica reads the past  --PAST_READ: ranges, now and then-->  the leaseholder's cell
@@ -14,6 +14,7 @@ use crate::{
     transport::{RaftRequest, TransportError},
 };
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use kv::{
     BatchRequest, DomicileDescriptor, DomicileId, KvError, RangeId, ReplicaId, Reply, Request, StoreId,
     Timestamp, key,
@@ -33,7 +34,7 @@ const EVERY: Duration = Duration::from_millis(100);
 /// Looks between two at which the past is closed.
 const PAST_EVERY: u32 = 5;
 /// After the last read of the past a range goes on for so long.
-const KEPT_FOR: Duration = Duration::from_secs(30);
+pub(super) const KEPT_FOR: Duration = Duration::from_secs(30);
 /// Looks between two messages that the past is still read: some within `KEPT_FOR`.
 const TELL_EVERY: u32 = 100;
 /// How long another cell may take for a message.
@@ -123,7 +124,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
 
 impl Inner {
     fn look_at_closing(&self, looks: u32) {
-        let (mut news, now) = (News::default(), self.config.clock.now().to_timestamp());
+        let mut news = News::default();
         let ranges: Vec<RangeId> = self.closing.ranges.lock().iter().copied().collect();
         for range in ranges {
             let Some(slot) = self.slot(range) else {
@@ -148,11 +149,7 @@ impl Inner {
                 replica.make_up_for_lost(lease_index);
             } else if replica.closes_future() {
                 replica.clone().hold_lease();
-            } else if lease.store() != self.config.store_id
-                && looks.is_multiple_of(TELL_EVERY)
-                // Who closes the future does it for ever.
-                && replica.closed_up_to() < now
-            {
+            } else if lease.store() != self.config.store_id && looks.is_multiple_of(TELL_EVERY) {
                 news.past_reads.entry(lease.store()).or_default().range_ids.push(range.0);
             }
         }
@@ -182,6 +179,17 @@ impl Inner {
 
     /// Sends a message from cell to cell; nobody waits for it.
     fn tell(&self, to: StoreId, kind: u8, payload: Vec<u8>) {
+        let answer = self.ask_cell(to, kind, payload);
+        tokio::spawn(async move { drop(tokio::time::timeout(TELL_WAIT, answer).await) });
+    }
+
+    /// Queues a message from cell to cell, and returns the wait for its answer.
+    pub(super) fn ask_cell(
+        &self,
+        to: StoreId,
+        kind: u8,
+        payload: Vec<u8>,
+    ) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let request = RaftRequest {
             range_id: RangeId(0),
             from_store: self.config.store_id,
@@ -191,9 +199,9 @@ impl Inner {
             kind,
             payload: payload.into(),
         };
-        let answer = self.config.peers.call(to, request);
-        tokio::spawn(async move { drop(tokio::time::timeout(TELL_WAIT, answer).await) });
+        self.config.peers.call(to, request)
     }
+
     /// Has a replica that leads its group close the future if the domicile is GLOBAL. For the maintenance of the cell.
     pub(super) fn close_future_if_global(self: &Arc<Self>, slot: &Slot, leads: bool) {
         let domicile = slot.replica.descriptor().domicile();

@@ -1,6 +1,6 @@
 //! Removes what nobody needs any more: old versions of rows, and what coordinators that are gone have left (old records, whose
 //! intents it resolves first, and marks that forbid one phase). The leader of each range looks through it now and then (an idle
-//! one has no leaseholder); a coordinator that is alive cleans up by itself.
+//! one has no leaseholder); a coordinator that is alive cleans up by itself. A sleeping range wakes only if something is found.
 
 use super::{Inner, Slot};
 use crate::{
@@ -62,7 +62,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
         next_records.retain(|range, _| inner.slot(*range).is_some());
         let mut held = None;
-        for slot in inner.slots().into_iter().filter(|s| s.replica.is_raft_leader()) {
+        for slot in inner.slots().into_iter().filter(|s| s.replica.is_in_charge()) {
             let next_record = next_records.entry(slot.replica.range_id()).or_default();
             if let Err(error) = inner.collect(&slot, next_record).await {
                 tracing::debug!(range = %slot.replica.range_id(), %error, "old records are collected later");

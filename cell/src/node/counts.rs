@@ -40,6 +40,8 @@ impl Cell {
             writes_shed: "writes turned away because the store was behind",
             assertions_failed: "safety checks that failed and stopped a replica",
             replicas_restarted: "stopped replicas that were started again",
+            sleeps: "times that a replica fell asleep",
+            wakes: "times that a replica woke",
         });
         let network = read_all!(self.network_counters() => NetworkCounters {
             messages_sent: "Raft messages sent",

@@ -16,7 +16,7 @@ impl Inner {
 
     /// Tells the clock whether this cell needs others. For the start and the maintenance of the cell.
     pub(super) fn look_at_clock(&self) {
-        let (clock, store, slots) = (&self.config.clock, self.config.store_id, self.slots());
+        let (clock, store, slots) = (&self.config.clock, self.config.store_id, self.awake_slots());
         let votes_alone = |slot: &Slot| {
             slot.replica
                 .descriptor()

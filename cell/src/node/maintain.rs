@@ -1,4 +1,4 @@
-//! What every replica needs now and then: its lease extended, its leadership moved to the lease, its size looked at.
+//! What every replica that is awake needs now and then: its lease extended, its leadership moved to the lease, its size looked at.
 
 use super::{Inner, Slot};
 use crate::replica::{Host, Replica};
@@ -31,27 +31,34 @@ pub(super) async fn run(cell: Weak<Inner>) {
         tokio::time::sleep(EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
         looks = looks.wrapping_add(1);
-        for slot in inner.slots() {
+        let (awake, led_before) = (inner.awake_slots(), std::mem::take(&mut led));
+        for slot in &awake {
             let (range, leads) = (slot.replica.range_id(), slot.replica.is_raft_leader());
             let generation = slot.replica.descriptor().generation;
-            inner.close_future_if_global(&slot, leads);
-            inner.close_if_idle(&slot);
-            if !leads {
-                led.remove(&range);
-            } else if led.insert(range, generation) != Some(generation) {
+            if leads {
+                led.insert(range, generation);
+            }
+            if leads && led_before.get(&range) != Some(&generation) {
+                slot.replica.note_need();
                 Host::publish(&*inner, range);
             }
+
+            let is_idle = leads && inner.is_idle(&slot.replica);
+            inner.close_future_if_global(slot, leads && !is_idle);
+            if is_idle {
+                begin(slot.replica.clone().put_group_to_sleep());
+            }
+            inner.close_if_idle(slot);
+            inner.look_after(slot.replica.clone(), looks);
         }
-        for Slot { replica, .. } in inner.slots() {
-            inner.look_after(replica, looks);
-        }
+
         inner.look_at_clock();
         if looks.is_multiple_of(FORGOTTEN_EVERY) {
             let inner = inner.clone();
             tokio::spawn(async move { inner.retire_forgotten().await });
         }
         if looks.is_multiple_of(SIZES_EVERY) {
-            for slot in inner.slots() {
+            for slot in awake {
                 inner.clone().split_if_large(slot, &splitting);
             }
         }

@@ -12,7 +12,7 @@
 //!                                                        retire:   replicas that are no members any more
 //!                                                        stop:     leases given away, then the end
 //! reads from elsewhere  -> travel, before the executor
-//! a wrong clock         -> fence
+//! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //! ```
 
 mod arrivals;
@@ -20,6 +20,7 @@ mod closing;
 pub mod collect;
 pub mod counts;
 mod fence;
+mod idle;
 pub mod maintain;
 mod outsiders;
 pub mod persist;
@@ -27,6 +28,7 @@ pub mod publish;
 pub mod reserve;
 mod restart;
 mod retire;
+mod roll_call;
 mod stop;
 mod travel;
 
@@ -34,8 +36,12 @@ pub use crate::blocking::Blocking;
 
 use crate::{
     concurrency::{Concurrency, Pusher, SenderPusher},
-    execute::{Executor, Faults, RangeReplica},
-    raft::{codec::kind, log::write_synced, network},
+    execute::{Executor, Faults, RangeReplica, asks_only},
+    raft::{
+        codec::{self, kind},
+        log::write_synced,
+        network,
+    },
     replica::{
         Counters, Host, Replica, Shared, install,
         state::{self, LeaseState, LocalState},
@@ -60,7 +66,7 @@ use std::{
     io,
     sync::{
         Arc, Weak,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -153,6 +159,8 @@ pub struct CellConfig {
     pub collect_after: Duration,
     /// Between two looks at what can be collected.
     pub collect_every: Duration,
+    /// A range without a request for so long goes to sleep; see `Cell::allow_sleep`.
+    pub sleep_after: Duration,
     /// Says which rows may leave their region; `None`: all.
     pub travel: Option<Arc<dyn TravelPolicy>>,
     /// Runs parts of transactions of other regions; `None`: they are refused.
@@ -198,6 +206,7 @@ impl CellConfig {
             disk_reserve_bytes: DISK_RESERVE_BYTES,
             collect_after: collect::AFTER,
             collect_every: collect::EVERY,
+            sleep_after: idle::SLEEP_AFTER,
             travel: None,
             task_host: None,
         }
@@ -230,6 +239,9 @@ pub(crate) struct Slot {
 impl Slot {
     /// Evaluates a batch. A panic stops the replica.
     async fn evaluate(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        if !(batch.header.follower_read && asks_only(&batch)) {
+            self.replica.note_need();
+        }
         self.replica.guarded(self.evaluator.evaluate(batch)).await?
     }
 
@@ -252,6 +264,7 @@ pub struct RangeStatus {
     pub leaseholder: bool,
     pub raft_leader_store: Option<StoreId>,
     pub raft_leader: bool,
+    pub asleep: bool,
     pub bytes: u64,
     pub applied_index: u64,
     pub durable_index: u64,
@@ -285,6 +298,7 @@ pub(crate) struct Inner {
     disk_free_bytes: AtomicU64,
     disk_used_bytes: AtomicU64,
     last_restart_cause: Mutex<Option<String>>,
+    may_sleep: AtomicBool,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -329,6 +343,7 @@ impl Cell {
             disk_free_bytes: AtomicU64::new(u64::MAX),
             disk_used_bytes: AtomicU64::new(0),
             last_restart_cause: Mutex::default(),
+            may_sleep: AtomicBool::new(false),
             tasks: Mutex::default(),
             config,
         });
@@ -351,6 +366,7 @@ impl Cell {
             txn::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
             txn::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
             txn::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
+            txn::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
         ];
         inner.tasks.lock().push(txn::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
         inner.tasks.lock().extend(tasks);
@@ -399,6 +415,17 @@ impl Cell {
     pub fn replica(&self, range: RangeId) -> Option<Arc<Replica>> {
         self.inner.slot(range).map(|s| s.replica)
     }
+
+    /// All replicas, in order of range ids.
+    pub fn replicas(&self) -> Vec<Arc<Replica>> {
+        self.inner.slots.read().values().map(|slot| slot.replica.clone()).collect()
+    }
+
+    /// For how long the past can be read.
+    pub fn collect_after(&self) -> Duration {
+        self.inner.config.collect_after
+    }
+
     /// Makes the state durable, records it and truncates logs, now.
     ///
     /// # Errors
@@ -411,7 +438,7 @@ impl Cell {
     /// # Errors
     /// A range does not answer.
     pub async fn collect_versions(&self) -> Result<(), KvError> {
-        for slot in self.inner.slots().into_iter().filter(|s| s.replica.is_raft_leader()) {
+        for slot in self.inner.slots().into_iter().filter(|s| s.replica.is_in_charge()) {
             self.inner.collect_versions(&slot, self.inner.oldest_held().await?).await?;
         }
         Ok(())
@@ -470,7 +497,7 @@ impl Inner {
         if granted {
             replica.grant_inherited();
         }
-        replica.start(seed, false).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
+        replica.start(seed).await.map_err(|e| CellError::Start { range, why: e.to_string() })?;
         let evaluator = (self.config.evaluator)(replica.clone(), concurrency);
         self.slots.write().insert(range, Slot { replica: replica.clone(), evaluator });
         self.born.notify_waiters();
@@ -633,6 +660,7 @@ impl Inner {
                 leaseholder: replica.holds_lease(),
                 raft_leader_store: replica.raft_leader_store(),
                 raft_leader: replica.is_raft_leader(),
+                asleep: replica.is_asleep(),
                 bytes: applied.bytes,
                 applied_index: applied.log_id().index,
                 durable_index: replica.log().durable_index(),
@@ -704,8 +732,15 @@ fn deliver(
         _ if replica.is_group_silent() => {
             Box::pin(async { Err(TransportError::Refused("the replica waits for its disk".to_owned())) })
         }
-        (_, Some(raft)) => network::receive(raft.clone(), request.kind, request.payload),
-        (_, None) => Box::pin(async { Err(TransportError::Refused("the replica is starting".to_owned())) }),
+        (kind::SLEEP, _) => {
+            let at =
+                codec::decode_log_id(&request.payload).map_err(|e| TransportError::Refused(e.to_string()));
+            let followed = at.map(|at| replica.follow_to_sleep(at));
+            Box::pin(std::future::ready(followed.map(|()| Bytes::new())))
+        }
+        (kind::WAKE, _) => Box::pin(replica.clone().told_to_wake()),
+        (_, Some(raft)) => network::receive(raft, request.kind, request.payload),
+        (_, None) => Box::pin(replica.clone().wake_for_message(request)),
     }
 }
 
@@ -718,6 +753,7 @@ impl RaftHandler for Cell {
             kind::REMOVED => return Box::pin(inner.told_to_retire(request.range_id, request.payload)),
             kind::CLOSED => return Box::pin(std::future::ready(inner.take_closed(request.payload))),
             kind::PAST_READ => return Box::pin(std::future::ready(inner.take_past_reads(request.payload))),
+            kind::ROLL_CALL => return Box::pin(std::future::ready(inner.answer_roll_call(request.payload))),
             _ => {}
         }
         // What is known is delivered before this returns, which keeps the order of the connection.

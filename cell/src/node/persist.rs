@@ -38,16 +38,26 @@ pub(super) async fn run(cell: Weak<Inner>) {
 }
 
 pub(super) async fn once(inner: &Arc<Inner>) -> Result<(), StoreError> {
-    let moved: Vec<(Arc<Replica>, LogId)> = inner
-        .slots()
-        .into_iter()
-        .map(|s| (s.replica.applied().log_id(), s.replica))
+    // A replica that sleeps without a log needs nothing.
+    let has_work = |r: &&Arc<Replica>| r.asleep_at().is_none_or(|at| r.log().purged() != Some(at));
+    let replicas: Vec<_> =
+        inner.slots.read().values().map(|s| &s.replica).filter(has_work).cloned().collect();
+
+    let moved: Vec<(Arc<Replica>, LogId)> = replicas
+        .iter()
+        .map(|replica| (replica.applied().log_id(), replica.clone()))
         .filter(|(applied, replica)| applied.index > replica.log().durable_index())
         .map(|(applied, replica)| (replica, applied))
         .collect();
     if !moved.is_empty() {
         inner.persist().await?;
-        let recorded = moved.iter().map(|(replica, applied)| replica.log().record_durable(*applied));
+        let recorded = moved.iter().map(|(replica, applied)| async {
+            // The log of a replica that was destroyed meanwhile must not come back.
+            if replica.has_ended() && !inner.is_stopping() {
+                return Ok(());
+            }
+            replica.log().record_durable(*applied).await
+        });
         for result in futures::future::join_all(recorded).await {
             result.map_err(|e| StoreError::Io(e.to_string()))?;
         }
@@ -55,12 +65,15 @@ pub(super) async fn once(inner: &Arc<Inner>) -> Result<(), StoreError> {
 
     // All ranges at once: a cell or a group that hangs costs one wait, not one for each range.
     let entries_min = if inner.is_short_of_room() { 1 } else { inner.config.purge_entries_min };
-    let purges = inner.slots().into_iter().map(|slot| async move {
-        slot.replica.learn_matched(entries_min).await;
-        let _ = tokio::time::timeout(PURGE_WAIT, slot.replica.purge_matched()).await;
+    let purges = replicas.into_iter().map(|replica| async move {
+        if replica.is_asleep() {
+            return replica.purge_asleep(entries_min, KEPT_FOR_SILENT).await;
+        }
+        replica.learn_matched(entries_min).await;
+        let _ = tokio::time::timeout(PURGE_WAIT, replica.purge_matched()).await;
+        Ok(())
     });
-    futures::future::join_all(purges).await;
-    Ok(())
+    futures::future::join_all(purges).await.into_iter().collect()
 }
 
 impl Replica {

@@ -3,15 +3,16 @@
 //! Meta rows go before the root's: without them a router does not find the range that holds the root.
 //! A row is replaced only by one of a higher generation. A failure is tried again later. Every new leaseholder publishes
 //! anew, and so does every new leader of a group: a range whose row was lost with the cell that split it is asked for by
-//! nobody, so it gets no leaseholder.
+//! nobody, so it gets no leaseholder. A range sleeps only when it is published, so waking it wakes no other.
 
 use super::Inner;
 use kv::{
-    BatchRequest, Bytes, Key, KvError, RangeDescriptor, RangeId, Reply, Request, key,
+    BatchRequest, Bytes, Key, KvError, RangeDescriptor, Reply, Request, key,
     request::{ConditionalPut, Get, Header},
 };
 use prost::Message;
 use std::{
+    collections::BTreeSet,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -27,22 +28,10 @@ const TRIES_MAX: usize = 5;
 pub(super) async fn run(cell: Weak<Inner>) {
     loop {
         let Some(inner) = cell.upgrade() else { return };
-        let ranges: Vec<RangeId> = inner.to_publish.lock().iter().copied().collect();
-        let mut failed = false;
-        if let Some(sender) = inner.sender() {
-            for in_root in [false, true] {
-                for range in &ranges {
-                    if !in_root {
-                        inner.to_publish.lock().remove(range);
-                    }
-                    if let Err(e) = inner.publish_one(*range, in_root, &sender).await {
-                        tracing::debug!(%range, in_root, "range is published later: {e}");
-                        inner.to_publish.lock().insert(*range);
-                        failed = true;
-                    }
-                }
-            }
-        }
+        let failed = match inner.sender() {
+            Some(sender) => !inner.publish_all(&sender).await,
+            None => false,
+        };
         if failed {
             drop(inner);
             tokio::time::sleep(RETRY).await;
@@ -54,23 +43,35 @@ pub(super) async fn run(cell: Weak<Inner>) {
 }
 
 impl Inner {
-    async fn publish_one(
-        &self,
-        range: RangeId,
-        in_root: bool,
-        sender: &Arc<dyn Sender>,
-    ) -> Result<(), KvError> {
+    /// Says whether all ranges that waited are published.
+    async fn publish_all(&self, sender: &Arc<dyn Sender>) -> bool {
+        let ranges = std::mem::take(&mut *self.to_publish.lock());
+        let replicas = ranges.into_iter().filter_map(|range| Some(self.slot(range)?.replica));
         // Any replica's descriptor was true once, and the generation keeps it from replacing a newer one.
-        let Some(slot) = self.slot(range) else { return Ok(()) };
-        let descriptor = slot.replica.descriptor();
-        if !in_root {
-            self.replace(sender, descriptor.meta_key(), &descriptor).await
-        } else if descriptor.span.start == key::domicile_span(descriptor.domicile()).start {
-            self.replace(sender, key::root(descriptor.domicile()), &descriptor).await
-        } else {
-            Ok(())
+        let due: Vec<_> = replicas.filter(|r| !r.is_published()).map(|r| (r.descriptor(), r)).collect();
+
+        let mut rows: Vec<_> = due.iter().map(|(range, _)| (range.meta_key(), range)).collect();
+        for (range, _) in &due {
+            if range.span.start == key::domicile_span(range.domicile()).start {
+                rows.push((key::root(range.domicile()), range));
+            }
         }
+
+        let mut failed = BTreeSet::new();
+        for (row, range) in rows {
+            if let Err(error) = self.replace(sender, row, range).await {
+                tracing::debug!(range = %range.id(), %error, "range is published later");
+                failed.insert(range.id());
+            }
+        }
+
+        for (range, replica) in due.iter().filter(|(range, _)| !failed.contains(&range.id())) {
+            replica.note_published(range.generation);
+        }
+        self.to_publish.lock().extend(&failed);
+        failed.is_empty()
     }
+
     /// Puts the row unless one of the same or a higher generation is there.
     async fn replace(
         &self,

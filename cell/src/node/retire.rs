@@ -3,7 +3,7 @@
 //! The leader tells a store whose replica has left. One that did not hear it asks the range itself when no leader has spoken
 //! to its replica for a while.
 
-use super::Inner;
+use super::{Cell, CellError, Inner};
 use crate::{
     raft::log::write_synced,
     replica::install,
@@ -11,13 +11,28 @@ use crate::{
     transport::TransportError,
 };
 use bytes::Bytes;
-use kv::{BatchRequest, RangeDescriptor, RangeId, ReplicaId, Reply, Request, request::RangeInfo};
+use kv::{BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, request::RangeInfo};
 use std::{sync::Arc, time::Duration};
 
 /// A replica that no leader speaks to for so long asks whether it is still one.
 pub(super) const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
 /// How long the range may take to answer.
 const ANSWER_WAIT: Duration = Duration::from_secs(2);
+
+impl Cell {
+    /// Destroys this store's replicas of a domicile that was removed. Their ranges can never come back here.
+    ///
+    /// # Errors
+    /// A store failed.
+    pub async fn destroy_domicile(&self, domicile: DomicileId) -> Result<(), CellError> {
+        for replica in self.replicas() {
+            if replica.descriptor().domicile() == domicile {
+                self.inner.retire(replica.range_id(), ReplicaId(u64::MAX)).await?;
+            }
+        }
+        Ok(())
+    }
+}
 
 impl Inner {
     /// The leader says that no replica of the range below an id is left on this store.
@@ -56,9 +71,9 @@ impl Inner {
     /// Asks for each replica without a leader whether its range has gone on without it. For the maintenance of the cell.
     pub(super) async fn retire_forgotten(&self) {
         let (Some(sender), Ok(_one)) = (self.sender(), self.asking.try_lock()) else { return };
-        for slot in self.slots() {
+        for slot in self.awake_slots() {
             let replica = &slot.replica;
-            if replica.is_raft_leader() || replica.silent_for() < FORGOTTEN_AFTER {
+            if replica.is_raft_leader() || replica.is_asleep() || replica.silent_for() < FORGOTTEN_AFTER {
                 continue;
             }
             let (range, mine) = (replica.descriptor(), replica.replica_id());

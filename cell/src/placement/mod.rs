@@ -36,7 +36,7 @@ pub enum Standing {
 }
 
 /// A cell, as the registry knows it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CellState {
     pub store: StoreId,
     pub region: String,

@@ -239,6 +239,12 @@ pub mod kind {
     pub const CLOSED: u8 = 9;
     /// Ranges whose past is read at the sender: `node::closing::PastReads`.
     pub const PAST_READ: u8 = 10;
+    /// The leader has stopped its group after an entry: its log id.
+    pub const SLEEP: u8 = 11;
+    /// A sleeping replica asks the former leader to lead again.
+    pub const WAKE: u8 = 12;
+    /// Where the sender's sleeping replicas have stopped: `node::roll_call::Call`.
+    pub const ROLL_CALL: u8 = 13;
 }
 
 /// What a message of that kind is for. Of appends [`traffic_of_append`] knows more.
@@ -246,6 +252,7 @@ pub fn traffic_of(kind: u8) -> TrafficClass {
     match kind {
         kind::SNAPSHOT => TrafficClass::Snapshots,
         kind::VOTE | kind::PRE_VOTE | kind::TRANSFER | kind::CLOSED | kind::PAST_READ => TrafficClass::Leases,
+        kind::SLEEP | kind::WAKE | kind::ROLL_CALL => TrafficClass::Leases,
         _ => TrafficClass::Replication,
     }
 }

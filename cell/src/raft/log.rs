@@ -267,6 +267,22 @@ impl GroupLog {
         Ok(())
     }
 
+    /// Forgets the entries up to one that is durable in the state.
+    pub(crate) async fn purge_durable(&self, through: LogId) -> io::Result<()> {
+        self.write(vec![
+            LogChange::Put { name: PURGED, value: codec::encode_log_id(&through) },
+            LogChange::PurgeThrough { through: through.index },
+        ])
+        .await?;
+        *self.shared.purged.lock() = Some(through);
+        Ok(())
+    }
+
+    /// Frees the entries in memory.
+    pub(crate) fn forget_recent(&self) {
+        *self.shared.recent.lock() = Recent::default();
+    }
+
     fn weigh(&self, appended: &[LogEntry]) {
         let Some(last) = appended.last() else { return };
         let bytes: u64 = appended.iter().map(|entry| entry.data.len() as u64).sum();
@@ -452,13 +468,7 @@ impl RaftLogStorage<Types> for GroupLog {
             self.blocking.run(move || state.persist()).await.map_err(io_error)?;
             self.record_durable(through).await?;
         }
-        self.write(vec![
-            LogChange::Put { name: PURGED, value: codec::encode_log_id(&through) },
-            LogChange::PurgeThrough { through: through.index },
-        ])
-        .await?;
-        *self.shared.purged.lock() = Some(through);
-        Ok(())
+        self.purge_durable(through).await
     }
 }
 

@@ -29,10 +29,10 @@ pub trait Apply: Send + Sync {
 pub type Alive = Arc<()>;
 
 /// Waits until no state machine worker holds `alive`: only then may the group be started again (DEPENDENCIES 1.5).
-pub async fn wait_until_gone(alive: Alive) {
+pub async fn wait_until_gone(alive: &Alive) {
     /// The worker ends within a few polls of `shutdown`.
     const STEP: std::time::Duration = std::time::Duration::from_millis(1);
-    while Arc::strong_count(&alive) > 1 {
+    while Arc::strong_count(alive) > 1 {
         tokio::time::sleep(STEP).await;
     }
 }

@@ -103,7 +103,7 @@ impl Replica {
         self.propose_command(&lease, Proposal::default(), None).await.is_ok()
     }
 
-    /// As leader of a group that closes the future while nobody asks for anything: gets the lease when nobody has it.
+    /// As leader of a group in which nobody asks for anything: gets the lease when nobody has it.
     pub(crate) fn hold_lease(self: Arc<Self>) {
         let now = self.shared.clock.now().to_timestamp();
         if !self.is_raft_leader() || now < self.lease().expiration || self.acquiring.try_lock().is_err() {

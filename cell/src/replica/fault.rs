@@ -36,7 +36,8 @@ impl Replica {
         if let Some(fault) = &*self.fault.read() {
             return Some(fault.text.clone());
         }
-        let stopped = self.raft.get()?.metrics().borrow_watched().running_state.clone().err()?;
+        // The lock keeps the group from being put to sleep meanwhile.
+        let stopped = self.raft.read().as_ref()?.metrics().borrow_watched().running_state.clone().err()?;
         self.group_stopped(&stopped)
     }
 
@@ -77,7 +78,10 @@ impl Replica {
         }
 
         let _wait = watch::begin(Kind::Task, self.range_id);
-        if let Err(stopped) = raft.with_raft_state(|_| ()).await {
+        // A group that was put to sleep has stopped, too. `fault` tells the two apart.
+        if let Err(stopped) = raft.with_raft_state(|_| ()).await
+            && !matches!(stopped, crate::raft::Fatal::Stopped)
+        {
             self.group_stopped(&stopped);
         }
         *self.probed.lock() = None;
@@ -113,15 +117,14 @@ impl Replica {
             *fault = Some(Fault { text, suspect, since: Instant::now() });
         }
         self.granted.store(0, Ordering::Release);
+        self.sleep.is_asleep.store(false, Ordering::Release);
         self.proposals.abandon();
 
-        let (raft, concurrency) = (self.raft.get().cloned(), self.concurrency.clone());
+        let Some(replica) = self.this.upgrade() else { return };
         tokio::spawn(async move {
-            concurrency.on_lease_end();
+            replica.concurrency.on_lease_end();
             // A leader that serves nothing would keep the others from electing one.
-            if let Some(raft) = raft {
-                drop(raft.shutdown().await);
-            }
+            replica.shut_group_down().await;
         });
     }
 }

@@ -27,7 +27,7 @@ const ACQUIRE_WAIT: Duration = Duration::from_millis(5_000);
 /// How long it waits for a leader, or as leader for a quorum, before the sender is sent elsewhere.
 const LEADER_WAIT: Duration = Duration::from_millis(1_000);
 /// A replica without a leader asks for votes at most this often.
-const ELECT_EVERY: Duration = Duration::from_millis(600);
+pub(super) const ELECT_EVERY: Duration = Duration::from_millis(600);
 /// After so long without a leader's message the other followers have not heard it either, and may vote: what openraft has
 /// them wait, and a heartbeat's way.
 const LEADER_SILENT: Duration = Duration::from_millis(raft::ELECTION_MAX_MS + 50);
@@ -36,6 +36,8 @@ const ELECTION_TURN: Duration = Duration::from_millis(300);
 /// How long one lease command may take.
 const COMMAND_WAIT: Duration = Duration::from_millis(1_000);
 const RETRY: Duration = Duration::from_millis(10);
+/// The same while a range wakes.
+const RETRY_WAKING: Duration = Duration::from_millis(1);
 /// A follower that answered within this time is alive: some heartbeats.
 const HEARD_LATELY: Duration = Duration::from_millis(3 * raft::HEARTBEAT_MS);
 
@@ -92,6 +94,8 @@ impl Replica {
             if self.is_leaving() {
                 return self.look_at_lease(at);
             }
+            self.wake_for_request().await?;
+
             let _one = self.acquiring.lock().await;
             let step = self.lease_step(at).await?;
             if matches!(step, Step::Wait(_)) {
@@ -108,6 +112,7 @@ impl Replica {
             let wait = match step {
                 Step::Held(lease) => return Ok(lease),
                 Step::Wait(time) => time,
+                Step::NoQuorum | Step::Elect if self.has_just_woken() => RETRY_WAKING,
                 Step::NoQuorum => RETRY,
                 Step::Elect => {
                     if elected.is_none_or(|t| t.elapsed() >= ELECT_EVERY) {
@@ -147,10 +152,10 @@ impl Replica {
         }
         let Some(raft) = self.raft() else { return Ok(Step::Wait(RETRY)) };
         if !raft.is_leader() {
-            let leader = raft.server_metrics().borrow_watched().current_leader;
+            let leader = self.leader();
             return match leader {
                 Some(l) if l != self.replica_id.0 => Err(self.not_leaseholder()),
-                _ if !Group::of(raft).may_lead(self.replica_id.0) => Err(self.not_leaseholder()),
+                _ if !Group::of(&raft).may_lead(self.replica_id.0) => Err(self.not_leaseholder()),
                 _ => Ok(Step::Elect),
             };
         }
@@ -218,7 +223,7 @@ impl Replica {
             Ok(Taken::NotLeader | Taken::Forgotten) | Err(_) => Ok(false),
         }
     }
-    async fn elect(&self) {
+    pub(super) async fn elect(&self) {
         if let Some(raft) = self.raft().filter(|r| Group::of(r).may_lead(self.replica_id.0)) {
             drop(raft.trigger().elect(true).await);
         }
@@ -230,10 +235,10 @@ impl Replica {
             return;
         }
         let Some(raft) = self.raft() else { return };
-        let leader = raft.server_metrics().borrow_watched().current_leader;
+        let leader = self.leader();
         // One after the other: two that ask at once take the votes from each other, again and again.
         let before_me = |id: &&u64| **id < self.replica_id.0 && Some(**id) != leader;
-        let turn = Group::of(raft).voters().iter().filter(before_me).count() as u32;
+        let turn = Group::of(&raft).voters().iter().filter(before_me).count() as u32;
         let patience = LEADER_SILENT + ELECTION_TURN * turn;
         {
             let mut heard = self.heard.lock();

@@ -89,7 +89,7 @@ impl Replica {
         if !self.is_raft_leader() || self.is_leaving() {
             return;
         }
-        let (Some(raft), Ok(mut asked)) = (self.raft(), self.settling.try_lock()) else { return };
+        let (Some(raft), Ok(mut asked)) = (&self.raft(), self.settling.try_lock()) else { return };
         if asked.is_none_or(|at| at.elapsed() >= ASK_EVERY) {
             *asked = Some(Instant::now());
             self.find_absent(raft).await;

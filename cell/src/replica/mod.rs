@@ -20,10 +20,12 @@ pub mod members;
 pub mod proposals;
 pub mod propose;
 pub mod range_replica;
+mod sleep;
 pub mod snapshot;
 pub mod split;
 mod stall;
 pub mod state;
+mod wake;
 
 use crate::raft::{RaftEntry, WatchReceiver};
 use crate::{
@@ -47,6 +49,7 @@ use kv::{
     KvError, Lease, RangeDescriptor, RangeId, ReplicaId, Span, StoreId, Timestamp,
     command::Split,
     error::{Message, NotLeaseholder},
+    timestamp::CLOSED_LAG_NS,
 };
 use parking_lot::{Mutex, RwLock};
 use proposals::{Fate, Proposals};
@@ -90,6 +93,8 @@ pub struct Shared {
     pub host: OnceLock<std::sync::Weak<dyn Host>>,
     /// Set by the simulator only.
     pub faults: OnceLock<Arc<crate::faults::Faults>>,
+    /// A replica has fallen asleep since the last roll call.
+    pub(crate) has_new_sleepers: AtomicBool,
     seeds: AtomicU64,
     blocking: Blocking,
     /// Writes runs of entries that change rows.
@@ -123,6 +128,8 @@ pub struct Counters {
     pub assertions_failed: AtomicU64,
     /// Stopped replicas that were started again from their stores.
     pub replicas_restarted: AtomicU64,
+    pub sleeps: AtomicU64,
+    pub wakes: AtomicU64,
 }
 
 /// The cell, as its replicas see it.
@@ -180,6 +187,7 @@ impl Shared {
             sending: tokio::sync::Mutex::default(),
             host: OnceLock::new(),
             faults: OnceLock::new(),
+            has_new_sleepers: AtomicBool::new(false),
             seeds: AtomicU64::new(seed),
         })
     }
@@ -205,6 +213,7 @@ struct Shown {
 }
 
 pub struct Replica {
+    this: Weak<Replica>,
     pub(crate) shared: Arc<Shared>,
     range_id: RangeId,
     replica_id: ReplicaId,
@@ -245,8 +254,11 @@ pub struct Replica {
     concurrency: Arc<Concurrency>,
     log: GroupLog,
     network: Network,
-    raft: OnceLock<Raft>,
-    alive: Mutex<Option<Alive>>,
+    raft: RwLock<Option<Raft>>,
+    alive: Alive,
+    sleep: sleep::Sleep,
+    /// The addressing rows are known to have this generation of the descriptor.
+    published: Mutex<Option<u64>>,
     /// `stop` was called: its group ends, which is no fault.
     ended: AtomicBool,
     fault: RwLock<Option<Fault>>,
@@ -296,7 +308,8 @@ impl Replica {
             announced: Announced::default(),
             reads_ended: false,
         };
-        Ok(Arc::new(Replica {
+        Ok(Arc::new_cyclic(|this| Replica {
+            this: this.clone(),
             range_id,
             replica_id,
             shown: RwLock::new(shown),
@@ -321,8 +334,10 @@ impl Replica {
             concurrency,
             log,
             network,
-            raft: OnceLock::new(),
-            alive: Mutex::new(Some(Alive::default())),
+            raft: RwLock::default(),
+            alive: Alive::default(),
+            sleep: sleep::Sleep::default(),
+            published: Mutex::default(),
             ended: AtomicBool::new(false),
             fault: RwLock::new(None),
             probed: Mutex::default(),
@@ -331,14 +346,18 @@ impl Replica {
             shared,
         }))
     }
-    /// Seeds the log if the rows are new, and starts the group. With `lead` it asks for votes at once.
+    /// Seeds the log if the rows are new, and starts the group unless it was asleep.
     ///
     /// # Errors
     /// A store failed or does not fit the other; the replica must not run.
-    pub async fn start(self: &Arc<Self>, seed: state::Seed, lead: bool) -> io::Result<()> {
+    pub async fn start(self: &Arc<Self>, seed: state::Seed) -> io::Result<()> {
         self.log.seed(seed.vote(), seed.log_id()).await?;
-        let alive = self.alive.lock().clone().ok_or_else(|| io::Error::other("the replica was stopped"))?;
-        let machine = raft::machine::Machine::new(self.clone(), alive);
+        self.recall_sleep()?;
+        if self.is_asleep() { Ok(()) } else { self.start_group().await }
+    }
+
+    async fn start_group(self: &Arc<Self>) -> io::Result<()> {
+        let machine = raft::machine::Machine::new(self.clone(), self.alive.clone());
         let source: Weak<dyn SnapshotSource> = Arc::downgrade(&(self.clone() as Arc<dyn SnapshotSource>));
         drop(self.network.snapshots.set(source));
         let new = Raft::new(
@@ -349,22 +368,27 @@ impl Replica {
             machine,
         );
         let raft = raft::scope(self.shared.next_seed(), new).await.map_err(io::Error::other)?;
-        if lead {
-            drop(raft.trigger().elect(false).await);
-        }
-        self.raft.set(raft).map_err(|_| io::Error::other("the replica was started twice"))
+        *self.raft.write() = Some(raft);
+        Ok(())
     }
+
     /// Stops the group and waits until nothing of it can write any more.
     pub async fn stop(&self) {
         self.ended.store(true, Ordering::Release);
         self.granted.store(0, Ordering::Release);
-        if let Some(raft) = self.raft.get() {
-            drop(raft.shutdown().await);
-        }
+        self.shut_group_down().await;
         self.proposals.abandon();
-        let alive = self.alive.lock().take();
-        if let Some(alive) = alive {
-            raft::machine::wait_until_gone(alive).await;
+        raft::machine::wait_until_gone(&self.alive).await;
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended.load(Ordering::Acquire)
+    }
+
+    async fn shut_group_down(&self) {
+        let _turning = self.sleep.turning.lock().await;
+        if let Some(raft) = self.raft() {
+            drop(raft.shutdown().await);
         }
     }
 
@@ -393,16 +417,16 @@ impl Replica {
     pub(crate) fn network(&self) -> &Network {
         &self.network
     }
-    /// The group, once it has been started.
-    pub fn raft(&self) -> Option<&Raft> {
-        self.raft.get()
+    /// The group, unless the replica sleeps.
+    pub fn raft(&self) -> Option<Raft> {
+        self.raft.read().clone()
     }
     pub fn is_raft_leader(&self) -> bool {
-        self.raft.get().is_some_and(Raft::is_leader)
+        self.raft.read().as_ref().is_some_and(Raft::is_leader)
     }
     /// The store of the group's leader, as far as this replica knows.
     pub fn raft_leader_store(&self) -> Option<StoreId> {
-        let leader = self.raft.get()?.server_metrics().borrow_watched().current_leader?;
+        let leader = self.leader()?;
         self.descriptor().replicas.iter().find(|r| r.replica_id == leader).map(|r| r.store())
     }
     /// A message of the group's leader has come.
@@ -444,12 +468,25 @@ impl Replica {
     pub(crate) fn votes(&self) -> bool {
         self.descriptor().replicas.iter().any(|r| r.replica() == self.replica_id && r.votes())
     }
-    /// Whether it knows its leader and has applied what that one says is committed.
+    /// Whether it knows its leader and has applied what that one says is committed, or sleeps where a majority does.
     pub(crate) fn has_caught_up(&self) -> bool {
-        let Some(raft) = self.raft.get() else { return false };
+        if self.is_asleep() {
+            return self.is_majority(|store| self.is_confirmed_by(store));
+        }
+
+        let Some(raft) = self.raft().filter(|_| self.leader().is_some()) else { return false };
         let metrics = raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.current_leader.is_some() && metrics.last_applied >= metrics.cluster_committed
+        metrics.last_applied >= metrics.cluster_committed
+    }
+
+    pub(crate) fn note_published(&self, generation: u64) {
+        *self.published.lock() = Some(generation);
+    }
+
+    /// Whether the addressing rows are known to have the present descriptor.
+    pub(crate) fn is_published(&self) -> bool {
+        Some(self.descriptor().generation) == *self.published.lock()
     }
 
     async fn apply_run(&self, entries: Vec<Entry>) -> io::Result<()> {
@@ -559,7 +596,12 @@ impl Replica {
         if granted {
             let summary = (!read_summary.is_zero()).then_some(read_summary);
             self.concurrency.on_lease_start(lease.start, summary);
-            let just_now = lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64);
+            // Sleeping non-voters may have closed this much while the command was on its way (`node::roll_call`).
+            let now = self.shared.clock.now().to_timestamp();
+            self.concurrency.tracker().restore(now.saturating_sub_ns(CLOSED_LAG_NS));
+
+            let just_now =
+                lease.start < before.expiration.add_ns(LEASE.as_nanos() as u64) && !self.has_just_woken();
             if before.sequence > 0 && !held && just_now {
                 self.concurrency.on_locks_lost();
             }
@@ -591,9 +633,13 @@ impl Replica {
     }
     /// Whether this replica may use the lease now.
     pub fn holds_lease(&self) -> bool {
+        let granted = self.granted.load(Ordering::Acquire);
+        if granted == 0 {
+            return false;
+        }
+
         let (lease, now) = (self.lease(), self.shared.clock.now().to_timestamp());
-        lease.sequence > 0
-            && self.granted.load(Ordering::Acquire) == lease.sequence
+        granted == lease.sequence
             && self.shared.clock.check().is_ok()
             && lease.covers(now, self.shared.clock.max_offset_ns())
     }

@@ -16,4 +16,5 @@ mod raft_members;
 mod raft_restart;
 mod raft_splits;
 mod raft_stops;
+mod sleep;
 mod slow_disks;

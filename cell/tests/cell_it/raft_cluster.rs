@@ -90,7 +90,7 @@ impl Cluster {
     }
     pub async fn start(self: &Arc<Self>, store: u64) -> Cell {
         let disk = self.disks[&store].clone();
-        let clock = txn::Clock::new(Arc::new(TokioClock(self.zero)), 0);
+        let clock = self.clock();
         let mut config = CellConfig::with_executors(
             StoreId(store),
             Arc::new(disk.state),
@@ -120,7 +120,7 @@ impl Cluster {
     /// The product's router over this cluster.
     pub fn distributor(&self, seed: u64) -> Arc<txn::Distributor> {
         self.peers.set_root_range(first_range());
-        let clock = txn::Clock::new(Arc::new(TokioClock(self.zero)), 0);
+        let clock = self.clock();
         txn::Distributor::new(
             Arc::new(self.peers.clone()),
             clock,
@@ -128,6 +128,11 @@ impl Cluster {
             txn::RouteOptions::default(),
         )
     }
+
+    pub fn clock(&self) -> Arc<txn::Clock> {
+        txn::Clock::new(Arc::new(TokioClock(self.zero)), 0)
+    }
+
     /// What all clocks show.
     pub fn now(&self) -> kv::Timestamp {
         kv::Timestamp::new(TokioClock(self.zero).wall_ns(), 0)
