@@ -81,7 +81,7 @@ async fn abandon_dead_domiciles(
         return Ok(false);
     }
 
-    let used = catalog.used_domiciles(db).await?;
+    let used = catalog.domicile_users().used_domiciles(db).await?;
     if let Some((range, advice)) = dead.iter().find(|(range, _)| used.contains(&range.domicile())) {
         return Err(ControlError::NoMajority { range: name(view, range), why: advice.why.clone() });
     }
@@ -90,7 +90,7 @@ async fn abandon_dead_domiciles(
         dead.iter().map(|(range, _)| (range.domicile(), view.domicile(range))).collect();
     // An ADD REGION that was still open holds the row's lock, and may have committed since.
     let abandon = move |row: DomicileDescriptor| async move {
-        let is_unused = !catalog.used_domiciles(db).await?.contains(&row.id());
+        let is_unused = !catalog.domicile_users().used_domiciles(db).await?.contains(&row.id());
         Ok::<_, ControlError>(is_unused.then_some(DomicileDescriptor { abandoned: true, ..row }))
     };
     for (id, domicile) in domiciles {

@@ -19,7 +19,7 @@ use txn::{CellTransport, Db};
 /// Voters of a range.
 pub const VOTERS: usize = 3;
 /// The id of the system domicile's first range.
-const ROOT_RANGE: u64 = 1;
+pub(crate) const ROOT_RANGE: u64 = 1;
 /// How long a range may take to say where it lies.
 const RANGE_ANSWER_MS: u64 = 2_000;
 const ASKED_AT_ONCE: usize = 32;

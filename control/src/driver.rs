@@ -1,13 +1,14 @@
 //! Passes on what the placement driver says: runs in every cell, works in the one that holds the lease of the root range.
 //! Each cell also sends the leases home that it holds for other regions.
 
+use crate::domiciles::ROOT_RANGE;
 use crate::error::ControlResult;
 use crate::leases::Held;
 use crate::registry::{self, Order};
 use crate::view::{Health, LocalCells, NEVER, View};
 use cell::{node::Cell, placement::Advice};
 use kv::{
-    DomicileId, RangeDescriptor, Request, StoreId, key,
+    DomicileId, RangeDescriptor, RangeId, Request, StoreId, key,
     request::{AdminChangeReplicas, AdminTransferLease},
 };
 use std::time::Duration;
@@ -16,10 +17,12 @@ use txn::Db;
 
 /// Between two looks.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
+/// Between two reads of all ranges while nothing moves, and two looks of a cell whose ranges all sleep.
+const AT_REST_EVERY: Duration = Duration::from_secs(15);
 /// Between two leases that move: cells tell their counts every few seconds.
 const EVEN_EVERY: Duration = Duration::from_secs(10);
 /// Ranges that are asked for their leaseholder in one look.
-const ASKED_MAX: usize = 32;
+const ASKED_MAX: usize = 128;
 /// How long a range may take to take a change.
 const CHANGE_MS: u64 = 5_000;
 
@@ -28,26 +31,26 @@ const CHANGE_MS: u64 = 5_000;
 /// heartbeats are old. `observe` gets the view of each look, or `None` while another cell drives.
 pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Option<&View>)) {
     let mut since: Option<Instant> = None;
-    let (mut held, mut evened) = (Held::default(), Instant::now());
+    let (mut held, mut driver, mut looked) = (Held::default(), Driver::new(), Instant::now());
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let (holds, drives) = (held.look(cell), holds_root(cell));
         if !drives {
-            since = None;
+            (since, driver.last) = (None, None);
             observe(None);
-            if !holds {
+            if !holds && looked.elapsed() < AT_REST_EVERY {
                 continue;
             }
         }
+
+        looked = Instant::now();
         let watched = if drives { since.get_or_insert_with(Instant::now).elapsed() } else { Duration::ZERO };
         let lost_after = if watched < lost_after { NEVER } else { lost_after };
         let look = async {
-            let mut view = View::read_cells(db, None, lost_after).await?;
+            let view = View::read_cells(db, None, lost_after).await?;
             held.send_home(cell, db, &view).await;
             if drives {
-                view.read_ranges(db).await?;
-                observe(Some(&view));
-                drive(db, &view, &mut evened).await?;
+                driver.look(db, view, |view| observe(Some(view))).await?;
             }
             Ok(())
         };
@@ -58,16 +61,16 @@ pub async fn run(cell: &Cell, db: &Db, lost_after: Duration, observe: impl Fn(Op
 /// As [`run`], for all cells of this process, none of which is ever lost alone.
 pub async fn run_here(cells: Vec<Cell>, db: Db, local: LocalCells) {
     let mut held: Vec<Held> = cells.iter().map(|_| Held::default()).collect();
-    let mut evened = Instant::now();
+    let mut driver = Driver::new();
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let look = async {
-            let view = View::read(&db, Some(local()), NEVER).await?;
+            let view = View::read_cells(&db, Some(local()), NEVER).await?;
             for (cell, held) in cells.iter().zip(&mut held) {
                 held.look(cell);
                 held.send_home(cell, &db, &view).await;
             }
-            drive(&db, &view, &mut evened).await
+            driver.look(&db, view, |_| ()).await
         };
         say(look.await);
     }
@@ -80,21 +83,67 @@ fn say(looked: ControlResult<()>) {
 }
 
 /// Whether a cell holds the lease of the root range.
-fn holds_root(cell: &Cell) -> bool {
-    let root = key::domicile_span(DomicileId::SYSTEM).start;
-    cell.ranges().iter().any(|r| r.leaseholder && r.descriptor.span.start == root)
+pub(crate) fn holds_root(cell: &Cell) -> bool {
+    cell.replica(RangeId(ROOT_RANGE)).is_some_and(|root| root.holds_lease())
 }
 
-async fn drive(db: &Db, view: &View, evened: &mut Instant) -> ControlResult<()> {
+/// What the driver remembers between two looks, so that a cluster at rest costs little.
+struct Driver {
+    /// The last view, if it called for no change.
+    last: Option<View>,
+    /// When a second read found the same ranges. The first may have come before a change was published.
+    confirmed: Option<Instant>,
+    evened: Instant,
+}
+
+impl Driver {
+    fn new() -> Driver {
+        Driver { last: None, confirmed: None, evened: Instant::now() }
+    }
+
+    /// Adds the ranges to a view, and acts on it.
+    async fn look(&mut self, db: &Db, mut view: View, observe: impl Fn(&View)) -> ControlResult<()> {
+        match self.last.take().filter(|last| view.has_same_premises(last)) {
+            Some(last) if self.confirmed.is_some_and(|at| at.elapsed() < AT_REST_EVERY) => {
+                view.ranges = last.ranges
+            }
+            last => {
+                view.read_ranges(db).await?;
+                self.confirmed = last.is_some_and(|last| last.ranges == view.ranges).then(Instant::now);
+            }
+        }
+        observe(&view);
+
+        let changes = if self.confirmed.is_some() { 0 } else { move_replicas(db, &view).await? };
+        for store in view.replaced() {
+            registry::set_order(db, store, Some(Order::Gone)).await?;
+            tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
+        }
+        if self.evened.elapsed() >= EVEN_EVERY {
+            self.evened = Instant::now();
+            even_leases(db, &view).await?;
+        }
+
+        let is_at_rest =
+            changes == 0 && view.silent.is_empty() && !view.ranges.iter().any(RangeDescriptor::is_changing);
+        self.last = is_at_rest.then_some(view);
+        Ok(())
+    }
+}
+
+/// Orders the changes that placement advises, and returns their number.
+async fn move_replicas(db: &Db, view: &View) -> ControlResult<usize> {
     let advice = view.advise().into_iter().zip(&view.ranges);
     let changes: Vec<(Advice, &RangeDescriptor)> =
         advice.filter(|(a, _)| a.is_change() && a.has_majority).collect();
+    let count = changes.len();
+
     for (advice, range) in changes {
         // The view may be some seconds old by now: since then a cell may have been ordered to leave, or the rows to stay in
         // fewer regions.
         let (orders, wanted) = (registry::orders(db).await?, registry::domicile(db, range.domicile()).await?);
         let mut comes = advice.changes.iter().filter(|c| range.replica_on(c.store()).is_none());
-        let is_old = wanted.is_some_and(|d| d != *view.domicile(range));
+        let is_old = wanted.is_none_or(|d| d != *view.domicile(range));
         if is_old || comes.any(|c| orders.contains_key(&c.store())) {
             continue;
         }
@@ -111,15 +160,7 @@ async fn drive(db: &Db, view: &View, evened: &mut Instant) -> ControlResult<()> 
             Err(error) => tracing::info!(%range, changes, %error, why, "replicas do not change yet"),
         }
     }
-    for store in view.replaced() {
-        registry::set_order(db, store, Some(Order::Gone)).await?;
-        tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
-    }
-    if evened.elapsed() >= EVEN_EVERY {
-        *evened = Instant::now();
-        even_leases(db, view).await?;
-    }
-    Ok(())
+    Ok(count)
 }
 
 /// Gives the lease of one range to a cell that has fewer of them.
@@ -128,9 +169,18 @@ async fn even_leases(db: &Db, view: &View) -> ControlResult<()> {
     // The driver stays where it is: it has watched the cells for a while.
     let mut may_move = view.uneven_leases();
     may_move.retain(|r| r.span.start != root && !r.is_changing() && view.health(r) == Health::Ok);
+    if may_move.len() > ASKED_MAX {
+        // The first ones may all sleep.
+        let first = db.entropy().below(may_move.len() as u64) as usize;
+        may_move.rotate_left(first);
+    }
+
     for range in may_move.into_iter().take(ASKED_MAX) {
         let key = range.span.start.clone();
-        let Some(lease) = registry::range_info(db, key.clone(), CHANGE_MS).await?.lease else { continue };
+        let lease = registry::peek_at_range(db, key.clone()).await?.lease;
+        let Some(lease) = lease.filter(|lease| db.clock().now().to_timestamp() < lease.expiration) else {
+            continue;
+        };
         let from: StoreId = lease.store();
         if let Some(to) = view.lighter(range, from) {
             let give = AdminTransferLease { key, target_store: to.0 };

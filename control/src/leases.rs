@@ -5,10 +5,9 @@
 //! one that has just started may fail again.
 
 use crate::view::{STEADY, View};
-use cell::node::{Cell, RangeStatus};
-use kv::{DomicileId, RangeDescriptor, RangeId, Request, StoreId, request::AdminTransferLease};
+use cell::node::Cell;
+use kv::{DomicileId, RangeId, Request, request::AdminTransferLease};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use tokio::time::Instant;
 use txn::Db;
 
@@ -17,21 +16,19 @@ const SENT_MAX: usize = 32;
 /// How long one may take.
 const SEND_MS: u64 = 5_000;
 
-/// The leases that a cell holds, and since when.
+/// The ranges that a cell leads or has put to sleep, and since when. The system's ranges have no home, and are left out.
 #[derive(Default)]
 pub struct Held(BTreeMap<RangeId, Instant>);
 
 impl Held {
-    /// Whether it holds any but of the system's ranges, which have no home.
+    /// Says whether any of them is awake.
     pub fn look(&mut self, cell: &Cell) -> bool {
-        let holds = |r: &RangeStatus| r.leaseholder && r.descriptor.domicile() != DomicileId::SYSTEM;
-        let now: Vec<RangeId> =
-            cell.ranges().iter().filter(|r| holds(r)).map(|r| r.descriptor.id()).collect();
-        self.0.retain(|range, _| now.contains(range));
-        for range in now {
-            self.0.entry(range).or_insert_with(Instant::now);
-        }
-        !self.0.is_empty()
+        let mut led = cell.replicas();
+        led.retain(|replica| replica.is_in_charge() && replica.descriptor().domicile() != DomicileId::SYSTEM);
+
+        let since = |range| (range, self.0.get(&range).copied().unwrap_or_else(Instant::now));
+        self.0 = led.iter().map(|replica| since(replica.range_id())).collect();
+        led.iter().any(|replica| !replica.is_asleep())
     }
 
     /// Gives away what belongs elsewhere.
@@ -39,12 +36,16 @@ impl Held {
         let steady = self.0.iter().filter(|(_, since)| since.elapsed() >= STEADY);
         let replicas = steady.filter_map(|(range, _)| cell.replica(*range));
         let astray = replicas.filter_map(|replica| {
-            let range = replica.descriptor();
-            let heir = replica.heir(&view.homeward(&range, cell.store_id()))?;
-            Some((range, heir))
+            let home = view.homeward(&replica.descriptor(), cell.store_id());
+            let heir = replica.heir(&home);
+            (heir.is_some() || replica.is_asleep() && !home.is_empty()).then_some((replica, heir))
         });
-        let astray: Vec<(Arc<RangeDescriptor>, StoreId)> = astray.take(SENT_MAX).collect();
-        for (range, heir) in astray {
+        let astray: Vec<_> = astray.take(SENT_MAX).collect();
+
+        for (replica, heir) in astray {
+            // A sleeping range would wake abroad. It has an heir at the next look.
+            replica.rouse();
+            let (range, Some(heir)) = (replica.descriptor(), heir) else { continue };
             let give = AdminTransferLease { key: range.span.start.clone(), target_store: heir.0 };
             match db.send(vec![Request::AdminTransferLease(give)], SEND_MS).await {
                 Ok(_) => tracing::info!(range = %range.id(), to = %heir, "a lease goes home"),

@@ -11,6 +11,7 @@
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
 //! decommission  empties a cell for good
+//! removal       removes domiciles that no database uses
 //! node          a cell's process: founding, joining, heartbeats, admin calls
 //! ```
 //! The simulator runs all of it. Time is `tokio::time` and `txn::Clock`, randomness is `txn::Entropy`, the disk is `cell::seam`, and
@@ -27,6 +28,7 @@ pub mod driver;
 mod lineage;
 pub mod seam;
 mod decommission;
+pub mod removal;
 pub mod node;
 
 pub use error::{ControlError, ControlErrorKind, ControlResult};

@@ -4,8 +4,8 @@ use crate::error::{ControlError, ControlResult, decode};
 use bytes::Bytes;
 use catalog::ClusterVersion;
 use kv::{
-    CellDescriptor, DomicileDescriptor, DomicileId, Key, KvError, RangeDescriptor, Reply, Request, Span,
-    StoreId, Timestamp, key,
+    BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, Key, KvError, RangeDescriptor,
+    Reply, Request, Span, StoreId, Timestamp, key,
     reply::RangeInfoReply,
     request::{LookupRange, RangeInfo, WaitPolicy},
 };
@@ -22,6 +22,8 @@ const SILENT_AFTER_NS: u64 = 10_000_000_000;
 const CELLS_MAX: u64 = 10_000;
 /// Descriptors that one look-up brings.
 const LOOKUP_RANGES_MAX: u32 = 256;
+/// How long a question may take that any replica answers.
+const ANY_REPLICA_MS: u64 = 1_500;
 
 /// The cluster's row: written last by `init`, so that a cluster without one is not finished.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -164,10 +166,19 @@ pub async fn cells(db: &Db) -> ControlResult<Vec<CellDescriptor>> {
 /// # Errors
 /// The system domicile does not answer, or a row is corrupt.
 pub async fn domiciles(db: &Db) -> ControlResult<Vec<DomicileDescriptor>> {
-    let mut all: Vec<DomicileDescriptor> =
-        rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await?;
+    let mut all = all_domiciles(db).await?;
     all.retain(|domicile| !domicile.abandoned);
     Ok(all)
+}
+
+pub(crate) async fn all_domiciles(db: &Db) -> ControlResult<Vec<DomicileDescriptor>> {
+    rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_DOMICILE, 1)).await
+}
+
+/// The first range of each domicile, as the root knows it.
+pub(crate) async fn first_ranges(db: &Db) -> ControlResult<BTreeMap<DomicileId, RangeDescriptor>> {
+    let all: Vec<RangeDescriptor> = rows(db, key::index_span(DomicileId::SYSTEM, key::TABLE_ROOT, 1)).await?;
+    Ok(all.into_iter().map(|range| (range.domicile(), range)).collect())
 }
 
 /// A domicile's row.
@@ -187,20 +198,25 @@ pub async fn ranges(db: &Db, domicile: DomicileId) -> ControlResult<Vec<RangeDes
     rows(db, key::index_span(domicile, key::TABLE_META, 1)).await
 }
 
-/// As [`ranges`], by look-ups, which any replica answers when the voters are gone with their region.
+/// As [`ranges`], by look-ups, which any replica answers: also in its sleep, and when the voters are gone with their region.
 ///
 /// # Errors
-/// No replica of the domicile's first range answers.
+/// No replica of the domicile's first range answers, or the domicile hides more ranges than one look-up brings.
 pub async fn look_up_ranges(db: &Db, domicile: DomicileId) -> ControlResult<Vec<RangeDescriptor>> {
     let (mut rest, mut ranges) = (key::domicile_span(domicile), Vec::new());
     while rest.start < rest.end {
         let request = LookupRange { key: rest.start.clone(), ranges_max: LOOKUP_RANGES_MAX };
-        let reply = db.send(vec![Request::LookupRange(request)], 0).await?;
-        let Some(Reply::LookupRange(found)) = reply.replies.into_iter().next().and_then(|r| r.reply) else {
+        let Some(Reply::LookupRange(found)) = ask_any_replica(db, Request::LookupRange(request)).await?
+        else {
             return Err(ControlError::Corrupt("the answer of a range"));
         };
 
-        let next = found.ranges.last().map(|last| last.span.end.clone()).filter(|end| *end > rest.start);
+        // An outline does not say where to go on, unless it is the last.
+        let end_of = |range: &RangeDescriptor| match kv::outline::named(&range.span.start) {
+            Some((_, _, span)) => Some(span.end).filter(|end| *end == rest.end),
+            None => Some(range.span.end.clone()),
+        };
+        let next = found.ranges.last().and_then(end_of).filter(|end| *end > rest.start);
         rest.start = next.ok_or_else(|| KvError::unavailable("a range is not published yet"))?;
         ranges.extend(found.ranges);
     }
@@ -247,6 +263,29 @@ pub async fn range_info(db: &Db, key: Key, timeout_ms: u64) -> ControlResult<Ran
     }
 }
 
+/// As [`range_info`], from the nearest replica. It neither wakes the range nor keeps it awake, and the lease may have ended.
+///
+/// # Errors
+/// No replica answers in time.
+pub async fn peek_at_range(db: &Db, key: Key) -> ControlResult<RangeInfoReply> {
+    match ask_any_replica(db, Request::RangeInfo(RangeInfo { key })).await? {
+        Some(Reply::RangeInfo(info)) => Ok(info),
+        _ => Err(ControlError::Corrupt("the answer of a range")),
+    }
+}
+
+async fn ask_any_replica(db: &Db, request: Request) -> ControlResult<Option<Reply>> {
+    let header = Header {
+        principal: kv::request::SYSTEM_PRINCIPAL.to_owned(),
+        now: db.clock().now(),
+        follower_read: true,
+        timeout_ms: ANY_REPLICA_MS,
+        ..Default::default()
+    };
+    let reply = db.sender().send(BatchRequest::new(header, [request])).await?;
+    Ok(reply.replies.into_iter().next().and_then(|r| r.reply))
+}
+
 /// The first range of a domicile as the root knows it.
 ///
 /// # Errors
@@ -269,7 +308,7 @@ pub async fn jobs(db: &Db) -> ControlResult<Vec<catalog::job::Job>> {
     Ok(jobs)
 }
 
-async fn rows<M: Message + Default>(db: &Db, span: Span) -> ControlResult<Vec<M>> {
+pub(crate) async fn rows<M: Message + Default>(db: &Db, span: Span) -> ControlResult<Vec<M>> {
     let page = db.scan(span, ScanOptions::default()).await?;
     page.rows.iter().map(|row| decode(&row.value, "a system row")).collect()
 }

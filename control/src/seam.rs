@@ -9,6 +9,24 @@ use proto::{admin::AdminError, wire};
 use std::collections::BTreeSet;
 use txn::Db;
 
+/// The domiciles that the descriptors of existing databases name.
+#[derive(Default)]
+pub struct NamedDomiciles {
+    pub present: BTreeSet<DomicileId>,
+    /// Of dropped regions: only their past is read.
+    pub former: BTreeSet<DomicileId>,
+}
+
+/// Says which domiciles are needed.
+#[async_trait]
+pub trait DomicileUsers: Send + Sync {
+    /// Reads no descriptor of a table. `None`: the catalog cannot tell before it is seeded and upgraded.
+    async fn named_domiciles(&self, db: &Db) -> ControlResult<Option<NamedDomiciles>>;
+
+    /// The domiciles in which a database keeps, or may put, anything that was not dropped. Reads the whole catalog.
+    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>>;
+}
+
 /// The catalog of SQL.
 #[async_trait]
 pub trait Catalog: Send + Sync {
@@ -17,8 +35,7 @@ pub trait Catalog: Send + Sync {
     /// Makes the first role, and the first database in `domicile`. Returns false if there is a catalog already.
     async fn seed(&self, db: &Db, request: &wire::InitRequest, domicile: DomicileId) -> ControlResult<bool>;
 
-    /// The domiciles in which a database keeps, or may put, anything that was not dropped.
-    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>>;
+    fn domicile_users(&self) -> &dyn DomicileUsers;
 
     /// Returns false if there is no such role.
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool>;

@@ -4,7 +4,7 @@ use crate::error::ControlResult;
 use crate::registry::{self, Order};
 use cell::placement::{Advice, CellState, Standing, advise, leaders};
 use futures::StreamExt as _;
-use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, Timestamp};
+use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, Timestamp, key};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ pub const STEADY: Duration = Duration::from_secs(10);
 /// How long a domicile may take to tell its ranges, and how many are asked at once.
 pub const DOMICILE_WAIT: Duration = Duration::from_secs(2);
 const READ_AT_ONCE: usize = 16;
-/// How long the remaining replicas of a domicile without a majority may take for the same.
+/// How long any of its replicas may take for the same.
 const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
 /// Leases move only between cells whose counts differ by this much: one going there and back would change nothing.
@@ -91,31 +91,37 @@ impl View {
     /// # Errors
     /// The system domicile does not answer.
     pub async fn read_ranges(&mut self, db: &Db) -> ControlResult<()> {
-        let domiciles: Vec<(DomicileId, bool)> =
-            self.domiciles.values().map(|d| (d.id(), d.hides_keys)).collect();
-        let read = |(id, hides_keys): (DomicileId, bool)| async move {
-            let mut answer = timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok();
-            if !hides_keys && !matches!(answer, Some(Ok(_))) {
-                answer = timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok();
-            }
-            (id, answer)
-        };
-        let reads = futures::stream::iter(domiciles.into_iter().map(read)).buffered(READ_AT_ONCE);
-        // All reads end first: nobody would poll them while the loop awaits.
-        let answers: Vec<_> = reads.collect().await;
-
-        for (id, ranges) in answers {
-            match ranges {
-                Some(Ok(ranges)) => self.ranges.extend(ranges),
-                failed => {
-                    let error = failed.and_then(Result::err).map(tracing::field::display);
-                    tracing::info!(domicile = %id, error, "a domicile does not answer");
-                    self.ranges.extend(registry::first_range(db, id).await?);
-                    self.silent.push(id);
-                }
+        let mut firsts = registry::first_ranges(db).await?;
+        let mut split = Vec::new();
+        for id in self.domiciles.keys().copied() {
+            match firsts.remove(&id) {
+                Some(only) if only.span == key::domicile_span(id) => self.ranges.push(only),
+                first => split.push((id, first)),
             }
         }
+
+        let read = |(id, first): (DomicileId, Option<RangeDescriptor>)| async move {
+            (id, ranges_of(db, id, first.as_ref()).await, first)
+        };
+        let reads = futures::stream::iter(split.into_iter().map(read)).buffered(READ_AT_ONCE);
+        for (id, ranges, first) in reads.collect::<Vec<_>>().await {
+            if ranges.is_none() {
+                tracing::info!(domicile = %id, "a domicile does not answer");
+                self.silent.push(id);
+            }
+            self.ranges.extend(ranges.unwrap_or_else(|| first.into_iter().collect()));
+        }
+
+        self.ranges.sort_by_key(RangeDescriptor::domicile);
         Ok(())
+    }
+
+    /// Whether cells and domiciles are as in an earlier view. A split or a move shows in the cells' counts of replicas.
+    pub(crate) fn has_same_premises(&self, earlier: &View) -> bool {
+        let count = |cell: &CellDescriptor| cell.replica_count;
+        self.cells == earlier.cells
+            && self.domiciles == earlier.domiciles
+            && self.descriptors.iter().map(count).eq(earlier.descriptors.iter().map(count))
     }
 
     /// As [`View::read`], without ranges: one read of the system domicile.
@@ -211,15 +217,20 @@ impl View {
     pub fn homeward(&self, range: &RangeDescriptor, holder: StoreId) -> Vec<StoreId> {
         let home = &self.domicile(range).home_region;
         let is_home = |s: StoreId| self.cells.iter().any(|c| c.store == s && c.region == *home);
-        let heirs = leaders(&self.steady, range, self.domicile(range));
-        if home.is_empty() || is_home(holder) || !heirs.iter().all(|s| is_home(*s)) {
+        if home.is_empty() || is_home(holder) {
             return Vec::new();
         }
-        heirs
+
+        let heirs = leaders(&self.steady, range, self.domicile(range));
+        if heirs.iter().all(|s| is_home(*s)) { heirs } else { Vec::new() }
     }
 
     /// Ranges whose lease may lie where there are more of them than elsewhere, the most uneven first.
     pub fn uneven_leases(&self) -> Vec<&RangeDescriptor> {
+        if self.descriptors.iter().all(|cell| cell.lease_count < UNEVEN) {
+            return Vec::new();
+        }
+
         let unevenness = |range: &RangeDescriptor| {
             let counts =
                 leaders(&self.steady, range, self.domicile(range)).into_iter().map(|s| self.leases(s));
@@ -280,7 +291,7 @@ impl View {
     }
 
     /// It answers, and its replicas have all that is committed.
-    fn is_up(&self, store: StoreId) -> bool {
+    pub fn is_up(&self, store: StoreId) -> bool {
         let cell = self.descriptors.iter().find(|c| c.store_id == store.0);
         cell.is_some_and(|c| !registry::is_silent(c, self.now) && !c.catching_up)
     }
@@ -327,6 +338,16 @@ impl View {
         }
         None
     }
+}
+
+/// The ranges of a domicile. Its first range is woken only if the nearest replica is silent, or knows less than the root.
+async fn ranges_of(db: &Db, id: DomicileId, first: Option<&RangeDescriptor>) -> Option<Vec<RangeDescriptor>> {
+    let near = timeout(LOOKUP_WAIT, registry::look_up_ranges(db, id)).await.ok().and_then(Result::ok);
+    let generation = near.as_ref().and_then(|ranges| ranges.first()).map(|range| range.generation);
+    if near.is_some() && generation >= first.map(|range| range.generation) {
+        return near;
+    }
+    timeout(DOMICILE_WAIT, registry::ranges(db, id)).await.ok().and_then(Result::ok).or(near)
 }
 
 fn voting(range: &RangeDescriptor) -> Vec<StoreId> {

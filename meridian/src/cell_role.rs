@@ -262,11 +262,16 @@ async fn live(
     metrics::register_clock(metrics, node.clock.clone())?;
     let gauges = metrics::RangeGauges::register(metrics)?;
 
-    // Dropping the set ends both tasks.
+    // Dropping the set ends its tasks.
     let mut tasks = JoinSet::new();
     let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
     tasks.spawn(txn::watch::watched("heartbeat", async move {
         Err(member.keep_registered(&own, || readiness.proved()).await)
+    }));
+    let (member, own) = (node.clone(), cell.clone());
+    tasks.spawn(txn::watch::watched("idle ranges", async move {
+        member.tend_idle_ranges(&own, control::removal::GRACE).await;
+        Ok(())
     }));
     let (db, own, lost_after) = (node.db.clone(), cell.clone(), Duration::from_secs(options.lost_after));
     tasks.spawn(txn::watch::watched("placement driver", async move {

@@ -36,13 +36,21 @@ impl ClusterTables {
         let local = self.local.as_ref().map(|cells| cells());
         View::read(&self.db, local, NEVER).await.map_err(query_error)
     }
-    /// Leaseholder and bytes of a range, which only it knows.
-    async fn ask(&self, range: &RangeDescriptor) -> (Option<StoreId>, u64) {
-        match registry::range_info(&self.db, range.span.start.clone(), RANGE_ANSWER_MS).await {
-            Ok(info) => (info.lease.map(|l| l.store()), info.bytes),
-            // It is shown all the same.
-            Err(_) => (None, 0),
-        }
+
+    /// Leaseholder and bytes of a range, which only it knows. An idle range shows its last leaseholder while that cell is up.
+    async fn ask(&self, view: &View, range: &RangeDescriptor) -> (Option<StoreId>, u64) {
+        let info = match registry::peek_at_range(&self.db, range.span.start.clone()).await {
+            Ok(info) if info.lease.is_none() || info.range.generation < range.generation => {
+                registry::range_info(&self.db, range.span.start.clone(), RANGE_ANSWER_MS).await
+            }
+            peeked => peeked,
+        };
+        // It is shown all the same.
+        let Ok(info) = info else { return (None, 0) };
+
+        let now = self.db.clock().now().to_timestamp();
+        let lease = info.lease.filter(|lease| now < lease.expiration || view.is_up(lease.store()));
+        (lease.map(|lease| lease.store()), info.bytes)
     }
 }
 
@@ -66,7 +74,7 @@ impl ClusterInfo for ClusterTables {
     }
     async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
         let view = self.view().await?;
-        let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(range)).collect();
+        let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(&view, range)).collect();
         let answers: Vec<_> = futures::stream::iter(asked).buffered(ASKED_AT_ONCE).collect().await;
 
         let region = |store: u64| {

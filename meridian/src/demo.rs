@@ -192,6 +192,7 @@ async fn start(
     let cells = cluster.cells.values().cloned().collect();
     background
         .push(txn::watch::spawn("placement", driver::run_here(cells, cluster.home(), cluster.local_cells())));
+    background.push(txn::watch::spawn("idle ranges", cluster.tend_idle_ranges()));
     let registries =
         crate::metrics::of_demo(&cluster, routers.iter().map(|(name, router, _)| (*name, router)))?;
     let readiness = Readiness::new("starting", stop);

@@ -11,6 +11,7 @@ use cell::{
 };
 use control::domiciles::{self, Domiciles, RangeSeeder};
 use control::identity::{Identity, STORE_VERSION, Stores};
+use control::removal::{GRACE, Remover};
 use control::{ControlError, ControlResult};
 use kv::{CellDescriptor, DomicileId, RangeDescriptor, StoreId, key};
 use prost::Message;
@@ -228,6 +229,15 @@ impl LocalCluster {
     /// Makes domiciles over these cells.
     pub fn domiciles(self: &Arc<Self>) -> Arc<Domiciles> {
         Arc::new(Domiciles { db: self.home(), transport: Arc::new(self.peers.clone()), seeder: self.clone() })
+    }
+
+    /// Lets idle ranges sleep, and removes those that no database uses. Never ends.
+    pub fn tend_idle_ranges(&self) -> impl Future<Output = ()> + use<> {
+        let (cells, db) = (self.cells.values().cloned().collect::<Vec<_>>(), self.home());
+        async move {
+            cells.iter().for_each(Cell::allow_sleep);
+            Remover { cells: &cells, db: &db, users: &crate::wiring::Databases, grace: GRACE }.run().await;
+        }
     }
 
     /// Stops the cells and makes their state durable.

@@ -71,6 +71,7 @@ impl RangeGauges {
 pub struct Cells {
     cells: Vec<Cell>,
     ranges: IntGaugeVec,
+    sleeping: IntGaugeVec,
     leases: IntGaugeVec,
     bytes: IntGaugeVec,
     faults: IntGaugeVec,
@@ -89,6 +90,10 @@ impl Cells {
         Ok(Cells {
             cells,
             ranges: gauge("meridian_cell_replicas", "replicas on the store")?,
+            sleeping: gauge(
+                "meridian_cell_sleeping_replicas",
+                "replicas of idle ranges, whose Raft groups are stopped",
+            )?,
             leases: gauge("meridian_cell_leases", "ranges whose lease the store may use now")?,
             bytes: gauge("meridian_cell_bytes", "bytes of the ranges' data on the store, an estimate")?,
             faults: gauge("meridian_cell_stopped_replicas", "replicas that stopped for good")?,
@@ -124,10 +129,21 @@ impl Cells {
         totals
     }
 
-    fn gauges(&self) -> [&IntGaugeVec; 9] {
+    fn gauges(&self) -> [&IntGaugeVec; 10] {
         let Cells { ranges, leases, bytes, faults, disk_used, disk_free, disk_level, .. } = self;
-        let Cells { reads_served, reads_missed, .. } = self;
-        [ranges, leases, bytes, faults, disk_used, disk_free, disk_level, reads_served, reads_missed]
+        let Cells { sleeping, reads_served, reads_missed, .. } = self;
+        [
+            ranges,
+            sleeping,
+            leases,
+            bytes,
+            faults,
+            disk_used,
+            disk_free,
+            disk_level,
+            reads_served,
+            reads_missed,
+        ]
     }
 }
 
@@ -141,6 +157,7 @@ impl prometheus::core::Collector for Cells {
             let ranges = cell.ranges();
             let count = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
             self.ranges.with_label_values(&[&store]).set(count(ranges.len()));
+            self.sleeping.with_label_values(&[&store]).set(count(ranges.iter().filter(|r| r.asleep).count()));
             self.leases
                 .with_label_values(&[&store])
                 .set(count(ranges.iter().filter(|r| r.leaseholder).count()));

@@ -68,6 +68,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<TlsFiles>> {
 mod tests {
     mod jobs;
     mod placement;
+    mod removal;
     mod standstill;
     mod upgrade;
 

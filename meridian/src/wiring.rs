@@ -3,7 +3,7 @@
 use crate::{sql, upgrade};
 use async_trait::async_trait;
 use cell::node::CellConfig;
-use control::seam::{Catalog, CellPolicies};
+use control::seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles};
 use control::{ControlError, ControlResult, view::View};
 use kv::DomicileId;
 use proto::{Dialer, admin::AdminError, wire};
@@ -35,8 +35,8 @@ impl Catalog for SqlCatalog {
         seed(db, &options).await.map_err(|error| ControlError::Catalog(error.into()))
     }
 
-    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>> {
-        used_domiciles(db).await.map_err(|error| ControlError::Catalog(error.into()))
+    fn domicile_users(&self) -> &dyn DomicileUsers {
+        &Databases
     }
 
     async fn set_password(&self, db: &Db, role: &str, password: &str) -> ControlResult<bool> {
@@ -51,6 +51,30 @@ impl Catalog for SqlCatalog {
 
     async fn finish_upgrade(&self, db: &Db) -> Result<(), AdminError> {
         upgrade::finish(db, &self.dialer).await.map_err(failed)?.map_err(AdminError::Refused)
+    }
+}
+
+/// The users of domiciles in SQL.
+pub struct Databases;
+
+#[async_trait]
+impl DomicileUsers for Databases {
+    async fn named_domiciles(&self, db: &Db) -> ControlResult<Option<NamedDomiciles>> {
+        let unread = |error: tables::error::SqlError| ControlError::Catalog(error.into());
+        if !schema::cluster_version(db).await.map_err(unread)?.allows(catalog::Feature::IndependentChanges) {
+            return Ok(None);
+        }
+
+        let mut named = NamedDomiciles::default();
+        for mut database in schema::domiciles::databases(db).await.map_err(unread)? {
+            named.former.extend(database.former_domicile_ids.drain(..).map(DomicileId));
+            named.present.extend(database.domiciles());
+        }
+        Ok(Some(named))
+    }
+
+    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>> {
+        used_domiciles(db).await.map_err(|error| ControlError::Catalog(error.into()))
     }
 }
 

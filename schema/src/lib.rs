@@ -11,6 +11,7 @@
 //! at the version before write what a router at the version after would misread.
 
 mod change;
+pub mod domiciles;
 mod rows;
 mod seam;
 mod seed;

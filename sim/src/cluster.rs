@@ -33,6 +33,10 @@ pub const OPEN: DomicileId = DomicileId(116);
 pub const HIDDEN: DomicileId = DomicileId(117);
 /// A domicile whose transactions commit in the future, so that every replica serves reads of the present.
 pub const GLOBAL: DomicileId = DomicileId(118);
+/// A domicile whose ranges sleep most of the time.
+pub const SELDOM: DomicileId = DomicileId(119);
+/// No database names the domiciles from here on, so they are removed.
+pub const FIRST_UNCLAIMED: DomicileId = DomicileId(1_000);
 
 /// The cells of a run, and their settings.
 #[derive(Clone, Copy)]
@@ -259,7 +263,7 @@ impl Cluster {
             .filter_map(|(s, r)| r.fault.map(|f| format!("range {} on {s} stopped: {f}", r.descriptor.id())))
             .next()
     }
-    fn serving(&self) -> Vec<(StoreId, Cell)> {
+    pub(crate) fn serving(&self) -> Vec<(StoreId, Cell)> {
         let machines = self.machines.lock();
         let serves = |m: &Machine| m.cell.clone().filter(|_| m.life.as_ref().is_some_and(|l| !l.is_over()));
         machines.values().filter_map(|m| Some((m.store?, serves(m)?))).collect()
@@ -271,7 +275,7 @@ impl Cluster {
         ranges
             .map(|(s, r)| {
                 format!(
-                    "\n  {s} {} generation {} {} on {}: lease {} of {} (mine now: {}), leader {:?}, applied {}, durable {}, purged {}",
+                    "\n  {s} {} generation {} {} on {}: lease {} of {} (mine now: {}), leader {:?}, asleep: {}, applied {}, durable {}, purged {}",
                     r.descriptor.id(),
                     r.descriptor.generation,
                     r.descriptor.span,
@@ -280,6 +284,7 @@ impl Cluster {
                     r.lease.store(),
                     r.leaseholder,
                     r.raft_leader_store,
+                    r.asleep,
                     r.applied_index,
                     r.durable_index,
                     r.purged_index
@@ -310,7 +315,8 @@ impl Cluster {
         let mut newest: BTreeMap<u64, Arc<RangeDescriptor>> = BTreeMap::new();
         for range in self.serving().into_iter().flat_map(|(_, cell)| cell.ranges()) {
             // An interrupted `init` leaves domiciles that nobody can find.
-            if (DomicileId::FIRST_USER..OPEN).contains(&range.descriptor.domicile()) {
+            let domicile = range.descriptor.domicile();
+            if (DomicileId::FIRST_USER..OPEN).contains(&domicile) || domicile >= FIRST_UNCLAIMED {
                 continue;
             }
             let known = newest.entry(range.descriptor.range_id).or_insert_with(|| range.descriptor.clone());

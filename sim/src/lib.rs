@@ -10,7 +10,7 @@
 //! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
-//! trace      what happened, as a hash
+//! trace      what happened, as a hash                                 idle       ranges that sleep, domiciles that go
 //! ```
 //! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
 //! Everything runs on one thread in virtual time, so a run of a minute takes seconds and the same seed takes the same steps.
@@ -37,6 +37,7 @@ pub mod family;
 pub mod orphans;
 pub mod sessions;
 pub mod load;
+pub mod idle;
 pub mod story;
 pub mod calls;
 pub mod streams;

@@ -2,7 +2,7 @@
 
 use crate::{
     clock::MAX_OFFSET_NS,
-    cluster::Cluster,
+    cluster::{Cluster, FIRST_UNCLAIMED},
     disk::{Access, Life, LogOfLife, StateOfLife},
     wires::Host,
 };
@@ -17,7 +17,7 @@ use control::{
     identity::Stores,
     network::Network,
     registry,
-    seam::{Catalog, CellPolicies},
+    seam::{Catalog, CellPolicies, DomicileUsers, NamedDomiciles},
     view::View,
 };
 use kv::{DomicileId, Key, key};
@@ -31,6 +31,9 @@ const PERSIST_EVERY: Duration = Duration::from_secs(2);
 /// Entries that a purge of a log must free.
 const PURGE_ENTRIES_MIN: u64 = 50;
 const COLLECT_EVERY: Duration = Duration::from_secs(3);
+const SLEEP_AFTER: Duration = Duration::from_secs(2);
+/// An unused domicile is removed after this time, while the faults still go on.
+const REMOVE_AFTER: Duration = Duration::from_secs(4);
 /// How often clients learn from a cell where look-ups start.
 const TELL_EVERY: Duration = Duration::from_secs(1);
 /// A table that no workload has.
@@ -109,6 +112,7 @@ impl Cluster {
             biased;
             error = node.keep_registered(cell, || ()) => Err(error),
             () = driver::run(cell, &node.db, self.layout.lost_after, |_| ()) => Ok(()),
+            () = node.tend_idle_ranges(cell, REMOVE_AFTER) => Ok(()),
             () = self.tell_clients(node, cell) => Ok(()),
         }
     }
@@ -153,6 +157,7 @@ impl CellPolicies for Settings {
             purge_entries_min: PURGE_ENTRIES_MIN,
             collect_after: self.collect_after,
             collect_every: COLLECT_EVERY,
+            sleep_after: SLEEP_AFTER,
             ..config
         }
     }
@@ -181,14 +186,8 @@ impl Catalog for RowCatalog {
         Ok(true)
     }
 
-    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>> {
-        let mut used = BTreeSet::new();
-        for domicile in registry::domiciles(db).await? {
-            if db.get(dropped_key(domicile.id())).await?.is_none() {
-                used.insert(domicile.id());
-            }
-        }
-        Ok(used)
+    fn domicile_users(&self) -> &dyn DomicileUsers {
+        self
     }
 
     async fn set_password(&self, _: &Db, _: &str, _: &str) -> ControlResult<bool> {
@@ -201,5 +200,24 @@ impl Catalog for RowCatalog {
 
     async fn finish_upgrade(&self, _: &Db) -> Result<(), AdminError> {
         Ok(())
+    }
+}
+
+#[async_trait]
+impl DomicileUsers for RowCatalog {
+    async fn named_domiciles(&self, db: &Db) -> ControlResult<Option<NamedDomiciles>> {
+        let mut named = NamedDomiciles::default();
+        for domicile in registry::domiciles(db).await? {
+            match domicile.id() {
+                id if id >= FIRST_UNCLAIMED => continue,
+                id if db.get(dropped_key(id)).await?.is_some() => named.former.insert(id),
+                id => named.present.insert(id),
+            };
+        }
+        Ok(Some(named))
+    }
+
+    async fn used_domiciles(&self, db: &Db) -> ControlResult<BTreeSet<DomicileId>> {
+        Ok(self.named_domiciles(db).await?.unwrap_or_default().present)
     }
 }

@@ -5,8 +5,9 @@
 
 use crate::{
     client::{SimClient, cell_key},
-    cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, Layout, OPEN, Process},
+    cluster::{AWAY, Cluster, GLOBAL, HIDDEN, HOME, Layout, OPEN, Process, SELDOM},
     conductor::{Act, Harm, Phase},
+    idle::Idle,
     load::{Load, Work},
     orphans::Checked,
     planted::Planted,
@@ -206,11 +207,22 @@ impl Play {
         let mut rng = StdRng::seed_from_u64(seed);
         let (mut admin, _) = self.client(&wires, CLIENTS, HOME, rng.random());
         let db = admin.process.db.clone();
-        let booted = cluster.boot(&*wires, &admin.process, [OPEN, HIDDEN, GLOBAL].map(domicile).to_vec());
+        let booted =
+            cluster.boot(&*wires, &admin.process, [OPEN, HIDDEN, GLOBAL, SELDOM].map(domicile).to_vec());
         self.within("the cluster does not come up", booted).await?.map_err(Failure::Wrong)?;
         self.within("the workloads cannot begin", load.fill(&mut admin)).await?.map_err(Failure::Wrong)?;
 
-        self.suffer(&mut rng).await;
+        let idle = Idle::prepare(cluster.clone(), admin.process.clone());
+        let idle = self
+            .within("the idle ranges are not made", idle)
+            .await?
+            .map_err(|e| Failure::Wrong(e.to_string()))?;
+
+        tokio::select! {
+            biased;
+            () = self.suffer(&mut rng) => {}
+            () = idle.work() => {}
+        }
         let recovered = self.recovery.measure(cluster, &db, CLIENTS).await;
         recovered.map_err(|what| cluster.failure().map_or_else(|| self.stuck(&what), Failure::Wrong))?;
         if !matches!(self.options.work, Work::Sessions(_)) {
@@ -228,7 +240,19 @@ impl Play {
         }
         let judged = load.judge(&mut admin);
         self.within("the last readers get no answer", judged).await?.map_err(Failure::Wrong)?;
+        self.judge_idle(&idle).await?;
         check_caches(&clients)
+    }
+
+    async fn judge_idle(&self, idle: &Idle) -> Result<(), Failure> {
+        let until = tokio::time::Instant::now() + HEALTHY;
+        while let Err(why) = idle.check().await {
+            if tokio::time::Instant::now() >= until {
+                return Err(self.cluster.failure().map_or_else(|| self.stuck(&why), Failure::Wrong));
+            }
+            tokio::time::sleep(10 * LOOK_EVERY).await;
+        }
+        self.cluster.failure().map_or(Ok(()), |failure| Err(Failure::Wrong(failure)))
     }
 
     /// The time of the faults, up to the healing.

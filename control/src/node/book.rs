@@ -1,13 +1,13 @@
 //! What a node knows of its cluster: the address book and the cluster's row. The store keeps both for the next start.
 
 use super::Node;
+use crate::domiciles::ROOT_RANGE;
 use crate::error::{ControlError, ControlResult, decode};
 use crate::identity::Stores;
 use crate::registry::{self, ClusterRow};
 use bytes::Bytes;
 use catalog::ClusterVersion;
-use cell::node::Cell;
-use kv::{DomicileId, StoreId, key};
+use kv::{RangeId, StoreId};
 use prost::Message;
 use proto::wire;
 
@@ -57,12 +57,11 @@ impl Node {
 
     /// The system domicile's first range moves on where a replica of it is.
     pub fn note_root_range(&self) {
-        let first = key::domicile_span(DomicileId::SYSTEM).start;
-        let ranges = self.cell.get().map(Cell::ranges).unwrap_or_default();
-        if let Some(range) = ranges.into_iter().find(|r| r.descriptor.span.start == first) {
-            self.peers.set_root_range((*range.descriptor).clone());
+        if let Some(root) = self.cell().and_then(|cell| cell.replica(RangeId(ROOT_RANGE))) {
+            self.peers.set_root_range((*root.descriptor()).clone());
         }
     }
+
     pub(super) fn book(&self) -> wire::PeersReply {
         self.note_root_range();
         wire::PeersReply {

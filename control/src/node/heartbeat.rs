@@ -105,7 +105,7 @@ fn is_fatal(error: &ControlError) -> bool {
 }
 
 fn check_replicas(cell: &Cell, all_stopped_since: &mut Option<Instant>) -> ControlResult<()> {
-    let faults: Option<Vec<String>> = cell.ranges().into_iter().map(|range| range.fault).collect();
+    let faults: Option<Vec<String>> = cell.replicas().iter().map(|replica| replica.fault()).collect();
     let Some(first) = faults.into_iter().flatten().next() else {
         *all_stopped_since = None;
         return Ok(());

@@ -20,8 +20,10 @@ use crate::identity::{Identity, STORE_VERSION_PREVIOUS, Starts, Stores};
 use crate::lineage::Claim;
 use crate::network::Network;
 use crate::registry::{self, ClusterRow};
+use crate::removal::Remover;
 use crate::seam::{Catalog, CellPolicies};
 use bytes::Bytes;
+use catalog::{ClusterVersion, Feature};
 use cell::{
     node::{Blocking, Cell, CellConfig, reserve::DiskLevel},
     server::Callers,
@@ -225,13 +227,13 @@ impl Node {
 
     /// What this cell says of itself now.
     pub fn descriptor(&self, cell: &Cell) -> CellDescriptor {
-        let ranges = cell.ranges();
+        let ranges = cell.replicas();
         let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         CellDescriptor {
             store_id: cell.store_id().0,
             replica_count: count(ranges.len()),
-            lease_count: count(ranges.iter().filter(|r| r.leaseholder).count()),
-            used_bytes: ranges.iter().map(|r| r.bytes).sum(),
+            lease_count: count(ranges.iter().filter(|r| r.holds_lease()).count()),
+            used_bytes: ranges.iter().map(|r| r.applied().bytes).sum(),
             disk_full: cell.disk().level == DiskLevel::Full,
             catching_up: !self.has_caught_up(),
             ..self.newcomer()
@@ -258,6 +260,25 @@ impl Node {
             transport: self.network.clone().kv_transport(),
             seeder: Arc::new(RemoteSeeder(self.network.clone())),
         })
+    }
+
+    /// Once the cluster's version allows it, lets idle ranges sleep, and removes those that no database has used for `grace`.
+    /// Never ends.
+    pub async fn tend_idle_ranges(&self, cell: &Cell, grace: Duration) {
+        let version = || self.cluster().and_then(|row| ClusterVersion::parse(&row.version));
+        while !version().is_some_and(|version| version.allows(Feature::IdleRanges)) {
+            tokio::time::sleep(ASK_AGAIN).await;
+        }
+
+        cell.allow_sleep();
+        Remover {
+            cells: std::slice::from_ref(cell),
+            db: &self.db,
+            users: self.catalog.domicile_users(),
+            grace,
+        }
+        .run()
+        .await;
     }
 
     /// Gives the cell's leases away, stops it and makes its state durable.

@@ -49,6 +49,7 @@ pub async fn create(
         ..Default::default()
     };
     super::region::create(domiciles, &mut database, regions).await?;
+    crate::domiciles::claim(edit.txn, &database.domiciles()).await?;
     let schema_id = edit.new_id().await?;
     edit.put(schema_id, DescriptorKind::Schema(public_schema(id, owner))).await?;
     super::region::name_regions(edit, Some(schema_id), &mut database).await?;

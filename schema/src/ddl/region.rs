@@ -237,6 +237,8 @@ pub async fn alter(
         }
     }
     check(&database)?;
+    let made: Vec<_> = database.domiciles().into_iter().filter(|id| !old.domiciles().contains(id)).collect();
+    crate::domiciles::claim(edit.txn, &made).await?;
     must_stay_reachable(domiciles, &old, &database).await?;
     let public = edit.snapshot().schema(id, "public").map(|(schema_id, _)| schema_id);
     name_regions(edit, public, &mut database).await?;

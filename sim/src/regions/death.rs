@@ -28,6 +28,9 @@ impl Story {
             self.kill_spare_cell().await;
         }
 
+        self.eventually("an idle range does not sleep", async || self.check_asleep()).await?;
+        sleep(Duration::from_nanos(rng.random_range(0..READABLE_BEFORE_NS))).await;
+
         let died = self.admin.db.clock().now().to_timestamp();
         self.hosts_in(self.doomed).into_iter().for_each(|host| self.cluster.lose(host));
         let pause_ms_max = if rng.random_ratio(3, 4) { 2_000 } else { 15_000 };
@@ -40,6 +43,13 @@ impl Story {
             self.check_survivors().await?;
         }
         self.check_confined(died).await.map_err(Failure::Wrong)
+    }
+
+    /// The first rows of `CONFINED` lie in an idle range, whose past must be readable all the same.
+    fn check_asleep(&self) -> Result<(), String> {
+        let replicas = self.cluster.serving().into_iter().flat_map(|(_, cell)| cell.replicas());
+        let mut idle = replicas.filter(|replica| replica.descriptor().contains(&rows::key(CONFINED, 0)));
+        if idle.any(|replica| replica.is_asleep()) { Ok(()) } else { Err("all are awake".to_owned()) }
     }
 
     /// Kills the cell of the region that has no replica of `SPREAD`, and lets the registry notice. An order to move there then waits

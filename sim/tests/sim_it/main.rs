@@ -29,6 +29,9 @@ fn seeds() {
         assert!(coverage.collected > 0, "no old version was collected");
         assert!(coverage.follower_reads > 0, "no follower served a read");
         assert!(coverage.counts.contains_key("lost disks"), "no disk was lost");
+        for kind in ["wakes", "wakes while a cell is down", "unclaimed domiciles", "half-made domiciles"] {
+            assert!(coverage.counts.contains_key(kind), "there were no {kind}");
+        }
         let hit = |step| coverage.points.keys().any(|(at, _)| *at == step);
         let never: Vec<_> = points().into_iter().map(|(step, _)| step).filter(|s| !hit(*s)).collect();
         assert!(never.is_empty(), "no crash has hit these steps: {never:?}");

@@ -1,0 +1,64 @@
+//! Which domiciles go when databases and regions are dropped, and which stay.
+
+use super::serve;
+use crate::{demo, local, wiring::Databases};
+use control::{registry, removal::Remover};
+use kv::DomicileDescriptor;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+/// Marks, sweeps and clears without a grace period. Returns the names of the domiciles that are left.
+async fn remove_unused(cluster: &local::LocalCluster) -> BTreeSet<String> {
+    const STEPS: usize = 3;
+    let (cells, db) = (cluster.cells.values().cloned().collect::<Vec<_>>(), cluster.home());
+    for _ in 0..STEPS {
+        Remover { cells: &cells, db: &db, users: &Databases, grace: Duration::ZERO }.look().await.unwrap();
+    }
+
+    let rows = registry::domiciles(&db).await.unwrap();
+    let held: BTreeSet<_> =
+        cells.iter().flat_map(|cell| cell.ranges()).map(|r| r.descriptor.domicile()).collect();
+    assert_eq!(held, rows.iter().map(DomicileDescriptor::id).collect());
+    rows.into_iter().map(|row| row.name).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn domiciles_go_when_no_database_needs_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let cluster =
+        Arc::new(local::LocalCluster::start(dir.path(), &local::tests::places(), None).await.unwrap());
+    demo::make_database(&cluster, "secret").await.unwrap();
+    let (address, _) = serve(&cluster, "eu-west", 1).await;
+    let connect = async |database: &str| {
+        let url = format!("postgresql://root:secret@{address}/{database}?sslmode=require");
+        workload::postgres::connect(&url).await.unwrap()
+    };
+
+    let root = connect("postgres").await;
+    root.batch_execute(r#"create database shop primary region "eu-west""#).await.unwrap();
+    connect("shop")
+        .await
+        .batch_execute("create table t (id serial); insert into t default values")
+        .await
+        .unwrap();
+    let add = r#"alter database shop add region "us-east""#;
+
+    root.batch_execute(&format!("begin; {add}")).await.unwrap();
+    assert!(remove_unused(&cluster).await.contains("shop/us-east"), "an open transaction has claimed it");
+    root.batch_execute("rollback").await.unwrap();
+    let gone = async { while remove_unused(&cluster).await.contains("shop/us-east") {} };
+    tokio::time::timeout(Duration::from_secs(60), gone).await.expect("it goes once the lock is free");
+
+    root.batch_execute(add).await.unwrap();
+    root.batch_execute(r#"alter database shop drop region "us-east""#).await.unwrap();
+    assert!(remove_unused(&cluster).await.contains("shop/us-east"), "its past can be read");
+
+    root.batch_execute("drop database shop").await.unwrap();
+    root.batch_execute("drop database app").await.unwrap();
+    assert_eq!(
+        Vec::from_iter(remove_unused(&cluster).await),
+        ["app/primary", "system"],
+        "postgres shares one"
+    );
+    root.batch_execute("create table t (id int); insert into t values (1)").await.unwrap();
+    cluster.shutdown().await;
+}
