@@ -5,21 +5,20 @@ use crate::server::{Endpoints, Registration, Services};
 use crate::session::settings::Settings;
 use crate::session::{LogIn, identity};
 use crate::wire::startup::{self, Opening, Startup};
-use crate::wire::{Frontend, Wire, WireError, backend, scram};
+use crate::wire::{Frontend, Socket, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
 use proto::Identity;
 use std::sync::Arc;
 use tables::error::{Severity, SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
-use tokio::net::TcpStream;
 
 pub use crate::wire::scram::make_verifier;
 
 /// Brings a connection to a session; `None` when it has ended (a cancel request, a refusal, a client that went).
-pub async fn open(services: &Arc<Services>, stream: TcpStream) -> Option<(Wire, Registration, LogIn, Slot)> {
+pub async fn open(services: &Arc<Services>, stream: Socket) -> Option<(Wire, Registration, LogIn, Slot)> {
     let options = &services.options;
-    let endpoints = Endpoints::of(&stream);
+    let endpoints = stream.tcp().and_then(Endpoints::of);
     // libpq shows any certificate that it has when it is asked, also one of another CA; so clients are asked only if need be.
     let (config, certificate) = options
         .tls

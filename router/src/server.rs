@@ -6,6 +6,7 @@ use crate::backends::{Backend, Relays, Signal, ask};
 use crate::metrics::Metrics;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
+use crate::wire::Socket;
 use parking_lot::Mutex;
 use schema::CatalogStore;
 use std::collections::HashMap;
@@ -18,6 +19,7 @@ use tables::activity::statistics::Statistics;
 use tables::compiled::modify::RowIds;
 use tables::policy::Monitor;
 use tables::query::QueryRunner;
+use tokio::io::DuplexStream;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -295,6 +297,7 @@ impl Router {
     ) -> Router {
         let row_ids = Arc::new(RowIds::new(options.router_id, db.clock().clone()));
         let started_micros = SessionShared::micros(db.clock().now().wall_ns);
+        let first_session = db.entropy().below(1 << PID_SESSION_BITS) as u32;
         let monitor = Monitor::new(db.clone(), metrics.watched_rows.clone());
         Router {
             services: Arc::new(Services {
@@ -311,7 +314,7 @@ impl Router {
                 started_micros,
                 sessions: Mutex::new(HashMap::new()),
                 // Two routers whose ids end alike then still give different process ids.
-                next_session: AtomicU32::new(rand::random()),
+                next_session: AtomicU32::new(first_session),
                 relays: OnceLock::new(),
                 passing_cancels: Semaphore::new(ask::CANCELS_MAX),
                 stop: watch::channel(Stop::No).0,
@@ -345,12 +348,23 @@ impl Router {
                 },
             };
             let logging_in = services.admission.begin_log_in().await;
-            tokio::spawn(connection(services.clone(), stream, logging_in));
+            let _ = stream.set_nodelay(true);
+            tokio::spawn(connection(services.clone(), Socket::Plain(stream), logging_in));
         }
         drop(listener);
         self.drained().await;
         Ok(())
     }
+
+    /// Serves one client of this process until it leaves. It logs in like any other, without TLS.
+    pub fn serve_in_memory(&self, stream: DuplexStream) -> futures::future::BoxFuture<'static, ()> {
+        let services = self.services.clone();
+        Box::pin(async move {
+            let logging_in = services.admission.begin_log_in().await;
+            connection(services, Socket::Memory(stream), logging_in).await;
+        })
+    }
+
     /// Asks the router to stop: no new connections, idle ones end, transactions may finish within `drain_timeout`.
     pub fn shutdown(&self) {
         self.services.stop.send_if_modified(|s| {
@@ -385,9 +399,8 @@ fn is_transient(e: &std::io::Error) -> bool {
 }
 
 /// One connection from its first byte to its last. It holds `logging_in` until it is a session.
-async fn connection(services: Arc<Services>, stream: TcpStream, logging_in: OwnedSemaphorePermit) {
+async fn connection(services: Arc<Services>, stream: Socket, logging_in: OwnedSemaphorePermit) {
     services.metrics.connections_total.inc();
-    let _ = stream.set_nodelay(true);
 
     let opening =
         tokio::time::timeout(services.options.authentication_timeout, auth::open(&services, stream));

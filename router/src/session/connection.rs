@@ -290,7 +290,7 @@ impl Session {
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
             attempt += 1;
-            pause_before(attempt).await;
+            pause_before(&self.services.db, attempt).await;
         }
     }
 

@@ -47,10 +47,10 @@ pub(super) struct Mode {
 }
 
 /// Waits for a random time that grows with the attempts, so that those who disturb each other fall out of step.
-pub(super) async fn pause_before(attempt: u32) {
+pub(super) async fn pause_before(db: &txn::Db, attempt: u32) {
     if attempt > ATTEMPTS_AT_ONCE {
         let most = (1u64 << (attempt - ATTEMPTS_AT_ONCE).min(7)).min(PAUSE_MS_MAX);
-        tokio::time::sleep(Duration::from_millis(rand::random::<u64>() % (most + 1))).await;
+        tokio::time::sleep(Duration::from_millis(db.entropy().below(most + 1))).await;
     }
 }
 
@@ -170,7 +170,7 @@ impl Session {
             }
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
-            pause_before(attempt).await;
+            pause_before(&self.services.db, attempt).await;
         }
     }
 

@@ -33,6 +33,18 @@ pub enum WireError {
 pub enum Socket {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
+    /// The simulator has no sockets.
+    Memory(tokio::io::DuplexStream),
+}
+
+impl Socket {
+    pub fn tcp(&self) -> Option<&TcpStream> {
+        match self {
+            Socket::Plain(tcp) => Some(tcp),
+            Socket::Tls(tls) => Some(tls.get_ref().0),
+            Socket::Memory(_) => None,
+        }
+    }
 }
 
 impl AsyncRead for Socket {
@@ -43,6 +55,7 @@ impl AsyncRead for Socket {
     ) -> Poll<std::io::Result<()>> {
         match self.get_mut() {
             Socket::Plain(s) => Pin::new(s).poll_read(cx, buf),
+            Socket::Memory(s) => Pin::new(s).poll_read(cx, buf),
             Socket::Tls(s) => Pin::new(s.as_mut()).poll_read(cx, buf),
         }
     }
@@ -51,18 +64,21 @@ impl AsyncWrite for Socket {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<std::io::Result<usize>> {
         match self.get_mut() {
             Socket::Plain(s) => Pin::new(s).poll_write(cx, buf),
+            Socket::Memory(s) => Pin::new(s).poll_write(cx, buf),
             Socket::Tls(s) => Pin::new(s.as_mut()).poll_write(cx, buf),
         }
     }
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
         match self.get_mut() {
             Socket::Plain(s) => Pin::new(s).poll_flush(cx),
+            Socket::Memory(s) => Pin::new(s).poll_flush(cx),
             Socket::Tls(s) => Pin::new(s.as_mut()).poll_flush(cx),
         }
     }
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<std::io::Result<()>> {
         match self.get_mut() {
             Socket::Plain(s) => Pin::new(s).poll_shutdown(cx),
+            Socket::Memory(s) => Pin::new(s).poll_shutdown(cx),
             Socket::Tls(s) => Pin::new(s.as_mut()).poll_shutdown(cx),
         }
     }
@@ -101,14 +117,7 @@ impl Wire {
 
     /// Checks at intervals whether the client has gone.
     pub fn hangup(&self, every: std::time::Duration) -> Hangup {
-        Hangup::new(self.tcp(), every)
-    }
-
-    fn tcp(&self) -> &TcpStream {
-        match &self.socket {
-            Socket::Plain(tcp) => tcp,
-            Socket::Tls(tls) => tls.get_ref().0,
-        }
+        self.socket.tcp().map(|tcp| Hangup::new(tcp, every)).unwrap_or_default()
     }
 
     /// Applies the settings to the socket if they have changed.
@@ -116,7 +125,7 @@ impl Wire {
         if self.keepalive.replace(wanted) == Some(wanted) {
             return;
         }
-        if let Err(error) = wanted.apply(self.tcp()) {
+        if let Some(Err(error)) = self.socket.tcp().map(|tcp| wanted.apply(tcp)) {
             tracing::warn!(%error, "TCP keep-alives could not be set");
         }
     }
@@ -124,7 +133,7 @@ impl Wire {
     /// The verified certificates that the client has shown.
     pub fn client_certificates(&self) -> Option<&[rustls::pki_types::CertificateDer<'static>]> {
         match &self.socket {
-            Socket::Plain(_) => None,
+            Socket::Plain(_) | Socket::Memory(_) => None,
             Socket::Tls(stream) => stream.get_ref().1.peer_certificates(),
         }
     }
@@ -280,7 +289,7 @@ impl Wire {
     /// `None` for a connection without TLS.
     pub fn encryption(&self) -> Option<Encryption> {
         match &self.socket {
-            Socket::Plain(_) => None,
+            Socket::Plain(_) | Socket::Memory(_) => None,
             Socket::Tls(stream) => super::encryption::of(stream.get_ref().1),
         }
     }

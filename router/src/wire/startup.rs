@@ -37,19 +37,23 @@ pub struct Startup {
 /// # Errors
 /// The client broke the protocol or has gone.
 pub async fn open(
-    stream: TcpStream,
+    socket: Socket,
     tls: Option<Arc<rustls::ServerConfig>>,
 ) -> Result<(Wire, Opening), WireError> {
     let mut is_tls = false;
+    let tls = tls.filter(|_| matches!(socket, Socket::Plain(_)));
     let mut first = [0u8; 1];
-    if stream.peek(&mut first).await? == 0 {
+    if let Some(stream) = socket.tcp()
+        && stream.peek(&mut first).await? == 0
+    {
         return Err(WireError::Closed);
     }
-    let mut wire = if let (TLS_HANDSHAKE, Some(config)) = (first[0], &tls) {
-        is_tls = true;
-        Wire::new(handshake(stream, config.clone()).await?)
-    } else {
-        Wire::new(Socket::Plain(stream))
+    let mut wire = match (socket, first[0], &tls) {
+        (Socket::Plain(stream), TLS_HANDSHAKE, Some(config)) => {
+            is_tls = true;
+            Wire::new(handshake(stream, config.clone()).await?)
+        }
+        (socket, ..) => Wire::new(socket),
     };
     // A client may ask for GSS and TLS, each once.
     for _ in 0..4 {

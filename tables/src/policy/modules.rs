@@ -176,5 +176,16 @@ pub async fn load(descriptor: PolicyModuleDescriptor, code: Vec<u8>) -> SqlResul
         host()?.load(&descriptor.name, &code, &settings)
     };
     let lost = |e: tokio::task::JoinError| SqlError::internal(format!("loading a policy module: {e}"));
-    tokio::task::spawn_blocking(load).await.map_err(lost)
+    compute(load).await.map_err(lost)
+}
+
+/// Runs `work` on the blocking pool. A runtime of one thread, such as the simulator's, runs it in place, so that no race decides the
+/// order of its tasks.
+pub(super) async fn compute<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, tokio::task::JoinError> {
+    match tokio::runtime::Handle::current().runtime_flavor() {
+        tokio::runtime::RuntimeFlavor::CurrentThread => Ok(work()),
+        _ => tokio::task::spawn_blocking(work).await,
+    }
 }

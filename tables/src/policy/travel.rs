@@ -130,7 +130,7 @@ impl TravelPolicies {
         let verdict = match remembered {
             Some(verdict) => verdict,
             // The module computes for up to some milliseconds.
-            None => tokio::task::spawn_blocking(move || guarded.decide(route)).await.map_err(unasked)?,
+            None => super::modules::compute(move || guarded.decide(route)).await.map_err(unasked)?,
         };
         verdict.map_err(KvError::TravelRefused)
     }
