@@ -52,10 +52,7 @@ pub fn run(seed: u64, options: &Options) -> Result<Report, Failure> {
 }
 
 /// Runs a story on a runtime of its own, whose randomness comes from the seed.
-pub(crate) fn in_virtual_time<T>(
-    seed: u64,
-    story: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
+pub fn in_virtual_time<T>(seed: u64, story: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -85,7 +82,7 @@ async fn play(seed: u64, options: Options) -> Result<Report, Failure> {
 }
 
 /// Starts the cells and harms them as `act` says, until its end. Call it before any virtual time has passed.
-pub(crate) fn conduct(cluster: Arc<Cluster>, network: Network, act: Act, seed: u64) -> JoinHandle<Harm> {
+pub fn conduct(cluster: Arc<Cluster>, network: Network, act: Act, seed: u64) -> JoinHandle<Harm> {
     let started = Instant::now();
     let mut conductor = Conductor::new(cluster.clone(), CLIENTS, act.clone(), seed);
     let mut stage = Calls { cluster, network };

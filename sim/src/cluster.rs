@@ -68,6 +68,8 @@ pub struct Cluster {
     pub clocks: Clocks,
     pub losses: Losses,
     pub tally: Tally,
+    /// What a story with SQL adds to each cell.
+    pub cell_policies: std::sync::OnceLock<Arc<dyn control::seam::CellPolicies>>,
     /// Clocks are off, and jump.
     pub skewed: bool,
     time: Time,
@@ -105,6 +107,7 @@ impl Cluster {
             clocks: Clocks::default(),
             losses: Losses::default(),
             tally: Tally::default(),
+            cell_policies: Default::default(),
             skewed,
             time,
             machines,

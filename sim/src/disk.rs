@@ -107,11 +107,16 @@ impl Disk {
 pub struct Life {
     over: watch::Sender<bool>,
     starting: Arc<AtomicBool>,
+    paused_until: Arc<Mutex<Option<tokio::time::Instant>>>,
 }
 
 impl Default for Life {
     fn default() -> Self {
-        Life { over: watch::Sender::new(false), starting: Arc::new(AtomicBool::new(true)) }
+        Life {
+            over: watch::Sender::new(false),
+            starting: Arc::new(AtomicBool::new(true)),
+            paused_until: Arc::default(),
+        }
     }
 }
 
@@ -127,6 +132,43 @@ impl Life {
         // The sender is `self`: it cannot be gone.
         drop(seen.wait_for(|over| *over).await);
     }
+
+    /// Stops a client process for a time: it sends nothing, hears nothing, and what it has given to `run` stands still.
+    pub fn pause(&self, time: Duration) {
+        *self.paused_until.lock() = Some(tokio::time::Instant::now() + time);
+    }
+
+    fn pause_end(&self) -> Option<tokio::time::Instant> {
+        self.paused_until.lock().filter(|end| *end > tokio::time::Instant::now())
+    }
+
+    /// Polls `work` except during pauses.
+    pub async fn pausable<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = Box::pin(work);
+        loop {
+            let polled = std::future::poll_fn(|cx| match self.pause_end() {
+                Some(end) => std::task::Poll::Ready(Err(end)),
+                None => work.as_mut().poll(cx).map(Ok),
+            });
+            match polled.await {
+                Ok(done) => return done,
+                Err(end) => tokio::time::sleep_until(end).await,
+            }
+        }
+    }
+
+    /// Spawns a task that pauses and ends with the process.
+    pub fn run(&self, work: futures::future::BoxFuture<'static, ()>) {
+        let life = self.clone();
+        tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                () = life.over() => {}
+                () = life.pausable(work) => {}
+            }
+        });
+    }
+
     /// The process serves from now on.
     pub fn started(&self) {
         self.starting.store(false, Ordering::Relaxed);

@@ -64,6 +64,7 @@ impl Cluster {
             faults: self.faults.clone(),
             seed: self.draw(|r| r.random()),
             collect_after: self.layout.collect_after,
+            of_story: self.cell_policies.get().cloned(),
         };
         let parts = NodeParts {
             clock,
@@ -145,10 +146,15 @@ struct Settings {
     faults: Arc<Faults>,
     seed: u64,
     collect_after: Duration,
+    of_story: Option<Arc<dyn CellPolicies>>,
 }
 
 impl CellPolicies for Settings {
-    fn apply(&self, config: CellConfig, _: &Db) -> CellConfig {
+    fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
+        let config = match &self.of_story {
+            Some(policies) => policies.apply(config, db),
+            None => config,
+        };
         CellConfig {
             evaluator: executors(config.clock.clone(), config.sender.clone(), self.faults.clone()),
             seed: self.seed,

@@ -16,7 +16,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use cell::{
     node::Cell,
-    server::AdminHandler,
+    server::{AdminHandler, Relay},
     transport::{KvHandler, PeerTransport, RaftHandler, RaftRequest, TransportError, kv_error},
 };
 use control::network::{ASK, SEED};
@@ -42,6 +42,7 @@ pub const LATE_MS_MAX: u64 = 9_000;
 #[derive(Clone)]
 struct Running {
     node: Arc<control::Node>,
+    relay: Relay,
     life: Life,
 }
 
@@ -101,7 +102,7 @@ impl Network {
         state.weather = Weather::FAIR;
     }
     pub fn join(&self, host: Host, node: Arc<control::Node>, life: Life) {
-        self.state.lock().hosts.insert(host.0, Running { node, life });
+        self.state.lock().hosts.insert(host.0, Running { node, relay: Relay::default(), life });
     }
     pub fn leave(&self, host: Host) {
         self.state.lock().hosts.remove(&host.0);
@@ -256,6 +257,24 @@ impl Port {
         Ok((Host::at(&cell.address), to))
     }
 
+    /// Calls the relay between routers at a cell.
+    pub async fn relay(
+        &self,
+        store: StoreId,
+        request: wire::RelayRequest,
+    ) -> Result<wire::RelayReply, TransportError> {
+        let call = async {
+            let (host, _) = self.locate(store)?;
+            let network = self.network.clone();
+            let handle = move |_| -> BoxFuture<'static, _> {
+                let relay = network.host(host.0).expect("only a running cell handles a call").relay;
+                Box::pin(async move { relay.call(request).await })
+            };
+            self.network.carry(self.node, (host, store), "relay".to_owned(), |_| None, handle).await
+        };
+        self.life.pausable(call).await
+    }
+
     /// Makes a call of the Admin service, which is delayed and lost like any message.
     pub async fn admin<T: Send + 'static, F: Future<Output = Result<T, AdminError>> + Send + 'static>(
         &self,
@@ -364,12 +383,16 @@ impl PeerTransport for Port {
 #[async_trait]
 impl txn::CellTransport for Port {
     async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
-        let to = self.locate(store).map_err(kv_error)?;
-        let encoded = prost::Message::encode_to_vec(&batch);
-        let names: Vec<&str> = batch.iter().map(name).collect();
-        let what = format!("kv r{} {} {:016x}", batch.header.range_id, names.join(","), hash(&encoded));
-        let sent = self.network.carry(self.node, to, what, refusal, |node| KvHandler::handle(&*node, batch));
-        sent.await.map_err(kv_error)?
+        let call = async {
+            let to = self.locate(store).map_err(kv_error)?;
+            let encoded = prost::Message::encode_to_vec(&batch);
+            let names: Vec<&str> = batch.iter().map(name).collect();
+            let what = format!("kv r{} {} {:016x}", batch.header.range_id, names.join(","), hash(&encoded));
+            let sent =
+                self.network.carry(self.node, to, what, refusal, |node| KvHandler::handle(&*node, batch));
+            sent.await.map_err(kv_error)?
+        };
+        self.life.pausable(call).await
     }
     fn cells(&self) -> Vec<CellDescriptor> {
         self.book.cells()
