@@ -226,6 +226,13 @@ impl IndexCodec {
     pub fn split<'k>(&self, key: &'k [u8]) -> Option<(&Part, &'k [u8])> {
         self.parts.iter().find_map(|p| Some((p, key.strip_prefix(&p.prefix[..])?)))
     }
+
+    /// Whether a column of an entry's key is NULL, so that a unique index allows the same columns again.
+    pub fn has_null(&self, key: &[u8]) -> bool {
+        let Some((_, mut rest)) = self.split(key) else { return false };
+        self.key_columns.iter().map_while(|column| column.decode(&mut rest).ok()).any(|value| value.is_null())
+    }
+
     /// Keys with the same columns in the other parts.
     pub fn elsewhere(&self, key: &[u8]) -> impl Iterator<Item = Key> {
         let own = self.split(key);
