@@ -11,7 +11,6 @@ use router::{Metrics, Router, RouterOptions};
 use schema::{CatalogOptions, KvCatalogStore};
 use std::future::Future;
 use std::sync::Arc;
-use tables::compiled::foreign_key::ForeignKeyTasks;
 use txn::{Db, TaskHost};
 use virtual_catalog::Virtuals;
 
@@ -52,7 +51,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
 
 /// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region.
 pub fn task_host(db: Db) -> Arc<TaskHost> {
-    TaskHost::new(db, Arc::new(ForeignKeyTasks::default()))
+    TaskHost::new(db.clone(), Arc::new(schema::CellTasks::new(db)))
 }
 
 /// TLS for a SQL listener with a certificate of its own: as `sslmode=require` wants it, encrypted and not verified.

@@ -13,6 +13,8 @@
 mod change;
 pub mod domiciles;
 mod rows;
+mod estimate;
+mod inspect;
 mod seam;
 mod seed;
 mod lease;
@@ -41,6 +43,7 @@ mod store;
 pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use change::DescriptorChange;
 pub use ddl::check_by_row;
+pub use inspect::{CellTasks, Inspector, check_tables};
 pub use outage::used_domiciles;
 pub use rows::check_catalog;
 pub use seam::{CatalogPin, CatalogStore, DdlOutcome, DdlSession};

@@ -40,6 +40,14 @@ pub(super) fn command_fields(command: &Command) -> Vec<Field> {
         Command::Show { name: None } => {
             ["name", "setting", "description"].map(|n| field(n, TypeId::TEXT)).to_vec()
         }
+        Command::CheckTable { .. } => vec![
+            field("table_name", TypeId::TEXT),
+            field("name", TypeId::TEXT),
+            field("kind", TypeId::TEXT),
+            field("checked", TypeId::INT8),
+            field("problems", TypeId::INT8),
+            field("detail", TypeId::TEXT),
+        ],
         Command::ShowCreateTable { .. } => {
             vec![field("table_name", TypeId::TEXT), field("create_statement", TypeId::TEXT)]
         }
@@ -189,6 +197,10 @@ impl Session {
             Command::ShowCreateTable { table } => {
                 let row = create_table_row(catalog, table)?;
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[row], "SHOW")))
+            }
+            Command::CheckTable { tables } => {
+                let rows = Box::pin(self.check_tables(catalog, tables)).await?;
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "CHECK TABLE")))
             }
             Command::Prepare { name, types, statement, .. } => {
                 if self.prepared.contains_key(name) {

@@ -4,6 +4,7 @@
 //! connection   messages of the protocol, one at a time
 //! run          one statement: plan, privileges, attempts, rows out
 //! analyze      EXPLAIN ANALYZE
+//! check        CHECK TABLE
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
 //! backends     what statements see of other sessions, and do to them
@@ -21,6 +22,7 @@
 
 pub mod activity;
 mod analyze;
+mod check;
 mod as_of;
 mod backends;
 mod connection;

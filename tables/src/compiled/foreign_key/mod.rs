@@ -42,4 +42,4 @@ pub use deferred::Deferred;
 pub use link::{Link, Links, Scope};
 pub use serve::ForeignKeyTasks;
 pub use statement::{REQUIRED_TAG_FIRST, Required, end_statement, end_transaction};
-pub use verify::{verify_rows, verify_table};
+pub use verify::{count_orphans, verify_rows, verify_table};

@@ -11,6 +11,7 @@ use super::task::{self, Task, Work};
 use crate::compiled::entries::Entry;
 use crate::error::SqlResult;
 use kv::DomicileId;
+use std::collections::HashSet;
 use std::sync::Arc;
 use txn::Hold;
 
@@ -82,6 +83,20 @@ pub async fn verify_rows(
     rows: &[Entry],
 ) -> SqlResult<()> {
     verify_found(scope, link, domicile, link.child.decode(link.child.codec.primary(), rows)?).await
+}
+
+/// How many of these children lack their parent. Rows are laid out as the descriptor.
+///
+/// # Errors
+/// As reads of the transaction.
+pub async fn count_orphans(scope: &Scope, link: &Arc<Link>, rows: &[Vec<datum::Datum>]) -> SqlResult<usize> {
+    let mut keys: Vec<KeyValues> = rows.iter().map(|row| link.child.key_of(row).cloned().collect()).collect();
+    keys.retain(|key| link.needs_parent(key));
+    let mut batch = [Batch::new(link, Side::Child, keys.clone())];
+    parents::retain_missing(scope, &mut batch, Hold::Prove).await?;
+
+    let missing: HashSet<_> = batch[0].keys.iter().map(|key| link.identity(Side::Child, key)).collect();
+    Ok(keys.iter().filter(|key| missing.contains(&link.identity(Side::Child, key))).count())
 }
 
 /// Verifies all children that the transaction sees.

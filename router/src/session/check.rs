@@ -1,0 +1,36 @@
+//! CHECK TABLE. It reads beside the session's transaction, so it neither takes a lease nor restarts.
+
+use super::Session;
+use datum::Datum;
+use planner::parse::ddl::ObjectName;
+use planner::{CatalogView, Relation};
+use schema::Inspector;
+use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
+
+impl Session {
+    /// # Errors
+    /// 25001 after a write, whose intents the check would wait for. 42809.
+    pub(super) async fn check_tables(
+        &mut self,
+        catalog: &SessionCatalog,
+        names: &[ObjectName],
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        if self.txn.as_of.is_some() {
+            return Err(SqlError::unsupported("CHECK TABLE is not supported AS OF SYSTEM TIME"));
+        }
+        if catalog.snapshot.uncommitted || self.txn.txn.as_ref().is_some_and(|txn| txn.has_writes()) {
+            let text = "CHECK TABLE cannot run in a transaction that has made changes";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text)
+                .with_hint("It checks committed rows. Commit first."));
+        }
+
+        let id_of = |name: &ObjectName| match catalog.relation(name.schema.as_deref(), &name.name) {
+            Some(Relation::Table(table)) => Ok(table.id),
+            _ => Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", name.name))),
+        };
+        let ids = names.iter().map(id_of).collect::<SqlResult<Vec<u32>>>()?;
+
+        let eval = self.eval_context();
+        schema::check_tables(&Inspector { db: &self.services.db, catalog }, &ids, &eval).await
+    }
+}

@@ -1,0 +1,98 @@
+//! CHECK TABLE: all domiciles of the tables at one timestamp, and their unique keys across regions.
+
+use super::finding::Finding;
+use super::subject::Subject;
+use super::task::{Check, Inspector, Work};
+use catalog::{IndexDescriptor, row::IndexCodec};
+use datum::{Datum, EvalContext};
+use futures::future::try_join_all;
+use kv::{Key, key::INDEX_PREFIX_LEN, request::ColumnIds};
+use planner::CatalogView;
+use std::collections::BTreeSet;
+use tables::compiled::entries::{Entries, PageOptions};
+use tables::compiled::rewrite::settings;
+use tables::compiled::span::Target;
+use tables::{SqlResult, SqlState};
+use txn::{Transaction, TxnOptions};
+
+/// Checks what is committed now, and gives a row for each index and constraint. The caller has asked for the rights.
+///
+/// # Errors
+/// A table cannot be read. Damage is no error.
+pub async fn check_tables(
+    inspector: &Inspector<'_>,
+    table_ids: &[u32],
+    eval: &EvalContext,
+) -> SqlResult<Vec<Vec<Datum>>> {
+    let check = Check { at: inspector.db.clock().now().to_timestamp(), settings: settings::capture(eval) };
+    let all = async {
+        let mut rows = Vec::new();
+        for id in table_ids {
+            let subject = Subject::read(inspector.db, *id, check.at).await?;
+            let findings = check_table(inspector, &subject, &check).await?;
+            rows.extend(findings.into_iter().map(|finding| finding.into_row(&subject.table.descriptor.name)));
+        }
+        Ok(rows)
+    };
+    txn::history::keep(inspector.db, check.at, Box::pin(all)).await
+}
+
+async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check) -> SqlResult<Vec<Finding>> {
+    let indexes: Vec<&IndexDescriptor> = subject.indexes().collect();
+    let domiciles: BTreeSet<_> = indexes.iter().flat_map(|index| index.domiciles()).collect();
+    let parts = domiciles
+        .into_iter()
+        .map(|domicile| inspector.run(subject.table.id, domicile, Work::Check(check.clone())));
+    let mut parts = try_join_all(parts).await?;
+
+    let mut findings = parts.pop().unwrap_or_default().findings;
+    for part in parts {
+        findings.iter_mut().zip(part.findings).for_each(|(sum, finding)| sum.add(finding));
+    }
+
+    // It reads in the client's name, so cells ask the table's policy before keys leave their region.
+    let client = inspector.db.begin(TxnOptions {
+        name: "check".to_owned(),
+        start: Some(check.at),
+        principal: inspector.catalog.current_user().to_owned(),
+        catalog_version: inspector.catalog.snapshot.version,
+        ..Default::default()
+    });
+    let table = &subject.table.descriptor;
+    let is_restricted =
+        subject.catalog.database_by_id(table.database_id).is_none_or(|database| database.restricted);
+
+    for (index, finding) in indexes.into_iter().zip(&mut findings) {
+        if !index.unique || index.over_row_ids || !index.is_unique_over_regions() {
+            continue;
+        }
+        let codec = IndexCodec::new(subject.table.id, table, index)?;
+        match if is_restricted { None } else { repeated_keys(&client, &codec).await? } {
+            Some(repeated) => finding.duplicate += repeated,
+            None => finding.gap = Some("regions not compared: the keys may not leave them".to_owned()),
+        }
+    }
+    Ok(findings)
+}
+
+/// Merges the parts of a unique index and counts the keys that an earlier part has too. `None`: a policy keeps the keys at home.
+async fn repeated_keys(reader: &Transaction, codec: &IndexCodec) -> SqlResult<Option<u64>> {
+    let parts = codec.spans().map(|span| Target { keys: Vec::new(), spans: vec![span] }).collect();
+    let mut entries =
+        Entries::new(codec, parts, reader.gateway_region(), false, true).with_columns(&ColumnIds::default());
+
+    let (mut last, mut repeated) = (Key::new(), 0);
+    loop {
+        let page = match entries.next(reader, PageOptions::all()).await {
+            Ok(Some(page)) => page,
+            Ok(None) => return Ok(Some(repeated)),
+            Err(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        for (key, _) in page.entries {
+            let columns = key.slice(INDEX_PREFIX_LEN..);
+            repeated += u64::from(columns == last && !codec.has_null(&key));
+            last = columns;
+        }
+    }
+}

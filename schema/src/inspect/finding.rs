@@ -1,0 +1,68 @@
+//! What CHECK TABLE has found for one index or constraint. It holds no value of a row.
+
+use datum::Datum;
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Finding {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(string, tag = "2")]
+    pub kind: String,
+    #[prost(uint64, tag = "3")]
+    pub checked: u64,
+    /// Rows without an entry.
+    #[prost(uint64, tag = "4")]
+    pub missing: u64,
+    /// Entries without a row.
+    #[prost(uint64, tag = "5")]
+    pub dangling: u64,
+    /// Entries that cannot be decoded, or that hold other values than their row.
+    #[prost(uint64, tag = "6")]
+    pub wrong: u64,
+    /// Rows whose unique key belongs to another row.
+    #[prost(uint64, tag = "7")]
+    pub duplicate: u64,
+    #[prost(uint64, tag = "8")]
+    pub violating: u64,
+    /// Why the check is incomplete.
+    #[prost(string, optional, tag = "9")]
+    pub gap: Option<String>,
+}
+
+impl Finding {
+    pub fn new(name: &str, kind: &str) -> Finding {
+        Finding { name: name.to_owned(), kind: kind.to_owned(), ..Default::default() }
+    }
+
+    /// Adds the finding of another domicile.
+    pub fn add(&mut self, other: Finding) {
+        self.checked += other.checked;
+        self.missing += other.missing;
+        self.dangling += other.dangling;
+        self.wrong += other.wrong;
+        self.duplicate += other.duplicate;
+        self.violating += other.violating;
+        self.gap = self.gap.take().or(other.gap);
+    }
+
+    /// A row of the result. An incomplete check never says that there are no problems.
+    pub fn into_row(self, table: &str) -> Vec<Datum> {
+        let counts = [
+            (self.missing, "missing"),
+            (self.dangling, "dangling"),
+            (self.wrong, "wrong"),
+            (self.duplicate, "duplicate"),
+            (self.violating, "violating"),
+        ];
+        let problems = match counts.iter().map(|(count, _)| count).sum::<u64>() {
+            0 if self.gap.is_some() => Datum::Null,
+            sum => Datum::Int8(sum as i64),
+        };
+
+        let found =
+            counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
+        let detail = Datum::text(found.chain(self.gap).collect::<Vec<_>>().join(", "));
+        let checked = Datum::Int8(self.checked as i64);
+        vec![Datum::text(table), Datum::text(self.name), Datum::text(self.kind), checked, problems, detail]
+    }
+}

@@ -1,0 +1,106 @@
+//! Compares a secondary index with the rows of one domicile.
+//!
+//! The entries that the rows call for and those that are stored are each summed up by a hash, which takes one scan and no memory. Only
+//! if the sums differ is every entry looked up, to tell what is wrong.
+
+use super::finding::Finding;
+use super::subject::Subject;
+use catalog::{IndexDescriptor, row::IndexCodec};
+use datum::Datum;
+use kv::{Bytes, DomicileId, Key};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use tables::SqlResult;
+
+/// Stands for a set of entries, whatever their order.
+#[derive(Default, PartialEq)]
+struct Digest {
+    entries: u64,
+    sum: u64,
+}
+
+impl Digest {
+    fn add(&mut self, key: &[u8], value: &[u8]) {
+        let mut hasher = DefaultHasher::new();
+        (key, value).hash(&mut hasher);
+        self.sum = self.sum.wrapping_add(hasher.finish());
+        self.entries += 1;
+    }
+}
+
+pub struct IndexCheck<'s> {
+    subject: &'s Subject,
+    codec: IndexCodec,
+    expected: Digest,
+    finding: Finding,
+}
+
+impl<'s> IndexCheck<'s> {
+    pub fn new(subject: &'s Subject, index: &IndexDescriptor) -> SqlResult<IndexCheck<'s>> {
+        let codec = IndexCodec::new(subject.table.id, &subject.table.descriptor, index)?;
+        let finding = Finding::new(&index.name, if index.unique { "unique index" } else { "index" });
+        Ok(IndexCheck { subject, codec, expected: Digest::default(), finding })
+    }
+
+    pub fn note_rows(&mut self, rows: &[Vec<Datum>]) {
+        let entries = self.entries(rows);
+        entries.iter().for_each(|(key, value)| self.expected.add(key, value));
+        self.finding.checked += rows.len() as u64;
+        self.finding.missing += (rows.len() - entries.len()) as u64;
+    }
+
+    /// Call it when all rows are noted.
+    pub async fn finish(mut self, domicile: DomicileId) -> SqlResult<Finding> {
+        let subject = self.subject;
+        let (mut stored, mut pages) = (Digest::default(), subject.pages(&self.codec, domicile));
+        while let Some(page) = pages.read().await? {
+            page.iter().for_each(|entry| stored.add(&entry.key, &entry.value));
+        }
+        if stored == self.expected {
+            return Ok(self.finding);
+        }
+
+        let mut pages = subject.pages(&subject.primary, domicile);
+        while let Some(page) = pages.read().await? {
+            self.look_up(&subject.rows(&page)).await?;
+        }
+        let claimed = self.finding.checked - self.finding.missing - self.finding.duplicate;
+        Ok(Finding { dangling: stored.entries.saturating_sub(claimed), ..self.finding })
+    }
+
+    /// A row whose key is too long for the index has no entry.
+    fn entries(&self, rows: &[Vec<Datum>]) -> Vec<(Key, Bytes)> {
+        rows.iter()
+            .filter_map(|row| Some((self.codec.encode_key(row).ok()?, self.codec.encode_value(row))))
+            .collect()
+    }
+
+    async fn look_up(&mut self, rows: &[Vec<Datum>]) -> SqlResult<()> {
+        let (keys, values): (Vec<Key>, Vec<Bytes>) = self.entries(rows).into_iter().unzip();
+        let stored = self.subject.reader.get_many(&keys).await?;
+
+        for ((key, expected), stored) in keys.iter().zip(values).zip(stored) {
+            let Some(stored) = stored else {
+                self.finding.missing += 1;
+                continue;
+            };
+            // An earlier version of the table may have encoded the same values differently.
+            match self.subject.decode(&self.codec, key, &stored) {
+                Some(held) if self.codec.encode_value(&held) == expected => {}
+                Some(held) if self.fits_its_row(key, &held).await? => self.finding.duplicate += 1,
+                _ => self.finding.wrong += 1,
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the row that an entry points to calls for just this entry.
+    async fn fits_its_row(&self, key: &Key, held: &[Datum]) -> SqlResult<bool> {
+        let Subject { reader, primary, .. } = self.subject;
+        let Ok(row_key) = primary.encode_key(held) else { return Ok(false) };
+        let row = reader
+            .get(row_key.clone())
+            .await?
+            .and_then(|value| self.subject.decode(primary, &row_key, &value));
+        Ok(self.entries(row.as_slice()) == [(key.clone(), self.codec.encode_value(held))])
+    }
+}

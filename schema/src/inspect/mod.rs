@@ -1,0 +1,21 @@
+//! Looks at stored rows and changes nothing: CHECK TABLE, and the number of rows for EXPLAIN.
+//!
+//! ```text
+//! finding    the counts for one index or constraint
+//! subject    a table and its descriptors as of one timestamp
+//! index      compares an index with the rows
+//! part       checks the rows of one domicile
+//! task       runs both in the region where the rows live
+//! check      CHECK TABLE: adds the parts up, and compares unique keys between regions
+//! ```
+//! Only counts leave the region of the rows.
+
+mod finding;
+mod subject;
+mod index;
+mod part;
+mod task;
+mod check;
+
+pub use check::check_tables;
+pub use task::{CellTasks, Inspector};

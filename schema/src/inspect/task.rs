@@ -1,0 +1,153 @@
+//! Inspects the rows of a domicile in the region where they live: in this router, or in a cell there as a remote task.
+
+use super::finding::Finding;
+use super::part;
+use super::subject::Subject;
+use crate::estimate;
+use async_trait::async_trait;
+use catalog::{Feature, rewrite::StepSettings};
+use kv::{Bytes, DomicileId, Timestamp, key};
+use prost::Message;
+use tables::compiled::foreign_key::ForeignKeyTasks;
+use tables::compiled::rewrite::settings;
+use tables::policy::{PolicyModules, Reader};
+use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
+use txn::{Db, RemoteTask, TaskRunner, Transaction, TxnOptions};
+
+/// Its tags differ from those in the order of a foreign key, which therefore decodes as an order without work.
+#[derive(Clone, PartialEq, Message)]
+struct Order {
+    #[prost(uint32, tag = "170")]
+    table_id: u32,
+    #[prost(uint32, tag = "171")]
+    domicile_id: u32,
+    #[prost(oneof = "Work", tags = "172, 173")]
+    work: Option<Work>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub enum Work {
+    #[prost(message, tag = "172")]
+    Check(Check),
+    /// Estimates the entries of the index with this id.
+    #[prost(uint32, tag = "173")]
+    Estimate(u32),
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Check {
+    #[prost(message, required, tag = "1")]
+    pub at: Timestamp,
+    #[prost(message, required, tag = "2")]
+    pub settings: StepSettings,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Answer {
+    #[prost(message, repeated, tag = "1")]
+    pub findings: Vec<Finding>,
+    #[prost(uint64, tag = "2")]
+    pub rows: u64,
+    /// The SQLSTATE of a failure. Its message could show a value.
+    #[prost(string, optional, tag = "3")]
+    failure: Option<String>,
+}
+
+/// Inspects tables of a session's database.
+pub struct Inspector<'a> {
+    pub db: &'a Db,
+    pub catalog: &'a SessionCatalog,
+}
+
+impl Inspector<'_> {
+    /// The entries of an index in each of its domiciles, as `estimate::rows_in` gives them.
+    ///
+    /// # Errors
+    /// The index cannot be read.
+    pub async fn estimate(&self, table_id: u32, index: &catalog::IndexDescriptor) -> SqlResult<Vec<u64>> {
+        let parts = index
+            .domiciles()
+            .into_iter()
+            .map(|domicile| self.run(table_id, domicile, Work::Estimate(index.id)));
+        Ok(futures::future::try_join_all(parts).await?.iter().map(|answer| answer.rows).collect())
+    }
+
+    pub(super) async fn run(&self, table_id: u32, domicile: DomicileId, work: Work) -> SqlResult<Answer> {
+        let order = Order { table_id, domicile_id: domicile.0, work: Some(work) };
+        let carrier = self.db.begin(TxnOptions { name: "inspect".to_owned(), ..Default::default() });
+        let snapshot = &self.catalog.snapshot;
+        let database =
+            snapshot.database_by_id(self.catalog.database_id).filter(|database| !database.regions.is_empty());
+        let Some(database) = database.filter(|database| database.global_domicile_id != domicile.0) else {
+            return carry_out(self.db, order).await;
+        };
+        // A domicile that this catalog does not know yet counts as far.
+        let home = database.region_of(domicile);
+        if home == Some(carrier.gateway_region()) {
+            return carry_out(self.db, order).await;
+        }
+
+        snapshot.cluster_version.require(Feature::IndependentChanges)?;
+        let task = RemoteTask { domicile, work: order.encode_to_vec().into(), writes: None };
+        let answer = Answer::decode(Box::pin(carrier.run_task(task)).await?).map_err(|error| {
+            SqlError::internal(format!("the answer of a remote task is malformed: {error}"))
+        })?;
+        carrier.rollback().await;
+
+        let Some(code) = &answer.failure else { return Ok(answer) };
+        let text = format!("the rows in region \"{}\" could not be read", home.unwrap_or_default());
+        Err(SqlError::new(SqlState::from_code(code).unwrap_or(SqlState::INTERNAL_ERROR), text)
+            .with_hint("A router in that region shows the reason."))
+    }
+}
+
+async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
+    let domicile = DomicileId(order.domicile_id);
+    match order.work.ok_or_else(|| SqlError::internal("an order without work"))? {
+        Work::Estimate(index) => {
+            let rows = estimate::rows_in(db, key::index_span(domicile, order.table_id, index)).await?;
+            Ok(Answer { rows, ..Default::default() })
+        }
+        Work::Check(check) => {
+            let subject = Subject::read(db, order.table_id, check.at).await?;
+            if !subject.table.descriptor.foreign_keys.is_empty() {
+                // A module may make the shard key of a parent.
+                PolicyModules::default()
+                    .provide(&subject.catalog, Reader::Transaction(&subject.reader))
+                    .await?;
+            }
+
+            let eval = settings::restore(&check.settings, subject.catalog.enums().clone());
+            Ok(Answer {
+                findings: Box::pin(part::check(&subject, domicile, eval)).await?,
+                ..Default::default()
+            })
+        }
+    }
+}
+
+/// Runs all remote tasks that reach a cell.
+pub struct CellTasks {
+    db: Db,
+    foreign_keys: ForeignKeyTasks,
+}
+
+impl CellTasks {
+    /// `db` is a client in the cell's region.
+    pub fn new(db: Db) -> CellTasks {
+        CellTasks { db, foreign_keys: ForeignKeyTasks::default() }
+    }
+}
+
+#[async_trait]
+impl TaskRunner for CellTasks {
+    async fn run(&self, txn: &Transaction, work: Bytes) -> Bytes {
+        let Some(order) = Order::decode(work.clone()).ok().filter(|order| order.work.is_some()) else {
+            return self.foreign_keys.run(txn, work).await;
+        };
+
+        let failed =
+            |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
+        carry_out(&self.db, order).await.unwrap_or_else(failed).encode_to_vec().into()
+    }
+}
