@@ -1,9 +1,9 @@
 //! What sessions ask of the stored catalog, and what they hand down to it.
 
+use crate::transaction::SchemaTransaction;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
 use datum::{Datum, EvalContext};
-use kv::TxnId;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -35,9 +35,7 @@ pub struct DdlOutcome {
     /// CommandComplete's tag.
     pub tag: String,
     pub notices: Vec<SqlError>,
-    /// Jobs that begin when the transaction commits; the session waits for them after it.
-    pub jobs: Vec<u64>,
-    /// The transaction's catalog differs from the committed one now: ask `within` for it.
+    /// The statement has changed a descriptor.
     pub catalog_changed: bool,
     /// Rows, for SHOW JOBS and its kin.
     pub rows: Vec<Vec<Datum>>,
@@ -74,23 +72,23 @@ pub trait CatalogStore: Send + Sync {
     fn pin(&self, version: u64) -> Option<CatalogPin>;
     /// Where transactions that went by `version` must commit below; zero: the promise was taken back.
     fn expiration(&self, version: u64) -> kv::Timestamp;
-    /// The catalog as `txn` sees it, with its own uncommitted changes over `base`.
-    ///
-    /// # Errors
-    /// As reads of the transaction.
-    async fn within(&self, txn: &Transaction, base: &Arc<CatalogSnapshot>)
-    -> SqlResult<Arc<CatalogSnapshot>>;
     /// Carries out a schema change inside `txn`.
     ///
     /// # Errors
     /// For the client.
-    async fn execute_ddl(&self, txn: &Transaction, session: &DdlSession, ddl: &Ddl) -> SqlResult<DdlOutcome>;
+    async fn execute_ddl(
+        &self,
+        txn: &Transaction,
+        schema: &mut SchemaTransaction,
+        session: &DdlSession,
+        ddl: &Ddl,
+    ) -> SqlResult<DdlOutcome>;
     /// After the commit of `txn`, which changed the catalog: waits until its jobs are done, until this router sees the change, and
     /// until rows have no copies where they must not have any now. Dropping the future leaves the jobs running.
     ///
     /// # Errors
     /// A job failed or was cancelled: its error. 55000: such copies are still there.
-    async fn committed(&self, txn: TxnId, jobs: &[u64]) -> SqlResult<()>;
+    async fn committed(&self, schema: &SchemaTransaction) -> SqlResult<()>;
     /// The role of that name, read as newly as a log-in needs.
     ///
     /// # Errors

@@ -1,16 +1,17 @@
 //! The catalog as a router keeps it: loaded in one transaction, promised by a lease row, replaced when it moves.
 
-use super::editor::{self, Desk, Editor, Edits};
+use super::editor::{self, Desk, IdAllocator};
 use super::lease::{self, Due};
 use super::{ddl, erase, errands, jobs, past::Past, promises::Promises};
 use crate::seam::{CatalogPin, CatalogStore, DdlOutcome, DdlSession};
+use crate::{statement::Statement, transaction::SchemaTransaction};
 use async_trait::async_trait;
 use catalog::{RoleDescriptor, reserved};
-use kv::{DomicileDescriptor, DomicileId, Timestamp, TxnId, key};
+use kv::{DomicileDescriptor, DomicileId, Timestamp, key};
 use parking_lot::Mutex;
 use planner::parse::ddl::Ddl;
 use prost::Message;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -70,12 +71,6 @@ impl CatalogOptions {
     }
 }
 
-/// What a transaction did to the catalog so far.
-struct Touched {
-    since: tokio::time::Instant,
-    edits: Edits,
-}
-
 pub struct KvCatalogStore {
     pub(super) db: Db,
     pub(super) options: CatalogOptions,
@@ -91,7 +86,7 @@ pub struct KvCatalogStore {
     pub(super) wishes: Notify,
     /// The jobs for which `jobs::run_to_end` has a worker here.
     pub(super) working: Mutex<BTreeSet<u64>>,
-    desk: Desk,
+    ids: IdAllocator,
     pub(super) past: Mutex<Past>,
     me: Weak<KvCatalogStore>,
     pub(super) policies: PolicyModules,
@@ -104,7 +99,6 @@ struct State {
     /// When a session was last handed a version before the current one.
     handed: Option<tokio::time::Instant>,
     promises: Promises,
-    touched: HashMap<TxnId, Touched>,
     /// When the current version took the place of the one before.
     since: Option<tokio::time::Instant>,
     /// The newest version by which a session here has changed or dropped what was there before it, and the version that all
@@ -116,8 +110,6 @@ struct State {
     last_good_check: u64,
 }
 
-/// Transactions with schema changes that are remembered at once; the oldest are forgotten first.
-const TOUCHED_MAX: usize = 1_000;
 /// A session that was handed a version has at least this long to pin it.
 const PIN_GRACE: Duration = Duration::from_millis(100);
 /// A change of the catalog is often the first of several, each of which waits until all routers have taken up the one before.
@@ -130,7 +122,6 @@ const LOOK_AT_PINS: Duration = Duration::from_millis(10);
 impl KvCatalogStore {
     /// Call `run` too: it keeps the promises alive.
     pub fn new(db: Db, domiciles: Arc<dyn DomicileMaker>, options: CatalogOptions) -> Arc<KvCatalogStore> {
-        let desk = Desk::new(options.router_id);
         Arc::new_cyclic(|me| KvCatalogStore {
             db,
             me: me.clone(),
@@ -142,7 +133,7 @@ impl KvCatalogStore {
             moved: Notify::new(),
             wishes: Notify::new(),
             working: Mutex::default(),
-            desk,
+            ids: IdAllocator::default(),
             past: Mutex::default(),
             policies: PolicyModules::default(),
         })
@@ -403,32 +394,10 @@ impl CatalogStore for KvCatalogStore {
         self.state.lock().promises.expiration(version)
     }
 
-    async fn within(
-        &self,
-        txn: &Transaction,
-        base: &Arc<CatalogSnapshot>,
-    ) -> SqlResult<Arc<CatalogSnapshot>> {
-        let edits =
-            self.state.lock().touched.get(&txn.id()).map(|t| (t.edits.touched.clone(), t.edits.version));
-        let (ids, version) = edits.unwrap_or_default();
-        if ids.is_empty() {
-            return Ok(base.clone());
-        }
-
-        // The edits build on the newest catalog, and may name what another router has made a moment ago.
-        let base =
-            &if base.version + 1 < version { self.refresh_to(version - 1).await? } else { base.clone() };
-
-        // What the statement before has written becomes visible with the next one.
-        txn.begin_statement();
-        let snapshot = editor::overlay(txn, base, ids).await?;
-        self.policies.provide(&snapshot, Reader::Transaction(txn)).await?;
-        Ok(Arc::new(snapshot))
-    }
-
     async fn execute_ddl(
         &self,
         txn: &Transaction,
+        schema: &mut SchemaTransaction,
         session: &DdlSession,
         statement: &Ddl,
     ) -> SqlResult<DdlOutcome> {
@@ -436,35 +405,24 @@ impl CatalogStore for KvCatalogStore {
         if let Some(tag) = ddl::truncate::run(txn, session, statement, &mut notices).await? {
             return Ok(DdlOutcome { tag: tag.to_owned(), notices, ..Default::default() });
         }
-        let (edits, known) = {
-            let mut state = self.state.lock();
-            if state.touched.len() >= TOUCHED_MAX {
-                let oldest = state.touched.iter().min_by_key(|(_, t)| t.since).map(|(id, _)| *id);
-                oldest.map(|id| state.touched.remove(&id));
-            }
-            let edits = state.touched.get(&txn.id()).map(|t| t.edits.clone()).unwrap_or_default();
-            (edits, state.current.clone())
+        let desk = Desk {
+            db: &self.db,
+            router_id: self.options.router_id,
+            ids: &self.ids,
+            store: self,
+            domiciles: &*self.domiciles,
+            policies: &self.policies,
         };
-        let mut edit = Editor::open(&self.db, &self.desk, txn, (session, statement), edits, known).await?;
-        ddl::execute(&mut edit, &*self.domiciles, &self.policies, statement).await?;
-        let (outcome, edits) = edit.close();
-        let mut state = self.state.lock();
-        if !edits.touched.is_subset(&edits.created) {
-            state.changed = state.changed.max(edits.version);
-        }
-        state.touched.insert(txn.id(), Touched { since: tokio::time::Instant::now(), edits });
-        Ok(outcome)
+        Statement { desk, txn, session, ddl: statement }.execute(schema).await
     }
 
-    async fn committed(&self, txn: TxnId, jobs: &[u64]) -> SqlResult<()> {
-        let touched = self.state.lock().touched.remove(&txn);
-        let Some(Touched { edits, .. }) = touched else {
-            self.refresh().await?;
-            return self.finish(jobs).await;
-        };
-        let snapshot = self.refresh_to(edits.version).await?;
-        let finished = self.finish(jobs).await;
-        for database in edits.come_home.iter().filter_map(|id| snapshot.database_by_id(*id)) {
+    async fn committed(&self, schema: &SchemaTransaction) -> SqlResult<()> {
+        let snapshot = self.refresh().await?;
+        self.state.lock().changed = snapshot.version;
+        let finished = self.finish(&schema.jobs.keys().copied().collect::<Vec<_>>()).await;
+        for database in
+            schema.come_home.iter().filter_map(|id| snapshot.database_by_id(*id)).collect::<Vec<_>>()
+        {
             ddl::come_home(&*self.domiciles, database).await?;
         }
         finished

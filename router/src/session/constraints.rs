@@ -90,7 +90,7 @@ impl Session {
         let scope = match self
             .links
             .clone()
-            .filter(|links| !self.txn.catalog_changed && !links.catalog.uncommitted)
+            .filter(|links| !self.txn.schema.has_changes() && !links.catalog.uncommitted)
         {
             // The catalog of the last write is pinned; a newer one would cost a refresh.
             Some(links) => Scope {

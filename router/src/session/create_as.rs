@@ -28,21 +28,17 @@ impl Session {
         bound: &Bound,
         types: &[SqlType],
     ) -> SqlResult<String> {
-        let before =
-            (self.transaction().savepoint_keeping_locks(), self.txn.catalog_changed, self.txn.jobs.len());
+        let before = (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone());
         let result = self.create_and_fill(wire, catalog, create, bound, types).await;
         let mut unused = Some(before.0);
         if result.is_err() {
-            let (savepoint, catalog_changed, jobs) = before;
+            let (savepoint, schema) = before;
             if let Some(txn) = &self.txn.txn {
                 // Of an aborted transaction nothing is left anyway.
                 let _ = txn.rollback_to(savepoint);
             }
             unused = self.txn.statement_start.replace(savepoint);
-            self.txn.catalog_changed = catalog_changed;
-            self.txn.jobs.truncate(jobs);
-            self.txn.overlay = None;
-            self.catalog = None;
+            self.txn.schema = schema;
         }
 
         if let (Some(txn), Some(savepoint)) = (&self.txn.txn, unused) {

@@ -12,7 +12,6 @@ use super::run::{timed_out, until};
 use crate::server::SessionHandle;
 use crate::wire::hangup::Hangup;
 use crate::wire::{Wire, WireError};
-use kv::TxnId;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -108,10 +107,10 @@ impl Session {
     ///
     /// # Errors
     /// Why a job has failed; 40003 if one still runs.
-    pub(super) async fn await_schema_change(&mut self, txn: TxnId, jobs: Vec<u64>) -> SqlResult<()> {
-        let names: Vec<String> = jobs.iter().map(u64::to_string).collect();
+    pub(super) async fn await_schema_change(&mut self, schema: schema::SchemaTransaction) -> SqlResult<()> {
+        let names: Vec<String> = schema.jobs().iter().map(|job| job.id.to_string()).collect();
         let store = self.services.catalog.clone();
-        let change = tokio::spawn(async move { store.committed(txn, &jobs).await });
+        let change = tokio::spawn(async move { store.committed(&schema).await });
         let cause = tokio::select! {
             biased;
             done = change => {

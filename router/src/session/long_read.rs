@@ -17,7 +17,10 @@ use virtual_catalog::plain_dump;
 impl Session {
     /// Whether the transaction is of this kind.
     pub(super) fn is_long_read(&self) -> bool {
-        self.txn.read_only && self.txn.wants_snapshot && self.txn.as_of.is_none() && !self.txn.catalog_changed
+        self.txn.read_only
+            && self.txn.wants_snapshot
+            && self.txn.as_of.is_none()
+            && !self.txn.schema.has_changes()
     }
 
     /// The catalog that the transaction keeps, with the privileges of `newest`; `newest` itself if it keeps none.

@@ -209,17 +209,9 @@ impl Session {
         };
         let snapshot = if let Some(at) = past {
             self.services.catalog.at(at).await?
-        } else if self.txn.catalog_changed {
-            match &self.txn.overlay {
-                Some(s) => s.clone(),
-                None => {
-                    let base = self.newest_snapshot().await?;
-                    let txn = self.transaction();
-                    let overlay = self.services.catalog.within(&txn, &base).await?;
-                    self.txn.overlay = Some(overlay.clone());
-                    overlay
-                }
-            }
+        } else if self.txn.schema.has_changes() {
+            let newest = self.newest_snapshot().await?;
+            self.txn.schema.view(&newest)
         } else {
             let newest = self.newest_snapshot().await?;
             self.kept_or(newest)

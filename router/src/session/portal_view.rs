@@ -27,7 +27,7 @@ impl Session {
         let Some(view) = &self.txn.opening else { return txn };
 
         // A schema change of this transaction may have written the rows or entries of this plan after that moment.
-        let is_rewritten = self.txn.catalog_changed
+        let is_rewritten = self.txn.schema.has_changes()
             && (plan.versions != view.plan.versions
                 || plan.versions.iter().any(|table| self.txn.copied_drafts.contains(table)));
         if is_rewritten {

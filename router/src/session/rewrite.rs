@@ -114,7 +114,6 @@ impl Session {
     /// Always fails, with an error that asks for another attempt at the statement by the newest catalog.
     async fn plan_again(&mut self, table: &TableRef) -> SqlResult<()> {
         self.services.catalog.refresh().await?;
-        self.txn.overlay = None;
         self.catalog = None;
         Err(self
             .transaction()

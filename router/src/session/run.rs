@@ -526,15 +526,9 @@ impl Session {
         let txn = self.transaction();
         txn.begin_statement();
         let session = self.ddl_session(catalog, text);
-        let outcome = self.services.catalog.execute_ddl(&txn, &session, ddl).await?;
+        let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
         for notice in outcome.notices {
             self.notice(notice);
-        }
-        self.txn.jobs.extend(outcome.jobs);
-        if outcome.catalog_changed {
-            self.txn.catalog_changed = true;
-            self.txn.overlay = None;
-            self.catalog = None;
         }
         Ok((outcome.tag, outcome.catalog_changed))
     }

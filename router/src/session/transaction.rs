@@ -6,7 +6,7 @@ use crate::wire::backend::TxnState;
 use futures::FutureExt;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
-use schema::CatalogPin;
+use schema::{CatalogPin, SchemaTransaction};
 use std::sync::Arc;
 use tables::compiled::foreign_key::Deferred;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
@@ -29,6 +29,7 @@ pub enum Block {
 struct NamedSavepoint {
     name: String,
     writes: Savepoint,
+    schema: SchemaTransaction,
     read_only: bool,
 }
 
@@ -44,12 +45,9 @@ pub struct TxnContext {
     pub statement_start: Option<Savepoint>,
     /// Of the portal that the statement opens.
     pub opening: Option<PortalView>,
-    /// The catalog with this transaction's own changes.
-    pub overlay: Option<Arc<CatalogSnapshot>>,
-    pub jobs: Vec<u64>,
+    pub schema: SchemaTransaction,
     /// Ids and versions of the drafts whose rows it has copied.
     pub copied_drafts: Vec<(u32, u64)>,
-    pub catalog_changed: bool,
     /// Temporary tables that go when it commits.
     pub drop_at_commit: Vec<ObjectName>,
     /// Versions of the catalog that were used, each pinned; without a pin the transaction must not commit.
@@ -163,7 +161,7 @@ impl Session {
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
-        let TxnContext { block, txn, jobs, catalog_changed, used, .. } = context;
+        let TxnContext { block, txn, schema, used, .. } = context;
         let result = match &txn {
             Some(txn) => {
                 self.bound_by_leases(txn, &used);
@@ -187,10 +185,10 @@ impl Session {
             };
             return Err(if block == Block::Explicit { error.with_retry(Retry::Never) } else { error });
         }
-        if let Some(txn) = txn.filter(|_| catalog_changed) {
+        if schema.has_changes() {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
-            let done = Box::pin(self.await_schema_change(txn.id(), jobs)).await;
+            let done = Box::pin(self.await_schema_change(schema)).await;
             done.map_err(|e| match block {
                 Block::None => e,
                 _ => e.with_context(
@@ -210,21 +208,22 @@ impl Session {
         if self.txn.deferred.is_pending() {
             Box::pin(self.check_deferred()).await.map_err(no_retry)?;
         }
-        if self.txn.catalog_changed {
+        if self.shared.sequences.lock().has_restarts() {
             Box::pin(self.publish_restarts()).await?;
         }
         if !self.txn.drop_at_commit.is_empty() {
             let names = std::mem::take(&mut self.txn.drop_at_commit);
             Box::pin(self.drop_at_commit(names)).await.map_err(no_retry)?;
         }
+        if self.txn.schema.has_changes() {
+            let txn = self.transaction();
+            Box::pin(self.txn.schema.write(&txn)).await?;
+        }
         Ok(())
     }
 
     /// Writes the counters of the sequences that the transaction has restarted.
     async fn publish_restarts(&mut self) -> SqlResult<()> {
-        if !self.shared.sequences.lock().has_restarts() {
-            return Ok(());
-        }
         let (catalog, txn) = (self.load_catalog(None).await?, self.transaction());
         txn.begin_statement();
         tables::sequence::alter::publish(&txn, &self.shared.sequences, &catalog.snapshot).await
@@ -253,10 +252,7 @@ impl Session {
         if let Some(txn) = context.txn {
             txn.rollback().await;
         }
-        if context.catalog_changed {
-            self.shared.sequences.lock().forget_restarts();
-            self.catalog = None;
-        }
+        self.shared.sequences.lock().forget_restarts();
         self.shared.settings.lock().end_transaction(false);
     }
     /// A statement has failed: an explicit block waits for its end, anything else is rolled back.
@@ -269,6 +265,7 @@ impl Session {
                     && let Some(txn) = self.txn.txn.take()
                 {
                     txn.rollback().await;
+                    self.txn.schema = SchemaTransaction::default();
                 }
             }
             Block::Implicit | Block::None => self.rollback().await,
@@ -283,7 +280,7 @@ impl Session {
         self.txn.used.clear();
         self.txn.kept_catalog = None;
         self.txn.statement_start = None;
-        self.txn.overlay = None;
+        self.txn.schema = SchemaTransaction::default();
     }
     pub(super) fn has_savepoints(&self) -> bool {
         !self.txn.savepoints.is_empty()
@@ -298,6 +295,7 @@ impl Session {
         self.txn.savepoints.push(NamedSavepoint {
             name,
             writes: txn.savepoint(),
+            schema: self.txn.schema.clone(),
             read_only: self.txn.read_only,
         });
         self.txn.deferred.push_savepoint();
@@ -342,12 +340,8 @@ impl Session {
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         self.txn.read_only = read_only;
-        if self.txn.catalog_changed {
-            self.txn.copied_drafts.clear();
-            // Which of the changes remain is in the transaction: read it again.
-            self.txn.overlay = None;
-            self.catalog = None;
-        }
+        self.txn.schema = self.txn.savepoints[at].schema.clone();
+        self.txn.copied_drafts.clear();
         self.portals.retain(|_, p| p.savepoints <= Some(at));
         Ok(())
     }

@@ -263,18 +263,16 @@ impl CatalogStore for Fixed {
     async fn at(&self, _: kv::Timestamp) -> SqlResult<Arc<CatalogSnapshot>> {
         self.refresh().await
     }
-    async fn within(&self, _: &Transaction, base: &Arc<CatalogSnapshot>) -> SqlResult<Arc<CatalogSnapshot>> {
-        Ok(base.clone())
-    }
     async fn execute_ddl(
         &self,
         _: &Transaction,
+        _: &mut schema::SchemaTransaction,
         _: &DdlSession,
         _: &planner::parse::ddl::Ddl,
     ) -> SqlResult<DdlOutcome> {
         Err(SqlError::unsupported("this catalog is fixed"))
     }
-    async fn committed(&self, _: kv::TxnId, _: &[u64]) -> SqlResult<()> {
+    async fn committed(&self, _: &schema::SchemaTransaction) -> SqlResult<()> {
         Ok(())
     }
     async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>> {

@@ -232,7 +232,7 @@ pub async fn alter(
         RegionChange::Place { restricted } => {
             database.restricted = *restricted;
             if *restricted {
-                edit.come_home.insert(id);
+                edit.schema.come_home.insert(id);
             }
         }
     }

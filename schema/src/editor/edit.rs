@@ -1,0 +1,362 @@
+//! The editor: it changes private descriptors, and notes the locks that this needs.
+
+use super::ids::IdAllocator;
+use crate::jobs::CLAIM_NS;
+use crate::rows::locks::{self, Fact, Lock};
+use crate::seam::{CatalogStore, DdlOutcome, DdlSession};
+use crate::store::DomicileMaker;
+use crate::transaction::SchemaTransaction;
+use catalog::descriptor::UsedEnum;
+use catalog::job::{Job, JobDetails, JobState};
+use catalog::rights::{self, Acl};
+use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor};
+use datum::{TypeId, types};
+use imbl::OrdSet;
+use kv::Timestamp;
+use planner::parse::ddl::Ddl;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::policy::PolicyModules;
+use tables::rights::{Allowed, Change};
+use tables::snapshot::{CatalogSnapshot, Entry, Object};
+use txn::{Db, Transaction};
+
+/// What the schema changes of a router share.
+#[derive(Clone, Copy)]
+pub struct Desk<'a> {
+    pub db: &'a Db,
+    pub router_id: u64,
+    pub ids: &'a IdAllocator,
+    pub store: &'a dyn CatalogStore,
+    pub domiciles: &'a dyn DomicileMaker,
+    pub policies: &'a PolicyModules,
+}
+
+/// What one run of a statement hands to the next.
+pub struct Run {
+    /// The newest known catalog, without the edits.
+    pub committed: Arc<CatalogSnapshot>,
+    /// It was the newest one at this time; zero: the statement has not asked yet.
+    pub current_at: Timestamp,
+    /// The locks that the statement has taken.
+    pub locks: BTreeSet<Lock>,
+    /// A lock was refused, so no other run follows.
+    pub has_failed: bool,
+    /// The statement is only explained.
+    pub is_dry: bool,
+}
+
+impl Run {
+    pub fn on(committed: Arc<CatalogSnapshot>) -> Run {
+        Run {
+            committed,
+            current_at: Timestamp::ZERO,
+            locks: BTreeSet::new(),
+            has_failed: false,
+            is_dry: false,
+        }
+    }
+}
+
+/// One run of a schema change. It edits only with the proof that the role may make the change.
+pub struct Editor<'a> {
+    pub db: &'a Db,
+    pub desk: Desk<'a>,
+    pub txn: &'a Transaction,
+    pub session: &'a DdlSession,
+    /// With the edits so far.
+    pub catalog: SessionCatalog,
+    /// A copy that replaces the session's if the run succeeds.
+    pub schema: SchemaTransaction,
+    pub outcome: DdlOutcome,
+    /// Objects that this transaction has made: nobody else can see them yet.
+    pub created: OrdSet<u32>,
+    /// Objects that this statement has made, changed or removed.
+    pub touched: BTreeSet<u32>,
+    /// Locks that the edits need, and that the transaction does not hold yet.
+    pub wanted: BTreeSet<Lock>,
+    pub run: Run,
+    allowed: Option<Allowed<Change>>,
+    /// Objects that this statement has made.
+    made: BTreeSet<u32>,
+}
+
+impl<'a> Editor<'a> {
+    pub fn open(
+        desk: Desk<'a>,
+        txn: &'a Transaction,
+        session: &'a DdlSession,
+        mut schema: SchemaTransaction,
+        run: Run,
+    ) -> Editor<'a> {
+        let mut catalog = (*session.catalog).clone();
+        catalog.snapshot = schema.view(&run.committed);
+        Arc::make_mut(&mut catalog.snapshot).uncommitted = true;
+
+        Editor {
+            db: desk.db,
+            desk,
+            txn,
+            session,
+            catalog,
+            created: schema.created.clone(),
+            schema,
+            outcome: DdlOutcome::default(),
+            touched: BTreeSet::new(),
+            wanted: BTreeSet::new(),
+            run,
+            allowed: None,
+            made: BTreeSet::new(),
+        }
+    }
+
+    /// Gets the proof for the edits of a statement.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn allow(&mut self, statement: &Ddl) -> SqlResult<()> {
+        self.allowed = Some(self.catalog.allow_change(statement)?);
+        Ok(())
+    }
+
+    fn proof(&self) -> SqlResult<&Allowed<Change>> {
+        self.allowed
+            .as_ref()
+            .ok_or_else(|| SqlError::internal("a schema change has not asked for its rights"))
+    }
+
+    /// The transaction after the statement, and what the client is told.
+    pub fn close(self) -> (SchemaTransaction, DdlOutcome) {
+        let Editor { mut schema, outcome, catalog, run, .. } = self;
+        schema.held.extend(run.locks);
+        schema.set_view(run.committed, catalog.snapshot);
+        (schema, outcome)
+    }
+
+    pub fn snapshot(&self) -> &CatalogSnapshot {
+        &self.catalog.snapshot
+    }
+
+    /// Whether the statement is only explained: it must have no effect outside of `txn` then.
+    pub fn is_dry_run(&self) -> bool {
+        self.run.is_dry
+    }
+
+    /// Notes a lock that the statement needs. `put` and `remove` note those that follow from descriptors.
+    pub fn require(&mut self, lock: Lock) {
+        let is_held = self.schema.held.contains(&lock) || self.run.locks.contains(&lock);
+        if !is_held && !self.schema.has_made(lock.object()) {
+            self.wanted.insert(lock);
+        }
+    }
+
+    /// An id that was never given out before. A rollback leaves a gap.
+    pub async fn new_id(&self) -> SqlResult<u32> {
+        self.desk.ids.take(self.db, 1).await
+    }
+
+    /// An id for an enum type; the next one is that of the type of its arrays.
+    pub async fn new_type_id(&self) -> SqlResult<u32> {
+        self.desk.ids.take(self.db, 2).await
+    }
+
+    /// Writes a new or changed descriptor; a changed one gets the next version.
+    ///
+    /// # Errors
+    /// 55000: it uses a feature that waits for an upgrade to be finished. Otherwise as writes of the transaction.
+    pub async fn put(&mut self, id: u32, kind: DescriptorKind) -> SqlResult<()> {
+        self.proof()?;
+        if self.snapshot().entry(id).is_none() && !self.schema.has_changed(id) {
+            self.made.insert(id);
+            self.created.insert(id);
+            self.schema.created.insert(id);
+        } else if !self.only_follows(id, &kind) {
+            self.covered(id)?;
+        }
+
+        let version = self.snapshot().cluster_version;
+        // The gate has no parser to look into expressions.
+        if let DescriptorKind::Table(table) = &kind
+            && version < catalog::ClusterVersion::CURRENT
+        {
+            let used = planner::parse::stored::expression_features(table);
+            used.into_iter().try_for_each(|feature| version.require(feature))?;
+        }
+
+        let mut descriptor = version.admit(id, kind)?;
+        if let Some(old) = self.snapshot().entry(id) {
+            descriptor.version = old.version + 1;
+        }
+        self.replace(id, Some(descriptor));
+        Ok(())
+    }
+
+    fn replace(&mut self, id: u32, descriptor: Option<Descriptor>) {
+        if let Some(entry) = self.catalog.snapshot.entry(id).filter(|_| !self.schema.has_changed(id)) {
+            self.schema.move_base(descriptor_of(entry));
+        }
+        self.schema.edit(id, descriptor.clone());
+        self.touched.insert(id);
+        self.outcome.catalog_changed = true;
+
+        let snapshot = Arc::make_mut(&mut self.catalog.snapshot);
+        match descriptor {
+            Some(descriptor) => snapshot.put(descriptor),
+            None => snapshot.remove(id),
+        }
+        self.schema.change(id).iter().flat_map(locks::needed_for).for_each(|lock| self.require(lock));
+    }
+
+    /// Keeps the sequences that new defaults name, and their schemas, from being dropped or renamed.
+    fn rely_on_sequences(&mut self, id: u32, table: &TableDescriptor) {
+        let old = self.snapshot().table(id).map(|old| old.descriptor);
+        for column in &table.columns {
+            if old
+                .as_ref()
+                .and_then(|old| old.column(column.id))
+                .is_some_and(|old| old.default_sql == column.default_sql)
+            {
+                continue;
+            }
+            for sequence in tables::defaults::sequences(&self.catalog, column) {
+                let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
+                schema
+                    .into_iter()
+                    .chain([sequence])
+                    .for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
+            }
+        }
+    }
+
+    /// As `put`, with the members of the enum types that the table uses.
+    ///
+    /// # Errors
+    /// 42704: such a type is gone.
+    pub async fn put_table(&mut self, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
+        if !table.dropped {
+            crate::ddl::draft::reconcile(self, id, &mut table)?;
+            table.enums = self.used_enums(&table)?;
+            self.rely_on_sequences(id, &table);
+        }
+        self.put(id, DescriptorKind::Table(table)).await
+    }
+
+    /// A copy of a table's descriptor with the edits so far.
+    pub fn table_to_edit(&self, id: u32) -> SqlResult<TableDescriptor> {
+        let table =
+            self.snapshot().table(id).ok_or_else(|| SqlError::internal(format!("table {id} is gone")))?;
+        Ok((*table.descriptor).clone())
+    }
+
+    /// Reads the present beside the transaction, which then need not prove at its commit that the rows are unchanged.
+    pub fn outside_reader(&self) -> Transaction {
+        self.db.begin(txn::TxnOptions {
+            name: "stored rows".to_owned(),
+            start: Some(self.db.clock().now().to_timestamp()),
+            principal: self.session.catalog.user.to_string(),
+            catalog_version: self.session.catalog.snapshot.version,
+            ..Default::default()
+        })
+    }
+
+    fn used_enums(&self, table: &TableDescriptor) -> SqlResult<Vec<UsedEnum>> {
+        let defaults = table.columns.iter().flat_map(|c| [&c.default_sql, &c.generated_sql]).flatten();
+        let defaults = defaults.map(String::as_str);
+        let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
+        let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
+        ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
+        if let Some(rewrite) = &table.rewrite {
+            ids.extend(table.enums.iter().map(|used| used.type_id));
+            ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
+        }
+        let used =
+            |id: u32| match self.snapshot().enum_by_id(id).filter(|t| t.database_id == table.database_id) {
+                Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
+                // A column that is on its way out outlives its type.
+                None => table.enums.iter().find(|u| u.type_id == id).cloned().ok_or_else(|| {
+                    let text = format!("type {} does not exist", TypeId(id));
+                    SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                }),
+            };
+        ids.into_iter().map(used).collect()
+    }
+
+    /// Removes a descriptor that leaves nothing to collect (schemas, roles).
+    ///
+    /// # Errors
+    /// As writes of the transaction.
+    pub async fn remove(&mut self, id: u32) -> SqlResult<()> {
+        self.covered(id)?;
+        self.replace(id, None);
+        Ok(())
+    }
+
+    /// Files a job that begins when this transaction commits.
+    ///
+    /// # Errors
+    /// As `put`.
+    pub async fn add_job(&mut self, details: JobDetails) -> SqlResult<u64> {
+        if let Some(feature) = catalog::version::job_feature(&details) {
+            self.snapshot().cluster_version.require(feature)?;
+        }
+
+        let id = u64::from(self.new_id().await?);
+        let now = self.db.clock().now().to_timestamp();
+        let job = Job {
+            format: 1,
+            id,
+            // This router begins with it after the commit, and need not claim it then.
+            state: JobState::Running as i32,
+            claimed_by: self.desk.router_id,
+            claim_expiration: now.add_ns(CLAIM_NS),
+            description: self.session.statement.chars().take(1_000).collect(),
+            owner_role: self.session.role_id,
+            created: now,
+            details: Some(details),
+            ..Default::default()
+        };
+        self.schema.jobs.insert(id, Arc::new(job));
+        Ok(id)
+    }
+
+    pub fn notice(&mut self, text: String) {
+        self.outcome.notices.push(SqlError::notice(text));
+    }
+    pub fn warn(&mut self, text: String, hint: &str) {
+        self.outcome.notices.push(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
+    }
+
+    /// Makes sure that the statement's proof covers an object, or that the statement has made it.
+    ///
+    /// # Errors
+    /// 42501.
+    pub fn covered(&self, id: u32) -> SqlResult<()> {
+        if self.made.contains(&id) { Ok(()) } else { self.proof()?.covers(self.snapshot(), id) }
+    }
+
+    /// Tables and sequences outside of the proof may follow a change, as the parent of a new foreign key does. They keep their name,
+    /// owner and grants, and are not dropped.
+    fn only_follows(&self, id: u32, new: &DescriptorKind) -> bool {
+        let new = match new {
+            DescriptorKind::Table(table) if !table.dropped => rights::Object::table(table),
+            DescriptorKind::Sequence(sequence) if !sequence.dropped => rights::Object::sequence(sequence),
+            _ => return false,
+        };
+        self.snapshot().guarded(id).is_some_and(|old| old.name == new.name && Acl::of(old) == Acl::of(new))
+    }
+}
+
+fn descriptor_of(entry: &Entry) -> Descriptor {
+    let kind = match &entry.object {
+        Object::Database(d) => DescriptorKind::Database((**d).clone()),
+        Object::Schema(d) => DescriptorKind::Schema((**d).clone()),
+        Object::Table(d) => DescriptorKind::Table((**d).clone()),
+        Object::Sequence(d) => DescriptorKind::Sequence((**d).clone()),
+        Object::Role(d) => DescriptorKind::Role((**d).clone()),
+        Object::Enum(d) => DescriptorKind::Enum((**d).clone()),
+        Object::PolicyModule(m) => DescriptorKind::PolicyModule(m.descriptor.clone()),
+    };
+    Descriptor { version: entry.version, ..Descriptor::new(entry.id, kind) }
+}

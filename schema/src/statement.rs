@@ -1,0 +1,114 @@
+//! Runs one schema change until it has run on the newest catalog under its locks.
+
+use crate::ddl;
+use crate::editor::{Desk, Editor, Run};
+use crate::rows::locks::Lock;
+use crate::seam::{DdlOutcome, DdlSession};
+use crate::transaction::SchemaTransaction;
+use planner::parse::ddl::Ddl;
+use std::collections::BTreeSet;
+use tables::error::{Retry, SqlResult};
+use tables::policy::Reader;
+use txn::{Savepoint, Transaction};
+
+/// Runs of one statement. Each further one has found more to lock.
+const RUNS_MAX: usize = 100;
+
+/// A statement in its transaction.
+pub struct Statement<'a> {
+    pub desk: Desk<'a>,
+    pub txn: &'a Transaction,
+    pub session: &'a DdlSession,
+    pub ddl: &'a Ddl,
+}
+
+impl Statement<'_> {
+    /// Carries the statement out. After an error, or if the future is dropped, `schema` is as before.
+    ///
+    /// # Errors
+    /// For the client.
+    pub async fn execute(&self, schema: &mut SchemaTransaction) -> SqlResult<DdlOutcome> {
+        let start = self.txn.savepoint();
+        let outcome = self.run_until_current(schema, start).await;
+        self.txn.release(start);
+        outcome
+    }
+
+    /// Runs the statement without locks or effects. Returns the transaction as it would be, and the locks that it would take.
+    ///
+    /// # Errors
+    /// Those of the statement that do not depend on rows.
+    pub async fn dry_run(
+        &self,
+        schema: &SchemaTransaction,
+    ) -> SqlResult<(SchemaTransaction, BTreeSet<Lock>)> {
+        let run = Run { is_dry: true, ..Run::on(schema.committed_below(&self.session.catalog.snapshot)) };
+        let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
+
+        let start = self.txn.savepoint();
+        let ran = self.run_once(&mut edit).await;
+        self.txn.rollback_to(start)?;
+        self.txn.release(start);
+
+        let locks = std::mem::take(&mut edit.wanted);
+        ran.map(|()| (edit.close().0, locks))
+    }
+
+    async fn run_until_current(
+        &self,
+        schema: &mut SchemaTransaction,
+        start: Savepoint,
+    ) -> SqlResult<DdlOutcome> {
+        let mut run = Run::on(schema.committed_below(&self.session.catalog.snapshot));
+        for _ in 0..RUNS_MAX {
+            let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
+            let writes = self.txn.savepoint_keeping_locks();
+            let ran = self.run_once(&mut edit).await;
+
+            // A refusal, or a name that is skipped, must hold for the newest catalog too.
+            let is_in_doubt = match &ran {
+                Ok(()) => !edit.outcome.catalog_changed || !edit.outcome.notices.is_empty(),
+                Err(error) => error.retry() == Retry::Never && !edit.run.has_failed,
+            };
+            if is_in_doubt {
+                edit.catch_up_once().await?;
+            }
+
+            if !edit.is_stale() || edit.run.has_failed {
+                self.txn.release(writes);
+                ran?;
+                let (edited, outcome) = edit.close();
+                *schema = edited;
+                return Ok(outcome);
+            }
+
+            run = edit.run;
+            self.txn.rollback_to(writes)?;
+            self.txn.release(writes);
+            if self.must_bind_again(&run) {
+                break;
+            }
+        }
+        let _ = start;
+        Err(self.txn.retry("the schema has changed meanwhile").into())
+    }
+
+    async fn run_once(&self, edit: &mut Editor<'_>) -> SqlResult<()> {
+        edit.allow(self.ddl)?;
+        ddl::execute(edit, self.desk.domiciles, self.desk.policies, self.ddl).await?;
+        edit.lock(&[]).await?;
+        self.desk.policies.provide(edit.snapshot(), Reader::Transaction(self.txn)).await
+    }
+
+    /// Whether the binder has checked the statement's types and expressions against an object that has changed since.
+    fn must_bind_again(&self, run: &Run) -> bool {
+        let bound = &self.session.catalog.snapshot;
+        let has_changed = |id: u32| {
+            bound
+                .entry(id)
+                .is_some_and(|old| run.committed.entry(id).is_none_or(|new| new.version > old.version))
+        };
+        let is_bound = matches!(self.ddl, Ddl::CreateTable(_) | Ddl::AlterTable { .. } | Ddl::CreateIndex(_));
+        is_bound && run.locks.iter().map(Lock::object).any(has_changed)
+    }
+}
