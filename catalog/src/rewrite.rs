@@ -15,7 +15,7 @@ use std::mem::swap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum RewriteStage {
-    /// The view of the transaction that declares the rewrite: the table has its new shape. This stage is never stored.
+    /// The view of the statement that declares the rewrite: the table has its new shape. This stage is never stored.
     Draft = 0,
     /// Writers ignore the new shape.
     Declared = 1,
@@ -25,14 +25,15 @@ pub enum RewriteStage {
     WriteOnly = 3,
     /// The job checks that no two rows have got the same unique key.
     Filled = 4,
-    /// The next version may have the new shape, so every statement reads the descriptor in its transaction.
+    /// Only until an upgrade to 0.4 is finished: the next version may have the new shape, so every statement reads the descriptor
+    /// in its transaction.
     Switching = 5,
 }
 
 /// The part of a table's descriptor that exists while the table is rewritten.
 #[derive(Clone, PartialEq, Message)]
 pub struct Rewrite {
-    /// One job rewrites all tables of a transaction. 0: the statement converts the rows itself.
+    /// 0: the statement converts the rows itself, or has not decided yet.
     #[prost(uint64, tag = "1")]
     pub job_id: u64,
     /// The transaction that declared it.
@@ -166,7 +167,8 @@ impl TableDescriptor {
         next_id
     }
 
-    fn flip(&mut self, stage: RewriteStage) {
+    /// Exchanges the two shapes, to turn a draft into what others see or the reverse.
+    pub fn flip(&mut self, stage: RewriteStage) {
         let Some(mut rewrite) = self.rewrite.take() else { return };
         self.swap_shape(&mut rewrite.other);
         rewrite.set_stage(stage);

@@ -25,6 +25,10 @@ pub struct Scaffold {
     pub not_null_column_ids: Vec<u32>,
     #[prost(message, repeated, tag = "7")]
     pub foreign_keys: Vec<ForeignKey>,
+    /// The transaction's table before a statement, with the `Rewrite` that leads to the table after it. Its rows are those of
+    /// the stored table, or those that the rewrite of an earlier scaffold makes.
+    #[prost(message, optional, boxed, tag = "150")]
+    pub rewritten: Option<Box<TableDescriptor>>,
 }
 
 impl TableDescriptor {
@@ -37,6 +41,19 @@ impl TableDescriptor {
     pub fn written_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
         let kept = self.scaffolds.iter().filter(|scaffold| !scaffold.holds_writers);
         self.all_indexes().chain(kept.flat_map(|scaffold| &scaffold.indexes))
+    }
+
+    /// The versions of the table that are being rewritten, in order: itself, or those of its scaffolds.
+    pub fn rewritten_versions(&self) -> impl Iterator<Item = &TableDescriptor> {
+        let of_scaffolds = self.scaffolds.iter().filter_map(|scaffold| scaffold.rewritten.as_deref());
+        self.rewrite.as_ref().map(|_| self).into_iter().chain(of_scaffolds)
+    }
+
+    /// Every index that may have entries, with those of scaffolds and other shapes. One may come twice.
+    pub fn occupied_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
+        let of_scaffolds = self.scaffolds.iter().flat_map(|scaffold| &scaffold.indexes);
+        let of_rewrites = self.rewritten_versions().flat_map(TableDescriptor::other_indexes);
+        self.all_indexes().chain(of_scaffolds).chain(of_rewrites)
     }
 
     pub fn enforced_checks(&self) -> impl Iterator<Item = &ConstraintDescriptor> {

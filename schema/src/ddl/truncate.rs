@@ -107,9 +107,9 @@ fn with_children(
 /// Whether a job may yet write entries for the rows that the table has now.
 fn is_being_filled(table: &TableRef) -> bool {
     let table = &table.descriptor;
-    table.rewrite_stage() == Some(RewriteStage::WriteOnly)
+    table.rewritten_versions().any(|version| version.rewrite_stage() == Some(RewriteStage::WriteOnly))
         || table
-            .all_indexes()
+            .written_indexes()
             .any(|index| index.element_state() == ElementState::WriteOnly && !index.is_leaving())
 }
 
@@ -134,7 +134,7 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
         Box::pin(delete_rows(txn, table)).await?;
     }
 
-    for index in table.descriptor.all_indexes().chain(table.descriptor.other_indexes()) {
+    for index in table.descriptor.occupied_indexes() {
         for domicile in index.domiciles() {
             let mut span = Some(kv::key::index_span(domicile, table.id, index.id));
             while let Some(next) = span {

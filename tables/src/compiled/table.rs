@@ -41,8 +41,8 @@ pub struct TableCodec {
     /// Position of the hidden row id, if that is the key of a primary index.
     pub row_id: Option<usize>,
     watch: Option<Watch>,
-    /// Set while writes must go to a second shape of the table, too.
-    pub(super) mirror: Option<Box<Mirror>>,
+    /// The other shapes of the table to which writes must go, too.
+    pub(super) mirrors: Vec<Mirror>,
 }
 
 impl TableCodec {
@@ -92,7 +92,14 @@ impl TableCodec {
             .collect();
         let row_id = d.columns.iter().position(|c| Some(c.id) == row_id);
         let watch = Watch::of(table.id, d);
-        Ok(TableCodec { table: table.clone(), indexes, not_null, row_id, watch, mirror: Mirror::of(table)? })
+        Ok(TableCodec {
+            table: table.clone(),
+            indexes,
+            not_null,
+            row_id,
+            watch,
+            mirrors: Mirror::chain(table)?,
+        })
     }
     /// Lets a policy that is only watched be asked about a row that a statement has written. Returns at once.
     pub fn show_written(&self, row: &[Datum], ctx: &EvalContext) {
@@ -147,7 +154,7 @@ impl TableCodec {
 
     /// 23505 for the entry at `key` of the index numbered `tag`.
     pub fn unique_violation(&self, tag: u64, key: &Key, ctx: &EvalContext) -> SqlError {
-        if let Some((mirror, tag)) = self.mirror.as_ref().zip(tag.checked_sub(self.indexes.len() as u64)) {
+        if let Some((mirror, tag)) = self.mirrors.iter().find_map(|m| Some((m, m.index_of(tag)?))) {
             return mirror.codec().unique_violation(tag, key, ctx);
         }
         let Some(index) = usize::try_from(tag).ok().and_then(|t| self.indexes.get(t)) else {

@@ -14,6 +14,7 @@
 //!
 //! Source: Rae et al., "Online, Asynchronous Schema Change in F1", VLDB 2013, section 3.
 
+use super::rewrite::mirror::RowChange;
 use super::table::{IndexEntry, TableCodec};
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
@@ -219,7 +220,7 @@ impl TableCodec {
         // Indexes that are being built or dropped are kept right row by row.
         if moved.bytes >= MOVED_BYTES_MAX
             || self.indexes.iter().any(|index| index.state != ElementState::Public)
-            || self.mirror.is_some()
+            || !self.mirrors.is_empty()
         {
             moved.write(txn).await?;
         }
@@ -232,9 +233,12 @@ impl TableCodec {
         old: Option<&[Datum]>,
         new: Option<&[Datum]>,
     ) -> SqlResult<()> {
-        match &self.mirror {
-            Some(mirror) => Box::pin(mirror.write(txn, old, new)).await,
-            None => Ok(()),
+        let mut change = RowChange { before: old.map(Into::into), after: new.map(Into::into) };
+        let mut source = self;
+        for mirror in &self.mirrors {
+            change = Box::pin(mirror.write(txn, source, &change)).await?;
+            source = mirror.codec();
         }
+        Ok(())
     }
 }

@@ -141,6 +141,11 @@ impl Conversion {
         Ok(Conversion { old, new, steps, job_id: rewrite.job_id })
     }
 
+    /// The indexes of the new shape that begin empty. If the rows stay as they are, both shapes share the others.
+    pub fn new_indexes(&self) -> impl Iterator<Item = &IndexEntry> {
+        self.new.codec.indexes.iter().filter(|index| self.old.codec.index(index.id).is_none())
+    }
+
     /// The context of the statement that began the rewrite.
     pub fn ctx(&self) -> &EvalContext {
         &self.new.ctx

@@ -1,5 +1,8 @@
 //! Repeats every write of a table that is being rewritten in its other shape.
 //!
+//! A transaction may rewrite a table several times, and return to a savepoint between them. So mirrors form a chain, in which each
+//! converts the rows that the one before has made.
+//!
 //! Two rows may convert to the same unique key before the job has filled the new shape, and one of them may then overwrite or delete
 //! the other's entry. Writers do not look for that: the job finds fewer entries than rows, and fails.
 
@@ -7,10 +10,13 @@ use super::conversion::Conversion;
 use super::draft::Reversal;
 use crate::compiled::table::TableCodec;
 use crate::error::SqlResult;
+use catalog::TableDescriptor;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::RewriteStage;
 use datum::Datum;
 use planner::TableRef;
+use std::borrow::Cow;
+use std::sync::Arc;
 use txn::Transaction;
 
 enum Direction {
@@ -26,24 +32,53 @@ enum Direction {
 pub struct Mirror {
     conversion: Conversion,
     direction: Direction,
-    /// Its conditional writes are numbered after the table's own indexes.
+    /// Its conditional writes are numbered after the table's own indexes and those of earlier mirrors.
     first_tag: u64,
 }
 
+/// A write to a table. An insert has no row `before`, a delete none `after`.
+pub struct RowChange<'a> {
+    pub before: Option<Cow<'a, [Datum]>>,
+    pub after: Option<Cow<'a, [Datum]>>,
+}
+
 impl Mirror {
-    /// `None`: writers of the table have no other shape to keep right.
-    pub fn of(table: &TableRef) -> SqlResult<Option<Box<Mirror>>> {
-        let Some(stage) = table.descriptor.rewrite_stage().filter(|s| *s != RewriteStage::Declared) else {
-            return Ok(None);
-        };
-        let conversion = Conversion::new(table)?;
-        let direction = match stage {
-            RewriteStage::Draft => Direction::Back(Reversal::new(&conversion)),
-            RewriteStage::DeleteOnly => Direction::Delete,
+    /// The mirrors that the writers of a table go through, in order.
+    pub fn chain(table: &TableRef) -> SqlResult<Vec<Mirror>> {
+        let mut chain = Vec::new();
+        let mut primary_id = table.descriptor.primary.id;
+        let mut first_tag = table.descriptor.written_indexes().count() as u64;
+
+        for version in table.descriptor.rewritten_versions() {
+            // The rewrite that made its rows is being taken back, or its transaction has converted them itself.
+            if version.primary.id != primary_id || version.rewrite_stage() == Some(RewriteStage::Declared) {
+                continue;
+            }
+            let mirror = Mirror::new(table, version, first_tag)?;
+            primary_id = mirror.codec().descriptor().primary.id;
+            first_tag += mirror.codec().indexes.len() as u64;
+            chain.push(mirror);
+        }
+        Ok(chain)
+    }
+
+    fn new(table: &TableRef, version: &TableDescriptor, first_tag: u64) -> SqlResult<Mirror> {
+        let conversion = Conversion::new(&TableRef { descriptor: Arc::new(version.clone()), ..*table })?;
+        let direction = match version.rewrite_stage() {
+            Some(RewriteStage::Draft) => Direction::Back(Reversal::new(&conversion)),
+            Some(RewriteStage::DeleteOnly) => Direction::Delete,
             _ => Direction::Forward,
         };
-        let first_tag = table.descriptor.written_indexes().count() as u64;
-        Ok(Some(Box::new(Mirror { conversion, direction, first_tag })))
+        Ok(Mirror { conversion, direction, first_tag })
+    }
+
+    pub fn conversion(&self) -> &Conversion {
+        &self.conversion
+    }
+
+    /// The number within `codec` of the index whose conditional writes have this tag.
+    pub fn index_of(&self, tag: u64) -> Option<u64> {
+        tag.checked_sub(self.first_tag).filter(|number| *number < self.codec().indexes.len() as u64)
     }
 
     /// The shape that it writes.
@@ -54,22 +89,23 @@ impl Mirror {
         }
     }
 
-    /// Repeats a write. An insert has no row `before`, a delete none `after`.
+    /// Repeats a write to `source`, and returns it as the other shape has it.
     ///
     /// # Errors
     /// The written row does not fit the other shape; others as the transaction's writes.
     pub async fn write(
         &self,
         txn: &Transaction,
-        before: Option<&[Datum]>,
-        after: Option<&[Datum]>,
-    ) -> SqlResult<()> {
+        source: &TableCodec,
+        change: &RowChange<'_>,
+    ) -> SqlResult<RowChange<'static>> {
+        let (before, after) = (change.before.as_deref(), change.after.as_deref());
         let conversion = &self.conversion;
         let before = match (before, &self.direction) {
             (None, _) => None,
             (Some(row), Direction::Back(reversal)) => Some(reversal.stored(txn, conversion, row).await?),
             // A row that does not convert has no entries, and its owner must be able to mend or delete it.
-            (Some(row), _) => conversion.convert(row).ok(),
+            (Some(row), _) => self.read_back(source, row).and_then(|row| conversion.convert(&row)).ok(),
         };
         let after = match (after, &self.direction) {
             (None, _) | (_, Direction::Delete) => None,
@@ -77,24 +113,38 @@ impl Mirror {
                 Some(reversal.written(txn, conversion, row, before.as_deref())?)
             }
             (Some(row), Direction::Forward) => {
-                Some(conversion.convert_checked(row, txn.read_ts()).map_err(|error| {
-                    let table = &self.codec().descriptor().name;
-                    error.with_context(format!(
-                        "converting the row for the running ALTER TABLE of \"{table}\""
-                    ))
-                })?)
+                Some(conversion.convert_checked(&self.read_back(source, row)?, txn.read_ts()).map_err(
+                    |error| {
+                        let table = &self.codec().descriptor().name;
+                        error.with_context(format!(
+                            "converting the row for the running ALTER TABLE of \"{table}\""
+                        ))
+                    },
+                )?)
             }
         };
-        self.replace_entries(txn, before.as_deref(), after.as_deref()).await
+
+        self.replace_entries(txn, source, before.as_deref(), after.as_deref()).await?;
+        Ok(RowChange { before: before.map(Cow::Owned), after: after.map(Cow::Owned) })
+    }
+
+    /// A row as the job would read it: the transaction may have added or dropped columns before the rewrite.
+    fn read_back(&self, source: &TableCodec, row: &[Datum]) -> SqlResult<Vec<Datum>> {
+        self.conversion.old.decode(&source.primary().encode_key(row)?, &source.primary().encode_value(row))
     }
 
     async fn replace_entries(
         &self,
         txn: &Transaction,
+        source: &TableCodec,
         before: Option<&[Datum]>,
         after: Option<&[Datum]>,
     ) -> SqlResult<()> {
         for (index, tag) in self.codec().indexes.iter().zip(self.first_tag..) {
+            if source.index(index.id).is_some() {
+                continue;
+            }
+
             let after = after.filter(|_| index.state != ElementState::DeleteOnly);
             // A key that is too long was never written.
             let old_key = before.and_then(|row| index.codec.encode_key(row).ok());
