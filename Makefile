@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -26,6 +26,9 @@ test: ## every test that needs no root
 
 sim: ## seeds of the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
 	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test sim_it seeds -- --nocapture
+
+sim-schema: ## seeds of schema changes in the simulator: SEEDS=N (100), FIRST=N, or SEED=N alone
+	@SEEDS=$(or $(SEEDS),100) $(CARGO) test --workspace --test schema_it --test meridian_it are_whole_under_faults -- --nocapture
 
 test-root: ## tests that need root: power loss on loop devices, a full disk
 	@scripts/test-root.sh

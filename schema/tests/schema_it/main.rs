@@ -1,1 +1,20 @@
-//! Real routers on simulated cells.
+//! Real routers and sessions on simulated cells, in virtual time.
+//!
+//! ```text
+//! seams     what a router needs of its process          client   a session over a stream in memory
+//! world     cells and routers; faults of routers        script   the statements of `changes.txt`
+//! writer    writes rows and knows what they may hold    changer  changes the schema and notes what it was told
+//! verdict   what must hold in the end                   story    one seed: load, faults, healing, verdict
+//! ```
+
+mod seams;
+mod client;
+mod world;
+mod script;
+mod writer;
+mod changer;
+mod verdict;
+mod story;
+
+mod seeds;
+mod check_table;

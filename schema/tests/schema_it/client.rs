@@ -1,0 +1,100 @@
+//! A PostgreSQL client of one simulated router.
+
+use router::Router;
+use sim::{cluster::Cluster, disk::Life};
+use std::sync::Arc;
+use tokio_postgres::{Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
+
+pub const PASSWORD: &str = "secret";
+const STREAM_BYTES: usize = 64 << 10;
+const CONNECTION_FAILURE: &str = "08006";
+
+#[derive(Debug)]
+pub struct Error {
+    pub code: String,
+    pub message: String,
+}
+
+impl Error {
+    /// Whether a commit that ends with this error may have happened.
+    pub fn leaves_doubt(&self) -> bool {
+        [CONNECTION_FAILURE, "40003"].contains(&self.code.as_str())
+    }
+}
+
+impl From<tokio_postgres::Error> for Error {
+    fn from(error: tokio_postgres::Error) -> Error {
+        match error.as_db_error() {
+            Some(error) => {
+                Error { code: error.code().code().to_owned(), message: error.message().to_owned() }
+            }
+            None => Error { code: CONNECTION_FAILURE.to_owned(), message: error.to_string() },
+        }
+    }
+}
+
+pub struct Client {
+    session: tokio_postgres::Client,
+    cluster: Arc<Cluster>,
+    name: String,
+}
+
+impl Client {
+    pub async fn connect(
+        cluster: Arc<Cluster>,
+        router: &Router,
+        life: &Life,
+        name: String,
+    ) -> Result<Client, Error> {
+        let (near, far) = tokio::io::duplex(STREAM_BYTES);
+        life.run(router.serve_in_memory(far));
+
+        let mut config = Config::new();
+        let (session, connection) =
+            config.user("root").password(PASSWORD).dbname("app").connect_raw(near, NoTls).await?;
+        tokio::spawn(connection);
+        Ok(Client { session, cluster, name })
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.session.is_closed()
+    }
+
+    /// An internal error fails the whole run, and so does a statement that cannot be parsed.
+    pub async fn run(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, Error> {
+        let (name, trace) = (&self.name, &self.cluster.trace);
+        trace.event(format_args!("sql {name}: {sql}"));
+        let answer = self.session.simple_query(sql).await.map_err(Error::from);
+
+        match &answer {
+            Ok(_) => trace.event(format_args!("sql {name} ok")),
+            Err(error) if error.code.starts_with("XX") || error.code == "42601" => {
+                self.cluster.fail(format!("{sql}: {error:?}"))
+            }
+            Err(Error { code, message }) => trace.event(format_args!("sql {name} error {code}: {message}")),
+        }
+        let row = |message| if let SimpleQueryMessage::Row(row) = message { Some(row) } else { None };
+        Ok(answer?.into_iter().filter_map(row).collect())
+    }
+
+    /// The rows of a statement that must succeed, with `|` between their columns.
+    pub async fn lines(&self, sql: &str) -> Vec<String> {
+        self.run(sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}")).iter().map(line).collect()
+    }
+
+    /// The SQLSTATE of a statement that must fail.
+    pub async fn refusal(&self, sql: &str) -> String {
+        self.run(sql).await.expect_err(sql).code
+    }
+
+    /// The rows of CHECK TABLE that are not clean.
+    pub async fn problems(&self, tables: &str) -> Result<Vec<String>, Error> {
+        let rows = self.run(&format!("CHECK TABLE {tables}")).await?;
+        assert!(!rows.is_empty(), "every table has a primary index");
+        Ok(rows.iter().filter(|row| row.get("problems") != Some("0")).map(line).collect())
+    }
+}
+
+pub fn line(row: &SimpleQueryRow) -> String {
+    (0..row.len()).map(|at| row.get(at).unwrap_or("NULL")).collect::<Vec<_>>().join("|")
+}

@@ -1,0 +1,116 @@
+//! What the binary gives to its routers and cells, over the simulated network.
+
+use async_trait::async_trait;
+use cell::node::CellConfig;
+use control::{domiciles::Domiciles, network::Network, seam::CellPolicies};
+use datum::{Datum, DatumError};
+use kv::{DomicileDescriptor, DomicileId, StoreId};
+use planner::{Plan, Rel, VirtualTable};
+use proto::CallError;
+use proto::wire::{RelayReply, RelayRequest};
+use router::backends::{RelayCell, Relays};
+use schema::{CellTasks, DomicileMaker, Premises};
+use sim::network::Port;
+use std::sync::Arc;
+use tables::policy::TravelPolicies;
+use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
+use tables::{SessionCatalog, SqlError, SqlResult, SqlState, VirtualCatalog};
+use txn::{Db, TaskHost, Transaction};
+
+pub struct SqlInCells;
+
+impl CellPolicies for SqlInCells {
+    fn apply(&self, config: CellConfig, db: &Db) -> CellConfig {
+        let tasks = TaskHost::new(db.clone(), Arc::new(CellTasks::new(db.clone())));
+        CellConfig { travel: Some(TravelPolicies::new(db.clone())), task_host: Some(tasks), ..config }
+    }
+}
+
+pub struct SimRelays(pub Arc<Port>);
+
+#[async_trait]
+impl Relays for SimRelays {
+    fn relay_cells(&self) -> Vec<RelayCell> {
+        let cells = self.0.book().cells().into_iter();
+        cells.map(|cell| RelayCell { store: StoreId(cell.store_id), region: cell.region }).collect()
+    }
+
+    async fn relay(&self, store: StoreId, request: RelayRequest) -> Result<RelayReply, CallError> {
+        self.0.relay(store, request).await.map_err(|error| CallError::Lost(error.to_string()))
+    }
+}
+
+pub struct Places(pub Domiciles);
+
+fn unavailable(error: impl ToString) -> SqlError {
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
+}
+
+#[async_trait]
+impl DomicileMaker for Places {
+    async fn make(&self, wanted: DomicileDescriptor) -> SqlResult<DomicileId> {
+        self.0.make_domicile(wanted).await.map_err(unavailable)
+    }
+
+    async fn premises(&self) -> SqlResult<Premises> {
+        let cells = self.0.usable_cells().await.map_err(unavailable)?;
+        let voters = self.0.usual_voters().await.map_err(unavailable)?;
+        Ok(Premises { regions: cells.into_iter().map(|cell| cell.region).collect(), voters })
+    }
+
+    async fn missing_regions(&self, among: &[String]) -> Vec<String> {
+        self.0.db.missing_regions(among).await
+    }
+
+    async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool> {
+        self.0.is_at_home(domicile).await.map_err(unavailable)
+    }
+}
+
+/// DataFusion runs on threads of its own, so only the compiled road is simulated, and no system view.
+pub struct Absent;
+
+#[async_trait]
+impl QueryRunner for Absent {
+    async fn run(
+        &self,
+        _: &Arc<Plan>,
+        _: &Rel,
+        _: QueryContext,
+        _: &Transaction,
+    ) -> Result<RowStream, QueryError> {
+        Err(QueryError::Internal("the simulator runs only compiled plans".to_owned()))
+    }
+
+    fn explain(&self, plan: &Plan, _: &Rel) -> Vec<String> {
+        planner::explain(plan)
+    }
+}
+
+#[async_trait]
+impl VirtualCatalog for Absent {
+    fn find(&self, _: &str, _: &str) -> Option<VirtualTable> {
+        None
+    }
+
+    async fn scan(
+        &self,
+        _: &str,
+        name: &str,
+        _: &Arc<SessionCatalog>,
+    ) -> Result<Vec<Vec<Datum>>, QueryError> {
+        Err(QueryError::Unsupported(name.to_owned()))
+    }
+
+    fn reg_in(&self, _: &SessionCatalog, _: u32, _: &str) -> Result<Option<u32>, DatumError> {
+        Ok(None)
+    }
+
+    fn reg_out(&self, _: &SessionCatalog, _: u32, _: u32) -> Option<String> {
+        None
+    }
+
+    fn function(&self, _: &SessionCatalog, name: &str, _: &[Datum]) -> Result<Datum, DatumError> {
+        Err(DatumError::FeatureNotSupported(name.to_owned()))
+    }
+}

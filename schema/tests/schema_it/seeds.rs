@@ -1,0 +1,50 @@
+//! Runs seeds: `SEEDS=N`, `FIRST=N` and `SEED=N` choose others, as in `sim`.
+
+use crate::story::Plot;
+use crate::verdict::JOB_KINDS;
+use sim::tally::Counts;
+
+const USUAL_SEEDS: u64 = 10;
+
+fn run_all(seeds: impl Iterator<Item = u64>) -> Counts {
+    let (mut counts, mut failed) = (Counts::new(), Vec::new());
+    for seed in seeds {
+        let (began, plot) = (std::time::Instant::now(), Plot::of(seed));
+        let name = format!("seed {seed} ({}, {:?})", plot.theme, plot.victims);
+        match plot.run() {
+            Ok(report) => {
+                println!("{name}: {:.1?} {:?}", began.elapsed(), report.counts);
+                report.counts.into_iter().for_each(|(kind, count)| *counts.entry(kind).or_default() += count);
+            }
+            Err(failure) => {
+                println!("{name} FAILED: {failure}");
+                failed.push(seed);
+            }
+        }
+    }
+    assert!(failed.is_empty(), "seeds {failed:?} have failed; again: SIM_TRACE=1 make sim-schema SEED=N");
+    counts
+}
+
+#[test]
+fn schema_changes_are_whole_under_faults() {
+    let seeds = sim::seeds::asked(USUAL_SEEDS);
+    let counts = run_all(seeds.clone());
+
+    if seeds.end - seeds.start >= USUAL_SEEDS {
+        let events =
+            ["blocks", "failed blocks", "killed routers", "paused routers", "PAUSE", "RESUME", "CANCEL"];
+        let unseen: Vec<_> =
+            JOB_KINDS.iter().copied().chain(events).filter(|kind| !counts.contains_key(kind)).collect();
+        assert!(unseen.is_empty(), "no seed had {unseen:?}: {counts:?}");
+    }
+}
+
+#[test]
+fn a_seed_repeats() {
+    for seed in sim::seeds::asked(1) {
+        let [first, second] = [(); 2].map(|()| Plot::of(seed).run().unwrap().trace);
+        let parted = first.iter().zip(&second).position(|(a, b)| a != b);
+        assert_eq!((parted, first.len()), (None, second.len()), "two runs of seed {seed} part at this event");
+    }
+}

@@ -1,0 +1,231 @@
+//! A simulated cluster with three routers, and the faults that hit routers.
+
+use crate::client::{Client, PASSWORD};
+use crate::seams::{Absent, Places, SimRelays, SqlInCells};
+use catalog::{Descriptor, DescriptorKind, TableDescriptor, reserved};
+use control::domiciles::{Domiciles, RemoteSeeder};
+use futures::future::LocalBoxFuture;
+use kv::{DomicileDescriptor, Span, reply::Row};
+use parking_lot::Mutex;
+use rand::{RngExt, SeedableRng, rngs::StdRng};
+use router::{Metrics, Router, RouterOptions, backends};
+use schema::{CatalogOptions, KvCatalogStore, SeedOptions};
+use sim::cluster::{Cluster, Layout, OPEN};
+use sim::conductor::{Act, Phase};
+use sim::story::{CLIENTS, Failure};
+use sim::{calls, clock::Time, disk::Life, network::Network, trace::Trace, wires::FIRST_CLIENT};
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+use txn::{Db, ScanOptions};
+
+pub const ROUTERS: u64 = 3;
+pub const ONE_REGION: &[&str] = &["eu"; 4];
+/// Router `n` stands in the region of cell `n`.
+pub const THREE_REGIONS: &[&str] = &["eu", "us", "ap", "eu", "us", "ap", "eu", "us", "ap"];
+
+const RUN_MAX: Duration = Duration::from_secs(600);
+const RECONNECT_AFTER: Duration = Duration::from_millis(200);
+const STACK_BYTES: usize = 64 << 20;
+/// Its salt is random, and two runs of a seed must send the same bytes.
+static VERIFIER: LazyLock<String> = LazyLock::new(|| router::make_verifier(PASSWORD));
+
+pub struct World {
+    pub cluster: Arc<Cluster>,
+    pub act: Act,
+    /// A client of the cells that no fault hits.
+    pub db: Db,
+    network: Network,
+    routers: Mutex<BTreeMap<u64, (Router, Life)>>,
+}
+
+/// Tells a story on a new cluster, in which no router runs yet.
+pub fn simulate<T: Send>(
+    seed: u64,
+    regions: &'static [&'static str],
+    story: impl for<'w> FnOnce(&'w World) -> LocalBoxFuture<'w, Result<T, Failure>> + Send,
+) -> Result<T, Failure> {
+    tables::policy::keep_compiled_in(concat!(env!("CARGO_TARGET_TMPDIR"), "/policies").into());
+    let filter = tracing_subscriber::EnvFilter::new(std::env::var("SIM_LOG").unwrap_or("off".to_owned()));
+    drop(tracing_subscriber::fmt().with_env_filter(filter).without_time().with_ansi(false).try_init());
+
+    let run = move || {
+        calls::in_virtual_time(seed, async move {
+            let told = timeout(RUN_MAX, async {
+                let world = World::boot(seed, regions).await?;
+                let told = story(&world).await;
+                world.cluster.failure().map_or(told, |failure| Err(Failure::Wrong(failure)))
+            });
+            told.await.unwrap_or_else(|_| Err(Failure::Stuck("the story does not end".to_owned())))
+        })
+    };
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+    std::thread::scope(|scope| thread.spawn_scoped(scope, run).unwrap().join())
+        .unwrap_or_else(|_| Err(Failure::Wrong("the story has panicked".to_owned())))
+}
+
+/// Runs a test on a cluster without faults.
+pub fn in_peace(regions: &'static [&'static str], test: impl AsyncFnOnce(&World) + Send + 'static) {
+    let ran = simulate(1, regions, |world| {
+        Box::pin(async move {
+            world.start_routers();
+            test(world).await;
+            Ok(())
+        })
+    });
+    ran.unwrap();
+}
+
+impl World {
+    async fn boot(seed: u64, regions: &'static [&'static str]) -> Result<World, Failure> {
+        let mut rng = StdRng::seed_from_u64(seed);
+        let time = Time::OneRuntime(Instant::now());
+        let trace = Trace::new(time.clone());
+        let layout = Layout { regions, lost_after: RUN_MAX, collect_after: RUN_MAX };
+        // Seed 1 serves the tests without faults.
+        let cluster = Cluster::new(rng.random(), layout, seed != 1, time, trace.clone());
+        cluster.cell_policies.get_or_init(|| Arc::new(SqlInCells));
+
+        let (network, act) = (Network::new(rng.random(), trace), Act::default());
+        act.set(Phase::Calm);
+        calls::conduct(cluster.clone(), network.clone(), act.clone(), rng.random());
+        let admin = cluster.process(&network, CLIENTS, regions[0]);
+        let home = DomicileDescriptor {
+            domicile_id: OPEN.0,
+            name: "home".to_owned(),
+            voters: 3,
+            ..Default::default()
+        };
+        cluster.boot(&network, &admin, vec![home]).await.map_err(Failure::Wrong)?;
+
+        let first = SeedOptions {
+            database: "app".to_owned(),
+            user: "root".to_owned(),
+            verifier: VERIFIER.clone(),
+            domicile: OPEN,
+        };
+        assert!(schema::seed(&admin.db, &first).await.unwrap());
+        Ok(World { cluster, act, db: admin.db, network, routers: Mutex::default() })
+    }
+
+    pub fn start_routers(&self) {
+        (0..ROUTERS).for_each(|number| self.start_router(number, number + 1));
+    }
+
+    fn start_router(&self, number: u64, router_id: u64) {
+        self.cluster.trace.event(format_args!("router {number} starts with id {router_id}"));
+        let region = self.cluster.layout.regions[number as usize];
+        let process = self.cluster.process(&self.network, number, region);
+        let (db, life) = (process.db, process.life);
+        let port = self.network.seen_from(FIRST_CLIENT + number, life.clone(), self.cluster.book.clone());
+        let places = Places(Domiciles {
+            db: db.clone(),
+            transport: port.clone(),
+            seeder: Arc::new(RemoteSeeder(port.clone())),
+        });
+
+        let options = CatalogOptions::new(router_id, region.to_owned());
+        let store = KvCatalogStore::new(db.clone(), Arc::new(places), options);
+        let options = RouterOptions { router_id, region: region.to_owned(), ..Default::default() };
+        let router = Router::new(
+            db.clone(),
+            store.clone(),
+            Arc::new(Absent),
+            Arc::new(Absent),
+            Arc::new(Metrics::new()),
+            options,
+        );
+
+        life.run(Box::pin(backends::listen(router.services().clone(), Arc::new(SimRelays(port)))));
+        life.run(Box::pin(schema::sweep_temporary(db, router.services().clone())));
+        life.run(Box::pin(async move { store.run().await }));
+        self.routers.lock().insert(number, (router, life));
+    }
+
+    /// Tries until the router lets the client in.
+    pub async fn connect(&self, router: u64, name: &str) -> Client {
+        loop {
+            let (found, life) = self.routers.lock()[&router].clone();
+            match Client::connect(self.cluster.clone(), &found, &life, format!("{name}@{router}")).await {
+                Ok(client) => return client,
+                Err(error) => self.cluster.trace.event(format_args!("{name} cannot log in: {error:?}")),
+            }
+            sleep(RECONNECT_AFTER).await;
+        }
+    }
+
+    /// Does one harm, and returns when it is over. Some last longer than a lease or the claim of a job.
+    pub async fn harm_a_router(&self, rng: &mut StdRng) {
+        let Cluster { trace, tally, clocks, losses, .. } = &*self.cluster;
+        let number = rng.random_range(0..ROUTERS);
+        let (node, life) = (FIRST_CLIENT + number, self.routers.lock()[&number].1.clone());
+        let ms_max = [500, 4_000, 20_000][rng.random_range(0..3)];
+        let time = Duration::from_millis(rng.random_range(ms_max / 4..ms_max));
+        let suffer = |harm| {
+            trace.event(format_args!("router {number} for {time:?}: {harm}"));
+            tally.count(harm);
+            sleep(time)
+        };
+
+        match rng.random_range(0..8) {
+            0..3 => {
+                life.end();
+                suffer("killed routers").await;
+                // The router of a cell comes back with its id, any other with a new one.
+                self.start_router(
+                    number,
+                    if rng.random() { number + 1 } else { rng.random_range(1 << 32..1 << 62) },
+                );
+            }
+            3..5 => {
+                life.pause(time);
+                suffer("paused routers").await;
+            }
+            5 => {
+                self.cluster.hosts().into_iter().for_each(|host| self.network.part(host.0, node));
+                suffer("routers without answers").await;
+                self.network.heal();
+            }
+            6 => {
+                clocks.set_error_ms(node, [-60_000, -3_000, 3_000, 60_000][rng.random_range(0..4)]);
+                suffer("wrong clocks").await;
+                clocks.set_error_ms(node, 0);
+            }
+            _ => {
+                losses.set_percent(10);
+                suffer("spells of lost answers").await;
+                losses.set_percent(0);
+            }
+        }
+    }
+
+    pub async fn scan(&self, span: Span) -> Vec<Row> {
+        let (mut rows, mut unread) = (Vec::new(), Some(span));
+        while let Some(span) = unread {
+            let page = self.db.scan(span, ScanOptions::default()).await.unwrap();
+            rows.extend(page.rows);
+            unread = page.resume;
+        }
+        rows
+    }
+
+    pub async fn descriptors(&self) -> Vec<Descriptor> {
+        let rows = self.scan(reserved::descriptor_span()).await;
+        rows.iter().map(|row| Descriptor::decode_checked(0, &row.value).unwrap()).collect()
+    }
+
+    /// The tables that are not dropped, with their ids.
+    pub async fn tables(&self) -> Vec<(u32, TableDescriptor)> {
+        let table = |descriptor: Descriptor| match descriptor.kind {
+            Some(DescriptorKind::Table(table)) if !table.dropped => Some((descriptor.id, table)),
+            _ => None,
+        };
+        self.descriptors().await.into_iter().filter_map(table).collect()
+    }
+}
+
+/// Waits for a random time.
+pub async fn think(rng: &mut StdRng, ms_max: u64) {
+    sleep(Duration::from_millis(rng.random_range(0..=ms_max))).await;
+}
