@@ -5,7 +5,7 @@
 
 use kv::{
     Bytes, Key, Request, Span,
-    request::{ConditionalPut, Delete, Put},
+    request::{ConditionalPut, Delete, Increment, Put},
     transaction::SequenceRange,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +26,8 @@ pub(crate) enum WriteKind {
         expected: Option<Bytes>,
         check: Check,
     },
+    /// Adds one to a counter. Only a commit buffers it, so no read meets it here.
+    Increment,
 }
 
 /// When a condition is looked at. The range always does so when the write is sent.
@@ -43,7 +45,7 @@ impl WriteKind {
     pub fn value(&self) -> Option<&Bytes> {
         match self {
             WriteKind::Put(value) | WriteKind::Conditional { value, .. } => Some(value),
-            WriteKind::Delete => None,
+            WriteKind::Delete | WriteKind::Increment => None,
         }
     }
 }
@@ -62,6 +64,7 @@ impl BufferedWrite {
         let (key, sequence) = (self.key.clone(), self.sequence);
         match &self.kind {
             WriteKind::Put(value) => Request::Put(Put { key, value: value.clone(), sequence }),
+            WriteKind::Increment => Request::Increment(Increment { key, by: 1, sequence }),
             WriteKind::Delete => Request::Delete(Delete { key, sequence }),
             WriteKind::Conditional { value, expected, .. } => Request::ConditionalPut(ConditionalPut {
                 key,
@@ -74,7 +77,7 @@ impl BufferedWrite {
     fn bytes(&self) -> usize {
         let value = match &self.kind {
             WriteKind::Put(v) => v.len(),
-            WriteKind::Delete => 0,
+            WriteKind::Delete | WriteKind::Increment => 0,
             WriteKind::Conditional { value, expected, .. } => {
                 value.len() + expected.as_ref().map_or(0, Bytes::len)
             }

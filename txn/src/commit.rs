@@ -92,6 +92,7 @@ impl Coordinator {
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
         assert!(!self.state.lock().tasks.is_leaf(), "only the coordinator commits");
         self.check_absences().await?;
+        self.buffer_number().await?;
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
             state.usable()?;
@@ -144,8 +145,8 @@ impl Coordinator {
             self.ensure_records().await?;
         }
         let mut is_overtaken = {
-            let (now, read_ts) = (self.services.clock.now(), self.state.lock().read_ts);
-            now.wall_ns.saturating_sub(read_ts.wall_ns) > OVERTAKEN_NS
+            let (now, state) = (self.services.clock.now(), self.state.lock());
+            state.counter.is_some() || now.wall_ns.saturating_sub(state.read_ts.wall_ns) > OVERTAKEN_NS
         };
         for attempt in 1..=REFRESHES_MAX {
             let gate = match is_overtaken {

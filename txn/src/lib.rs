@@ -38,6 +38,7 @@ pub mod error;
 mod footprint;
 mod heartbeat;
 pub mod history;
+mod number;
 mod observer;
 mod lock;
 mod presence;

@@ -65,6 +65,9 @@ pub(crate) struct State {
     /// Set while a commit may have happened of which no answer has come.
     pub decision: Option<Decision>,
     pub committed: Option<CommitInfo>,
+    /// The counter that numbers the commit, and the number once a range has given it.
+    pub counter: Option<kv::Key>,
+    pub number: Option<i64>,
     pub read_ts: Timestamp,
     pub write_ts: Timestamp,
     pub uncertainty_limit: Timestamp,
@@ -104,7 +107,7 @@ impl State {
         let mut state = State {
             phase: Phase::Active,
             decision: None,
-            committed: None,
+            committed: None, counter: None, number: None,
             read_ts,
             write_ts: read_ts,
             uncertainty_limit,

@@ -54,6 +54,22 @@ impl Transaction {
         }
     }
 
+    /// Makes the commit add one to `counter`, which the transaction must not read or write itself. Returns the present time, and
+    /// the commit will not lie below it.
+    pub fn number_commit(&self, counter: Key) -> Timestamp {
+        let now = self.inner.services.clock.now().to_timestamp();
+        let mut state = self.inner.state.lock();
+        state.counter = Some(counter);
+        state.write_ts.forward(now);
+        state.write_ts
+    }
+
+    /// The value that the commit has given its counter. `None` before the commit, or if the answer that held it was lost.
+    pub fn commit_number(&self) -> Option<i64> {
+        let state = self.inner.state.lock();
+        state.committed.and(state.number)
+    }
+
     pub fn id(&self) -> TxnId {
         self.inner.id
     }

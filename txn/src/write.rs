@@ -164,7 +164,7 @@ impl Coordinator {
         state.footprint.laid(writes.iter().map(|w| (&w.key, w.kind.value().map_or(delete, |_| put))));
         Ok(())
     }
-    async fn send_writes(&self, writes: &[BufferedWrite]) -> Result<(), TxnError> {
+    async fn send_writes(self: &Arc<Self>, writes: &[BufferedWrite]) -> Result<(), TxnError> {
         let newest = newest(writes);
         let mut may_forward = true;
         for _ in 0..REFRESHES_MAX {
@@ -198,8 +198,10 @@ impl Coordinator {
         Err(self.too_many_refreshes())
     }
     /// As `react`, and finds the tag of the write whose condition failed.
-    pub async fn react_to_write(&self, error: KvError, writes: &[BufferedWrite]) -> Result<(), TxnError> {
+    pub async fn react_to_write(self: &Arc<Self>, error: KvError, writes: &[BufferedWrite]) -> Result<(), TxnError> {
+        let counter = self.state.lock().counter.clone();
         match error {
+            KvError::WriteTooOld(e) if counter.as_ref() == Some(&e.key) => Box::pin(self.lock_counter(e.key)).await,
             KvError::ConditionFailed(e) => {
                 let write = writes.get(e.index as usize).filter(|w| w.key == e.key);
                 let write = write.or_else(|| writes.iter().find(|w| w.key == e.key));
