@@ -603,6 +603,17 @@ pub enum Road {
     Router,
 }
 
+/// What a statement looks up in the catalog while it runs.
+#[derive(Clone, Default)]
+pub struct Lookups {
+    /// Constant texts that it turns into `regclass`.
+    pub names: std::collections::BTreeSet<String>,
+    /// Its rows decide which relations it looks up.
+    pub by_rows: bool,
+    /// The computed tables that it reads, by schema and name.
+    pub views: std::collections::BTreeSet<(String, String)>,
+}
+
 /// A statement, ready to run.
 #[derive(Clone)]
 pub struct Plan {
@@ -619,6 +630,7 @@ pub struct Plan {
     pub volatile: bool,
     /// Looks at other sessions, or signals them.
     pub needs_backends: bool,
+    pub lookups: Lookups,
     pub access: Vec<Access>,
     /// Descriptors used: (id, version). The plan is stale once one has another version. Name look-ups that found nothing
     /// new are covered by the catalog's own version.

@@ -2,6 +2,7 @@
 //! are identities: a rule moves an expression without renumbering it.
 
 mod backends;
+mod lookups;
 mod choose_index;
 mod computed_region;
 mod fold;
@@ -354,6 +355,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     let mut volatile = false;
     let mut locks = false;
     let mut needs_backends = false;
+    let mut lookups = lookups::of_result(&columns);
     for rel in trees {
         for_each_rel_mut(rel, &mut |x| {
             if let RelKind::CteScan { cte, .. } = &mut x.kind {
@@ -363,6 +365,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
                 locks |= s.lock.is_some();
             }
             needs_backends |= backends::are_needed_by(x);
+            lookups::add(&mut lookups, x);
         });
         for_each_scalar_mut(rel, &mut |s| volatile |= is_volatile(s));
         number_columns::number_rel(rel, &mut Vec::new())?;
@@ -377,6 +380,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         read_only: reads && !locks && !volatile,
         volatile,
         needs_backends,
+        lookups,
         access: std::mem::take(&mut b.access),
         versions: std::mem::take(&mut b.versions),
         road: Road::Router,

@@ -1,0 +1,62 @@
+//! Finds what a statement looks up in the catalog while it runs. Evaluation cannot wait, so the router loads that before.
+
+use super::node_scalars_mut;
+use crate::plan::{Column, Lookups, Rel, RelKind};
+use crate::scalar::Scalar;
+use datum::{Datum, SqlType, TypeId};
+
+/// Functions that take a relation as an OID or as text.
+const FUNCTIONS: [&str; 14] = [
+    "col_description",
+    "has_any_column_privilege",
+    "has_column_privilege",
+    "has_sequence_privilege",
+    "has_table_privilege",
+    "obj_description",
+    "pg_describe_object",
+    "pg_get_constraintdef",
+    "pg_get_indexdef",
+    "pg_get_serial_sequence",
+    "pg_index_column_has_property",
+    "pg_table_is_visible",
+    "row_security_active",
+    "to_regclass",
+];
+
+fn is_relation(ty: SqlType) -> bool {
+    matches!(ty.id, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY)
+}
+
+/// A `regclass` is printed by its name.
+pub(super) fn of_result(columns: &[Column]) -> Lookups {
+    Lookups { by_rows: columns.iter().any(|column| is_relation(column.ty)), ..Default::default() }
+}
+
+/// Looks at this operator only, not at its inputs.
+pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
+    if let RelKind::VirtualScan(scan) = &rel.kind {
+        lookups.views.insert((scan.schema.to_string(), scan.name.to_string()));
+    }
+    for scalar in node_scalars_mut(rel) {
+        add_scalar(lookups, scalar);
+    }
+}
+
+fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
+    let children = scalar.children();
+    if is_relation(scalar.ty()) {
+        match (scalar, children.as_slice()) {
+            (Scalar::Const { value: Datum::Oid(oid), .. }, _) => lookups.names.extend([oid.to_string()]),
+            (_, [Scalar::Const { value: Datum::Text(name), .. }]) if scalar.ty().id == TypeId::REGCLASS => {
+                lookups.names.insert(name.to_string());
+            }
+            _ => lookups.by_rows = true,
+        }
+    } else if let Scalar::Call { function, .. } = scalar {
+        lookups.by_rows |= FUNCTIONS.contains(&function.name);
+    }
+
+    for child in children {
+        add_scalar(lookups, child);
+    }
+}
