@@ -12,8 +12,8 @@ impl SessionCatalog {
     /// The sequences of the session's database.
     pub fn sequences(&self) -> impl Iterator<Item = (u32, &Arc<SequenceDescriptor>)> {
         let database = self.database_id;
-        self.snapshot.entries().filter_map(move |e| match &e.object {
-            Object::Sequence(s) if s.database_id == database => Some((e.id, s)),
+        self.snapshot.in_database(database).filter_map(move |e| match &e.object {
+            Object::Sequence(s) => Some((e.id, s)),
             _ => None,
         })
     }

@@ -76,6 +76,15 @@ impl PolicyModules {
         }
         Ok(())
     }
+
+    /// As `provide`, without loading anything. Says whether the snapshot now has all its modules.
+    pub fn provide_known(&self, snapshot: &CatalogSnapshot) -> bool {
+        versions(snapshot).filter(|module| module.policy.get().is_none()).all(|module| {
+            let known = self.known(&module.descriptor.with(module.descriptor.version()));
+            known.map(|policy| module.policy.set(policy)).is_some()
+        })
+    }
+
     fn known(&self, descriptor: &PolicyModuleDescriptor) -> Option<policies::Result<Policy>> {
         let loaded = self.loaded.lock().get(descriptor).cloned();
         loaded.or_else(|| self.added.lock().iter().find(|(d, _)| d == descriptor).map(|(_, p)| p.clone()))
@@ -114,7 +123,7 @@ impl PolicyModules {
 
 /// The modules of a catalog, and the versions of them that come or go.
 fn versions(snapshot: &CatalogSnapshot) -> impl Iterator<Item = &Arc<PolicyModule>> {
-    snapshot.policy_modules().flat_map(|(_, module)| std::iter::once(module).chain(&module.other))
+    snapshot.loaded_modules().flat_map(|(_, module)| std::iter::once(module).chain(&module.other))
 }
 
 /// Reads the code of a module and loads it.

@@ -8,25 +8,26 @@ impl CatalogSnapshot {
     /// Who was allowed to read then may not be now: roles, and owners and grants of what is still there, are those of `present`.
     pub fn take_privileges(&mut self, present: &CatalogSnapshot) {
         self.privileges_version = Some(present.version);
-        let is_role = |e: &&crate::snapshot::Entry| matches!(e.object, Object::Role(_));
-        let old: Vec<u32> = self.entries().filter(is_role).map(|e| e.id).collect();
+        let old: Vec<u32> = self.roles().map(|(id, _)| id).collect();
         old.into_iter().for_each(|id| self.remove(id));
 
-        for entry in present.entries() {
-            match (&entry.object, present.guarded(entry.id)) {
-                (Object::Role(role), _) => {
-                    self.put(Descriptor::new(entry.id, DescriptorKind::Role((**role).clone())))
-                }
-                // A module would lose its loaded code, and has no grants.
-                (Object::PolicyModule(_), _) | (_, None) => {}
-                (_, Some(now)) => self.set_acl(entry.id, Acl::of(now)),
+        for (id, role) in present.roles() {
+            self.put(Descriptor::new(id, DescriptorKind::Role((**role).clone())));
+        }
+
+        // A module would lose its loaded code, and has no grants.
+        let own = self.clone();
+        for entry in own.all_loaded().filter(|entry| !matches!(entry.object, Object::PolicyModule(_))) {
+            let now = present.guarded(entry.id).map(Acl::of);
+            if now != own.guarded(entry.id).map(Acl::of) && let Some(now) = now {
+                self.set_acl(entry.id, now);
             }
         }
     }
 
     /// Leaves tables and sequences that are gone to their owners. The catalog does not keep what was revoked before the drop.
     pub fn close_dropped(&mut self, present: &CatalogSnapshot) {
-        let gone = self.entries().filter(|e| e.schema_id().is_some() && present.entry(e.id).is_none());
+        let gone = self.all_loaded().filter(|e| e.schema_id().is_some() && present.entry(e.id).is_none());
         let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
         for (id, owner) in owners {
             self.set_acl(id, Acl::initial(owner, 0));

@@ -76,7 +76,7 @@ fn contents<'a>(
         let (schema_id, _) = catalog.schema(name)?;
         catalog.use_schema(name)?;
 
-        let inside = catalog.snapshot.entries().filter(|e| e.schema_id() == Some(schema_id) && is_meant(e));
+        let inside = catalog.snapshot.in_schema(schema_id).filter(|e| is_meant(e));
         found.extend(inside.filter_map(|entry| by_id(catalog, entry.id)));
     }
     Ok(found)

@@ -30,7 +30,8 @@ impl Sequences {
     /// Drops the blocks of sequences that have another generation in this catalog.
     pub fn follow(&mut self, catalog: &CatalogSnapshot) {
         self.generations.retain(|id, held| {
-            let is_current = catalog.sequence(*id).is_none_or(|(_, sequence)| sequence.generation == *held);
+            let loaded = catalog.loaded(*id).and_then(|_| catalog.sequence(*id));
+let is_current = loaded.is_none_or(|(_, sequence)| sequence.generation == *held);
             if !is_current {
                 self.blocks.remove(id);
                 self.discarded.remove(id);

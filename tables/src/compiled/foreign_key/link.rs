@@ -60,10 +60,11 @@ impl Links {
             return Ok(Some(link.clone()));
         }
 
-        let Some(child) = self.catalog.table(child_id) else { return Ok(None) };
+        let gone = || self.catalog.check_answered().map(|()| None);
+        let Some(child) = self.catalog.table(child_id) else { return gone() };
         let key = child.descriptor.enforced_foreign_keys().find(|key| key.oid == oid).cloned();
         let Some(key) = key else { return Ok(None) };
-        let Some(parent) = self.catalog.table(key.parent_id) else { return Ok(None) };
+        let Some(parent) = self.catalog.table(key.parent_id) else { return gone() };
         let (child, parent) = (tables.codec(&child)?, tables.codec(&parent)?);
         let (Ok(of_child), Ok(of_parent)) =
             (child.positions(&key.column_ids), parent.positions(&key.parent_column_ids))

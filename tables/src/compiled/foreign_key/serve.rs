@@ -57,7 +57,7 @@ impl ForeignKeyTasks {
             self.modules.retain(&catalog);
         }
 
-        let eval = order.session.clone().into_context(catalog.enums().clone());
+        let eval = order.session.clone().into_context(catalog.enums());
         let scope = Scope { links: Links::new(Arc::new(catalog)), txn: txn.clone(), eval, role_id: NOBODY };
         let link = scope.links.get(order.child_id, order.constraint_oid)?;
         let link = link.ok_or_else(|| malformed("it lacks its constraint"))?;

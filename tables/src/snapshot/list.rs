@@ -1,0 +1,179 @@
+//! Lists of objects, in the order of their ids. Each costs what it returns, and is complete unless a lack was noted.
+
+use super::CatalogSnapshot;
+use super::entry::{Entry, Object};
+use super::index::Key;
+use super::lack::Lack;
+use crate::policy::PolicyModule;
+use catalog::{DatabaseDescriptor, EnumDescriptor, ForeignKey, RoleDescriptor, SchemaDescriptor, TableDescriptor, rights};
+use datum::EnumTypes;
+use planner::TableRef;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The ids and descriptors of the entries of one kind.
+macro_rules! of_kind {
+    ($kind:ident, $entries:expr) => {
+        $entries.filter_map(|entry| match &entry.object {
+            Object::$kind(descriptor) => Some((entry.id, descriptor)),
+            _ => None,
+        })
+    };
+}
+
+impl CatalogSnapshot {
+    /// Every object of the cluster. It needs all databases.
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.databases().for_each(|(id, _)| self.need(Lack::Database(id)));
+        self.all_loaded()
+    }
+
+    pub fn databases(&self) -> impl Iterator<Item = (u32, &Arc<DatabaseDescriptor>)> {
+        of_kind!(Database, self.filed(Key::Databases))
+    }
+
+    pub fn roles(&self) -> impl Iterator<Item = (u32, &Arc<RoleDescriptor>)> {
+        of_kind!(Role, self.filed(Key::Roles))
+    }
+
+    pub fn in_database(&self, database: u32) -> impl Iterator<Item = &Entry> {
+        self.need(Lack::Database(database));
+        self.filed(Key::InDatabase(database))
+    }
+
+    /// The tables, sequences and types of a schema.
+    pub fn in_schema(&self, schema: u32) -> impl Iterator<Item = &Entry> {
+        self.need_schema(schema);
+        self.filed(Key::InSchema(schema))
+    }
+
+    fn need_schema(&self, schema: u32) {
+        let database = self.entry(schema).and_then(Entry::database_id);
+        if database.is_some_and(|database| !self.covers_schema(database, schema)) {
+            self.need_database_of(schema);
+        }
+    }
+
+    fn need_database_of(&self, id: u32) {
+        if let Some(database) = self.entry(id).and_then(Entry::database_id).or(self.home) {
+            self.need(Lack::Database(database));
+        }
+    }
+
+    pub fn schemas(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<SchemaDescriptor>)> {
+        self.need(Lack::Outline(database));
+        of_kind!(Schema, self.filed(Key::SchemasOf(database)))
+    }
+
+    pub fn tables(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
+        of_kind!(Table, self.in_database(database))
+    }
+
+    /// Of the loaded tables, those that are being rewritten.
+    pub fn rewritten_tables(&self) -> Vec<TableRef> {
+        self.index.ids(Key::Rewritten).filter_map(|id| self.table(id)).collect()
+    }
+
+    pub fn tables_using_enum(&self, id: u32) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
+        self.need_database_of(id);
+        of_kind!(Table, self.filed(Key::UsesEnum(id)))
+    }
+
+    pub fn tables_with_constraint(&self, schema: u32, name: &str) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> + use<'_> {
+        self.need_schema(schema);
+        of_kind!(Table, self.filed(Key::HasConstraint(schema, name.into())))
+    }
+
+    /// The tables that own one of these sequences, or whose defaults may mean one.
+    pub fn tables_naming_sequences(&self, ids: &[u32]) -> Vec<(u32, &Arc<TableDescriptor>)> {
+        let mut tables = BTreeSet::new();
+        for (_, sequence) in ids.iter().filter_map(|id| self.sequence(*id)) {
+            self.need(Lack::Database(sequence.database_id));
+            tables.insert(sequence.owned_by_table);
+            tables.extend(self.index.ids(Key::DefaultNames(sequence.database_id, sequence.name.as_str().into())));
+        }
+        of_kind!(Table, tables.into_iter().filter_map(|id| self.loaded(id))).collect()
+    }
+
+    /// The sequences that columns of a table own.
+    pub fn sequences_of(&self, table: u32) -> Vec<u32> {
+        match self.entry(table).and_then(Entry::schema_id).filter(|schema| self.is_temporary(*schema)) {
+            Some(schema) => self.need_schema(schema),
+            // Release 0.1 left them behind when their table moved to another schema.
+            None => self.need_database_of(table),
+        }
+        self.index.ids(Key::SequencesOf(table)).collect()
+    }
+
+    /// The foreign keys that refer to a table, each with its own table, in the order of their OIDs.
+    pub fn references_to(&self, parent_id: u32) -> Vec<(TableRef, ForeignKey)> {
+        let Some(parent) = self.table(parent_id) else { return Vec::new() };
+        let mut found = Vec::new();
+        for child in parent.descriptor.referenced_by.iter().filter_map(|id| self.table(*id)) {
+            let keys = child.descriptor.foreign_keys.iter().filter(|key| key.parent_id == parent_id);
+            found.extend(keys.map(|key| (child.clone(), key.clone())));
+        }
+        found.sort_by_key(|(_, key)| key.oid);
+        found
+    }
+
+    /// Looks up all that a write to these tables may use: the children that its actions reach, and the parents and sequences of each.
+    pub fn need_neighbours(&self, tables: impl IntoIterator<Item = u32>) {
+        let mut todo: Vec<u32> = tables.into_iter().collect();
+        let mut seen = BTreeSet::new();
+        while let Some(id) = todo.pop() {
+            let Some(TableRef { descriptor, .. }) = self.table(id).filter(|_| seen.insert(id)) else { continue };
+            let parents = descriptor.foreign_keys.iter().map(|key| key.parent_id);
+            for other in parents.chain(descriptor.columns.iter().map(|column| column.owned_sequence)) {
+                self.entry(other);
+            }
+            todo.extend(&descriptor.referenced_by);
+        }
+    }
+
+    pub fn enum_descriptors(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<EnumDescriptor>)> {
+        self.need(Lack::Outline(database));
+        of_kind!(Enum, self.filed(Key::EnumsOf(database)))
+    }
+
+    /// The enum types that a session in this database knows. A client can name any type by its OID.
+    pub fn enums_of(&self, database: u32) -> EnumTypes {
+        self.need(Lack::Outline(database));
+        self.enums.get(&database).map(|enums| enums.types.clone()).unwrap_or_default()
+    }
+
+    /// The enum types of the database in which the snapshot's user works; without one, all that are loaded.
+    pub fn enums(&self) -> EnumTypes {
+        if let Some(home) = self.home {
+            return self.enums_of(home);
+        }
+
+        let mut all = EnumTypes::default();
+        for (id, ty) in self.enums.keys().flat_map(|database| self.enum_descriptors(*database)) {
+            all.insert(catalog::descriptor::enum_type(id, &ty.members));
+        }
+        all
+    }
+
+    /// Stays the same allocation until an enum type of the database changes or goes. `None`: it has none.
+    pub fn enums_stamp(&self, database: u32) -> Option<&Arc<()>> {
+        self.enums.get(&database).map(|enums| &enums.stamp)
+    }
+
+    /// The policy modules of all databases.
+    pub fn policy_modules(&self) -> impl Iterator<Item = (u32, &Arc<PolicyModule>)> {
+        self.databases().for_each(|(id, _)| self.need(Lack::Outline(id)));
+        self.loaded_modules()
+    }
+
+    /// The policy modules of the databases whose outline is loaded.
+    pub fn loaded_modules(&self) -> impl Iterator<Item = (u32, &Arc<PolicyModule>)> {
+        of_kind!(PolicyModule, self.filed(Key::Modules))
+    }
+
+    /// All databases, and the objects in one of them, with their ids.
+    pub fn guarded_from(&self, database: u32) -> impl Iterator<Item = (u32, rights::Object<'_>)> {
+        let seen = self.filed(Key::Databases).chain(self.in_database(database));
+        seen.filter_map(|e| Some((e.id, self.guarded(e.id)?)))
+    }
+}

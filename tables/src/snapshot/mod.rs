@@ -1,0 +1,162 @@
+//! The catalog at one version, in memory. Its maps are persistent: a clone costs nothing, and a change costs O(log n).
+//!
+//! ```text
+//! entry      one object
+//! index      ids by name, by what holds them, and by what they depend on
+//! lack       notes of look-ups that could not be answered
+//! coverage   which parts are loaded: roles and databases always, the rest once it is used
+//! find       one object by name or id
+//! list       the objects of a database, of a schema, or that depend on another
+//! ```
+
+mod entry;
+mod index;
+mod lack;
+mod coverage;
+mod find;
+mod list;
+
+#[cfg(test)]
+mod tests;
+
+pub use entry::{Entry, Object};
+pub use lack::{Lack, Lacks};
+
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, rights};
+use coverage::Coverage;
+use datum::{EnumTypes, TypeId};
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use index::{Index, Key};
+use kv::Timestamp;
+use std::sync::Arc;
+
+/// The loaded descriptors of one version. Dropped ones are left out.
+#[derive(Clone, Default)]
+pub struct CatalogSnapshot {
+    /// The catalog's version (`catalog::reserved::catalog_version_key`).
+    pub version: u64,
+    /// A transaction that uses it commits below this (`Transaction::set_commit_below`).
+    pub expiration: Timestamp,
+    /// This version was in force then, and maybe before.
+    pub loaded_at: Timestamp,
+    /// It holds changes of a transaction that has not committed: plans made over it are not for other sessions.
+    pub uncommitted: bool,
+    /// The version of the newer catalog whose roles, owners and grants it has taken over.
+    pub privileges_version: Option<u64>,
+    /// Says which features may be used: see `catalog::version`.
+    pub cluster_version: ClusterVersion,
+    by_id: OrdMap<u32, Entry>,
+    index: Index,
+    /// By database.
+    enums: OrdMap<u32, Enums>,
+    coverage: Coverage,
+    /// The database in which its user works: ids of other databases mean nothing to that user.
+    home: Option<u32>,
+    lacks: Option<Lacks>,
+}
+
+/// The members of a database's enum types, as values are read by them.
+#[derive(Clone, Default)]
+struct Enums {
+    types: EnumTypes,
+    /// Replaced when one of the types changes or goes.
+    stamp: Arc<()>,
+}
+
+impl CatalogSnapshot {
+    /// A catalog that consists of these descriptors, and so lacks nothing.
+    pub fn new(
+        version: u64,
+        expiration: Timestamp,
+        descriptors: impl IntoIterator<Item = Descriptor>,
+    ) -> CatalogSnapshot {
+        let mut out = CatalogSnapshot { version, expiration, ..CatalogSnapshot::default() };
+        out.add_loaded(rights::predefined::descriptors().chain(descriptors));
+        out
+    }
+
+    /// Adds or replaces a descriptor.
+    pub fn put(&mut self, descriptor: Descriptor) {
+        let since = self.loaded(descriptor.id).map_or(Timestamp::ZERO, |old| old.since);
+        self.put_since(descriptor, since);
+    }
+
+    fn put_since(&mut self, descriptor: Descriptor, since: Timestamp) {
+        match descriptor.kind {
+            Some(DescriptorKind::Cluster(cluster)) => self.cluster_version = cluster.into(),
+            _ => self.replace(descriptor.id, Entry::new(descriptor, since)),
+        }
+    }
+
+    /// Removes an object.
+    pub fn remove(&mut self, id: u32) {
+        self.replace(id, None);
+    }
+
+    /// Moves a snapshot that was derived from `old` on to `new`, at the cost of their difference. It keeps its own state of the objects
+    /// that `keep` names.
+    pub fn follow(&mut self, old: &CatalogSnapshot, new: &CatalogSnapshot, keep: impl Fn(u32) -> bool) {
+        for difference in old.by_id.diff(&new.by_id) {
+            let (id, entry) = match difference {
+                DiffItem::Add(id, entry) | DiffItem::Update { new: (id, entry), .. } => (*id, Some(entry)),
+                DiffItem::Remove(id, _) => (*id, None),
+            };
+            if !keep(id) {
+                self.replace(id, entry.cloned());
+            }
+        }
+
+        let CatalogSnapshot { by_id, index, enums, uncommitted, home, lacks, .. } = std::mem::take(self);
+        *self = CatalogSnapshot { by_id, index, enums, uncommitted, home, lacks, ..new.clone() };
+    }
+
+    fn replace(&mut self, id: u32, new: Option<Entry>) {
+        let old = match &new {
+            Some(entry) => self.by_id.insert(id, entry.clone()),
+            None => self.by_id.remove(&id),
+        };
+        self.index.replace(id, old.as_ref(), new.as_ref());
+
+        if let Some(Object::Enum(ty)) = old.as_ref().map(|entry| &entry.object)
+            && let Some(enums) = self.enums.get_mut(&ty.database_id)
+        {
+            enums.types.remove(TypeId(id));
+            enums.stamp = Arc::default();
+            if self.index.ids(Key::EnumsOf(ty.database_id)).next().is_none() {
+                self.enums.remove(&ty.database_id);
+            }
+        }
+        if let Some(Object::Enum(ty)) = new.as_ref().map(|entry| &entry.object) {
+            let enums = self.enums.entry(ty.database_id).or_default();
+            enums.types.insert(catalog::descriptor::enum_type(id, &ty.members));
+        }
+    }
+
+    /// The sequence of a column belongs to the table's owner. Release 0.1 left it behind when a table changed hands.
+    fn align_sequence_owner(&mut self, id: u32) {
+        let Some(Object::Sequence(sequence)) = self.loaded(id).map(|entry| &entry.object) else { return };
+        let Some(Object::Table(table)) = self.loaded(sequence.owned_by_table).map(|e| &e.object) else { return };
+
+        let owner = table.owner;
+        if owner != sequence.owner
+            && let Some(Entry { object: Object::Sequence(sequence), .. }) = self.by_id.get_mut(&id)
+        {
+            Arc::make_mut(sequence).owner = owner;
+        }
+    }
+
+    /// The object with this id if it is in memory. `None` does not say that it does not exist.
+    pub fn loaded(&self, id: u32) -> Option<&Entry> {
+        self.by_id.get(&id)
+    }
+
+    /// What is in memory.
+    pub fn all_loaded(&self) -> impl ExactSizeIterator<Item = &Entry> {
+        self.by_id.values()
+    }
+
+    fn filed(&self, key: Key) -> impl Iterator<Item = &Entry> {
+        self.index.ids(key).filter_map(|id| self.loaded(id))
+    }
+}
