@@ -7,6 +7,7 @@
 //! /system/17/1/ id                       -> Job
 //! /system/18/1/ router id, version        -> CatalogLease
 //! /system/19/1/ 1                        -> counter: version of the catalog
+//! /system/19/2/ time, transaction id      -> what a commit has changed in the catalog
 //! /system/20/1/ sha256                   -> code of policy modules
 //! /system/21/1/ region, job id, domicile  -> Errand
 //! /system/22/1/ table id                 -> WatchedWrites
@@ -124,6 +125,20 @@ pub fn catalog_lease_span() -> Span {
 pub fn catalog_version_key() -> Key {
     key::system_row(TABLE_CATALOG_VERSION, 1)
 }
+
+/// The entry of the change log that a transaction writes at this wall time. The log lies beside the version counter.
+pub fn change_log_key(wall_ns: u64, txn: kv::TxnId) -> Key {
+    [&change_log_from(wall_ns).start[..], &txn.0].concat().into()
+}
+
+/// The entries of the change log from this wall time on.
+pub fn change_log_from(wall_ns: u64) -> Span {
+    let all = key::index_span(DomicileId::SYSTEM, TABLE_CATALOG_VERSION, 2);
+    let mut start = all.start.to_vec();
+    encoding::put_u64(&mut start, wall_ns);
+    Span::new(start, all.end_key())
+}
+
 /// The code of policy modules with this digest.
 pub fn policy_code_key(sha256: &[u8]) -> Key {
     let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_POLICY_CODE, 1);

@@ -13,6 +13,7 @@
 mod change;
 pub mod domiciles;
 mod rows;
+pub mod cache;
 mod estimate;
 mod inspect;
 mod seam;

@@ -123,7 +123,7 @@ impl CatalogSnapshot {
         let mut seen = BTreeSet::new();
         while let Some(id) = todo.pop() {
             let Some(TableRef { descriptor, .. }) = self.table(id).filter(|_| seen.insert(id)) else { continue };
-            let parents = descriptor.foreign_keys.iter().map(|key| key.parent_id);
+            let parents = descriptor.enforced_foreign_keys().map(|key| key.parent_id);
             for other in parents.chain(descriptor.columns.iter().map(|column| column.owned_sequence)) {
                 self.entry(other);
             }
