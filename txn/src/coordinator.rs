@@ -126,7 +126,10 @@ impl Coordinator {
         };
         let mut state = self.state.lock();
         match &result {
-            Ok(reply) => { state.absorb(reply, forwarded); state.note_number(reply); }
+            Ok(reply) => {
+                state.absorb(reply, forwarded);
+                state.note_number(reply);
+            }
             Err(e @ (KvError::TxnAborted(_) | KvError::Deadlock(_))) => state.mark_aborted(e),
             Err(_) => {}
         }

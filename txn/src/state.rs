@@ -107,7 +107,9 @@ impl State {
         let mut state = State {
             phase: Phase::Active,
             decision: None,
-            committed: None, counter: None, number: None,
+            committed: None,
+            counter: None,
+            number: None,
             read_ts,
             write_ts: read_ts,
             uncertainty_limit,

@@ -198,10 +198,16 @@ impl Coordinator {
         Err(self.too_many_refreshes())
     }
     /// As `react`, and finds the tag of the write whose condition failed.
-    pub async fn react_to_write(self: &Arc<Self>, error: KvError, writes: &[BufferedWrite]) -> Result<(), TxnError> {
+    pub async fn react_to_write(
+        self: &Arc<Self>,
+        error: KvError,
+        writes: &[BufferedWrite],
+    ) -> Result<(), TxnError> {
         let counter = self.state.lock().counter.clone();
         match error {
-            KvError::WriteTooOld(e) if counter.as_ref() == Some(&e.key) => Box::pin(self.lock_counter(e.key)).await,
+            KvError::WriteTooOld(e) if counter.as_ref() == Some(&e.key) => {
+                Box::pin(self.lock_counter(e.key)).await
+            }
             KvError::ConditionFailed(e) => {
                 let write = writes.get(e.index as usize).filter(|w| w.key == e.key);
                 let write = write.or_else(|| writes.iter().find(|w| w.key == e.key));

@@ -61,7 +61,7 @@ impl SessionShared {
         let (snapshot, database_id) = (&catalog.snapshot, catalog.database_id);
         let is_confined = snapshot.database_by_id(database_id).is_none_or(|database| database.restricted)
             || !snapshot.covers(&tables::snapshot::Lack::Outline(database_id))
-|| snapshot.loaded_modules().any(|(_, module)| module.descriptor.database_id == database_id);
+            || snapshot.loaded_modules().any(|(_, module)| module.descriptor.database_id == database_id);
 
         let mut backend = Backend {
             pid: self.pid,

@@ -36,7 +36,9 @@ impl CatalogCache {
             let _one_at_a_time = turn.lock().await;
             Box::pin(self.load_into_current(parts)).await?;
         }
-        Err(SqlError::internal(format!("the catalog was replaced {ROUNDS_MAX} times while a part of it was loaded")))
+        Err(SqlError::internal(format!(
+            "the catalog was replaced {ROUNDS_MAX} times while a part of it was loaded"
+        )))
     }
 
     fn turn_of(&self, part: &Lack) -> Arc<AsyncMutex<()>> {
@@ -98,7 +100,11 @@ impl CatalogCache {
     ///
     /// # Errors
     /// The system domicile cannot be read, or its rows of that time are gone.
-    pub async fn complete(&self, snapshot: &Arc<CatalogSnapshot>, parts: &[Lack]) -> SqlResult<Arc<CatalogSnapshot>> {
+    pub async fn complete(
+        &self,
+        snapshot: &Arc<CatalogSnapshot>,
+        parts: &[Lack],
+    ) -> SqlResult<Arc<CatalogSnapshot>> {
         if covers_all(snapshot, parts) {
             return Ok(snapshot.clone());
         }
@@ -127,7 +133,8 @@ impl CatalogCache {
         self.refresh().await?;
         let mut parts: Vec<Lack> = ids.iter().copied().map(Lack::Object).collect();
         let snapshot = self.provide(&parts).await?;
-        let Some(database) = ids.iter().filter_map(|id| snapshot.loaded(*id)).find_map(Entry::database_id) else {
+        let Some(database) = ids.iter().filter_map(|id| snapshot.loaded(*id)).find_map(Entry::database_id)
+        else {
             return Ok(snapshot);
         };
 
@@ -150,7 +157,9 @@ impl CatalogCache {
             return;
         }
         let Ok(mut loads) = self.loads.try_lock() else { return };
-        let Some(current) = self.current().filter(|current| load::has_names(current.cluster_version)) else { return };
+        let Some(current) = self.current().filter(|current| load::has_names(current.cluster_version)) else {
+            return;
+        };
         *evicted = Instant::now();
 
         // Sessions check their plans against each new snapshot, which marks their tables as used again.

@@ -51,7 +51,8 @@ impl Loaded {
 /// The roles and databases. Before names have rows, it is the whole catalog.
 pub(super) async fn root(txn: &Transaction) -> SqlResult<CatalogSnapshot> {
     let counter = async { Ok(txn.get(reserved::catalog_version_key()).await?) };
-    let (counter, ids) = tokio::try_join!(biased; counter, named_in(txn, names::database_span(0), usize::MAX))?;
+    let (counter, ids) =
+        tokio::try_join!(biased; counter, named_in(txn, names::database_span(0), usize::MAX))?;
     let version = counter.map_or(Ok(0), |bytes| rows::counter_value(&bytes))?;
 
     let mut loaded = Loaded::default();
@@ -156,7 +157,10 @@ fn id_in(value: &[u8]) -> SqlResult<u32> {
     names::decode_id(value).ok_or_else(|| SqlError::internal("the row of a name is malformed"))
 }
 
-pub(super) async fn by_ids(txn: &Transaction, ids: BTreeSet<u32>) -> SqlResult<Vec<(u32, Option<Descriptor>)>> {
+pub(super) async fn by_ids(
+    txn: &Transaction,
+    ids: BTreeSet<u32>,
+) -> SqlResult<Vec<(u32, Option<Descriptor>)>> {
     let ids: Vec<u32> = ids.into_iter().collect();
     let mut found = Vec::with_capacity(ids.len());
     for page in ids.chunks(PAGE_ROWS) {

@@ -58,8 +58,13 @@ impl Appended {
 ///
 /// # Errors
 /// As writes of the transaction.
-pub async fn append(txn: &Transaction, changes: &[DescriptorChange], cluster: ClusterVersion) -> SqlResult<Appended> {
-    let bytes: usize = changes.iter().filter_map(|change| change.after.as_ref()).map(Message::encoded_len).sum();
+pub async fn append(
+    txn: &Transaction,
+    changes: &[DescriptorChange],
+    cluster: ClusterVersion,
+) -> SqlResult<Appended> {
+    let bytes: usize =
+        changes.iter().filter_map(|change| change.after.as_ref()).map(Message::encoded_len).sum();
     let mut update = CatalogUpdate::default();
     for DescriptorChange { id, after, .. } in changes {
         match after {
@@ -103,7 +108,8 @@ pub(super) async fn read_since(db: &Db, known: Position) -> SqlResult<(Position,
     let at = db.clock().now().to_timestamp().max(known.at);
     let txn = reader(db, at);
     let later = reserved::change_log_from(known.at.wall_ns + 1);
-    let (counter, page) = tokio::try_join!(biased; txn.get(reserved::catalog_version_key()), txn.scan(later, bounded()))?;
+    let (counter, page) =
+        tokio::try_join!(biased; txn.get(reserved::catalog_version_key()), txn.scan(later, bounded()))?;
     let now = Position { version: version_in(counter)?, at };
 
     let wanted = now.version.saturating_sub(known.version);
@@ -121,7 +127,8 @@ pub(super) async fn read_since(db: &Db, known: Position) -> SqlResult<(Position,
         return Ok((now, None));
     }
 
-    let updates: Result<Vec<_>, _> = entries.into_iter().map(|row| CatalogUpdate::decode(row.value)).collect();
+    let updates: Result<Vec<_>, _> =
+        entries.into_iter().map(|row| CatalogUpdate::decode(row.value)).collect();
     let updates = updates.map_err(|e| SqlError::internal(format!("the change log is malformed: {e}")))?;
     Ok((now, Some(combine(&txn, &updates).await?)))
 }
@@ -143,7 +150,8 @@ async fn under_way(then: &Transaction, now: &Transaction, count: usize) -> Resul
         let start = reserved::change_log_from(known_ns.saturating_sub(back_ns)).start;
         let span = Span::new(start.clone(), std::mem::replace(&mut end, start));
         let only_keys = ScanOptions { values: Values::None, ..bounded() };
-        let (old, new) = tokio::try_join!(biased; then.scan(span.clone(), only_keys), now.scan(span, bounded()))?;
+        let (old, new) =
+            tokio::try_join!(biased; then.scan(span.clone(), only_keys), now.scan(span, bounded()))?;
         if old.resume.is_some() {
             break;
         }

@@ -9,7 +9,10 @@ use std::sync::{Arc, Weak};
 use tables::error::{SqlError, SqlResult};
 use tables::policy::{PolicyModules, Reader};
 use tables::snapshot::CatalogSnapshot;
-use tokio::sync::{Mutex as AsyncMutex, Semaphore, watch::{Receiver, Sender}};
+use tokio::sync::{
+    Mutex as AsyncMutex, Semaphore,
+    watch::{Receiver, Sender},
+};
 use tokio::time::Instant;
 use txn::Db;
 use txn::watch::{self, Kind, Subject};
@@ -92,7 +95,9 @@ impl CatalogCache {
         let (number, was_behind) = {
             // A check that began after this call answers it too.
             let mut checks = self.checks.lock();
-            if checks.answered > begun_before && let Some(current) = self.current() {
+            if checks.answered > begun_before
+                && let Some(current) = self.current()
+            {
                 return Ok(current);
             }
             checks.begun += 1;
@@ -129,7 +134,9 @@ impl CatalogCache {
             }
             Box::pin(self.catch_up()).await?;
         }
-        Err(SqlError::internal(format!("version {version} of the catalog is not there after {ROUNDS_MAX} reads")))
+        Err(SqlError::internal(format!(
+            "version {version} of the catalog is not there after {ROUNDS_MAX} reads"
+        )))
     }
 
     /// Takes in a commit, and gives a snapshot that has it. A small change that is next in order needs no read.
@@ -142,7 +149,8 @@ impl CatalogCache {
         }
 
         if self.current().is_some_and(|current| current.version + 1 == update.version) {
-            let changed = log::combine(&log::reader(&self.db, update.at), std::slice::from_ref(update)).await?;
+            let changed =
+                log::combine(&log::reader(&self.db, update.at), std::slice::from_ref(update)).await?;
             self.advance(Position { version: update.version, at: update.at }, &changed).await?;
         }
         self.reach(update.version).await
@@ -168,7 +176,9 @@ impl CatalogCache {
             apply_all(&mut next, changed);
             Some(next)
         };
-        let tell = |meanwhile: &mut Option<Changed>| meanwhile.iter_mut().for_each(|all| all.extend(changed.clone()));
+        let tell = |meanwhile: &mut Option<Changed>| {
+            meanwhile.iter_mut().for_each(|all| all.extend(changed.clone()))
+        };
         self.install(moved, tell).await
     }
 
@@ -181,7 +191,9 @@ impl CatalogCache {
 
         let root = load::root(&log::reader(&self.db, self.db.clock().now().to_timestamp())).await?;
         tracing::debug!(version = root.version, "the catalog was loaded anew");
-        let newer = |current: Option<&CatalogSnapshot>| current.is_none_or(|c| c.version < root.version).then(|| root.clone());
+        let newer = |current: Option<&CatalogSnapshot>| {
+            current.is_none_or(|c| c.version < root.version).then(|| root.clone())
+        };
         self.install(newer, |meanwhile| *meanwhile = None).await
     }
 
@@ -205,7 +217,9 @@ impl CatalogCache {
             let _one_at_a_time = self.compiling.lock().await;
             self.policies.provide(&next, Reader::Db(&self.db)).await?;
         }
-        Err(SqlError::internal(format!("policy modules have changed {ROUNDS_MAX} times while they were loaded")))
+        Err(SqlError::internal(format!(
+            "policy modules have changed {ROUNDS_MAX} times while they were loaded"
+        )))
     }
 
     /// The caller holds `loads`.

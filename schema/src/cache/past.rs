@@ -31,7 +31,9 @@ impl CatalogCache {
 
         let known = self.past.lock().iter().find(|(stored, _)| stored.version == version).cloned();
         let mut stored = match known {
-            Some((_, shown)) if shown.privileges_version == Some(present.version) && covers_all(&shown, parts) => {
+            Some((_, shown))
+                if shown.privileges_version == Some(present.version) && covers_all(&shown, parts) =>
+            {
                 return Ok(shown);
             }
             Some((stored, _)) => (*stored).clone(),

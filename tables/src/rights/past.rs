@@ -19,7 +19,9 @@ impl CatalogSnapshot {
         let own = self.clone();
         for entry in own.all_loaded().filter(|entry| !matches!(entry.object, Object::PolicyModule(_))) {
             let now = present.guarded(entry.id).map(Acl::of);
-            if now != own.guarded(entry.id).map(Acl::of) && let Some(now) = now {
+            if now != own.guarded(entry.id).map(Acl::of)
+                && let Some(now) = now
+            {
                 self.set_acl(entry.id, now);
             }
         }

@@ -31,7 +31,7 @@ impl Sequences {
     pub fn follow(&mut self, catalog: &CatalogSnapshot) {
         self.generations.retain(|id, held| {
             let loaded = catalog.loaded(*id).and_then(|_| catalog.sequence(*id));
-let is_current = loaded.is_none_or(|(_, sequence)| sequence.generation == *held);
+            let is_current = loaded.is_none_or(|(_, sequence)| sequence.generation == *held);
             if !is_current {
                 self.blocks.remove(id);
                 self.discarded.remove(id);

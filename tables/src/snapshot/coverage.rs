@@ -223,7 +223,10 @@ impl CatalogSnapshot {
             if used.is_empty() {
                 self.close(database);
             } else if used.len() + unused.len() > small {
-                unused.iter().filter(|entry| entry.is_relation()).for_each(|entry| self.evict_relation(entry));
+                unused
+                    .iter()
+                    .filter(|entry| entry.is_relation())
+                    .for_each(|entry| self.evict_relation(entry));
                 used.iter().for_each(|entry| self.mark_present(entry.id));
             }
         }

@@ -1,7 +1,10 @@
 //! One object of the catalog in memory.
 
 use crate::policy::PolicyModule;
-use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor, reserved, rights};
+use catalog::{
+    DatabaseDescriptor, Descriptor, DescriptorKind, EnumDescriptor, RoleDescriptor, SchemaDescriptor,
+    SequenceDescriptor, TableDescriptor, reserved, rights,
+};
 use kv::Timestamp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -83,7 +86,6 @@ impl Entry {
         std::iter::once(self.place().1).chain(indexes.map(|index| index.name.as_str()))
     }
 
-
     /// The database that holds it; none for databases and roles, which all databases share.
     pub fn database_id(&self) -> Option<u32> {
         match &self.object {
@@ -139,4 +141,3 @@ impl Entry {
         }
     }
 }
-

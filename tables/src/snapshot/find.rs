@@ -6,7 +6,10 @@ use super::index::Key;
 use super::lack::Lack;
 use crate::policy::PolicyModule;
 use catalog::rights::{self, Denied, Need};
-use catalog::{DatabaseDescriptor, EnumDescriptor, IndexDescriptor, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, reserved};
+use catalog::{
+    DatabaseDescriptor, EnumDescriptor, IndexDescriptor, RoleDescriptor, SchemaDescriptor,
+    SequenceDescriptor, reserved,
+};
 use planner::TableRef;
 use std::sync::Arc;
 
@@ -36,7 +39,11 @@ impl CatalogSnapshot {
     pub fn table_of_element(&self, oid: u32) -> Option<TableRef> {
         let found = self.index.ids(Key::HasElement(oid)).next();
         // No row leads from such an OID to its table.
-        if found.is_none() && oid >= reserved::FIRST_USER_ID && self.entry(oid).is_none() && self.covers(&Lack::Object(oid)) {
+        if found.is_none()
+            && oid >= reserved::FIRST_USER_ID
+            && self.entry(oid).is_none()
+            && self.covers(&Lack::Object(oid))
+        {
             self.home.into_iter().for_each(|home| self.need(Lack::Database(home)));
         }
         self.table(found?)
@@ -192,4 +199,3 @@ impl rights::Roles for CatalogSnapshot {
         self.role_by_id(id).map(Arc::as_ref)
     }
 }
-

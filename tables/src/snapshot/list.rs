@@ -5,7 +5,9 @@ use super::entry::{Entry, Object};
 use super::index::Key;
 use super::lack::Lack;
 use crate::policy::PolicyModule;
-use catalog::{DatabaseDescriptor, EnumDescriptor, ForeignKey, RoleDescriptor, SchemaDescriptor, TableDescriptor, rights};
+use catalog::{
+    DatabaseDescriptor, EnumDescriptor, ForeignKey, RoleDescriptor, SchemaDescriptor, TableDescriptor, rights,
+};
 use datum::EnumTypes;
 use planner::TableRef;
 use std::collections::BTreeSet;
@@ -79,7 +81,11 @@ impl CatalogSnapshot {
         of_kind!(Table, self.filed(Key::UsesEnum(id)))
     }
 
-    pub fn tables_with_constraint(&self, schema: u32, name: &str) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> + use<'_> {
+    pub fn tables_with_constraint(
+        &self,
+        schema: u32,
+        name: &str,
+    ) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> + use<'_> {
         self.need_schema(schema);
         of_kind!(Table, self.filed(Key::HasConstraint(schema, name.into())))
     }
@@ -90,7 +96,9 @@ impl CatalogSnapshot {
         for (_, sequence) in ids.iter().filter_map(|id| self.sequence(*id)) {
             self.need(Lack::Database(sequence.database_id));
             tables.insert(sequence.owned_by_table);
-            tables.extend(self.index.ids(Key::DefaultNames(sequence.database_id, sequence.name.as_str().into())));
+            tables.extend(
+                self.index.ids(Key::DefaultNames(sequence.database_id, sequence.name.as_str().into())),
+            );
         }
         of_kind!(Table, tables.into_iter().filter_map(|id| self.loaded(id))).collect()
     }
@@ -122,7 +130,9 @@ impl CatalogSnapshot {
         let mut todo: Vec<u32> = tables.into_iter().collect();
         let mut seen = BTreeSet::new();
         while let Some(id) = todo.pop() {
-            let Some(TableRef { descriptor, .. }) = self.table(id).filter(|_| seen.insert(id)) else { continue };
+            let Some(TableRef { descriptor, .. }) = self.table(id).filter(|_| seen.insert(id)) else {
+                continue;
+            };
             let parents = descriptor.enforced_foreign_keys().map(|key| key.parent_id);
             for other in parents.chain(descriptor.columns.iter().map(|column| column.owned_sequence)) {
                 self.entry(other);

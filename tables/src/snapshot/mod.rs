@@ -136,7 +136,9 @@ impl CatalogSnapshot {
     /// The sequence of a column belongs to the table's owner. Release 0.1 left it behind when a table changed hands.
     fn align_sequence_owner(&mut self, id: u32) {
         let Some(Object::Sequence(sequence)) = self.loaded(id).map(|entry| &entry.object) else { return };
-        let Some(Object::Table(table)) = self.loaded(sequence.owned_by_table).map(|e| &e.object) else { return };
+        let Some(Object::Table(table)) = self.loaded(sequence.owned_by_table).map(|e| &e.object) else {
+            return;
+        };
 
         let owner = table.owner;
         if owner != sequence.owner

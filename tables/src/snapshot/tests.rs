@@ -7,7 +7,8 @@ const DATABASE: u32 = 20_000;
 const SCHEMA: u32 = 20_001;
 
 fn table(id: u32, name: &str) -> Descriptor {
-    let table = TableDescriptor { name: name.into(), database_id: DATABASE, schema_id: SCHEMA, ..Default::default() };
+    let table =
+        TableDescriptor { name: name.into(), database_id: DATABASE, schema_id: SCHEMA, ..Default::default() };
     Descriptor::new(id, DescriptorKind::Table(table))
 }
 
@@ -28,32 +29,32 @@ fn look_up(snapshot: &CatalogSnapshot, name: &str) -> Result<Option<u32>, Vec<La
     if lacks.is_empty() { Ok(found) } else { Err(lacks.take()) }
 }
 
-    fn role(id: u32, name: &str, member_of: Vec<u32>) -> Descriptor {
-        Descriptor::new(
-            id,
-            DescriptorKind::Role(RoleDescriptor { name: name.into(), member_of, ..Default::default() }),
-        )
-    }
+fn role(id: u32, name: &str, member_of: Vec<u32>) -> Descriptor {
+    Descriptor::new(
+        id,
+        DescriptorKind::Role(RoleDescriptor { name: name.into(), member_of, ..Default::default() }),
+    )
+}
 
-    #[test]
-    fn a_renamed_object_is_found_by_its_new_name_only() {
-        let mut s = CatalogSnapshot::new(1, Timestamp::ZERO, [role(10, "root", vec![])]);
-        s.put(role(10, "admin", vec![]));
-        assert!(s.role("root").is_none());
-        assert_eq!(s.role("admin").unwrap().0, 10);
-        s.remove(10);
-        assert!(s.role("admin").is_none());
-    }
+#[test]
+fn a_renamed_object_is_found_by_its_new_name_only() {
+    let mut s = CatalogSnapshot::new(1, Timestamp::ZERO, [role(10, "root", vec![])]);
+    s.put(role(10, "admin", vec![]));
+    assert!(s.role("root").is_none());
+    assert_eq!(s.role("admin").unwrap().0, 10);
+    s.remove(10);
+    assert!(s.role("admin").is_none());
+}
 
-    #[test]
-    fn membership_is_followed_through_circles() {
-        let s = CatalogSnapshot::new(
-            1,
-            Timestamp::ZERO,
-            [role(1, "a", vec![2]), role(2, "b", vec![3]), role(3, "c", vec![1])],
-        );
-        assert_eq!(rights::memberships(&s, 1), [1, 2, 3]);
-    }
+#[test]
+fn membership_is_followed_through_circles() {
+    let s = CatalogSnapshot::new(
+        1,
+        Timestamp::ZERO,
+        [role(1, "a", vec![2]), role(2, "b", vec![3]), role(3, "c", vec![1])],
+    );
+    assert_eq!(rights::memberships(&s, 1), [1, 2, 3]);
+}
 
 #[test]
 fn two_tables_swap_their_names() {
