@@ -96,6 +96,7 @@ impl Statement<'_> {
     async fn run_once(&self, edit: &mut Editor<'_>) -> SqlResult<()> {
         edit.allow(self.ddl)?;
         ddl::execute(edit, self.desk.domiciles, self.desk.policies, self.ddl).await?;
+        edit.check_distinct_names()?;
         edit.lock(&[]).await?;
         self.desk.policies.provide(edit.snapshot(), Reader::Transaction(self.txn)).await
     }

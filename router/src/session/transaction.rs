@@ -30,6 +30,7 @@ struct NamedSavepoint {
     name: String,
     writes: Savepoint,
     schema: SchemaTransaction,
+    drops_at_commit: usize,
     read_only: bool,
 }
 
@@ -296,6 +297,7 @@ impl Session {
             name,
             writes: txn.savepoint(),
             schema: self.txn.schema.clone(),
+            drops_at_commit: self.txn.drop_at_commit.len(),
             read_only: self.txn.read_only,
         });
         self.txn.deferred.push_savepoint();
@@ -341,6 +343,7 @@ impl Session {
         self.txn.failed = false;
         self.txn.read_only = read_only;
         self.txn.schema = self.txn.savepoints[at].schema.clone();
+        self.txn.drop_at_commit.truncate(self.txn.savepoints[at].drops_at_commit);
         self.txn.copied_drafts.clear();
         self.portals.retain(|_, p| p.savepoints <= Some(at));
         Ok(())

@@ -1,7 +1,9 @@
 //! Databases. A database has a domicile of its own, where its tables live; its first range is made with it.
 
 use crate::editor::Editor;
+use crate::rows::locks::{Fact, Lock};
 use crate::store::DomicileMaker;
+use catalog::names::Name;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,
     descriptor::{AppliedScript, Grant, privilege},
@@ -41,6 +43,12 @@ pub async fn create(
         Some(o) => edit.role(o)?.0,
         None => edit.session.role_id,
     };
+
+    // Only a run that gets the name makes domiciles.
+    edit.require(Lock::Name(Name::database(name)));
+    edit.require(Lock::Rely(Fact::Object(owner)));
+    edit.lock(&[]).await?;
+
     let id = edit.new_id().await?;
     let mut database = DatabaseDescriptor {
         name: name.to_owned(),

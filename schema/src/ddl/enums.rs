@@ -52,8 +52,6 @@ pub async fn create(
     let ty =
         EnumDescriptor { name: name.to_owned(), database_id, schema_id, owner, members: members.collect() };
     let id = edit.new_type_id().await?;
-    // Nobody else can use it yet: there is nothing to wait for.
-    edit.created.insert(id);
     edit.put(id, DescriptorKind::Enum(ty)).await?;
     Ok(id)
 }

@@ -20,26 +20,30 @@ enum Place<'d> {
     ByRow(u32),
 }
 
-/// Checks the foreign keys of each restricted database in which the transaction has changed something.
+/// Checks the foreign keys at what the statement has changed in restricted databases.
 ///
 /// # Errors
 /// 42P16: one of them would take keys out of their region.
 pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
     let catalog = edit.snapshot();
-    let database_of = |id: &u32| match &catalog.entry(*id)?.object {
-        Object::Database(_) => Some(*id),
-        Object::Table(table) => Some(table.database_id),
-        _ => None,
-    };
+    let restricted = |id| catalog.database_by_id(id).filter(|d| d.restricted && d.regions.len() > 1);
 
-    for id in edit.touched.iter().filter_map(database_of).collect::<BTreeSet<_>>() {
-        let Some(database) = catalog.database_by_id(id).filter(|d| d.restricted && d.regions.len() > 1)
-        else {
-            continue;
-        };
-        for (_, child) in catalog.tables(id) {
-            child.foreign_keys.iter().try_for_each(|key| check_key(catalog, database, child, key))?;
+    let mut children = BTreeSet::new();
+    for entry in edit.touched.iter().filter_map(|id| catalog.entry(*id)) {
+        match &entry.object {
+            Object::Database(_) if restricted(entry.id).is_some() => {
+                children.extend(catalog.tables(entry.id).map(|(id, _)| id));
+            }
+            Object::Table(table) if restricted(table.database_id).is_some() => {
+                children.extend(table.referenced_by.iter().copied().chain([entry.id]));
+            }
+            _ => {}
         }
+    }
+
+    for child in children.into_iter().filter_map(|id| Some(catalog.table(id)?.descriptor)) {
+        let Some(database) = restricted(child.database_id) else { continue };
+        child.foreign_keys.iter().try_for_each(|key| check_key(catalog, database, &child, key))?;
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! GRANT and REVOKE of membership in roles.
 
 use crate::editor::Editor;
+use crate::rows::locks::{Fact, Lock};
 use catalog::DescriptorKind;
 use catalog::rights::{self, predefined};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -47,7 +48,8 @@ async fn grant(
     change: Change,
 ) -> SqlResult<()> {
     let (id, old) = edit.role(member)?;
-    if rights::memberships(edit.snapshot(), role_id).contains(&id) {
+    let above = rights::memberships(edit.snapshot(), role_id);
+    if above.contains(&id) {
         let text = format!("role \"{role}\" is a member of role \"{}\"", old.name);
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, text));
     }
@@ -55,6 +57,10 @@ async fn grant(
     let mut new = (*old).clone();
     if !new.member_of.contains(&role_id) {
         new.member_of.push(role_id);
+
+        // Two grants must not close a cycle together.
+        edit.require(Lock::Withdraw(Fact::Memberships(id)));
+        above.into_iter().for_each(|role| edit.require(Lock::Rely(Fact::Memberships(role))));
     }
     if change == Change::GrantWithAdminOption && !new.admin_of.contains(&role_id) {
         new.admin_of.push(role_id);

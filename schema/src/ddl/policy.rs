@@ -43,7 +43,6 @@ pub async fn create(
     let new = PolicyModuleDescriptor { name: name.to_owned(), database_id, owner, ..Default::default() };
     let descriptor = store(edit, modules, new, source).await?;
     let id = edit.new_id().await?;
-    edit.created.insert(id);
     edit.put(id, DescriptorKind::PolicyModule(descriptor)).await
 }
 

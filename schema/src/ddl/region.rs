@@ -11,6 +11,7 @@ use super::database::undefined;
 use super::policy::{announce, version_must_rest};
 use super::{enums, index};
 use crate::editor::Editor;
+use crate::rows::locks::{Fact, Lock};
 use crate::store::{DomicileMaker, Premises};
 use catalog::{
     DatabaseDescriptor, DatabaseRegion, DescriptorKind, LocalityKind, TableDescriptor,
@@ -152,6 +153,9 @@ pub async fn alter(
 ) -> SqlResult<()> {
     let found = edit.snapshot().database(name).map(|(id, d)| (id, d.clone()));
     let (id, old) = found.ok_or_else(|| undefined(name))?;
+    edit.require(Lock::Withdraw(Fact::Object(id)));
+    edit.lock(&[id]).await?;
+
     let mut database = (*old).clone();
     let premises = domiciles.premises().await?;
     if database.regions.is_empty() && !matches!(change, RegionChange::SetPrimary(_)) {

@@ -116,8 +116,7 @@ pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()
     super::moving::follow_sequences(edit, &before).await
 }
 
-/// The schema of the session's temporary tables, unless it is there. The names of such schemas say which start of which
-/// router they are from: what an earlier start of this one has left is dropped here.
+/// The schema of the session's temporary tables, unless it is there.
 pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     let Some(name) = edit.catalog.temporary_schema.clone() else {
         return Err(SqlError::internal("a session without a temporary schema makes a temporary table"));
@@ -125,9 +124,6 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     let database_id = edit.session.database_id;
     if edit.snapshot().schema(database_id, &name).is_some() {
         return Ok(());
-    }
-    for stale in stale_schemas(edit, &name) {
-        drop_with_contents(edit, stale).await?;
     }
     let id = edit.new_id().await?;
     let schema = SchemaDescriptor {
@@ -140,16 +136,7 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     };
     edit.put(id, DescriptorKind::Schema(schema)).await
 }
-fn stale_schemas(edit: &Editor<'_>, name: &str) -> Vec<u32> {
-    let Some((start, _)) = name.rsplit_once('_') else { return Vec::new() };
-    let Some((router, _)) = start.rsplit_once('_') else { return Vec::new() };
-    let (start, router) = (format!("{start}_"), format!("{router}_"));
-    let of_this_router = |e: &tables::snapshot::Entry| match &e.object {
-        Object::Schema(s) => s.name.starts_with(&router) && !s.name.starts_with(&start),
-        _ => false,
-    };
-    edit.snapshot().entries().filter(|e| of_this_router(e)).map(|e| e.id).collect()
-}
+
 /// DISCARD TEMP: the schema goes with all that is in it, whoever owns that.
 pub async fn drop_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     let Some(name) = edit.catalog.temporary_schema.clone() else { return Ok(()) };

@@ -248,7 +248,8 @@ pub async fn set_options(
     }
 
     let values = |s: &SequenceDescriptor| (s.start, s.increment, s.min, s.max, s.cache);
-    if restart.is_some() || values(&s) != values(&old) {
+    if (restart.is_some() || values(&s) != values(&old)) && !edit.is_dry_run() {
+        edit.lock(&[id]).await?;
         let session = edit.catalog.session().ok_or_else(|| SqlError::internal("the session has ended"))?;
         let counter = Counter { db: edit.db, sequences: session.sequences(), id, sequence: &old };
         counter.hand_over(&mut s, restart).await?;

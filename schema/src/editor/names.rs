@@ -3,6 +3,7 @@
 use super::edit::Editor;
 use catalog::{DatabaseDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor};
 use planner::parse::ddl::ObjectName;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
@@ -72,6 +73,20 @@ impl Editor<'_> {
         self.snapshot().relation(database, schema_id, name).is_some()
             || self.snapshot().rewritten_tables().iter().any(|table| will_have(&table.descriptor))
             || self.snapshot().index(database, schema_id, name).is_some()
+    }
+
+    /// Refuses a name that the statement has given to two objects, as to a key and to the sequence of a column.
+    ///
+    /// # Errors
+    /// 42P07.
+    pub fn check_distinct_names(&self) -> SqlResult<()> {
+        let mut given = BTreeSet::new();
+        for change in self.touched.iter().filter_map(|id| self.schema.change(*id)) {
+            if let Some(name) = change.new_names().into_iter().find_map(|name| given.replace(name)) {
+                return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("{name} already exists")));
+            }
+        }
+        Ok(())
     }
 
     /// `{table}_{columns}_{suffix}`, shortened to 63 bytes and numbered as PostgreSQL does, free in the schema and in `also`.

@@ -110,14 +110,14 @@ pub fn needed_for(change: &DescriptorChange) -> BTreeSet<Lock> {
     }
     locks.extend(needed.into_iter().map(|id| Lock::Rely(Fact::Object(id))));
 
-    for name in names::of(after).difference(&before.map(names::of).unwrap_or_default()) {
+    for name in change.new_names() {
         // A table has a type of its name.
         if matches!(after, DescriptorKind::Table(table) if table.name == name.name) {
             locks.insert(Lock::Name(Name { kind: NameKind::Type, ..name.clone() }));
         } else if name.kind == NameKind::Type {
             locks.insert(Lock::Name(Name { kind: NameKind::Relation, ..name.clone() }));
         }
-        locks.insert(Lock::Name(name.clone()));
+        locks.insert(Lock::Name(name));
     }
     locks
 }
