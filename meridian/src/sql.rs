@@ -66,6 +66,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<TlsFiles>> {
 #[cfg(test)]
 mod tests {
     mod jobs;
+    mod leases;
     mod placement;
     mod removal;
     mod standstill;

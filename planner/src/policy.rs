@@ -69,6 +69,18 @@ pub fn watched(table: &TableDescriptor) -> Option<Use> {
 fn changing(table: &TableDescriptor) -> Option<Use> {
     called(table.residency_change.as_ref()?.generated_sql.as_ref()?)
 }
+
+/// The modules that a table follows or is about to. It parses no SQL, so every statement can afford it.
+pub fn module_ids(table: &TableDescriptor) -> impl Iterator<Item = u32> {
+    let coming = table.residency_change.iter().map(|change| &change.generated_sql);
+    let calls = table.columns.iter().map(|column| &column.generated_sql).chain(coming).flatten();
+    calls.filter_map(|sql| {
+        let (function, arguments) = sql.split_once('(')?;
+        let is_policy = Purpose::ALL.iter().any(|purpose| purpose.function() == function);
+        arguments.split([',', ')']).next().filter(|_| is_policy)?.parse().ok()
+    })
+}
+
 /// All of them, followed or not.
 pub fn all_uses(table: &TableDescriptor) -> impl Iterator<Item = Use> {
     uses(table).map(|(_, used)| used).chain(watched(table)).chain(changing(table))

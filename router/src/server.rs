@@ -117,6 +117,8 @@ pub struct SessionHandle {
     secret: Vec<u8>,
     endpoints: Option<Endpoints>,
     cancel: Notify,
+    /// Its statement is the victim of a deadlock with a schema change.
+    pub(crate) aborted: Notify,
     terminate: CancellationToken,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
@@ -166,6 +168,8 @@ pub(crate) const PID_SESSION_BITS: u32 = 20;
 pub(crate) const PID_ROUTER_MASK: u64 = 0x7FF;
 /// Bytes of secret in a cancel key of protocol 3.2, after the router's 8.
 const SECRET_BYTES: usize = 24;
+/// How long a router that stops tries to give up its lease on the catalog.
+const RELEASE_WAIT: Duration = Duration::from_secs(1);
 
 impl Services {
     /// Makes a session known. `minor`: of the protocol, which decides how long a cancel key may be.
@@ -197,6 +201,7 @@ impl Services {
             secret,
             endpoints,
             cancel: Notify::new(),
+            aborted: Notify::new(),
             terminate: CancellationToken::new(),
             shared: OnceLock::new(),
         });
@@ -264,6 +269,17 @@ impl Services {
         handle.cancel.notify_waiters();
         true
     }
+
+    /// Fails the statement that began at `query_start` with 40P01, and says whether this router has the session.
+    pub(crate) fn abort(&self, pid: i32, query_start: i64) -> bool {
+        let Some(handle) = self.sessions.lock().get(&pid).cloned() else { return false };
+        let shared = handle.shared.get().and_then(Weak::upgrade);
+        if shared.is_some_and(|shared| shared.activity.lock().query_start == query_start) {
+            handle.aborted.notify_waiters();
+        }
+        true
+    }
+
     /// Ends when a session in this state must end.
     pub async fn stopping(&self, idle: bool) {
         let mut stop = self.stop.subscribe();
@@ -353,6 +369,10 @@ impl Router {
         }
         drop(listener);
         self.drained().await;
+        if let Some(lease) = services.catalog.lease() {
+            // If this fails, schema changes wait until the lease ends.
+            let _ = tokio::time::timeout(RELEASE_WAIT, lease.release()).await;
+        }
         Ok(())
     }
 

@@ -1,25 +1,27 @@
-//! The catalog in the system domicile: how a router loads it, promises what it uses, changes it, and runs the jobs that
-//! long changes take.
+//! The catalog in the system domicile: how a router loads it, changes it, and runs the jobs that long changes take.
 //!
 //! ```text
-//! load     version counter and all descriptors at one time              -> CatalogSnapshot
-//! lease    a row (router, version) with an expiration: transactions by that version or a newer one commit below it
-//! ddl      inside the client's transaction: lock the counter, edit descriptors, version + 1
-//! jobs     after its commit: one state at a time, each waits until no lease is on an older version
+//! rows      descriptors, names and locks as they are stored
+//! cache     the catalog in a router's memory
+//! lease     which transactions use which objects
+//! publish   commits descriptors, and waits for the users of the old ones
+//! jobs      changes that need the stored rows
+//! ddl       statements, which edit the private descriptors of their transaction
+//! store     wires these together for a router
 //! ```
-//! Two-version safety: F1's online schema change (Rae et al., VLDB 2013). A change of an existing table never lets a router
-//! at the version before write what a router at the version after would misread.
+//! Two versions of a descriptor are in use together only if neither misreads what the other writes. Source: F1's online schema
+//! change (Rae et al., VLDB 2013).
 
 mod change;
 pub mod domiciles;
 mod rows;
 pub mod cache;
+mod lease;
+mod publish;
 mod estimate;
 mod inspect;
 mod seam;
 mod seed;
-mod lease;
-mod promises;
 mod transaction;
 mod editor;
 mod ddl;
@@ -39,7 +41,6 @@ mod regions;
 mod errands;
 mod erase;
 mod abandoned;
-mod past;
 mod upgrade;
 mod store;
 
@@ -47,9 +48,11 @@ pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use change::DescriptorChange;
 pub use ddl::check_by_row;
 pub use inspect::{CellTasks, Inspector, check_tables};
+pub use lease::{Entered, Lease, Routers, StatementWaits, Use, User, Uses, Waiter};
 pub use outage::used_domiciles;
+pub use publish::{Committed, Manner, Prepared, Publisher};
 pub use rows::check_catalog;
-pub use seam::{CatalogPin, CatalogStore, DdlOutcome, DdlSession};
+pub use seam::{CatalogStore, DdlOutcome, DdlSession};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::{CatalogOptions, DomicileMaker, KvCatalogStore, Premises};
 pub use transaction::SchemaTransaction;

@@ -1,5 +1,6 @@
 //! What sessions ask of the stored catalog, and what they hand down to it.
 
+use crate::lease::{Lease, Waiter};
 use crate::transaction::SchemaTransaction;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
@@ -25,6 +26,7 @@ pub struct DdlSession {
     pub in_block: bool,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
+    pub waiter: Waiter,
     /// Gives what is stored in the place of a password.
     pub verifier_of: fn(&str) -> String,
 }
@@ -39,17 +41,6 @@ pub struct DdlOutcome {
     pub catalog_changed: bool,
     /// Rows, for SHOW JOBS and its kin.
     pub rows: Vec<Vec<Datum>>,
-}
-
-/// Held by a transaction as long as it goes by a version of the catalog: schema changes wait for it.
-pub struct CatalogPin {
-    _pins: Arc<()>,
-}
-
-impl CatalogPin {
-    pub fn new(pins: Arc<()>) -> CatalogPin {
-        CatalogPin { _pins: pins }
-    }
 }
 
 /// Keeps the catalog: loads it, holds leases on it, changes it.
@@ -67,11 +58,8 @@ pub trait CatalogStore: Send + Sync {
     /// # Errors
     /// The system domicile cannot be read as of that time.
     async fn at(&self, time: kv::Timestamp) -> SqlResult<Arc<CatalogSnapshot>>;
-    /// Keeps the promise on a version while a transaction goes by it; `None`: the promise was taken back, the transaction
-    /// must not commit by that version.
-    fn pin(&self, version: u64) -> Option<CatalogPin>;
-    /// Where transactions that went by `version` must commit below; zero: the promise was taken back.
-    fn expiration(&self, version: u64) -> kv::Timestamp;
+    /// Where transactions register their uses. A catalog that never changes has none.
+    fn lease(&self) -> Option<&Arc<Lease>>;
     /// Carries out a schema change inside `txn`.
     ///
     /// # Errors
@@ -83,12 +71,12 @@ pub trait CatalogStore: Send + Sync {
         session: &DdlSession,
         ddl: &Ddl,
     ) -> SqlResult<DdlOutcome>;
-    /// After the commit of `txn`, which changed the catalog: waits until its jobs are done, until this router sees the change, and
+    /// After a change has been committed and announced: waits until its jobs are done, and
     /// until rows have no copies where they must not have any now. Dropping the future leaves the jobs running.
     ///
     /// # Errors
     /// A job failed or was cancelled: its error. 55000: such copies are still there.
-    async fn committed(&self, schema: &SchemaTransaction) -> SqlResult<()>;
+    async fn committed(&self, schema: &SchemaTransaction, waiter: &Waiter) -> SqlResult<()>;
     /// The role of that name, read as newly as a log-in needs.
     ///
     /// # Errors

@@ -112,13 +112,6 @@ impl SchemaTransaction {
         self.jobs.values().map(|job| (**job).clone()).collect()
     }
 
-    /// Buffers all that the commit writes.
-    pub async fn write(&self, txn: &Transaction) -> SqlResult<()> {
-        let version = crate::rows::locked_version(txn).await? + 1;
-        crate::rows::write(txn, &self.prepare_commit(txn).await?, Default::default()).await?;
-        Ok(txn.put(reserved::catalog_version_key(), version.to_be_bytes().to_vec()).await?)
-    }
-
     /// Buffers the rows of the jobs and the marks of the locks, and returns what is left to publish.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ pub async fn cluster_version(db: &Db) -> SqlResult<ClusterVersion> {
 pub async fn raise_cluster_version(db: &Db) -> SqlResult<()> {
     let raised = db.run(Default::default(), |txn| async move { came_of(raise(&txn).await) });
     match raised.await?? {
-        Some(catalog_version) => lease::wait_for_older(db, catalog_version).await,
+        Some(catalog_version) => lease::promise::wait_for_older(db, catalog_version).await,
         None => Ok(()),
     }
 }

@@ -28,6 +28,7 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let time = |at: Option<i64>| at.filter(|_| seen).map(Datum::Timestamptz);
         let client = b.client.parse::<SocketAddr>().ok().filter(|_| seen);
         let wait = match b.state.as_str() {
+            "active" if !b.awaited_pids.is_empty() => Some(("Lock", "relation")),
             "active" => survey.wait_of(b).map(|_| ("Lock", "transactionid")),
             _ => Some(("Client", "ClientRead")),
         };

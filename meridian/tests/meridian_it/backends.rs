@@ -9,14 +9,14 @@ use tokio_postgres::Client;
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A session at the router of one region, and its process id.
-async fn session(demo: &Demo, region: usize, database: &str) -> (Client, String) {
+pub async fn session(demo: &Demo, region: usize, database: &str) -> (Client, String) {
     let url = demo.urls[region].replace("/app?", &format!("/{database}?"));
     let client = workload::postgres::connect(&url).await.unwrap();
     let pid = rows(&client, "select pg_backend_pid()").await;
     (client, pid)
 }
 
-async fn until(client: &Client, sql: &str, wanted: &str) {
+pub async fn until(client: &Client, sql: &str, wanted: &str) {
     let mut last = None;
     let ask = async {
         while last.as_deref() != Some(wanted) {

@@ -28,6 +28,7 @@ mod row_locks;
 mod past;
 mod pauses;
 mod schema_changes;
+mod schema_waits;
 mod sql;
 mod turns;
 

@@ -1,5 +1,6 @@
 //! Listens at one cell for the questions of other routers, and answers them.
 
+use super::catalog::RelayedRouters;
 use super::message::{Answer, Question, Wish};
 use super::{Backend, RelayCell, Relays, Signal};
 use crate::server::Services;
@@ -19,6 +20,10 @@ const QUERY_BYTES_MAX: usize = 1_023;
 /// Connects a router with the others. They reach it for as long as the returned future runs.
 pub fn listen(services: Arc<Services>, relays: Arc<dyn Relays>) -> impl Future<Output = ()> + Send {
     let relays = services.relays.get_or_init(|| relays).clone();
+    if let Some(lease) = services.catalog.lease() {
+        lease.connect(Arc::new(RelayedRouters::new(&services)));
+    }
+
     async move {
         let me = &services.options;
         loop {
@@ -44,17 +49,17 @@ async fn listen_at(services: &Services, relays: &dyn Relays, cell: &RelayCell) -
         let reply =
             relays.relay(cell.store, RelayRequest { router_id: services.options.router_id, call }).await?;
 
-        let answer_to = |Letter { id, payload }| {
+        let answer_to = |Letter { id, payload }| async move {
             let question = Question::decode(payload).unwrap_or_default();
-            Letter { id, payload: answer(services, question, cell).encode_to_vec().into() }
+            Letter { id, payload: answer(services, question, cell).await.encode_to_vec().into() }
         };
-        answers = reply.letters.into_iter().map(answer_to).collect();
+        answers = futures::future::join_all(reply.letters.into_iter().map(answer_to)).await;
         calls += 1;
     }
     Ok(())
 }
 
-fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
+async fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
     let Question { expires_ns, pid, wish } = question;
     let is_in_time = services.db.clock().now().wall_ns <= expires_ns;
 
@@ -64,6 +69,14 @@ fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
         Some(Wish::Cancel(secret)) if is_in_time => answer.is_delivered = services.cancel_here(pid, &secret),
         Some(Wish::Signal(signal)) if is_in_time => {
             answer.is_delivered = Signal::try_from(signal).is_ok_and(|signal| services.signal(pid, signal));
+        }
+        Some(Wish::Abort(query_start)) if is_in_time => {
+            answer.is_delivered = services.abort(pid, query_start)
+        }
+        Some(Wish::Catalog(question)) => {
+            if let Some(lease) = services.catalog.lease() {
+                answer.catalog = lease.answer_encoded(question).await;
+            }
         }
         _ => {}
     }

@@ -1,7 +1,7 @@
 //! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
 
 use super::message::{Answer, Question, Wish};
-use super::{Signal, Survey};
+use super::{Backend, Signal, Survey};
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
@@ -16,16 +16,22 @@ pub const CANCELS_MAX: usize = 64;
 /// The replies of all cells as they come. An unpolled one holds nothing but the slot for its answer.
 type Replies<'a> = FuturesUnordered<BoxFuture<'a, Result<RelayReply, CallError>>>;
 
-/// Asks the routers that `to` selects.
-fn send(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> Replies<'_> {
-    let Some(relays) = services.relays.get() else { return Replies::new() };
-
+pub(super) fn request(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> RelayRequest {
     let clock = services.db.clock();
     let expires_ns = clock.now().wall_ns + proto::RELAY_WAIT.as_nanos() as u64 + clock.max_offset_ns();
     let payload = Question { expires_ns, pid, wish: Some(wish) }.encode_to_vec().into();
     let call = Some(Call::Ask(RelayAsk { payload, ..to }));
-    let request = RelayRequest { router_id: services.options.router_id, call };
+    RelayRequest { router_id: services.options.router_id, call }
+}
 
+pub(super) fn only(router_id: u64) -> RelayAsk {
+    RelayAsk { router_mask: u64::MAX, router_bits: router_id, ..Default::default() }
+}
+
+/// Asks the routers that `to` selects.
+fn send(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> Replies<'_> {
+    let Some(relays) = services.relays.get() else { return Replies::new() };
+    let request = request(services, to, pid, wish);
     relays.relay_cells().into_iter().map(|cell| relays.relay(cell.store, request.clone())).collect()
 }
 
@@ -54,8 +60,17 @@ pub async fn cancel(services: &Services, pid: i32, secret: &[u8]) {
 
 /// Signals a session of another router, and says whether that arrived. The caller has checked the right.
 pub async fn signal(services: &Services, router_id: u64, pid: i32, signal: Signal) -> bool {
-    let to = RelayAsk { router_mask: u64::MAX, router_bits: router_id, ..Default::default() };
-    is_delivered(send(services, to, pid, Wish::Signal(signal.into()))).await
+    is_delivered(send(services, only(router_id), pid, Wish::Signal(signal.into()))).await
+}
+
+/// Fails the statement that a session of any router ran at a survey, if it still runs.
+pub async fn abort(services: &Services, victim: &Backend) {
+    if victim.router_id == services.options.router_id {
+        services.abort(victim.pid, victim.query_start);
+    } else {
+        is_delivered(send(services, only(victim.router_id), victim.pid, Wish::Abort(victim.query_start)))
+            .await;
+    }
 }
 
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.

@@ -1,5 +1,6 @@
 //! What routers say to each other. A router gives an empty answer to a question that it does not know.
 
+use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
 use tables::activity::Backend;
 
@@ -18,7 +19,7 @@ pub(super) struct Question {
     /// Of the session that is to be cancelled or signalled.
     #[prost(int32, tag = 2)]
     pub pid: i32,
-    #[prost(oneof = "Wish", tags = "3, 4, 5")]
+    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111")]
     pub wish: Option<Wish>,
 }
 
@@ -33,6 +34,12 @@ pub(super) enum Wish {
     /// The asker has checked the right to send it.
     #[prost(enumeration = "Signal", tag = 5)]
     Signal(i32),
+    /// For `schema::Lease`.
+    #[prost(bytes = "bytes", tag = 110)]
+    Catalog(Bytes),
+    /// The statement that began at this time is the victim of a deadlock.
+    #[prost(int64, tag = 111)]
+    Abort(i64),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -42,4 +49,6 @@ pub(super) struct Answer {
     /// The session has got the cancel request or the signal.
     #[prost(bool, tag = 2)]
     pub is_delivered: bool,
+    #[prost(bytes = "bytes", optional, tag = 110)]
+    pub catalog: Option<Bytes>,
 }

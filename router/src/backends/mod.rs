@@ -4,12 +4,14 @@
 //! message   what routers say to each other
 //! relay     the cells through which routers reach each other
 //! ask       the side of the router that asks
+//! catalog   the questions of schema changes
 //! answer    the side of the router that has the session
 //! ```
 
 mod message;
 mod relay;
 pub(crate) mod ask;
+mod catalog;
 mod answer;
 
 pub use answer::listen;

@@ -19,6 +19,8 @@ pub struct Others {
     survey: Option<Arc<Survey>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
+    /// Of the schema change or commit that runs.
+    pub(super) waits: Option<Arc<schema::StatementWaits>>,
 }
 
 impl Others {
@@ -79,6 +81,7 @@ impl SessionShared {
             is_confined,
             ..Default::default()
         };
+        backend.awaited_pids.extend(self.others.lock().waits.iter().flat_map(|waits| waits.blocking_pids()));
         if let Some(txn) = activity.txn.look() {
             backend.txn_id = txn.id.0.to_vec().into();
             backend.written_tables = txn.written.into_iter().collect();

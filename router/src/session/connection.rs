@@ -246,9 +246,9 @@ impl Session {
     }
 
     /// The end of the statements between two Syncs, or of one simple query.
-    async fn end_implicit(&mut self, wire: &Wire) -> SqlResult<()> {
+    async fn end_implicit(&mut self, wire: &mut Wire) -> SqlResult<()> {
         match self.txn.block {
-            Block::Implicit => self.interrupts(wire, None).guard(pin!(self.commit())).await,
+            Block::Implicit => self.interrupts(wire, None).guard(pin!(self.commit_reporting(wire))).await,
             _ => Ok(()),
         }
     }

@@ -122,8 +122,8 @@ impl Session {
                 }
                 tag("BEGIN")
             }
-            Command::Commit { chain } => self.end(true, *chain).await,
-            Command::Rollback { chain } => self.end(false, *chain).await,
+            Command::Commit { chain } => self.end(wire, true, *chain).await,
+            Command::Rollback { chain } => self.end(wire, false, *chain).await,
             Command::Savepoint { name } => {
                 self.need_block("SAVEPOINT")?;
                 self.savepoint(name.clone());
@@ -327,7 +327,7 @@ impl Session {
         }
     }
 
-    async fn end(&mut self, commit: bool, chain: bool) -> SqlResult<Option<String>> {
+    async fn end(&mut self, wire: &mut Wire, commit: bool, chain: bool) -> SqlResult<Option<String>> {
         let (failed, block) = (self.txn.failed, self.txn.block);
         let (read_only, as_of) = (self.txn.read_only, self.txn.as_of);
         if block != Block::Explicit {
@@ -345,7 +345,10 @@ impl Session {
         }
         let done = if commit && !failed {
             // Another attempt would find no transaction, and succeed.
-            self.commit().await.map(|()| "COMMIT").map_err(|error| error.with_retry(Retry::Never))
+            self.commit_reporting(wire)
+                .await
+                .map(|()| "COMMIT")
+                .map_err(|error| error.with_retry(Retry::Never))
         } else {
             self.rollback().await;
             Ok("ROLLBACK")

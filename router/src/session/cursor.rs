@@ -80,7 +80,7 @@ impl Session {
         let prepared = Prepared::new(Arc::new(query.clone()), declared);
         let (compiled, _) = prepared.plan(self.plan_key(catalog), catalog)?;
         let compiled = catalog.allow(compiled)?;
-        self.use_catalog(&catalog.snapshot).await?;
+        self.use_plan(&compiled.plan, &catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
         self.transaction();
         let portal = Portal {

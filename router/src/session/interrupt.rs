@@ -12,6 +12,7 @@ use super::run::{timed_out, until};
 use crate::server::SessionHandle;
 use crate::wire::hangup::Hangup;
 use crate::wire::{Wire, WireError};
+use schema::{Committed, SchemaTransaction, Waiter};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -67,6 +68,7 @@ impl Interrupts {
         let cause = tokio::select! {
             biased;
             () = handle.cancelled() => cancelled(),
+            () = handle.aborted.notified() => super::waits::deadlock(),
             () = until(deadline) => timed_out(),
             done = &mut work => return done,
             () = hangup.noticed() => WireError::Closed.into(),
@@ -107,10 +109,20 @@ impl Session {
     ///
     /// # Errors
     /// Why a job has failed; 40003 if one still runs.
-    pub(super) async fn await_schema_change(&mut self, schema: schema::SchemaTransaction) -> SqlResult<()> {
+    pub(super) async fn await_schema_change(
+        &mut self,
+        schema: SchemaTransaction,
+        committed: Option<Committed>,
+        waiter: Waiter,
+    ) -> SqlResult<()> {
         let names: Vec<String> = schema.jobs().iter().map(|job| job.id.to_string()).collect();
         let store = self.services.catalog.clone();
-        let change = tokio::spawn(async move { store.committed(&schema).await });
+        let change = tokio::spawn(async move {
+            if let Some(committed) = committed {
+                committed.announce(&waiter).await?;
+            }
+            store.committed(&schema, &waiter).await
+        });
         let cause = tokio::select! {
             biased;
             done = change => {

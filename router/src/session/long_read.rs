@@ -23,6 +23,23 @@ impl Session {
             && !self.txn.schema.has_changes()
     }
 
+    /// Keeps the catalog of the first query. Changes in the database wait until the read timestamp cannot move past them.
+    pub(super) async fn keep_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        if self.txn.kept_catalog.is_some() {
+            return Ok(());
+        }
+        self.enter(&[schema::Use::read_all(self.database_id)], snapshot).await?;
+        self.read_from(snapshot.loaded_at, snapshot).await?;
+        self.txn.kept_catalog = Some(snapshot.clone());
+
+        // One that became read-only later may have writes, whose commit moves it further.
+        if self.transaction().is_read_only() {
+            let clock = self.services.db.clock();
+            self.txn.uses.end_at(clock.uncertainty_limit(clock.now()));
+        }
+        Ok(())
+    }
+
     /// The catalog that the transaction keeps, with the privileges of `newest`; `newest` itself if it keeps none.
     pub(super) fn kept_or(&mut self, newest: Arc<CatalogSnapshot>) -> Arc<CatalogSnapshot> {
         let is_long_read = self.is_long_read();

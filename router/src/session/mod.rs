@@ -18,6 +18,8 @@
 //! long_read    the snapshot of pg_dump, LOCK TABLE
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
+//! uses         the objects that a transaction uses
+//! waits        notices and deadlocks of a schema change that waits
 //! ```
 
 pub mod activity;
@@ -48,6 +50,8 @@ mod statement_log;
 mod state;
 mod temporary;
 mod transaction;
+mod uses;
+mod waits;
 
 use crate::server::{Services, SessionHandle};
 use as_of::ReadTime;
@@ -264,7 +268,8 @@ impl Session {
         Ok(catalog)
     }
     /// Plans a statement; `time`: when it reads, if it says so. What it names and is not there may have been made through
-    /// another router a moment ago: then the newest catalog decides. Says whether the plan was at hand.
+    /// another router a moment ago, and what is fenced may have been changed:
+    /// then the newest catalog decides. Says whether the plan was at hand.
     ///
     /// # Errors
     /// For the client.
@@ -275,15 +280,18 @@ impl Session {
     ) -> SqlResult<(Arc<SessionCatalog>, Arc<Compiled>, bool)> {
         // The end of a block needs no catalog, and must come through without one.
         let ends = run::ends_block(prepared);
+        let fenced = self.services.catalog.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
         let catalog = if ends { self.shared.catalog() } else { self.load_catalog(time).await? };
-        let error = match prepared.plan(self.plan_key(&catalog), &catalog) {
-            Ok((compiled, was_planned)) => return Ok((catalog, compiled, was_planned)),
-            Err(error) if ends || !error.is_undefined() => return Err(error),
-            Err(error) => error,
+        let first = prepared.plan(self.plan_key(&catalog), &catalog);
+        let is_in_doubt = match &first {
+            _ if ends => false,
+            Ok((compiled, _)) => uses::may_depend_on(&compiled.plan, &fenced),
+            Err(error) => error.is_undefined() || !fenced.is_empty(),
         };
-        if self.services.catalog.refresh().await?.version == catalog.snapshot.version {
-            return Err(error);
+        if !is_in_doubt || self.services.catalog.refresh().await?.version == catalog.snapshot.version {
+            return first.map(|(compiled, was_planned)| (catalog, compiled, was_planned));
         }
+
         let catalog = self.load_catalog(time).await?;
         let (compiled, was_planned) = prepared.plan(self.plan_key(&catalog), &catalog)?;
         Ok((catalog, compiled, was_planned))
@@ -311,6 +319,7 @@ impl Session {
             in_block: self.in_block(),
             catalog: catalog.clone(),
             eval: self.eval_context(),
+            waiter: self.waiter(),
             verifier_of: crate::wire::scram::verifier_of,
         }
     }

@@ -22,12 +22,12 @@ const DRAFT_ROWS_MAX: usize = 100_000;
 const SWITCH_POLL: Duration = Duration::from_millis(20);
 
 impl Session {
-    /// As `use_catalog`, for a statement that reads or writes rows.
+    /// As `use_plan`, for a statement that reads or writes rows.
     ///
     /// # Errors
     /// 40001, which asks for another attempt: a table has switched to its new shape. 0A000: a draft cannot be used.
     pub(super) async fn use_tables(&mut self, plan: &Plan, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
-        self.use_catalog(snapshot).await?;
+        self.use_plan(plan, snapshot).await?;
         let tables = snapshot.rewritten_tables();
         // A read of the past goes by the catalog of its time.
         if tables.is_empty() || self.txn.as_of.is_some() {
@@ -146,7 +146,7 @@ impl Session {
     }
 }
 
-fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
+pub(super) fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
     let mut reach = Reach::default();
     reach.read.extend(plan.versions.iter().map(|(id, _)| *id));
     match &plan.kind {

@@ -95,8 +95,7 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.now_micros(), block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
-        let result =
-            self.interrupts(wire, Some(timed_from)).guard(pin!(self.run_attempts(wire, bound, mode))).await;
+        let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.txn.opening = None;
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
@@ -118,6 +117,36 @@ impl Session {
                 self.fail().await;
                 Err(e)
             }
+        }
+    }
+
+    /// The first statement of a transaction begins anew if it is cut off for the sake of a schema change.
+    async fn run_guarded(
+        &mut self,
+        wire: &mut Wire,
+        bound: &Bound,
+        mode: Mode,
+        timed_from: Instant,
+    ) -> SqlResult<Option<Box<Suspended>>> {
+        let is_first = self.txn.statements == 0 && !self.has_savepoints();
+        let mut attempts_left = if is_first { ATTEMPTS_MAX } else { 0 };
+        loop {
+            let result = self
+                .interrupts(wire, Some(timed_from))
+                .guard(pin!(self.run_attempts(wire, bound, mode)))
+                .await;
+            if !result.as_ref().is_err_and(super::waits::is_deadlock)
+                || attempts_left == 0
+                || wire.sent_since_mark()
+            {
+                return result;
+            }
+
+            attempts_left -= 1;
+            wire.reset_to_mark();
+            self.notices.clear();
+            self.shared.sleeps.lock().end_statement();
+            self.begin_anew(kv::Timestamp::ZERO).await;
         }
     }
 
@@ -288,7 +317,7 @@ impl Session {
                 for warning in &bound.prepared.statement.warnings {
                     self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
                 }
-                self.use_catalog(&catalog.snapshot).await?;
+                self.use_ddl(ddl, &catalog).await?;
                 let tag = match ddl.as_ref() {
                     Ddl::CreateTableAs(create) => {
                         let types = &compiled.plan.parameters;
@@ -300,11 +329,12 @@ impl Session {
                             bound.prepared.statement.parameters,
                             &bound.params,
                         )?;
-                        self.ddl(&catalog, &bound.prepared.statement.text, &ddl).await?.0
+                        let text = &bound.prepared.statement.text;
+                        Box::pin(self.reporter().beside(wire, self.ddl(&catalog, text, &ddl))).await?.0
                     }
                 };
                 if mode.autocommit {
-                    self.commit().await?;
+                    self.commit_reporting(wire).await?;
                 }
                 Ok(Finished::Tag(tag))
             }

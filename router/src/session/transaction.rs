@@ -6,7 +6,7 @@ use crate::wire::backend::TxnState;
 use futures::FutureExt;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
-use schema::{CatalogPin, SchemaTransaction};
+use schema::{Manner, Prepared, Publisher, SchemaTransaction, Uses};
 use std::sync::Arc;
 use tables::compiled::foreign_key::Deferred;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
@@ -51,8 +51,9 @@ pub struct TxnContext {
     pub copied_drafts: Vec<(u32, u64)>,
     /// Temporary tables that go when it commits.
     pub drop_at_commit: Vec<ObjectName>,
-    /// Versions of the catalog that were used, each pinned; without a pin the transaction must not commit.
-    used: Vec<(u64, Option<CatalogPin>)>,
+    pub uses: Uses,
+    /// The newest version of the catalog that a statement has gone by.
+    pub catalog_version: u64,
     /// Statements that ended well in this transaction: only before the first can it be begun anew.
     pub statements: u32,
     pub read_only: bool,
@@ -94,7 +95,6 @@ impl Session {
         let ms = |d: Option<std::time::Duration>| d.map_or(0, |d| d.as_millis() as u64);
         // Whoever reads the past goes by an old catalog; but whether rows may leave their region is for the policies of now.
         let present = self.services.catalog.current().map(|catalog| catalog.version);
-        let used = self.txn.used.iter().map(|u| u.0);
         let txn = self.services.db.begin(TxnOptions {
             name: "sql".to_owned(),
             read_only: self.txn.read_only,
@@ -102,7 +102,7 @@ impl Session {
             lock_timeout_ms: ms(derived.lock_timeout),
             statement_timeout_ms: ms(derived.statement_timeout),
             principal: self.user.to_string(),
-            catalog_version: used.chain(present).max().unwrap_or(0),
+            catalog_version: self.txn.catalog_version.max(present.unwrap_or(0)),
             start: self.txn.as_of,
             follower_read: self.txn.as_of.is_some(),
         });
@@ -110,31 +110,7 @@ impl Session {
         self.txn.txn = Some(txn.clone());
         txn
     }
-    /// Notes which catalog a statement of the transaction goes by. Before a transaction goes by a newer one it reads at the
-    /// present: an index that was filled since has no entries of the time before.
-    ///
-    /// # Errors
-    /// 40001: what it has read has changed.
-    pub(super) async fn use_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
-        if self.is_long_read() {
-            self.txn.kept_catalog.get_or_insert_with(|| snapshot.clone());
-        }
-        if let Some(txn) = &self.txn.txn {
-            txn.set_catalog_version(snapshot.version);
-        }
-        if self.txn.used.iter().any(|u| u.0 == snapshot.version) {
-            return Ok(());
-        }
-        let pin = self.services.catalog.pin(snapshot.version);
-        if let Some(txn) = &self.txn.txn
-            && !snapshot.uncommitted
-        {
-            txn.refresh("the schema has changed since the transaction began").await?;
-        }
-        // Only now: after a failed refresh and ROLLBACK TO, the next statement must try it again.
-        self.txn.used.push((snapshot.version, pin));
-        Ok(())
-    }
+
     pub(super) fn begin_block(&mut self, block: Block) {
         self.txn.block = block;
         self.txn.start_micros = self.now_micros();
@@ -154,24 +130,32 @@ impl Session {
             prepared = self.prepare_commit() => prepared,
             cause = shield.interrupted() => Err(cause),
         };
-        if let Err(error) = prepared {
-            self.rollback().await;
-            return Err(shield.lower(error));
-        }
+        let change = match prepared {
+            Ok(change) => change,
+            Err(error) => {
+                self.rollback().await;
+                return Err(shield.lower(error));
+            }
+        };
 
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
-        let TxnContext { block, txn, schema, used, .. } = context;
-        let result = match &txn {
-            Some(txn) => {
-                self.bound_by_leases(txn, &used);
-                txn.commit_unless(shield.interrupted().map(drop)).await.map(|_| ())
-            }
-            None => Ok(()),
+        let TxnContext { block, txn, schema, mut uses, .. } = context;
+        let waiter = schema.has_changes().then(|| self.waiter_with(&uses).without_timeout());
+        txn.iter().for_each(|txn| uses.bound(txn));
+        let interrupt = shield.interrupted().map(drop);
+        let result = match (&txn, change) {
+            (Some(txn), Some(change)) => Box::pin(change.commit(txn, interrupt)).await.map(Some),
+            (Some(txn), None) => txn.commit_unless(interrupt).await.map(|_| None),
+            (None, _) => Ok(None),
         };
-        // The pins go first: a schema change's jobs wait until nobody is at an older version.
-        drop(used);
+
+        // The uses go first: the jobs of a schema change would wait for them.
+        if !matches!(result, Err(TxnError::Ambiguous { .. })) {
+            uses.decided();
+        }
+        drop(uses);
         self.shared.settings.lock().end_transaction(result.is_ok());
         let ended = if result.is_ok() { &self.counters.commits } else { &self.counters.rollbacks };
         ended.add(u64::from(has_begun));
@@ -179,17 +163,18 @@ impl Session {
             self.portals.values_mut().for_each(|p| p.savepoints = None);
         }
         self.portals.retain(|_, p| p.savepoints.is_none());
-        if let Err(e) = result {
+
+        let committed = result.map_err(|e| {
             let error = match e {
                 TxnError::Ambiguous { .. } => e.into(),
                 e => shield.lower(self.name_conflict(e.into())),
             };
-            return Err(if block == Block::Explicit { error.with_retry(Retry::Never) } else { error });
-        }
-        if schema.has_changes() {
+            if block == Block::Explicit { error.with_retry(Retry::Never) } else { error }
+        })?;
+        if let Some(waiter) = waiter {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
-            let done = Box::pin(self.await_schema_change(schema)).await;
+            let done = Box::pin(self.await_schema_change(schema, committed, waiter)).await;
             done.map_err(|e| match block {
                 Block::None => e,
                 _ => e.with_context(
@@ -201,7 +186,7 @@ impl Session {
     }
 
     /// The reads and writes that were left for the end of the transaction.
-    async fn prepare_commit(&mut self) -> SqlResult<()> {
+    async fn prepare_commit(&mut self) -> SqlResult<Option<Prepared>> {
         let no_retry = |error: SqlError| error.with_retry(Retry::Never);
         if self.portals.values().any(|p| p.hold && !p.is_held()) {
             Box::pin(self.hold_cursors()).await.map_err(no_retry)?;
@@ -216,11 +201,19 @@ impl Session {
             let names = std::mem::take(&mut self.txn.drop_at_commit);
             Box::pin(self.drop_at_commit(names)).await.map_err(no_retry)?;
         }
-        if self.txn.schema.has_changes() {
-            let txn = self.transaction();
-            Box::pin(self.txn.schema.write(&txn)).await?;
-        }
-        Ok(())
+        if self.txn.schema.has_changes() { Box::pin(self.prepare_schema_change()).await } else { Ok(None) }
+    }
+
+    /// Waits for the users of what the transaction has changed, and writes the descriptors.
+    async fn prepare_schema_change(&mut self) -> SqlResult<Option<Prepared>> {
+        let txn = self.transaction();
+        txn.begin_statement();
+        let changes = self.txn.schema.prepare_commit(&txn).await?;
+
+        let Some(lease) = self.services.catalog.lease().filter(|_| !changes.is_empty()) else {
+            return Ok(None);
+        };
+        Publisher::new(lease.clone()).prepare(&txn, &changes, Manner::Switch, &self.waiter()).await.map(Some)
     }
 
     /// Writes the counters of the sequences that the transaction has restarted.
@@ -230,21 +223,6 @@ impl Session {
         tables::sequence::alter::publish(&txn, &self.shared.sequences, &catalog.snapshot).await
     }
 
-    /// The commit must lie below the expiration of each catalog lease that was used. One that was taken back before it was
-    /// pinned leaves no time at all: the commit is refused, and the transaction is run again by a newer catalog.
-    fn bound_by_leases(&self, txn: &Transaction, used: &[(u64, Option<CatalogPin>)]) {
-        for (version, pin) in used {
-            let at = match pin {
-                Some(_) => self.services.catalog.expiration(*version),
-                None => Timestamp::ZERO,
-            };
-            txn.set_commit_below(at.max(Timestamp::new(1, 0)));
-        }
-        let newest = used.iter().max_by_key(|(version, _)| *version).filter(|(_, pin)| pin.is_some());
-        txn.set_read_below(
-            newest.map_or(Timestamp::ZERO, |(version, _)| self.services.catalog.expiration(*version)),
-        );
-    }
     /// Rolls back, and leaves no transaction.
     pub(super) async fn rollback(&mut self) {
         let context = std::mem::take(&mut self.txn);
@@ -267,6 +245,7 @@ impl Session {
                 {
                     txn.rollback().await;
                     self.txn.schema = SchemaTransaction::default();
+                    self.txn.uses = Uses::default();
                 }
             }
             Block::Implicit | Block::None => self.rollback().await,
@@ -278,7 +257,7 @@ impl Session {
             txn.rollback().await;
         }
         self.txn.not_before.forward(not_before);
-        self.txn.used.clear();
+        self.txn.uses = Uses::default();
         self.txn.kept_catalog = None;
         self.txn.statement_start = None;
         self.txn.schema = SchemaTransaction::default();

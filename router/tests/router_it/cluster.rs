@@ -245,11 +245,8 @@ impl Fixed {
 
 #[async_trait]
 impl CatalogStore for Fixed {
-    fn pin(&self, _: u64) -> Option<schema::CatalogPin> {
-        Some(schema::CatalogPin::new(std::sync::Arc::new(())))
-    }
-    fn expiration(&self, _: u64) -> kv::Timestamp {
-        kv::Timestamp::MAX
+    fn lease(&self) -> Option<&Arc<schema::Lease>> {
+        None
     }
     fn current(&self) -> Option<Arc<CatalogSnapshot>> {
         Some(self.snapshot.lock().clone())
@@ -272,7 +269,7 @@ impl CatalogStore for Fixed {
     ) -> SqlResult<DdlOutcome> {
         Err(SqlError::unsupported("this catalog is fixed"))
     }
-    async fn committed(&self, _: &schema::SchemaTransaction) -> SqlResult<()> {
+    async fn committed(&self, _: &schema::SchemaTransaction, _: &schema::Waiter) -> SqlResult<()> {
         Ok(())
     }
     async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>> {

@@ -46,4 +46,7 @@ pub struct Backend {
     pub written_tables: Vec<u32>,
     #[prost(uint32, repeated, tag = 18)]
     pub locked_tables: Vec<u32>,
+    /// The sessions for whose transactions its schema change waits.
+    #[prost(int32, repeated, tag = 110)]
+    pub awaited_pids: Vec<i32>,
 }

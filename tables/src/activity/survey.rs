@@ -50,10 +50,48 @@ impl Survey {
         self.waits_of(backend).iter().max_by_key(|wait| wait.waited_us)
     }
 
-    /// The sessions whose locks keep `pid` waiting. A holder without a session is 0, like a prepared transaction in PostgreSQL.
-    pub fn blocking_pids(&self, pid: i32) -> BTreeSet<i32> {
-        let waits = self.with_pid(pid).iter().flat_map(|backend| self.waits_of(backend));
+    fn holders<'a>(&self, waits: impl Iterator<Item = &'a LockWait>) -> BTreeSet<i32> {
         let holders = waits.flat_map(|wait| &wait.holders);
         holders.map(|holder| self.pid_by_txn.get(holder).copied().unwrap_or(0)).collect()
+    }
+
+    /// The sessions that keep `pid` waiting. A holder without a session is 0, like a prepared transaction in PostgreSQL.
+    pub fn blocking_pids(&self, pid: i32) -> BTreeSet<i32> {
+        let mut pids = self.holders(self.with_pid(pid).iter().flat_map(|backend| self.waits_of(backend)));
+        pids.extend(self.with_pid(pid).iter().flat_map(|backend| &backend.awaited_pids));
+        pids
+    }
+
+    /// The sessions whose locks in these tables keep a transaction without a session waiting.
+    pub fn pids_blocking_jobs(&self, tables: &[u32]) -> BTreeSet<i32> {
+        let of_jobs = self.waits_by_txn.iter().filter(|(txn, _)| !self.pid_by_txn.contains_key(*txn));
+        self.holders(of_jobs.flat_map(|(_, waits)| waits).filter(|wait| tables.contains(&wait.table_id)))
+    }
+
+    /// The sessions for which the schema change of `pid` waits, and which in turn wait for it.
+    ///
+    /// Of several schema changes in one cycle only the oldest names a victim, so that one of them goes on.
+    pub fn deadlock_victims(&self, pid: i32) -> Vec<&Backend> {
+        let [changer] = self.with_pid(pid) else { return Vec::new() };
+        let is_older_change =
+            |b: &Backend| !b.awaited_pids.is_empty() && (b.query_start, b.pid) < (changer.query_start, pid);
+
+        let mut waiters_by_pid: HashMap<i32, Vec<i32>> = HashMap::new();
+        for backend in self.backends.iter().filter(|backend| !is_older_change(backend)) {
+            for blocker in self.blocking_pids(backend.pid) {
+                waiters_by_pid.entry(blocker).or_default().push(backend.pid);
+            }
+        }
+
+        let (mut behind, mut next) = (BTreeSet::new(), vec![pid]);
+        while let Some(pid) = next.pop() {
+            behind.insert(pid);
+            next.extend(waiters_by_pid.remove(&pid).unwrap_or_default());
+        }
+        behind
+            .into_iter()
+            .filter(|pid| changer.awaited_pids.contains(pid))
+            .flat_map(|pid| self.with_pid(pid))
+            .collect()
     }
 }

@@ -1,0 +1,149 @@
+//! Registers the objects that a statement uses, so that changes of them wait for its transaction.
+
+use super::Session;
+use super::rewrite::reach;
+use planner::parse::ddl::Ddl;
+use planner::plan::AccessObject;
+use planner::{CatalogView, Plan, PlanKind, Relation, policy};
+use schema::{Entered, Use};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::SqlResult;
+use tables::snapshot::{CatalogSnapshot, Object};
+
+impl Session {
+    /// Call it before the plan reads or writes anything.
+    ///
+    /// # Errors
+    /// As `use_objects`.
+    pub(super) async fn use_plan(&mut self, plan: &Plan, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        let accessed = plan.access.iter().map(|access| match access.object {
+            AccessObject::Table(id) | AccessObject::Sequence(id) => id,
+        });
+        let mut uses: Vec<_> =
+            plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
+        if !plan.read_only {
+            let reach = reach(plan, snapshot);
+            uses.extend(reach.read.into_iter().map(Use::read));
+            uses.extend(reach.written.into_iter().map(Use::write));
+        }
+        self.use_objects(uses, snapshot).await
+    }
+
+    /// Other schema changes lock their objects, but TRUNCATE writes rows as a DELETE does.
+    ///
+    /// # Errors
+    /// As `use_objects`.
+    pub(super) async fn use_ddl(&mut self, ddl: &Ddl, catalog: &SessionCatalog) -> SqlResult<()> {
+        let mut found = Vec::new();
+        if let Ddl::Truncate { names, .. } = ddl {
+            for name in names {
+                if let Some(Relation::Table(table)) = catalog.relation(name.schema.as_deref(), &name.name) {
+                    found.push(table.id);
+                }
+            }
+        }
+
+        let mut emptied = BTreeSet::new();
+        while let Some(id) = found.pop() {
+            if emptied.insert(id) {
+                found.extend(catalog.snapshot.references_to(id).iter().map(|(child, _)| child.id));
+            }
+        }
+        let uses = emptied.into_iter().flat_map(|id| [Use::read(id), Use::write(id)]).collect();
+        self.use_objects(uses, &catalog.snapshot).await
+    }
+
+    /// For a statement that needs no objects besides those that its transaction has.
+    ///
+    /// # Errors
+    /// As `use_objects`.
+    pub(super) async fn use_catalog(&mut self, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        self.use_objects(Vec::new(), snapshot).await
+    }
+
+    /// The transaction then reads above the commits of the descriptors: a new index has no entries of the time before.
+    ///
+    /// # Errors
+    /// 40001: an object has changed since the statement was planned, which asks for another attempt; or what was read has changed.
+    async fn use_objects(&mut self, mut uses: Vec<Use>, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        // A read of the past goes by the catalog of its time.
+        if self.txn.as_of.is_some() {
+            return Ok(());
+        }
+        if self.is_long_read() {
+            return Box::pin(self.keep_catalog(snapshot)).await;
+        }
+
+        add_dependencies(&mut uses, snapshot, self.database_id);
+        self.enter(&uses, snapshot).await?;
+
+        // Deferred checks of foreign keys will read the tables of earlier statements by this catalog.
+        if self.txn.deferred.is_pending() && self.txn.catalog_version < snapshot.version {
+            uses = self.txn.uses.held();
+        }
+        let since = uses.iter().filter_map(|used| snapshot.loaded(used.id)).map(|entry| entry.since).max();
+        self.read_from(since.unwrap_or_default(), snapshot).await
+    }
+
+    pub(super) async fn enter(&mut self, uses: &[Use], snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        loop {
+            let Some(lease) = self.services.catalog.lease() else { return Ok(()) };
+            match self.txn.uses.enter(lease, self.handle.pid, snapshot, uses) {
+                Entered::Yes => return Ok(()),
+                Entered::Stale => return Err(self.transaction().retry("the schema has changed").into()),
+                Entered::Fenced => {
+                    let (waiter, own) = (self.waiter(), &self.txn.uses);
+                    Box::pin(waiter.within_lock_timeout(futures::FutureExt::map(own.unfenced(uses), Ok)))
+                        .await?;
+                }
+            }
+        }
+    }
+
+    pub(super) async fn read_from(
+        &mut self,
+        since: kv::Timestamp,
+        snapshot: &CatalogSnapshot,
+    ) -> SqlResult<()> {
+        self.txn.not_before.forward(since);
+        let txn = self.transaction();
+        txn.set_catalog_version(snapshot.version);
+        if txn.read_ts() < since {
+            self.services.db.clock().reach(since).await;
+            Box::pin(txn.refresh("the schema has changed since the transaction began")).await?;
+        }
+        self.txn.catalog_version = snapshot.version;
+        Ok(())
+    }
+}
+
+/// A statement without tables may look at any object in the system views.
+pub(super) fn may_depend_on(plan: &Plan, ids: &[u32]) -> bool {
+    ids.iter().any(|id| match plan.kind {
+        PlanKind::Session(_) | PlanKind::Ddl(_) | PlanKind::Empty => !plan.columns.is_empty(),
+        _ => plan.versions.is_empty() || plan.versions.iter().any(|(used, _)| used == id),
+    })
+}
+
+/// Adds the database with its regions, the policy modules of tables, and the sequences of written ones.
+fn add_dependencies(uses: &mut Vec<Use>, snapshot: &CatalogSnapshot, database_id: u32) {
+    uses.sort_unstable();
+    uses.dedup();
+    for at in 0..uses.len() {
+        let used = uses[at];
+        let Some(Object::Table(table)) = snapshot.loaded(used.id).map(|entry| &entry.object) else {
+            continue;
+        };
+        if used == Use::write(used.id) {
+            uses.extend(table.columns.iter().map(|c| c.owned_sequence).filter(|id| *id != 0).map(Use::read));
+        } else {
+            uses.extend(policy::module_ids(table).map(Use::read));
+        }
+    }
+
+    if !uses.is_empty() {
+        uses.push(Use::read(database_id));
+    }
+}

@@ -1,0 +1,332 @@
+//! Keeps a router's lease while sessions use the catalog, and answers the questions of other routers.
+
+use super::message::{Answer, Question};
+use super::registry::Registry;
+use super::roster::{self, Member};
+use super::{mailbox, promise};
+use crate::cache::CatalogCache;
+use async_trait::async_trait;
+use catalog::Feature;
+use kv::{Bytes, Timestamp};
+use parking_lot::Mutex;
+use prost::Message;
+use std::sync::{Arc, OnceLock};
+use tables::activity::{Backend, Survey};
+use tables::error::SqlResult;
+use tables::snapshot::CatalogSnapshot;
+use tokio::sync::{Mutex as AsyncMutex, Notify};
+use tokio::time::{Duration, Instant, sleep, timeout};
+use txn::Db;
+
+/// How long a lease holds, and so how long a dead router delays schema changes.
+const LEASE_NS: u64 = 10_000_000_000;
+const RENEW_BEFORE_NS: u64 = 5_000_000_000;
+/// No statement begins under a lease that ends sooner.
+const GOOD_NS: u64 = 1_000_000_000;
+/// How long an answer waits for the catalog that its question names. Other questions queue behind it.
+const CATCH_UP_WAIT: Duration = Duration::from_millis(20);
+/// Under promises nobody announces a change, and one often follows another: for so long a router polls more often.
+const CHANGES_FOLLOW: Duration = Duration::from_secs(10);
+const POLLS_MEANWHILE: u32 = 10;
+/// How often a router looks whether an old promise is still used.
+const RETIRED_POLL: Duration = Duration::from_millis(10);
+
+/// The way to the routers of the cluster.
+#[async_trait]
+pub trait Routers: Send + Sync {
+    /// Has another router's `Lease::answer_encoded` answer. `None`: it was not reached within seconds.
+    async fn ask(&self, router_id: u64, question: Bytes) -> Option<Bytes>;
+
+    async fn survey(&self) -> Survey;
+
+    /// Fails the statement that a survey has shown, as the victim of a deadlock.
+    async fn abort(&self, victim: &Backend);
+}
+
+/// An unbroken time on the roster, or one promise. A transaction keeps the term in which it began.
+pub(super) struct Term {
+    /// The version of a promise.
+    promised: Option<u64>,
+    expiration: Mutex<Timestamp>,
+}
+
+impl Term {
+    pub fn expiration(&self) -> Timestamp {
+        *self.expiration.lock()
+    }
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub term: Option<Arc<Term>>,
+    pub registry: Registry,
+    /// The roster as it was last read.
+    pub members: Vec<Member>,
+    /// Promises that are withdrawn when their last transaction ends.
+    retired: Vec<Arc<Term>>,
+    last_used: Timestamp,
+    /// The upgrade is finished, and no router has a promise any more.
+    are_promises_over: bool,
+}
+
+impl State {
+    fn replace_term(&mut self, term: Option<Arc<Term>>) {
+        let old = std::mem::replace(&mut self.term, term);
+        self.retired.extend(old.filter(|old| old.promised.is_some()));
+    }
+}
+
+/// A router's right to go by its cached catalog.
+pub struct Lease {
+    pub(crate) db: Db,
+    pub(crate) cache: Arc<CatalogCache>,
+    pub(super) me: Member,
+    pub(super) routers: OnceLock<Arc<dyn Routers>>,
+    pub(super) state: Mutex<State>,
+    /// A fence may have ended.
+    pub(super) lifted: Notify,
+    /// Another router waits for this one to catch up.
+    behind: Notify,
+    /// Held while the rows of the lease are written.
+    writing: AsyncMutex<()>,
+}
+
+/// The version to promise for a catalog; `None` once routers join the roster instead.
+fn to_promise(catalog: &CatalogSnapshot) -> Option<u64> {
+    (!catalog.cluster_version.allows(Feature::IndependentChanges)).then_some(catalog.version)
+}
+
+impl Lease {
+    /// Holds nothing until `refresh`; `run` keeps it then.
+    pub fn new(db: Db, cache: Arc<CatalogCache>, router_id: u64) -> Arc<Lease> {
+        Arc::new(Lease {
+            me: Member { router_id, incarnation: db.entropy().below(u64::MAX) },
+            db,
+            cache,
+            routers: OnceLock::new(),
+            state: Mutex::default(),
+            lifted: Notify::new(),
+            behind: Notify::new(),
+            writing: AsyncMutex::new(()),
+        })
+    }
+
+    /// Without this, all questions go through mailboxes.
+    pub fn connect(&self, routers: Arc<dyn Routers>) {
+        self.routers.get_or_init(|| routers);
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        self.db.clock().now().to_timestamp()
+    }
+
+    /// The cached catalog, if the lease is good for a while.
+    pub fn current(&self) -> Option<Arc<CatalogSnapshot>> {
+        let now = self.now();
+        let mut state = self.state.lock();
+        state.last_used = now;
+
+        let term = state.term.as_ref().filter(|term| now.add_ns(GOOD_NS) < term.expiration())?;
+        self.cache.current().filter(|catalog| to_promise(catalog).is_some() == term.promised.is_some())
+    }
+
+    /// The newest catalog, under a lease.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached.
+    pub async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>> {
+        self.cache.refresh().await?;
+        loop {
+            match self.current() {
+                Some(catalog) => return Ok(catalog),
+                None => self.renew().await?,
+            }
+        }
+    }
+
+    /// The objects that are being switched. Another router may have acknowledged that to its client already.
+    pub fn fenced_ids(&self) -> Vec<u32> {
+        self.state.lock().registry.fenced_ids().collect()
+    }
+
+    /// Waits for the transactions that began before the upgrade was finished: their routers need not be on the roster.
+    pub(crate) async fn outwait_promises(&self) -> SqlResult<()> {
+        if !self.state.lock().are_promises_over {
+            promise::wait_for_older(&self.db, u64::MAX).await?;
+            self.state.lock().are_promises_over = true;
+        }
+        Ok(())
+    }
+
+    /// Takes or prolongs the lease if that is due. It writes first and catches up then, so no change falls between the two.
+    async fn renew(&self) -> SqlResult<()> {
+        let _writing = self.writing.lock().await;
+        let promised = match self.cache.current() {
+            Some(known) => to_promise(&known),
+            None => to_promise(&*self.cache.refresh().await?),
+        };
+        let mut term = self.state.lock().term.clone().filter(|term| term.promised == promised);
+        if term.as_ref().is_some_and(|term| self.now().add_ns(RENEW_BEFORE_NS) < term.expiration()) {
+            return Ok(());
+        }
+
+        let expiration = self.now().add_ns(LEASE_NS);
+        if let Some(version) = promised {
+            promise::make(&self.db, self.me.router_id, version, expiration).await?;
+        } else if term.is_none() || !roster::renew(&self.db, self.me, expiration).await? {
+            // The old term must be gone before the row is back, or a later renewal would prolong it.
+            term = None;
+            self.state.lock().replace_term(None);
+            roster::join(&self.db, self.me, expiration).await?;
+        }
+        let newest = to_promise(&*self.cache.refresh().await?);
+
+        let new = Arc::new(Term { promised, expiration: Mutex::new(expiration) });
+        match term {
+            Some(term) if newest == promised => *term.expiration.lock() = expiration,
+            _ if newest.is_some() == promised.is_some() => self.state.lock().replace_term(Some(new)),
+            // The upgrade was finished meanwhile.
+            _ => self.state.lock().retired.push(new),
+        }
+        Ok(())
+    }
+
+    /// Gives the lease up unless a transaction needs it, so that no change waits for this router.
+    ///
+    /// # Errors
+    /// The system domicile cannot be written. The lease then ends by itself.
+    pub async fn release(&self) -> SqlResult<()> {
+        let writing = self.writing.lock().await;
+        {
+            let mut state = self.state.lock();
+            if state.registry.has_transactions() || state.term.is_none() {
+                return Ok(());
+            }
+            state.replace_term(None);
+        }
+        roster::remove(&self.db, self.me, Timestamp::MAX).await?;
+
+        drop(writing);
+        self.withdraw_unused().await
+    }
+
+    async fn withdraw_unused(&self) -> SqlResult<()> {
+        let _writing = self.writing.lock().await;
+        let unused: Vec<u64> = {
+            let State { term, retired, registry, .. } = &mut *self.state.lock();
+            if registry.has_commit_in_doubt() {
+                return Ok(());
+            }
+            let ended: Vec<_> = retired.extract_if(.., |term| Arc::strong_count(term) == 1).collect();
+            let is_kept = |version| retired.iter().chain(&*term).any(|kept| kept.promised == Some(version));
+            ended.iter().filter_map(|term| term.promised).filter(|version| !is_kept(*version)).collect()
+        };
+
+        for version in unused {
+            promise::withdraw(&self.db, self.me.router_id, version).await?;
+        }
+        Ok(())
+    }
+
+    /// Keeps lease and catalog fresh until nobody has used them for `idle_after`. Never ends.
+    pub async fn run(&self, poll: Duration, idle_after: Duration) {
+        tokio::join!(self.keep_forever(poll, idle_after), self.poll_forever(poll));
+    }
+
+    async fn keep_forever(&self, poll: Duration, idle_after: Duration) {
+        let mut versions = self.cache.versions();
+        loop {
+            let pause = if self.state.lock().retired.is_empty() { poll } else { RETIRED_POLL };
+            let _ = timeout(pause, versions.changed()).await;
+            if let Err(error) = self.keep(idle_after).await {
+                tracing::warn!(error = %error.0.message, "the lease on the catalog could not be kept");
+                sleep(poll).await;
+            }
+        }
+    }
+
+    async fn keep(&self, idle_after: Duration) -> SqlResult<()> {
+        let last_used = self.state.lock().last_used;
+        if last_used.add_ns(idle_after.as_nanos() as u64) < self.now() {
+            self.release().await?;
+        }
+        if self.state.lock().term.is_some() {
+            self.renew().await?;
+        }
+        self.withdraw_unused().await
+    }
+
+    async fn poll_forever(&self, poll: Duration) {
+        let (mut promised, mut since) = (None, Instant::now());
+        loop {
+            let often = promised.is_some() && since.elapsed() < CHANGES_FOLLOW;
+            let pause = if often { poll / POLLS_MEANWHILE } else { poll };
+            let is_behind = timeout(pause, self.behind.notified()).await.is_ok();
+
+            let is_held = self.state.lock().term.is_some();
+            if (is_behind || is_held || !self.fenced_ids().is_empty())
+                && let Err(error) = self.poll().await
+            {
+                tracing::warn!(error = %error.0.message, "the catalog could not be refreshed");
+            }
+            self.cache.evict();
+
+            let newest = self.cache.current().and_then(|catalog| to_promise(&catalog));
+            if newest != promised {
+                (promised, since) = (newest, Instant::now());
+            }
+        }
+    }
+
+    /// Makes up for lost announcements and questions.
+    async fn poll(&self) -> SqlResult<()> {
+        let read_at = self.now();
+        let newest = self.cache.refresh().await?;
+        self.state.lock().registry.caught_up(newest.version, read_at);
+        self.lifted.notify_waiters();
+        if to_promise(&newest).is_some() {
+            return Ok(());
+        }
+
+        let (letters, members) =
+            futures::future::try_join(mailbox::fetch(&self.db, self.me), roster::read(&self.db)).await?;
+        self.state.lock().members = members;
+
+        let replies = letters.into_iter().map(|(key, question)| async move {
+            mailbox::reply(&self.db, key, self.answer(&question, 0).await).await
+        });
+        futures::future::try_join_all(replies).await.map(drop)
+    }
+
+    /// Answers what another router has passed to `Routers::ask`, within milliseconds.
+    pub async fn answer_encoded(&self, question: Bytes) -> Option<Bytes> {
+        Some(self.answer(&Question::decode(question).ok()?, 0).await.encode_to_vec().into())
+    }
+
+    /// `except`: the number of the asker's own transaction.
+    pub(super) async fn answer(&self, question: &Question, except: u64) -> Answer {
+        if let Some(update) = &question.update {
+            // If this fails, the answer says so by its version.
+            let _ = timeout(CATCH_UP_WAIT, self.cache.apply(update)).await;
+        }
+        let version = self.cache.current().map_or(0, |catalog| catalog.version);
+        if version < question.version {
+            self.behind.notify_one();
+        }
+
+        let registry = &mut self.state.lock().registry;
+        let clock = self.db.clock().now();
+        let mut users = registry.users(question, except, clock.to_timestamp());
+        users.iter_mut().for_each(|user| user.router_id = self.me.router_id);
+
+        if let Some(fence) = question.fence.filter(|fence| users.is_empty() || !fence.only_if_unused) {
+            registry.raise(fence, &question.uses);
+        }
+        if let Some(id) = question.lift {
+            registry.lift(id, question.version);
+            registry.caught_up(version, Timestamp::ZERO);
+            self.lifted.notify_waiters();
+        }
+        Answer { incarnation: self.me.incarnation, version, users, clock }
+    }
+}

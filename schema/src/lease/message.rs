@@ -1,0 +1,103 @@
+//! What routers ask each other about the catalog. A question may arrive late, twice, or out of order.
+
+use crate::cache::CatalogUpdate;
+use kv::{ClockTimestamp, Timestamp};
+use prost::{Enumeration, Message};
+
+/// How a transaction uses an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
+pub enum Access {
+    /// A writer has this use too.
+    Read = 0,
+    Write = 1,
+    /// Of a database: the transaction may read any object in it by the catalog that it has now.
+    ReadAll = 2,
+}
+
+/// One use of an object.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub struct Use {
+    #[prost(uint32, tag = 1)]
+    pub id: u32,
+    #[prost(enumeration = "Access", tag = 2)]
+    access: i32,
+}
+
+impl Use {
+    pub fn read(id: u32) -> Use {
+        Use { id, access: Access::Read.into() }
+    }
+
+    pub fn write(id: u32) -> Use {
+        Use { id, access: Access::Write.into() }
+    }
+
+    pub fn read_all(database_id: u32) -> Use {
+        Use { id: database_id, access: Access::ReadAll.into() }
+    }
+}
+
+/// An open transaction that uses an object.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct User {
+    #[prost(uint64, tag = 1)]
+    pub router_id: u64,
+    /// Unique among the transactions of its router.
+    #[prost(uint64, tag = 2)]
+    pub number: u64,
+    /// 0: the session has left it with a commit whose outcome is unknown.
+    #[prost(int32, tag = 3)]
+    pub pid: i32,
+    #[prost(uint32, tag = 4)]
+    pub object_id: u32,
+}
+
+/// Keeps newcomers from the uses that its question names.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Fence {
+    /// Random, and not 0.
+    #[prost(uint64, tag = 1)]
+    pub id: u64,
+    /// The switch commits below this, or never.
+    #[prost(message, required, tag = 2)]
+    pub deadline: Timestamp,
+    /// A router that has users does not raise it.
+    #[prost(bool, tag = 3)]
+    pub only_if_unused: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Question {
+    /// Asks for the transactions that hold one of these. Sorted.
+    #[prost(message, repeated, tag = 1)]
+    pub uses: Vec<Use>,
+    /// The router is to reach this version of the catalog, and only uses by older ones count. 0: all count.
+    #[prost(uint64, tag = 2)]
+    pub version: u64,
+    /// Spares the router a read on its way to `version`.
+    #[prost(message, optional, tag = 3)]
+    pub update: Option<CatalogUpdate>,
+    #[prost(message, optional, tag = 4)]
+    pub fence: Option<Fence>,
+    /// The id of a fence that ends when the router has `version`.
+    #[prost(uint64, optional, tag = 5)]
+    pub lift: Option<u64>,
+    /// Only uses count for which a step of a job waits.
+    #[prost(bool, tag = 6)]
+    pub only_awaited: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Answer {
+    /// A restarted router cannot answer for the process before it.
+    #[prost(uint64, tag = 1)]
+    pub incarnation: u64,
+    /// Of the router's catalog, before it looked for users.
+    #[prost(uint64, tag = 2)]
+    pub version: u64,
+    #[prost(message, repeated, tag = 3)]
+    pub users: Vec<User>,
+    /// Lies above the commits of all users that have ended.
+    #[prost(message, required, tag = 4)]
+    pub clock: ClockTimestamp,
+}

@@ -1,0 +1,127 @@
+//! The objects that one transaction uses. Changes of them wait until it ends.
+
+use super::holder::{Lease, Term};
+use super::message::{Access, Use};
+use super::waiter::{StatementWaits, Waiter};
+use kv::Timestamp;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::snapshot::CatalogSnapshot;
+use txn::Transaction;
+
+/// What came of a statement's request to use objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Entered {
+    Yes,
+    /// Await `Uses::unfenced`, and ask again.
+    Fenced,
+    /// Plan the statement again by the current catalog.
+    Stale,
+}
+
+/// A transaction's entry in its router's registry, from its first statement until this is dropped.
+#[derive(Default)]
+pub struct Uses(Option<Registered>);
+
+struct Registered {
+    lease: Arc<Lease>,
+    term: Arc<Term>,
+    number: u64,
+    /// A commit below this has been sent, and its outcome is not known.
+    in_doubt_below: Option<Timestamp>,
+}
+
+impl Uses {
+    /// Takes the uses of a statement that goes by `catalog`. A question sees either all of them, or the statement sees its fence or version.
+    pub fn enter(
+        &mut self,
+        lease: &Arc<Lease>,
+        pid: i32,
+        catalog: &CatalogSnapshot,
+        uses: &[Use],
+    ) -> Entered {
+        let state = &mut *lease.state.lock();
+        let (Some(term), Some(current)) = (&state.term, lease.cache.current()) else { return Entered::Stale };
+        let registry = &mut state.registry;
+        let register = || Registered {
+            lease: lease.clone(),
+            term: term.clone(),
+            number: registry.begin(pid),
+            in_doubt_below: None,
+        };
+        let number = self.0.get_or_insert_with(register).number;
+        if registry.is_fenced(number, uses) {
+            return Entered::Fenced;
+        }
+
+        let is_unchanged = |used: &Use| {
+            let versions = catalog.loaded(used.id).zip(current.loaded(used.id));
+            used.access() != Access::ReadAll
+                && !catalog.uncommitted
+                && versions.is_some_and(|(planned, current)| planned.version == current.version)
+        };
+        let is_valid = |used: &Use| registry.holds(number, used, catalog.version) || is_unchanged(used);
+        if catalog.version < current.version && !uses.iter().all(is_valid) {
+            return Entered::Stale;
+        }
+
+        registry.hold(number, uses, catalog.version);
+        Entered::Yes
+    }
+
+    pub fn held(&self) -> Vec<Use> {
+        let held = |own: &Registered| own.lease.state.lock().registry.held(own.number).copied().collect();
+        self.0.as_ref().map(held).unwrap_or_default()
+    }
+
+    /// Waits until no fence stands before these uses.
+    pub async fn unfenced(&self, uses: &[Use]) {
+        let Some(Registered { lease, number, .. }) = &self.0 else { return };
+        loop {
+            let lifted = lease.lifted.notified();
+            if !lease.state.lock().registry.is_fenced(*number, uses) {
+                return;
+            }
+            lifted.await;
+        }
+    }
+
+    /// The transaction writes nothing and never reads above `limit`, so changes need not wait for it after that time.
+    pub fn end_at(&self, limit: Timestamp) {
+        if let Some(Registered { lease, number, .. }) = &self.0 {
+            lease.state.lock().registry.end_at(*number, limit);
+        }
+    }
+
+    /// Keeps the commit below the end of the lease. Unless `decided` follows, the uses count until then.
+    pub fn bound(&mut self, txn: &Transaction) {
+        let Some(registered) = &mut self.0 else { return };
+        let expiration = registered.term.expiration();
+        txn.set_commit_below(expiration);
+        txn.set_read_below(expiration);
+        registered.in_doubt_below = txn.has_writes().then_some(expiration);
+    }
+
+    /// The transaction has committed, or never will.
+    pub fn decided(&mut self) {
+        if let Some(registered) = &mut self.0 {
+            registered.in_doubt_below = None;
+        }
+    }
+
+    /// The waiter for a schema change of this transaction.
+    pub fn waiter(&self, pid: i32, lock_timeout: Option<Duration>, waits: Arc<StatementWaits>) -> Waiter {
+        let (lease, own) = self.0.as_ref().map(|own| (own.lease.clone(), own.number)).unzip();
+        Waiter { lease, pid, own: own.unwrap_or(0), lock_timeout, waits }
+    }
+}
+
+impl Drop for Registered {
+    fn drop(&mut self) {
+        let registry = &mut self.lease.state.lock().registry;
+        match self.in_doubt_below {
+            Some(limit) => registry.leave_in_doubt(self.number, limit),
+            None => registry.end(self.number),
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Says from the descriptors before and after a change whom it concerns. Pure.
+//!
+//! A field that is not named here concerns every user of its object.
+
+use crate::change::DescriptorChange;
+use crate::lease::Use;
+use catalog::{DatabaseDescriptor, DescriptorKind as Kind, SequenceDescriptor, TableDescriptor};
+use std::collections::BTreeSet;
+use tables::snapshot::{CatalogSnapshot, Object};
+
+/// What the changes of one transaction ask of other routers.
+#[derive(Default)]
+pub struct Impact {
+    /// The uses that conflict with them. Sorted.
+    pub uses: Vec<Use>,
+    /// No fence puts one of them in force, so every router must have it before the client hears of the commit.
+    pub needs_answers: bool,
+}
+
+impl Impact {
+    pub fn is_unseen(&self) -> bool {
+        self.uses.is_empty() && !self.needs_answers
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Conflict {
+    None,
+    Writers,
+    All,
+}
+
+pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact {
+    let is_temporary = |schema_id| {
+        let schema = catalog.loaded(schema_id).map(|entry| &entry.object);
+        matches!(schema, Some(Object::Schema(schema)) if schema.temporary.is_some())
+    };
+
+    let (mut uses, mut needs_answers) = (BTreeSet::new(), false);
+    for change in changes {
+        let Some(before) = change.before.as_ref().and_then(|d| d.kind.as_ref()) else { continue };
+        let after = change.after.as_ref().and_then(|d| d.kind.as_ref());
+        let (is_unseen, database_id) = match before {
+            Kind::Table(d) => (d.dropped || is_temporary(d.schema_id), d.database_id),
+            Kind::Sequence(d) => (d.dropped || is_temporary(d.schema_id), d.database_id),
+            Kind::Schema(d) => (d.temporary.is_some(), d.database_id),
+            Kind::PolicyModule(d) => (false, d.database_id),
+            Kind::Database(d) => (d.dropped, change.id),
+            _ => (false, 0),
+        };
+        if is_unseen {
+            continue;
+        }
+
+        match conflict(before, after) {
+            Conflict::None => needs_answers = true,
+            Conflict::Writers => uses.extend([Use::write(change.id)]),
+            Conflict::All => uses.extend([Use::read(change.id), Use::read_all(database_id)]),
+        }
+        needs_answers |= !is_fence_enough(before, after);
+    }
+    Impact { uses: uses.into_iter().collect(), needs_answers }
+}
+
+/// Whether every statement that the change concerns meets its fence. Rights are asked earlier, and `nextval` may compute its argument.
+fn is_fence_enough(before: &Kind, after: Option<&Kind>) -> bool {
+    match (before, after) {
+        (Kind::Table(old), Some(Kind::Table(new))) => (old.owner, &old.grants) == (new.owner, &new.grants),
+        (Kind::Sequence(_), Some(Kind::Sequence(new))) => new.dropped,
+        _ => false,
+    }
+}
+
+fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
+    let is_compatible = match (before, after) {
+        (Kind::Table(old), Some(Kind::Table(new))) => return table_conflict(old, new),
+        (Kind::Sequence(old), Some(Kind::Sequence(new))) => {
+            let bare =
+                |d: &SequenceDescriptor| SequenceDescriptor { owner: 0, grants: Vec::new(), ..d.clone() };
+            bare(old) == bare(new)
+        }
+        (Kind::Database(old), Some(Kind::Database(new))) => {
+            let bare = |d: &DatabaseDescriptor| DatabaseDescriptor {
+                name: String::new(),
+                owner: 0,
+                grants: Vec::new(),
+                scripts: Vec::new(),
+                connection_limit: None,
+                ..d.clone()
+            };
+            bare(old) == bare(new)
+        }
+        (Kind::PolicyModule(old), Some(Kind::PolicyModule(new))) => {
+            *new == catalog::PolicyModuleDescriptor { owner: new.owner, ..old.clone() }
+        }
+        // No stored row depends on these: a table has its own copy of its enum types.
+        (Kind::Schema(_) | Kind::Role(_) | Kind::Enum(_) | Kind::Cluster(_), _) => true,
+        _ => false,
+    };
+    if is_compatible { Conflict::None } else { Conflict::All }
+}
+
+fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
+    let mut both = [old.clone(), new.clone()];
+    for table in &mut both {
+        (table.owner, table.grants) = Default::default();
+        (table.comments, table.index_comments, table.constraint_comments) = Default::default();
+        // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
+        table.enums.clear();
+    }
+    if both[0] == both[1] {
+        return Conflict::None;
+    }
+
+    // A reader of the old version needs only what was public in it.
+    for table in &mut both {
+        table.indexes.retain(|index| old.indexes.iter().any(|was| was.id == index.id && was.is_public()));
+        (table.checks, table.job_ids, table.next_index_id) = Default::default();
+        (table.foreign_keys, table.referenced_by) = Default::default();
+    }
+    if both[0] == both[1] { Conflict::Writers } else { Conflict::All }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use catalog::IndexDescriptor;
+
+    fn of(change: impl Fn(&mut TableDescriptor)) -> Conflict {
+        let old = TableDescriptor { indexes: vec![IndexDescriptor::default()], ..Default::default() };
+        let mut new = old.clone();
+        change(&mut new);
+        table_conflict(&old, &new)
+    }
+
+    #[test]
+    fn readers_are_waited_for_unless_only_indexes_come_or_constraints_change() {
+        assert_eq!(of(|t| t.comments.push(Default::default())), Conflict::None);
+        assert_eq!(
+            of(|t| t.indexes.push(IndexDescriptor { id: 2, ..Default::default() })),
+            Conflict::Writers
+        );
+        assert_eq!(of(|t| t.checks.push(Default::default())), Conflict::Writers);
+        assert_eq!(of(|t| t.indexes[0].retire()), Conflict::All);
+        assert_eq!(of(|t| t.columns.push(Default::default())), Conflict::All);
+        assert_eq!(of(|t| t.dropped = true), Conflict::All);
+    }
+}

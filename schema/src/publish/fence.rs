@@ -1,0 +1,79 @@
+//! Keeps new users from objects at all routers while a switch commits.
+
+use crate::lease::{self, Lease, Question, Use, ask};
+use kv::Timestamp;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a fence stands after its last question, if its router dies.
+const FENCE_NS: u64 = 5_000_000_000;
+/// A commit is not begun with less time left: it may be moved into the future by a GLOBAL table.
+const COMMIT_NS: u64 = 2_500_000_000;
+
+/// Dropping it lifts it.
+pub struct Fence {
+    lease: Arc<Lease>,
+    uses: Vec<Use>,
+    id: u64,
+    deadline: Timestamp,
+    pub may_have_committed: bool,
+}
+
+impl Fence {
+    pub fn new(lease: &Arc<Lease>, uses: &[Use]) -> Fence {
+        let id = lease.db.entropy().below(u64::MAX) + 1;
+        Fence {
+            lease: lease.clone(),
+            uses: uses.to_vec(),
+            id,
+            deadline: Timestamp::ZERO,
+            may_have_committed: false,
+        }
+    }
+
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// That of the last question.
+    pub fn deadline(&self) -> Timestamp {
+        self.deadline
+    }
+
+    pub fn leaves_time_to_commit(&self) -> bool {
+        self.lease.now().add_ns(COMMIT_NS) < self.deadline
+    }
+
+    /// Raises it with a new deadline, and asks for the users.
+    pub fn question(&mut self) -> Question {
+        self.deadline = self.lease.now().add_ns(FENCE_NS);
+        let fence = lease::Fence { id: self.id, deadline: self.deadline, only_if_unused: false };
+        Question { uses: self.uses.clone(), fence: Some(fence), ..Default::default() }
+    }
+
+    /// As `question`, but only routers without users raise it.
+    pub fn question_if_unused(&mut self) -> Question {
+        let question = self.question();
+        Question {
+            fence: question.fence.map(|fence| lease::Fence { only_if_unused: true, ..fence }),
+            ..question
+        }
+    }
+}
+
+impl Drop for Fence {
+    fn drop(&mut self) {
+        // After a commit of unknown outcome the routers find out by a read at the deadline.
+        if !self.may_have_committed {
+            lift(&self.lease, Question { lift: Some(self.id), ..Default::default() });
+        }
+    }
+}
+
+/// Delivers a question that lifts a fence, in the background and for as long as the fence may stand.
+pub fn lift(lease: &Arc<Lease>, question: Question) {
+    let (Ok(runtime), lease) = (tokio::runtime::Handle::try_current(), lease.clone()) else { return };
+    runtime.spawn(async move {
+        let _ = tokio::time::timeout(Duration::from_nanos(FENCE_NS), ask::known(&lease, &question, 0)).await;
+    });
+}

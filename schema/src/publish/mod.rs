@@ -1,0 +1,20 @@
+//! The one way to commit descriptors: wait and fence, write, commit, announce.
+//!
+//! ```text
+//! classify   whom a change concerns
+//! fence      keeps new users out
+//! drain      waits for the users that there are
+//! switch     drains, fences and writes
+//! commit     commits and announces
+//! publisher  what sessions and jobs call
+//! ```
+
+mod classify;
+mod fence;
+mod drain;
+mod switch;
+mod commit;
+mod publisher;
+
+pub use commit::{Committed, Prepared};
+pub use publisher::{Manner, Publisher};

@@ -1,0 +1,202 @@
+//! What sessions and jobs call to commit descriptors, and to wait for their users.
+
+use super::commit::{Afterwards, Prepared};
+use super::switch::Switch;
+use super::{classify, drain};
+use crate::cache::{self, CatalogCache};
+use crate::change::DescriptorChange;
+use crate::lease::{Lease, Question, Use, User, Wait, Waiter, ask, promise};
+use crate::rows;
+use catalog::Feature;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::error::SqlResult;
+use tables::snapshot::{CatalogSnapshot, Entry};
+use txn::{Db, Transaction};
+
+/// How often a client that waits for a job asks for whom the job waits.
+const JOB_POLL: Duration = Duration::from_millis(500);
+
+/// How the users of the old descriptors are dealt with. Until the upgrade is finished, each manner commits and then waits for promises.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Manner {
+    /// They are gone before the commit, so old and new descriptors may differ in any way.
+    Switch,
+    /// They work beside the users of the new ones, and are waited for after the commit.
+    Step,
+    /// They work beside the users of the new ones for as long as they like.
+    Announce,
+}
+
+#[derive(Clone)]
+pub struct Publisher {
+    lease: Arc<Lease>,
+}
+
+impl Publisher {
+    pub fn new(lease: Arc<Lease>) -> Publisher {
+        Publisher { lease }
+    }
+
+    /// For a process that is no router. It reaches routers through their mailboxes.
+    pub fn alone(db: Db) -> Publisher {
+        let cache = Arc::new(CatalogCache::new(db.clone()));
+        Publisher::new(Lease::new(db, cache, 0))
+    }
+
+    pub fn db(&self) -> &Db {
+        &self.lease.db
+    }
+
+    pub fn cache(&self) -> &Arc<CatalogCache> {
+        &self.lease.cache
+    }
+
+    /// Commits `txn` with these changes, and returns when they are in force.
+    ///
+    /// # Errors
+    /// One that asks for a retry has changed nothing. After another one, `wait_for_older` must precede the next step.
+    pub async fn publish(
+        &self,
+        txn: &Transaction,
+        changes: &[DescriptorChange],
+        manner: Manner,
+        waiter: &Waiter,
+    ) -> SqlResult<()> {
+        if changes.is_empty() {
+            return Ok(txn.commit().await.map(drop)?);
+        }
+
+        let prepared = Box::pin(self.prepare(txn, changes, manner, waiter)).await;
+        if prepared.is_err() {
+            txn.rollback().await;
+        }
+        let committed = Box::pin(prepared?.commit(txn, std::future::pending())).await?;
+        Box::pin(committed.announce(waiter)).await
+    }
+
+    /// The part of `publish` before the commit. It may be dropped.
+    ///
+    /// # Errors
+    /// 55P03, or as the transaction's reads. Roll it back then.
+    pub async fn prepare(
+        &self,
+        txn: &Transaction,
+        changes: &[DescriptorChange],
+        manner: Manner,
+        waiter: &Waiter,
+    ) -> SqlResult<Prepared> {
+        let (lease, catalog) = (&self.lease, self.catalog_for(txn).await?);
+        let impact = classify::impact(changes, &catalog);
+        let version = catalog.cluster_version;
+        let is_pushed = is_upgraded(&catalog) && !impact.is_unseen();
+        if is_pushed {
+            lease.outwait_promises().await?;
+        }
+
+        let fence = if is_pushed && manner == Manner::Switch && !impact.uses.is_empty() {
+            let wait = Wait::for_routers(lease, waiter);
+            Some(Box::pin(Switch { lease, txn, changes, version, uses: &impact.uses, wait }.prepare()).await?)
+        } else {
+            rows::write(txn, changes, version).await?;
+            None
+        };
+        let appended = cache::append(txn, changes, version).await?;
+
+        let afterwards = match manner {
+            _ if impact.is_unseen() => Afterwards::Nothing,
+            _ if !is_pushed => Afterwards::Promises,
+            Manner::Switch if !impact.needs_answers => Afterwards::Nothing,
+            Manner::Switch | Manner::Announce => Afterwards::Answers(Vec::new()),
+            Manner::Step => Afterwards::Answers(impact.uses),
+        };
+        Ok(Prepared { lease: lease.clone(), appended, fence, afterwards })
+    }
+
+    /// A catalog whose cluster version holds when `txn` commits.
+    async fn catalog_for(&self, txn: &Transaction) -> SqlResult<Arc<CatalogSnapshot>> {
+        let known = self.known_catalog().await?;
+        if is_upgraded(&known) {
+            return Ok(known);
+        }
+
+        // Whoever finishes the upgrade needs the counter too.
+        let locked = self.cache().reach(rows::locked_version(txn).await?).await?;
+        match is_upgraded(&locked) {
+            true => Err(txn.retry("the upgrade has been finished").into()),
+            false => Ok(locked),
+        }
+    }
+
+    async fn known_catalog(&self) -> SqlResult<Arc<CatalogSnapshot>> {
+        match self.cache().current() {
+            Some(catalog) => Ok(catalog),
+            None => self.cache().refresh().await,
+        }
+    }
+
+    /// Waits until all routers have the newest catalog, and nobody uses these objects by an older one.
+    ///
+    /// # Errors
+    /// 55P03, or the system domicile cannot be read.
+    pub async fn wait_for_older(&self, ids: &[u32], waiter: &Waiter) -> SqlResult<()> {
+        let catalog = self.cache().with_objects(ids).await?;
+        if !is_upgraded(&catalog) {
+            return promise::wait_for_older(self.db(), catalog.version).await;
+        }
+        self.lease.outwait_promises().await?;
+
+        let database_of = |id| catalog.loaded(id).and_then(Entry::database_id).unwrap_or(id);
+        let uses = sorted(ids.iter().flat_map(|&id| [Use::read(id), Use::read_all(database_of(id))]));
+        let question = Question { uses, version: catalog.version, ..Default::default() };
+        let wait = Wait::for_routers(&self.lease, waiter);
+        Box::pin(wait.during(drain::older_users(&self.lease, question, &wait))).await
+    }
+
+    /// The transactions for which these changes would wait now. Routers tell only after the upgrade is finished.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn would_wait_for(
+        &self,
+        changes: &[DescriptorChange],
+        waiter: &Waiter,
+    ) -> SqlResult<Vec<User>> {
+        let uses = classify::impact(changes, &*self.known_catalog().await?).uses;
+        if uses.is_empty() {
+            return Ok(Vec::new());
+        }
+        Ok(ask::all(&self.lease, &Question { uses, ..Default::default() }, waiter.own).await?.users)
+    }
+
+    /// Runs `work`, in which a client waits for jobs on these objects, and counts it as waiting for whoever holds these jobs up.
+    /// That may be its own transaction. The victim of a deadlock is interrupted by its session.
+    pub async fn behind_jobs<T>(&self, ids: &[u32], waiter: &Waiter, work: impl Future<Output = T>) -> T {
+        let mut wait = Wait::new(&self.lease, waiter, "a row that a job needs".to_owned());
+        wait.job_tables = ids;
+        let uses = sorted(ids.iter().flat_map(|&id| [Use::read(id), Use::write(id)]));
+        let question = Question { uses, only_awaited: true, ..Default::default() };
+
+        let follow = async {
+            loop {
+                tokio::time::sleep(JOB_POLL).await;
+                let round = Box::pin(ask::known(&self.lease, &question, 0)).await;
+                wait.set_users(round.unwrap_or_default().users);
+            }
+        };
+        tokio::select! {
+            biased;
+            done = wait.during(work) => done,
+            never = follow => never,
+        }
+    }
+}
+
+fn is_upgraded(catalog: &CatalogSnapshot) -> bool {
+    catalog.cluster_version.allows(Feature::IndependentChanges)
+}
+
+fn sorted(uses: impl Iterator<Item = Use>) -> Vec<Use> {
+    uses.collect::<BTreeSet<_>>().into_iter().collect()
+}

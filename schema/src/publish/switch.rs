@@ -1,0 +1,131 @@
+//! Brings a change to the point at which nobody uses its objects and nobody can begin to.
+//!
+//! ```text
+//! at once     fence the routers that have no user; if none has one, that is all
+//! otherwise   wait, blocking nobody, until the present users are gone
+//!             fence, and let those end who have come meanwhile; if they take too long, lift and begin again with a longer hold
+//! ```
+
+use super::drain;
+use super::fence::Fence;
+use crate::change::DescriptorChange;
+use crate::lease::ask::{self, Round};
+use crate::lease::{Lease, Question, Use, Wait, roster};
+use crate::rows;
+use catalog::ClusterVersion;
+use futures::future::try_join3;
+use kv::request::WaitPolicy;
+use std::sync::Arc;
+use tables::error::SqlResult;
+use tokio::time::{Duration, Instant, timeout};
+use txn::Transaction;
+
+/// How long newcomers wait at first for the answer of a silent router.
+const ROUND_PATIENCE: Duration = Duration::from_millis(400);
+/// How long newcomers wait at first for users to end, by what factor that grows, and up to where.
+const HOLD_MIN: Duration = Duration::from_millis(150);
+const HOLD_GROWTH: u32 = 3;
+const HOLD_MAX: Duration = Duration::from_secs(30);
+
+pub struct Switch<'a> {
+    pub lease: &'a Arc<Lease>,
+    pub txn: &'a Transaction,
+    pub changes: &'a [DescriptorChange],
+    pub version: ClusterVersion,
+    pub uses: &'a [Use],
+    pub wait: Wait<'a>,
+}
+
+impl Switch<'_> {
+    /// Gives the fence under which the transaction may commit what has been written.
+    pub async fn prepare(&self) -> SqlResult<Fence> {
+        match self.try_at_once().await? {
+            Some(fence) => Ok(fence),
+            None => self.wait.waiter.within_lock_timeout(Box::pin(self.wait_and_try())).await,
+        }
+    }
+
+    async fn try_at_once(&self) -> SqlResult<Option<Fence>> {
+        let mut fence = Fence::new(self.lease, self.uses);
+        let question = fence.question_if_unused();
+        let asking = unused(ask::known(self.lease, &question, self.wait.waiter.own));
+        self.write_under(fence, &question, asking).await
+    }
+
+    async fn wait_and_try(&self) -> SqlResult<Fence> {
+        let mut hold = HOLD_MIN;
+        loop {
+            let round_time =
+                self.wait.during(drain::present_users(self.lease, self.uses, &self.wait)).await?;
+
+            let mut fence = Fence::new(self.lease, self.uses);
+            let draining = timeout((hold + 3 * round_time).min(HOLD_MAX), self.drain_behind(&mut fence));
+            if let Ok(drained) = self.wait.during(draining).await {
+                let (question, round) = drained?;
+                if let Some(fence) = self.write_under(fence, &question, async { Ok(Some(round)) }).await? {
+                    return Ok(fence);
+                }
+            }
+            hold = (hold * HOLD_GROWTH).min(HOLD_MAX);
+        }
+    }
+
+    /// Gives the first round in which no router has a user.
+    async fn drain_behind(&self, fence: &mut Fence) -> SqlResult<(Question, Round)> {
+        let started = Instant::now();
+        loop {
+            let question = fence.question();
+            let round = ask::known(self.lease, &question, self.wait.waiter.own).await?;
+            self.wait.set_users(round.users.clone());
+            if round.users.is_empty() {
+                return Ok((question, round));
+            }
+            drain::pause(started).await;
+        }
+    }
+
+    /// Writes beside `asking`, and then fences the routers that have just joined. `None`: all of it is undone.
+    async fn write_under(
+        &self,
+        fence: Fence,
+        question: &Question,
+        asking: impl Future<Output = SqlResult<Option<Round>>>,
+    ) -> SqlResult<Option<Fence>> {
+        let txn = self.txn;
+        txn.begin_statement();
+        let savepoint = txn.savepoint();
+
+        // The lock is shared, and makes a router that joins wait for the commit.
+        txn.allow_weak_locks();
+        let locking = async {
+            let (keys, share) = ([roster::key()], kv::mvcc::LockStrength::Share);
+            let mut rows = txn.lock_many(&keys, txn::Values::All, share, WaitPolicy::Block).await?;
+            roster::members(rows.pop().and_then(|row| row.value))
+        };
+        let writing = rows::write(txn, self.changes, self.version);
+        let (round, members, ()) = try_join3(asking, locking, writing).await?;
+
+        if let Some(mut round) = round {
+            let completing =
+                async move { round.complete(self.lease, question, members).await.map(|()| round) };
+            if unused(completing).await?.is_some() && fence.leaves_time_to_commit() {
+                txn.set_commit_from(self.lease.now());
+                txn.set_commit_below(fence.deadline());
+                return Ok(Some(fence));
+            }
+        }
+
+        // The roster may change while this transaction waits, so it forgets that it has read it.
+        drop(fence);
+        txn.rollback_to(savepoint)?;
+        txn.release(savepoint);
+        txn.restart_statement(txn.retry("the objects of a schema change are in use")).await?;
+        Ok(None)
+    }
+}
+
+/// The round, if all answer in time and none has a user.
+async fn unused(asking: impl Future<Output = SqlResult<Round>>) -> SqlResult<Option<Round>> {
+    let round = timeout(ROUND_PATIENCE, asking).await.ok().transpose()?;
+    Ok(round.filter(|round| round.users.is_empty()))
+}
