@@ -91,8 +91,8 @@ pub enum JobIndex {
     Ended = 1,
     /// The wall time of its end, id -> the id.
     EndedByTime = 2,
-    /// id -> whether the client of an attached job has committed.
-    Verdict = 3,
+    /// id -> no value. Whoever stops a job writes the key, and transactions that commit for the job read it.
+    Fence = 3,
     /// One row: the eraser's claim.
     Eraser = 4,
     /// One row: when a long pass was last at work.

@@ -1,8 +1,10 @@
-//! The catalog's part in removing unused domiciles, which `control::removal` does.
+//! Keeps domiciles in step with their databases, and tells `control::removal` which of them are in use.
 
 use catalog::names::{self, NameKind};
-use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, reserved};
-use kv::{DomicileId, Key, request::WaitPolicy};
+use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved};
+use kv::{DomicileDescriptor, DomicileId, Key, key, request::WaitPolicy};
+use prost::Message;
+use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
@@ -51,4 +53,60 @@ pub(crate) async fn claim(txn: &Transaction, domiciles: &[DomicileId]) -> SqlRes
         txn.delete(reserved::unused_domicile_key(*id)).await?;
     }
     Ok(())
+}
+
+/// Gives the indexes of a table the parts that its database has now; says whether that changed something.
+pub(crate) fn repartition(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> bool {
+    let (parts, mut changed) = (database.partitions(), false);
+    let indexes = std::iter::once(&mut table.primary).chain(&mut table.new_primary).chain(&mut table.indexes);
+    for index in indexes.filter(|i| !i.partitions.is_empty() && i.partitions != parts) {
+        index.partitions.clone_from(&parts);
+        changed = true;
+    }
+    changed
+}
+
+/// Says in the rows of a database's domiciles what it wants now; the placement driver reads them.
+///
+/// # Errors
+/// As writes of the transaction.
+pub(crate) async fn write_domiciles(
+    txn: &Transaction,
+    database: &DatabaseDescriptor,
+    voters: u32,
+) -> Result<(), TxnError> {
+    let wanted: Vec<_> = database.homes().into_iter().map(|home| database.domicile(home, voters)).collect();
+    let places: Vec<_> = wanted.iter().map(|domicile| key::domicile_row(domicile.id())).collect();
+    // With locks: one that was made for this transaction has its row since a moment after its beginning.
+    let stored = txn.get_many_for_update(&places, WaitPolicy::Block).await?;
+    for ((wanted, place), old) in wanted.into_iter().zip(places).zip(stored) {
+        let old = old.value.and_then(|b| DomicileDescriptor::decode(b).ok());
+        let version = old.as_ref().map_or(0, |d| d.version);
+        if old.as_ref() != Some(&DomicileDescriptor { version, ..wanted.clone() }) {
+            txn.put(place, DomicileDescriptor { version: version + 1, ..wanted }.encode_to_vec()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The domiciles of all databases, tables and sequences that are not dropped.
+///
+/// # Errors
+/// The catalog cannot be read.
+pub async fn used_domiciles(db: &Db) -> SqlResult<BTreeSet<DomicileId>> {
+    let mut used = BTreeSet::new();
+    for row in db.scan(reserved::descriptor_span(), ScanOptions::default()).await?.rows {
+        let id = row.key.last_chunk::<4>().map_or(0, |bytes| u32::from_be_bytes(*bytes));
+        used.extend(match Descriptor::decode_checked(id, &row.value)?.kind {
+            Some(DescriptorKind::Database(database)) if !database.dropped => {
+                database.homes().into_iter().map(|home| database.domicile(home, 0).id()).collect()
+            }
+            Some(DescriptorKind::Table(table)) if !table.dropped => table.domiciles(),
+            Some(DescriptorKind::Sequence(sequence)) if !sequence.dropped => {
+                vec![DomicileId(sequence.domicile_id)]
+            }
+            _ => Vec::new(),
+        });
+    }
+    Ok(used)
 }

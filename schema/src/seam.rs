@@ -82,6 +82,8 @@ pub trait CatalogStore: Send + Sync {
     /// # Errors
     /// The system domicile cannot be read.
     async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>>;
+    /// Tells how long a client's statement has taken, so that jobs can yield.
+    fn note_statement(&self, _took: std::time::Duration) {}
     /// SHOW JOBS, PAUSE, RESUME, CANCEL JOB, SHOW RANGES: rows for the columns that the planner declares.
     ///
     /// # Errors

@@ -3,8 +3,9 @@
 use crate::cache::CatalogCache;
 use crate::ddl;
 use crate::editor::{Desk, IdAllocator};
-use crate::jobs::{self, Jobs};
+use crate::jobs::{Jobs, Wish};
 use crate::lease::{Lease, Waiter};
+use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
 use crate::seam::{CatalogStore, DdlOutcome, DdlSession};
 use crate::statement::Statement;
@@ -17,56 +18,6 @@ use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use txn::{Db, Transaction};
-
-/// Makes domiciles and their first ranges; wired by `meridian`.
-#[async_trait]
-pub trait DomicileMaker: Send + Sync {
-    /// A new domicile as `wanted` says (its id is chosen here) with its first range, ready to be written.
-    ///
-    /// # Errors
-    /// The cells cannot be reached, or there are not enough of them.
-    async fn make(&self, wanted: DomicileDescriptor) -> SqlResult<DomicileId>;
-    /// What there is to live in.
-    ///
-    /// # Errors
-    /// The system domicile cannot be read.
-    async fn premises(&self) -> SqlResult<Premises>;
-    /// Whether each copy of a domicile's ranges lies in a region that it permits, and none comes or goes now.
-    ///
-    /// # Errors
-    /// One of the ranges does not answer.
-    async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool>;
-    /// The regions among these of which no cell answers now. Heartbeats would tell only after seconds.
-    async fn missing_regions(&self, among: &[String]) -> Vec<String>;
-}
-
-/// The cluster as far as databases depend on it.
-#[derive(Clone, Debug, Default)]
-pub struct Premises {
-    /// Regions with cells.
-    pub regions: BTreeSet<String>,
-    /// Voters of a range that survives the failure of a zone.
-    pub voters: u32,
-}
-
-#[derive(Clone, Debug)]
-pub struct CatalogOptions {
-    /// Unique among routers, random.
-    pub router_id: u64,
-    /// Where it stands: rows that may not leave another region are left to the routers there.
-    pub region: String,
-    /// How often a router in use asks whether the catalog moved.
-    pub poll: Duration,
-    /// A router that nobody used for so long gives up its lease, and asks nothing.
-    pub idle_after: Duration,
-}
-
-impl CatalogOptions {
-    pub fn new(router_id: u64, region: String) -> Self {
-        let (poll, idle_after) = (Duration::from_millis(500), Duration::from_secs(30));
-        CatalogOptions { router_id, region, poll, idle_after }
-    }
-}
 
 pub struct KvCatalogStore {
     db: Db,
@@ -162,12 +113,21 @@ impl CatalogStore for KvCatalogStore {
         command: &planner::parse::ddl::Session,
     ) -> SqlResult<DdlOutcome> {
         use planner::parse::ddl::Session;
-        match command {
-            Session::ShowJobs => jobs::show(&self.db, session).await,
-            Session::PauseJob { id } => jobs::request(self, session, *id, jobs::Wish::Pause).await,
-            Session::ResumeJob { id } => jobs::request(self, session, *id, jobs::Wish::Resume).await,
-            Session::CancelJob { id } => jobs::request(self, session, *id, jobs::Wish::Cancel).await,
-            _ => Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "this command is not supported")),
-        }
+        let (id, wish) = match command {
+            Session::ShowJobs => {
+                let rows = self.jobs.show(&session.catalog).await?;
+                return Ok(DdlOutcome { tag: format!("SHOW {}", rows.len()), rows, ..Default::default() });
+            }
+            Session::PauseJob { id } => (*id, Wish::Pause),
+            Session::ResumeJob { id } => (*id, Wish::Resume),
+            Session::CancelJob { id } => (*id, Wish::Cancel),
+            _ => return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "this command is not supported")),
+        };
+        self.jobs.request(&session.catalog, id, wish).await?;
+        Ok(DdlOutcome { tag: wish.tag().to_owned(), ..Default::default() })
+    }
+
+    fn note_statement(&self, took: std::time::Duration) {
+        self.jobs.note_statement(took);
     }
 }

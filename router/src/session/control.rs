@@ -59,6 +59,10 @@ pub(super) fn command_fields(command: &Command) -> Vec<Field> {
             field("created", TypeId::TIMESTAMPTZ),
             field("finished", TypeId::TIMESTAMPTZ),
             field("error", TypeId::TEXT),
+            field("rows_done", TypeId::INT8),
+            field("rows_per_second", TypeId::FLOAT8),
+            field("seconds_left", TypeId::INT8),
+            field("waiting_for", TypeId::TEXT),
         ],
         _ => Vec::new(),
     }

@@ -119,7 +119,7 @@ impl Session {
         let store = self.services.catalog.clone();
         let change = tokio::spawn(async move {
             if let Some(committed) = committed {
-                committed.announce(&waiter).await?;
+                committed.announce(&waiter.without_timeout()).await?;
             }
             store.committed(&schema, &waiter).await
         });

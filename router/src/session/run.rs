@@ -101,8 +101,10 @@ impl Session {
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
         self.await_signals(wire).await;
-        self.services.metrics.statement_seconds.observe(started.elapsed().as_secs_f64());
-        self.counters.active_micros.add(started.elapsed().as_micros() as u64);
+        let took = started.elapsed();
+        self.services.metrics.statement_seconds.observe(took.as_secs_f64());
+        self.services.catalog.note_statement(took);
+        self.counters.active_micros.add(took.as_micros() as u64);
         match result {
             Ok(suspended) => {
                 if self.txn.txn.is_some() {

@@ -142,7 +142,7 @@ impl Session {
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
         let TxnContext { block, txn, schema, mut uses, .. } = context;
-        let waiter = schema.has_changes().then(|| self.waiter_with(&uses).without_timeout());
+        let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
         let interrupt = shield.interrupted().map(drop);
         let result = match (&txn, change) {

@@ -1,8 +1,8 @@
 //! Databases. A database has a domicile of its own, where its tables live; its first range is made with it.
 
 use crate::editor::Editor;
+use crate::options::DomicileMaker;
 use crate::rows::locks::{Fact, Lock};
-use crate::store::DomicileMaker;
 use catalog::names::Name;
 use catalog::{
     DatabaseDescriptor, DescriptorKind, SchemaDescriptor,

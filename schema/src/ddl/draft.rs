@@ -6,7 +6,7 @@
 
 use super::{index, locality, policy};
 use crate::editor::Editor;
-use crate::steps;
+use crate::jobs::kinds::build_index;
 use catalog::descriptor::ElementState;
 use catalog::job::{JobDetails, RewriteTables};
 use catalog::rewrite::{Assignment, ConversionStep, Rewrite, RewriteStage};
@@ -88,8 +88,8 @@ async fn job(edit: &mut Editor<'_>, first_table_id: u32, first_index_id: u32) ->
 fn after_jobs(mut table: TableDescriptor) -> TableDescriptor {
     if let Some(other) = &table.new_primary {
         let newest = other.id.max(table.primary.id);
-        steps::swap_primary(&mut table, newest);
-        steps::forget_old_primary(&mut table, newest);
+        build_index::swap_primary(&mut table, newest);
+        build_index::forget_old_primary(&mut table, newest);
     }
 
     table.indexes.retain(|index| !index.is_leaving());

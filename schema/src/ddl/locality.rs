@@ -1,7 +1,7 @@
 //! LOCALITY of a table: where its rows live, and the column that says so row by row.
 //!
 //! Another locality is another place in the keyspace: a table with rows gets a new primary index there, which is built while others
-//! write and takes the old one's place (`catalog_store::jobs`).
+//! write and takes the old one's place (`jobs::kinds::build_index`).
 
 use super::index;
 use crate::editor::Editor;

@@ -22,7 +22,7 @@ pub use locality::check_by_row;
 mod policy;
 mod policy_column;
 mod region;
-pub use region::{come_home, repartition, write_domiciles};
+pub use region::come_home;
 mod sequence;
 pub mod enums;
 mod membership;
@@ -34,7 +34,7 @@ mod comment;
 pub mod truncate;
 
 use super::editor::Editor;
-use super::store::DomicileMaker;
+use super::options::DomicileMaker;
 use catalog::rights::Dependents;
 use planner::parse::ddl::{AlterTable, Ddl, TEMPORARY_SCHEMA};
 use tables::error::{SqlError, SqlResult};

@@ -10,9 +10,10 @@
 use super::database::undefined;
 use super::policy::{announce, version_must_rest};
 use super::{enums, index};
+use crate::domiciles::{repartition, write_domiciles};
 use crate::editor::Editor;
+use crate::options::{DomicileMaker, Premises};
 use crate::rows::locks::{Fact, Lock};
-use crate::store::{DomicileMaker, Premises};
 use catalog::{
     DatabaseDescriptor, DatabaseRegion, DescriptorKind, LocalityKind, TableDescriptor,
     job::{ChangeRegion, JobDetails},
@@ -20,14 +21,12 @@ use catalog::{
 };
 use datum::functions::string_any::quote_ident;
 use futures::future::try_join_all;
-use kv::{DomicileDescriptor, DomicileId, SurvivalGoal, key, request::WaitPolicy};
+use kv::{DomicileDescriptor, DomicileId, SurvivalGoal};
 use planner::REGION_TYPE;
 use planner::parse::ddl::{RegionChange, RegionOptions, ValuePlace};
-use prost::Message;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::time::{Instant, sleep};
-use txn::{Transaction, TxnError};
 
 /// Regions of one database at most: each has a range of its own, and each REGIONAL BY ROW index a part there.
 const REGIONS_MAX: usize = 64;
@@ -367,17 +366,7 @@ async fn put(edit: &mut Editor<'_>, id: u32, database: &DatabaseDescriptor, vote
     Ok(write_domiciles(edit.txn, database, voters).await?)
 }
 
-/// Gives the indexes of a table the parts that its database has now; says whether that changed something.
-pub fn repartition(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> bool {
-    let (parts, mut changed) = (database.partitions(), false);
-    let indexes = std::iter::once(&mut table.primary).chain(&mut table.new_primary).chain(&mut table.indexes);
-    for index in indexes.filter(|i| !i.partitions.is_empty() && i.partitions != parts) {
-        index.partitions.clone_from(&parts);
-        changed = true;
-    }
-    changed
-}
-/// The same, and says anew how far the uniqueness of each index reaches.
+/// As `repartition`, and says anew how far the uniqueness of each index reaches.
 ///
 /// # Errors
 /// A constraint could not be kept.
@@ -386,27 +375,4 @@ fn follow(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> SqlResu
     repartition(database, table);
     super::locality::settle_all(database, table)?;
     Ok(before != *table)
-}
-
-/// Says in the rows of a database's domiciles what it wants now; the placement driver reads them.
-///
-/// # Errors
-/// As writes of the transaction.
-pub async fn write_domiciles(
-    txn: &Transaction,
-    database: &DatabaseDescriptor,
-    voters: u32,
-) -> Result<(), TxnError> {
-    let wanted: Vec<_> = database.homes().into_iter().map(|home| database.domicile(home, voters)).collect();
-    let places: Vec<_> = wanted.iter().map(|domicile| key::domicile_row(domicile.id())).collect();
-    // With locks: one that was made for this transaction has its row since a moment after its beginning.
-    let stored = txn.get_many_for_update(&places, WaitPolicy::Block).await?;
-    for ((wanted, place), old) in wanted.into_iter().zip(places).zip(stored) {
-        let old = old.value.and_then(|b| DomicileDescriptor::decode(b).ok());
-        let version = old.as_ref().map_or(0, |d| d.version);
-        if old.as_ref() != Some(&DomicileDescriptor { version, ..wanted.clone() }) {
-            txn.put(place, DomicileDescriptor { version: version + 1, ..wanted }.encode_to_vec()).await?;
-        }
-    }
-    Ok(())
 }

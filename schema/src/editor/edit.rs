@@ -1,13 +1,13 @@
 //! The editor: it changes private descriptors, and notes the locks that this needs.
 
 use super::ids::IdAllocator;
-use crate::jobs::CLAIM_NS;
+use crate::jobs;
+use crate::options::DomicileMaker;
 use crate::rows::locks::{self, Fact, Lock};
 use crate::seam::{CatalogStore, DdlOutcome, DdlSession};
-use crate::store::DomicileMaker;
 use crate::transaction::SchemaTransaction;
 use catalog::descriptor::UsedEnum;
-use catalog::job::{Job, JobDetails, JobState};
+use catalog::job::JobDetails;
 use catalog::rights::{self, Acl};
 use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor};
 use datum::{TypeId, types};
@@ -304,19 +304,8 @@ impl<'a> Editor<'a> {
 
         let id = u64::from(self.new_id().await?);
         let now = self.db.clock().now().to_timestamp();
-        let job = Job {
-            format: 1,
-            id,
-            // This router begins with it after the commit, and need not claim it then.
-            state: JobState::Running as i32,
-            claimed_by: self.desk.router_id,
-            claim_expiration: now.add_ns(CLAIM_NS),
-            description: self.session.statement.chars().take(1_000).collect(),
-            owner_role: self.session.role_id,
-            created: now,
-            details: Some(details),
-            ..Default::default()
-        };
+        let (statement, role_id) = (&self.session.statement, self.session.role_id);
+        let job = jobs::new_job(id, details, statement, role_id, self.desk.router_id, now);
         self.schema.jobs.insert(id, Arc::new(job));
         Ok(id)
     }

@@ -88,6 +88,26 @@ impl Waiter {
         })
     }
 
+    /// Returns 55P03 once other transactions have held up the client's job for its `lock_timeout`. The job's work does not count.
+    pub async fn held_up_too_long(&self) -> SqlError {
+        if self.lock_timeout.is_none() {
+            return std::future::pending().await;
+        }
+
+        loop {
+            sleep(SEARCH_PAUSE_MIN).await;
+            let held_up = async {
+                while !self.waits.blocking_pids().is_empty() {
+                    sleep(SEARCH_PAUSE_MIN).await;
+                }
+                Ok(())
+            };
+            if let Err(error) = self.within_lock_timeout(held_up).await {
+                return error;
+            }
+        }
+    }
+
     /// Reports the holders while the client's transaction waits in `work` for the lock on `what`.
     pub async fn behind_lock<T>(&self, what: &str, work: impl Future<Output = T>) -> T {
         match &self.lease {

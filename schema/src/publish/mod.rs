@@ -17,4 +17,4 @@ mod commit;
 mod publisher;
 
 pub use commit::{Committed, Prepared};
-pub use publisher::{Manner, Publisher};
+pub use publisher::{Manner, Publisher, Users};

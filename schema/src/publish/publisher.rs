@@ -29,6 +29,12 @@ pub enum Manner {
     Announce,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Users {
+    Writers,
+    All,
+}
+
 #[derive(Clone)]
 pub struct Publisher {
     lease: Arc<Lease>,
@@ -102,6 +108,7 @@ impl Publisher {
             rows::write(txn, changes, version).await?;
             None
         };
+        rows::garbage::note(txn, changes).await?;
         let appended = cache::append(txn, changes, version).await?;
 
         let afterwards = match manner {
@@ -141,6 +148,11 @@ impl Publisher {
     /// # Errors
     /// 55P03, or the system domicile cannot be read.
     pub async fn wait_for_older(&self, ids: &[u32], waiter: &Waiter) -> SqlResult<()> {
+        self.wait_for_older_among(Users::All, ids, waiter).await
+    }
+
+    /// As `wait_for_older`, for some of the users.
+    pub async fn wait_for_older_among(&self, users: Users, ids: &[u32], waiter: &Waiter) -> SqlResult<()> {
         let catalog = self.cache().with_objects(ids).await?;
         if !is_upgraded(&catalog) {
             return promise::wait_for_older(self.db(), catalog.version).await;
@@ -148,7 +160,10 @@ impl Publisher {
         self.lease.outwait_promises().await?;
 
         let database_of = |id| catalog.loaded(id).and_then(Entry::database_id).unwrap_or(id);
-        let uses = sorted(ids.iter().flat_map(|&id| [Use::read(id), Use::read_all(database_of(id))]));
+        let uses = match users {
+            Users::Writers => sorted(ids.iter().copied().map(Use::write)),
+            Users::All => sorted(ids.iter().flat_map(|&id| [Use::read(id), Use::read_all(database_of(id))])),
+        };
         let question = Question { uses, version: catalog.version, ..Default::default() };
         let wait = Wait::for_routers(&self.lease, waiter);
         Box::pin(wait.during(drain::older_users(&self.lease, question, &wait))).await

@@ -200,7 +200,8 @@ pub async fn take_for(txn: &Transaction, changes: &[DescriptorChange]) -> SqlRes
     take_all(txn, &locks).await
 }
 
-async fn take_all(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()> {
+/// Locks and marks.
+pub async fn take_all(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()> {
     acquire(txn, locks).await?;
     for lock in locks {
         mark(txn, lock).await?;

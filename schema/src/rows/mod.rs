@@ -3,6 +3,7 @@
 mod read;
 mod references;
 pub mod locks;
+pub mod garbage;
 mod write;
 mod verify;
 

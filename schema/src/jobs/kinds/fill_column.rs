@@ -2,19 +2,15 @@
 //!
 //! From the moment that the column is write-only, every writer computes it. The keys of all rows are read at a later
 //! timestamp, and each row that is still there is written anew as it is then.
-//!
-//! Of a column that must not be NULL and has no value for such rows it sees that there are none.
 
-use super::backfill::validate_in;
-use super::errands;
-use super::pass::{self, PageWork, Part};
-use super::steps;
-use super::store::KvCatalogStore;
-use catalog::job::{AdvanceColumn, Job, Validate};
-use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor, reserved, row::IndexCodec};
+use crate::jobs::pass::PageWork;
+use catalog::row::IndexCodec;
+use catalog::{Descriptor, DescriptorKind, reserved};
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
-use kv::{Bytes, Key, Timestamp, reply::Row, request::WaitPolicy};
+use kv::reply::Row;
+use kv::request::WaitPolicy;
+use kv::{Bytes, Key, Timestamp};
 use planner::TableRef;
 use std::sync::Arc;
 use tables::compiled::stored::{bound_insert, contains_nulls, enums};
@@ -24,39 +20,9 @@ use txn::{Db, Transaction, TxnError};
 /// Rows that one transaction locks and writes.
 const WRITTEN_TOGETHER: usize = 500;
 
-/// # Errors
-/// 23502, or what the expression says of a row; others for the store.
-pub async fn fill(store: &Arc<KvCatalogStore>, job: &Job, advance: &AdvanceColumn) -> SqlResult<()> {
-    let Some(table) = unfilled(store, advance).await? else { return Ok(()) };
-    errands::everywhere(store, job, table.primary.domiciles()).await
-}
-/// The same for the rows of one domicile.
-///
-/// # Errors
-/// As `fill`.
-pub async fn fill_in(store: &KvCatalogStore, part: Part, advance: &AdvanceColumn) -> SqlResult<()> {
-    let (table_id, column_id) = (advance.table_id, advance.column_id);
-    let Some(table) = unfilled(store, advance).await? else { return Ok(()) };
-    if table.column(column_id).is_some_and(|c| c.generated_sql.is_none()) {
-        let no_null = Validate { table_id, column_id, ..Default::default() };
-        return validate_in(store, part, &no_null).await;
-    }
-    let source = IndexCodec::new(table_id, &table, &table.primary)?;
-    pass::run_in(&store.db, part, &source, Arc::new(Fill { table_id, column_id })).await
-}
-/// The table, if its stored rows matter to the column.
-async fn unfilled(store: &KvCatalogStore, advance: &AdvanceColumn) -> SqlResult<Option<TableDescriptor>> {
-    let table = steps::table(&store.db, advance.table_id).await?;
-    // The statement that adds a column without values has seen no row. It has not seen those of other regions, nor what others wrote
-    // that did not know the column.
-    let matter = |c: &ColumnDescriptor| c.generated_sql.is_some() || c.not_null && c.missing_value.is_none();
-    let is_new = |c: &&ColumnDescriptor| !c.is_public();
-    Ok(table.filter(|table| table.column(advance.column_id).filter(is_new).is_some_and(matter)))
-}
-
-struct Fill {
-    table_id: u32,
-    column_id: u32,
+pub struct Fill {
+    pub table_id: u32,
+    pub column_id: u32,
 }
 
 impl PageWork for Fill {

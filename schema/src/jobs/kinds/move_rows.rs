@@ -1,33 +1,22 @@
-//! Changes the residency policy of a table that has rows.
-//!
-//! ```text
-//! ask      the new policy says of every stored row where it lives; if it refuses one, the job ends and nothing has changed.
-//!          Of a table that is not REGIONAL BY ROW, the job that makes it so does this first.
-//! move     it is in force, and each row that lies elsewhere is written anew as it is then, in one transaction
-//! return   the job is taken back: what was in force before is so again, and if that was a policy, rows go back
-//! ```
-//! As long as a job may go either way, a new row must do for both policies (`TableDescriptor::residency_change`). So whichever is in force
-//! at the end takes all rows that there are.
+//! The pass that asks a residency policy about stored rows, and moves those that it wants elsewhere.
 
-use super::errands;
-use super::jobs;
-use super::pass::{self, PageWork, Part};
-use super::steps;
-use super::store::KvCatalogStore;
-use crate::seam::CatalogStore;
-use catalog::job::{BuildIndex, Job, PlaceRows};
-use catalog::{
-    Descriptor, DescriptorKind, LocalityKind, ResidencyChange, ResidencyStage, TableDescriptor, reserved,
-    row::IndexCodec,
-};
+use crate::jobs::context::Context;
+use crate::jobs::pass::{PageWork, Part};
+use crate::jobs::{failure, pass};
+use crate::rows;
+use catalog::row::IndexCodec;
+use catalog::{Descriptor, DescriptorKind, LocalityKind, TableDescriptor, reserved};
 use datum::{Datum, DatumError, EvalContext};
 use futures::future::BoxFuture;
-use kv::{Bytes, DomicileId, Key, Timestamp, reply::Row, request::WaitPolicy};
+use kv::reply::Row;
+use kv::request::WaitPolicy;
+use kv::{Bytes, Key, Timestamp};
 use parking_lot::Mutex;
 use planner::TableRef;
 use planner::parse::ddl::ConstraintMode;
 use planner::plan::Generated;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::eval::Env;
 use tables::compiled::foreign_key::{self, Changes, Deferred, Links, Scope};
@@ -35,207 +24,21 @@ use tables::compiled::generate::compute_by;
 use tables::compiled::stored::{bound_insert, enums};
 use tables::compiled::table::TableCodec;
 use tables::error::{SqlError, SqlResult, SqlState, came_of};
-use tables::policy::{self, PolicyModule, Purpose};
+use tables::policy;
+use tables::policy::{PolicyModule, Purpose};
 use tables::snapshot::CatalogSnapshot;
 use txn::{Db, Transaction};
 
 /// Rows that one transaction locks and moves.
 const MOVED_TOGETHER: usize = 200;
 
-/// # Errors
-/// 23514: the policy refuses a row; 55000: the table is not REGIONAL BY ROW; others for the store.
-pub async fn place(store: &Arc<KvCatalogStore>, job: &Job, place: &PlaceRows) -> SqlResult<()> {
-    // A job before this one makes the table REGIONAL BY ROW, if it is not.
-    let table = loop {
-        let Some(table) = steps::table(&store.db, place.table_id).await? else { return Ok(()) };
-        if table.new_primary.is_none() {
-            break table;
-        }
-        tokio::time::sleep(jobs::WATCH).await;
-    };
-    if region_column(&table).is_none() {
-        let text = format!("table \"{}\" has not become REGIONAL BY ROW", table.name);
-        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
-    }
-    let is_dropped = place.generated_sql.is_empty(); // rows stay where they are
-    if let Some(stage @ (ResidencyStage::Ask | ResidencyStage::Asked)) = stage(&table, job.id) {
-        if !is_dropped && stage == ResidencyStage::Ask {
-            ask_everywhere(store, job, table.primary.domiciles()).await?;
-        }
-        let (id, next) = (job.id, [stage, ResidencyStage::Move]);
-        steps::step(store, place.table_id, move |t| exchange(t, id, next)).await?;
-    }
-    if is_dropped {
-        return Ok(());
-    }
-    errands::everywhere(store, job, table.primary.domiciles()).await
-}
-
-/// The policy that is to have its say in the table once `build` has made that REGIONAL BY ROW, unless it has been asked.
-fn follows(table: &TableDescriptor, build: &BuildIndex) -> Option<String> {
-    let builds = table.new_primary.as_ref().is_some_and(|p| p.id == build.index_id);
-    let change = table.residency_change.as_ref().filter(|c| builds && c.stage() == ResidencyStage::Ask);
-    change.and_then(|c| c.generated_sql.clone())
-}
-/// Asks the policy that a table becomes REGIONAL BY ROW for about all rows: if it refuses one, the table stays as it is. `false`: there is
-/// no such policy.
-///
-/// # Errors
-/// As `place`.
-pub async fn ask_first(store: &Arc<KvCatalogStore>, job: &Job, build: &BuildIndex) -> SqlResult<bool> {
-    let Some(table) = steps::table(&store.db, build.table_id).await? else { return Ok(false) };
-    if follows(&table, build).is_none() {
-        return Ok(false);
-    }
-    ask_everywhere(store, job, table.primary.domiciles()).await.map(|()| true)
-}
-/// The same for the rows of one domicile.
-///
-/// # Errors
-/// As `place`.
-pub async fn ask_first_in(store: &KvCatalogStore, part: Part, build: &BuildIndex) -> SqlResult<bool> {
-    let snapshot = store.refresh().await?;
-    let Some(table) = snapshot.table(build.table_id) else { return Ok(false) };
-    let Some(policy) = follows(&table.descriptor, build) else { return Ok(false) };
-    run_in(store, part, snapshot, &table, Some(Candidate::Policy(policy))).await.map(|()| true)
-}
-
-/// As `errands::everywhere`, for rows that a policy may refuse.
-///
-/// # Errors
-/// As `place`.
-pub async fn ask_everywhere(
-    store: &Arc<KvCatalogStore>,
-    job: &Job,
-    domiciles: Vec<DomicileId>,
-) -> SqlResult<()> {
-    errands::everywhere(store, job, domiciles).await.map_err(|error| match error.code() {
-        SqlState::CHECK_VIOLATION => error.with_hint(
-            "EXPLAIN RESIDENCY FOR module(column) ON table counts what a module says of all rows, be it in use or not.",
-        ),
-        _ => error,
-    })
-}
-
-/// Does what the job is at with the rows of one domicile.
-///
-/// # Errors
-/// As `place`.
-pub async fn place_in(store: &KvCatalogStore, part: Part, place: &PlaceRows) -> SqlResult<()> {
-    let snapshot = store.refresh().await?;
-    let Some(table) = snapshot.table(place.table_id) else { return Ok(()) };
-    let Some(stage) = stage(&table.descriptor, part.job) else { return Ok(()) };
-    let change = table.descriptor.residency_change.as_ref().filter(|_| stage == ResidencyStage::Ask);
-    let new = change.and_then(|c| c.generated_sql.clone());
-    run_in(store, part, snapshot, &table, new.map(Candidate::Policy)).await
-}
-
-/// Puts in force again what was so before, and moves rows back. `false`: the job had done all of its work.
-///
-/// # Errors
-/// As steps of jobs.
-pub async fn revert(store: &Arc<KvCatalogStore>, job: &Job, place: &PlaceRows) -> SqlResult<bool> {
-    let id = job.id;
-    steps::step(store, place.table_id, move |t| {
-        let is_back = exchange(t, id, [ResidencyStage::Move, ResidencyStage::Return]);
-        if let Some(change) = t.residency_change.as_mut().filter(|_| is_back) {
-            // Nobody asks that policy any more: the job may have failed because it has no answers.
-            change.generated_sql = None;
-        }
-        is_back
-    })
-    .await?;
-    let Some(table) = steps::table(&store.db, place.table_id).await? else { return Ok(true) };
-    let stage = stage(&table, id);
-    if stage == Some(ResidencyStage::Return)
-        && module_of(&table).is_some()
-        && move_back(store, job, table.primary.domiciles()).await?
-    {
-        steps::step(store, place.table_id, settle(id, Some(ResidencyStage::Return))).await?;
-    }
-    let region = region_column(&table).map(|at| &table.columns[at]);
-    let filled_by = region.map(|c| c.generated_sql.as_deref().unwrap_or_default());
-    Ok(stage.is_some() || filled_by != Some(place.generated_sql.as_str()))
-}
-
-/// Moves rows to where the policy wants them that is in force again. If it has no answer, they stay where they are: it gave one before,
-/// and a job that is taken back must end. `false`: some may lie elsewhere.
-///
-/// # Errors
-/// It is to be tried again.
-pub async fn move_back(
-    store: &Arc<KvCatalogStore>,
-    job: &Job,
-    domiciles: Vec<DomicileId>,
-) -> SqlResult<bool> {
-    match errands::everywhere(store, job, domiciles).await {
-        Err(error) if !jobs::is_transient(&error) => {
-            tracing::warn!(job = job.id, error = jobs::without_values(&error), "not all rows went back");
-            errands::recall(&store.db, job.id).await.map(|()| false)
-        }
-        done => done.map(|()| true),
-    }
-}
-
-fn stage(table: &TableDescriptor, job: u64) -> Option<ResidencyStage> {
-    table.residency_change.as_ref().filter(|c| c.job_id == job).map(|c| c.stage())
-}
-
-/// The stage in which a job moves rows, also of a table with a policy that is newer than the job. `false`: nothing moves.
-pub fn begin(table: &mut TableDescriptor, job_id: u64) -> bool {
-    let is_free = table.residency_change.as_ref().is_none_or(|change| change.job_id == job_id);
-    let moves = is_free && module_of(table).is_some();
-    if moves {
-        let stage = ResidencyStage::Move as i32;
-        table.residency_change = Some(ResidencyChange { job_id, stage, ..Default::default() });
-        table.placed = false;
-    }
-    moves
-}
-/// The next stage of a job, in which rows move.
-pub fn advance(table: &mut TableDescriptor, job: u64, [from, to]: [ResidencyStage; 2]) -> bool {
-    let Some(change) = table.residency_change.as_mut().filter(|c| c.job_id == job && c.stage() == from)
-    else {
-        return false;
-    };
-    (change.stage, table.placed) = (to as i32, false);
-    true
-}
-/// Ends a job's work with a table. `placed`: the stage in which all rows have been brought to where the policy in force wants them.
-pub fn settle(
-    job: u64,
-    placed: Option<ResidencyStage>,
-) -> impl Fn(&mut TableDescriptor) -> bool + Send + Sync + Clone {
-    let forget = steps::forget_job(job);
-    move |table| {
-        table.placed |= placed.is_some() && stage(table, job) == placed && module_of(table).is_some();
-        forget(table)
-    }
-}
-/// Tables whose rows a job may move.
-pub fn tables_of(snapshot: &CatalogSnapshot, job: u64) -> Vec<TableRef> {
-    let all = snapshot.entries().filter_map(|entry| snapshot.table(entry.id));
-    all.filter(|table| stage(&table.descriptor, job).is_some()).collect()
-}
-
-/// Lets the other policy of a change, or the default, fill the region column.
-fn exchange(table: &mut TableDescriptor, job: u64, [from, to]: [ResidencyStage; 2]) -> bool {
-    let Some(at) = region_column(table).filter(|_| stage(table, job) == Some(from)) else { return false };
-    let (region, Some(change)) = (&mut table.columns[at], &mut table.residency_change) else { return false };
-    std::mem::swap(&mut region.generated_sql, &mut change.generated_sql);
-    std::mem::swap(&mut region.default_sql, &mut change.default_sql);
-    if region.generated_sql.is_some() {
-        table.watched_residency = None; // what was only watched is over with a policy in force, not before
-    }
-    advance(table, job, [from, to])
-}
-
 /// The module that says where a table's rows live.
-fn module_of(table: &TableDescriptor) -> Option<u32> {
+pub fn module_of(table: &TableDescriptor) -> Option<u32> {
     policy::uses(table).find(|(_, used)| used.purpose == Purpose::Region).map(|(_, used)| used.module)
 }
+
 /// Position of the column that says the region of each row.
-fn region_column(table: &TableDescriptor) -> Option<usize> {
+pub fn region_column(table: &TableDescriptor) -> Option<usize> {
     let is_it = |id: u32| table.locality.kind == LocalityKind::ByRow as i32 && id == table.locality.column_id;
     table.columns.iter().position(|c| is_it(c.id))
 }
@@ -252,10 +55,10 @@ pub enum Candidate {
 /// wants them, and then says so.
 ///
 /// # Errors
-/// As `place`.
+/// 23514: the policy refuses a row; others for the store.
 pub async fn run_in(
-    store: &KvCatalogStore,
-    part: Part,
+    cx: &Context,
+    part: &Part,
     snapshot: Arc<CatalogSnapshot>,
     table: &TableRef,
     candidate: Option<Candidate>,
@@ -269,7 +72,7 @@ pub async fn run_in(
     let Some(rule) = Rule::new(table, new)? else { return Ok(()) };
     let source = IndexCodec::new(table.id, &table.descriptor, &table.descriptor.primary)?;
     let work = Arc::new(Pass { snapshot, rule, version, moves, refusal: Mutex::default() });
-    pass::run_in(&store.db, part, &source, work).await
+    pass::run_in(cx, part, &source, work).await
 }
 
 struct Pass {
@@ -357,9 +160,7 @@ impl Pass {
         }
 
         // Actions write to other tables, on whose descriptors this pass holds no lease.
-        let counter = txn.get(reserved::catalog_version_key()).await?;
-        if !is_known || counter.map_or(Ok(0), |b| super::editor::counter_value(&b))? != self.snapshot.version
-        {
+        if !is_known || !self.knows_related(txn, table.id).await? {
             let text =
                 format!("the catalog has changed while rows of table \"{}\" moved", table.descriptor.name);
             return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
@@ -370,6 +171,23 @@ impl Pass {
         let mut deferred = Deferred::default();
         deferred.set_all(ConstraintMode::Immediate);
         Box::pin(foreign_key::end_statement(&scope, changes, &mut deferred)).await
+    }
+
+    /// Whether this pass has the stored versions of all tables that foreign keys connect with a table.
+    async fn knows_related(&self, txn: &Transaction, id: u32) -> SqlResult<bool> {
+        let (mut known, mut next) = (BTreeMap::new(), vec![id]);
+        while let Some(id) = next.pop() {
+            if let Some(table) = self.snapshot.table(id)
+                && known.insert(id, table.version).is_none()
+            {
+                next.extend(&table.descriptor.referenced_by);
+                next.extend(table.descriptor.foreign_keys.iter().map(|key| key.parent_id));
+            }
+        }
+
+        let ids: Vec<u32> = known.keys().copied().collect();
+        let stored = rows::read(txn, &ids).await?;
+        Ok(stored.iter().flatten().map(|descriptor| descriptor.version).eq(known.into_values()))
     }
 
     /// Whether this pass goes by the version of a module that is in force.
@@ -417,7 +235,7 @@ impl Pass {
         let env = Env { ctx: &ctx, params: &[], slots: &[] };
         compute_by(std::slice::from_ref(&rule.generated), &mut seen, env, &ask).map_err(|error| {
             let text = format!("the policy has no answer for a stored row of table \"{}\"", descriptor.name);
-            jobs::about_row(text, error)
+            failure::about_row(text, error)
         })?;
         let misplaced = |((key, old), mut seen): ((Key, Vec<Datum>), Vec<Datum>)| {
             let region = std::mem::replace(&mut seen[rule.generated.column], Datum::Null);

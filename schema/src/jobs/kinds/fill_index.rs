@@ -1,4 +1,4 @@
-//! Fills indexes from the stored rows, and checks constraints over them, in one pass at one timestamp.
+//! Fills indexes from the stored rows, in one pass at one timestamp.
 //!
 //! ```text
 //! before T   every writer keeps the index right (write-only)
@@ -8,91 +8,54 @@
 //! entries of their own rows (`compiled::write`), and the range names every key at which it found more than the entry: those
 //! few are settled by a transaction that looks at the rows as they are now.
 
-use super::errands;
-use super::pass::{self, PageWork, Part};
-use super::steps;
-use super::store::KvCatalogStore;
-use crate::seam::CatalogStore;
-use catalog::job::{BuildIndex, Job, Validate};
-use catalog::{IndexDescriptor, TableDescriptor, row::IndexCodec};
+use crate::jobs::context::Context;
+use crate::jobs::pass;
+use crate::jobs::pass::{PageWork, Part};
+use crate::jobs::worker::Worker;
+use catalog::job::BuildIndex;
+use catalog::row::IndexCodec;
+use catalog::{IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
-use kv::{Bytes, Key, Timestamp, reply::Row, request::Ingest};
-use planner::TableRef;
+use kv::reply::Row;
+use kv::request::Ingest;
+use kv::{Bytes, Key, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::span::Target as Wanted;
-use tables::compiled::stored::{bound_insert, contains_nulls, enums, violated_by_some_row};
+use tables::compiled::stored::contains_nulls;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
 /// Contested keys that one transaction settles.
 const SETTLED_TOGETHER: usize = 500;
 
-fn gone(table_id: u32) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_TABLE, format!("table {table_id} was dropped while the job ran"))
-}
-
-/// Writes an entry for each stored row: of the index, and of those that are to refer to it as the new primary one.
+/// Writes an entry for each stored row of one domicile: of the index, and of those that are to refer to it as the new primary one.
 ///
 /// # Errors
 /// 23505 and 23502 for the rows that forbid the index; others for the store.
-pub async fn fill(store: &Arc<KvCatalogStore>, job: &Job, build: &BuildIndex) -> SqlResult<()> {
-    let Some(fill) = Fill::new(store, build).await? else { return Ok(()) };
-    errands::everywhere(store, job, fill.table.primary.domiciles()).await?;
-    let over_regions: Vec<usize> =
-        (0..fill.targets.len()).filter(|t| fill.targets[*t].over_regions).collect();
-    if !over_regions.is_empty() {
-        // Who looked into other regions before these were filled must have ended.
-        steps::step(store, build.table_id, |_| true).await?;
-    }
-    for target in over_regions {
-        let now = store.db.clock().now().to_timestamp();
-        txn::history::keep(&store.db, now, Box::pin(fill.check_over_regions(&store.db, target))).await?;
-    }
-    Ok(())
-}
-/// The same for the rows of one domicile.
-///
-/// # Errors
-/// As `fill`.
-pub async fn fill_in(store: &KvCatalogStore, part: Part, build: &BuildIndex) -> SqlResult<()> {
-    let Some(fill) = Fill::new(store, build).await? else { return Ok(()) };
+pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
     let source = fill.source.clone();
-    pass::run_in(&store.db, part, &source, Arc::new(fill)).await
+    pass::run_in(cx, part, &source, Arc::new(fill)).await
 }
 
-/// Checks a constraint, or that a column holds no NULL, over the stored rows.
+/// Checks the keys that must differ between regions, once all of these are filled.
 ///
 /// # Errors
-/// 23514, 23502.
-pub async fn validate(store: &Arc<KvCatalogStore>, job: &Job, validate: &Validate) -> SqlResult<()> {
-    let id = validate.table_id;
-    let table = steps::table(&store.db, id).await?.ok_or_else(|| gone(id))?;
-    errands::everywhere(store, job, table.primary.domiciles()).await
-}
-/// The same for the rows of one domicile.
-///
-/// # Errors
-/// As `validate`.
-pub async fn validate_in(store: &KvCatalogStore, part: Part, validate: &Validate) -> SqlResult<()> {
-    let id = validate.table_id;
-    let snapshot = store.refresh().await?;
-    let table = snapshot.table(id).ok_or_else(|| gone(id))?;
-    let descriptor = (*table.descriptor).clone();
-    let rule = if validate.constraint_oid == 0 {
-        let at = descriptor.columns.iter().position(|c| c.id == validate.column_id);
-        let Some(at) = at else { return Ok(()) }; // the column is gone
-        Rule::NotNull(at)
-    } else {
-        let check = descriptor.checks.iter().find(|c| c.oid == validate.constraint_oid);
-        let Some(check) = check else { return Ok(()) }; // the constraint is gone
-        bound_check(&table, &check.name)?
-    };
-    let source = IndexCodec::new(id, &descriptor, &descriptor.primary)?;
-    let work = Arc::new(Validation { table: descriptor, source: source.clone(), rule });
-    pass::run_in(&store.db, part, &source, work).await
+/// 23505.
+pub async fn check_over_regions(worker: &Worker, table_id: u32, fill: &Fill) -> SqlResult<()> {
+    let targets: Vec<usize> = (0..fill.targets.len()).filter(|at| fill.targets[*at].over_regions).collect();
+    if !targets.is_empty() {
+        // A writer may have looked into another region before that was filled.
+        worker.outwait_writers(table_id).await?;
+    }
+
+    let cx = &worker.cx;
+    for target in targets {
+        txn::history::keep(&cx.db, cx.now(), Box::pin(fill.check_over_regions(&cx.db, target))).await?;
+    }
+    Ok(())
 }
 
 struct Target {
@@ -123,7 +86,7 @@ impl Target {
     }
 }
 
-struct Fill {
+pub struct Fill {
     table: TableDescriptor,
     source: IndexCodec,
     targets: Vec<Target>,
@@ -191,9 +154,8 @@ fn twice(entries: &[Entry]) -> Claims {
 
 impl Fill {
     /// `None`: there is nothing to fill any more.
-    async fn new(store: &KvCatalogStore, build: &BuildIndex) -> SqlResult<Option<Fill>> {
+    pub fn new(table: TableDescriptor, build: &BuildIndex) -> SqlResult<Option<Fill>> {
         let (table_id, index_id) = (build.table_id, build.index_id);
-        let table = steps::table(&store.db, table_id).await?.ok_or_else(|| gone(table_id))?;
         let Some(index) = table.index(index_id) else {
             return Ok(None); // an earlier worker has swapped it in
         };
@@ -350,58 +312,5 @@ impl Fill {
             ));
         }
         error
-    }
-}
-
-enum Rule {
-    NotNull(usize),
-    /// The condition is over these positions of the row.
-    Check {
-        name: String,
-        condition: planner::Scalar,
-        positions: Vec<usize>,
-    },
-}
-
-fn bound_check(table: &TableRef, name: &str) -> SqlResult<Rule> {
-    let (insert, positions) = bound_insert(table)?;
-    let check = insert.checks.iter().find(|c| c.name == name);
-    let missing = || SqlError::internal(format!("constraint \"{name}\" was not bound"));
-    let check = check.ok_or_else(missing)?;
-    Ok(Rule::Check { name: name.to_owned(), condition: check.condition.clone(), positions })
-}
-
-struct Validation {
-    table: TableDescriptor,
-    source: IndexCodec,
-    rule: Rule,
-}
-
-impl PageWork for Validation {
-    fn page(self: Arc<Self>, _: Db, _: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
-        Box::pin(async move { self.check(&rows) })
-    }
-}
-
-impl Validation {
-    fn check(&self, rows: &[Row]) -> SqlResult<()> {
-        let wanted = vec![true; self.table.columns.len()];
-        let mut row = vec![Datum::Null; self.table.columns.len()];
-        let ctx = EvalContext { enums: enums(&self.table), ..EvalContext::default() };
-        for stored in rows {
-            self.source.decode(&stored.key, &stored.value, &wanted, &mut row)?;
-            match &self.rule {
-                Rule::NotNull(at) if row[*at].is_null() => return Err(contains_nulls(&self.table, *at)),
-                Rule::NotNull(_) => {}
-                Rule::Check { name, condition, positions } => {
-                    let seen: Vec<Datum> = positions.iter().map(|p| row[*p].clone()).collect();
-                    let holds = planner::eval(condition, &seen, &[], &[], &ctx)?;
-                    if holds.as_bool() == Some(false) {
-                        return Err(violated_by_some_row(&self.table, name));
-                    }
-                }
-            }
-        }
-        Ok(())
     }
 }

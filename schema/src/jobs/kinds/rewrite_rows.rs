@@ -3,7 +3,8 @@
 //! Every entry of the new shape belongs to a row that exists, because writers delete a row's entries with the row. So an index is
 //! complete, and no two rows share a key, exactly if it has as many entries as the table has rows.
 
-use super::pass::{self, PageWork, Part};
+use crate::jobs::context::Context;
+use crate::jobs::pass::{self, PageWork, Part};
 use catalog::row::IndexCodec;
 use datum::Datum;
 use futures::future::BoxFuture;
@@ -20,9 +21,9 @@ use txn::{Db, Transaction, TxnOptions};
 ///
 /// # Errors
 /// A row does not convert, or violates a constraint of the new shape.
-pub async fn fill(db: &Db, part: Part, conversion: Conversion) -> SqlResult<()> {
+pub async fn fill(cx: &Context, part: &Part, conversion: Conversion) -> SqlResult<()> {
     let source = conversion.old.codec.primary().clone();
-    pass::run_in(db, part, &source, Arc::new(Fill(conversion))).await
+    pass::run_in(cx, part, &source, Arc::new(Fill(conversion))).await
 }
 
 struct Fill(Conversion);
@@ -63,7 +64,7 @@ fn sorted_entries(index: &IndexCodec, rows: &[Vec<Datum>]) -> SqlResult<Vec<(Key
 ///
 /// # Errors
 /// 23505.
-pub async fn check_unique(db: &Db, part: Part, conversion: &Conversion) -> SqlResult<()> {
+pub async fn check_unique(db: &Db, part: &Part, conversion: &Conversion) -> SqlResult<()> {
     let reader = reader_at(db, part.at);
     let source = span_in(conversion.old.codec.primary(), part);
     let rows = count(&reader, source.clone()).await?;
@@ -81,7 +82,7 @@ fn reader_at(db: &Db, at: Timestamp) -> Transaction {
     db.begin(TxnOptions { name: "check of a rewrite".to_owned(), start: Some(at), ..Default::default() })
 }
 
-fn span_in(index: &IndexCodec, part: Part) -> Option<Span> {
+fn span_in(index: &IndexCodec, part: &Part) -> Option<Span> {
     index.spans().find(|span| kv::key::domicile_of(&span.start).is_ok_and(|d| d == part.domicile))
 }
 

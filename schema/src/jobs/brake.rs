@@ -1,0 +1,184 @@
+//! The brake that makes passes over rows yield to the statements of clients, at whichever router those run.
+//!
+//! ```text
+//! a router with a long pass    writes "passing", reads "strained", and brakes harder or less
+//! a router with statements     reads "passing"; writes "strained" if its p99 is well above what it was without a pass
+//! ```
+//! A router with neither sends nothing, and without clients a pass runs at full speed.
+
+use super::claim;
+use catalog::reserved::JobIndex;
+use kv::Timestamp;
+use prost::Message;
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::time::Duration;
+use tables::error::SqlResult;
+use txn::Db;
+
+/// Latencies are judged, and the level changes, once in this time.
+const WINDOW: Duration = Duration::from_millis(500);
+/// How long a signal counts.
+const SIGNAL_NS: u64 = 1_500_000_000;
+/// Fewer statements say too little, so their window goes on.
+const WINDOW_STATEMENTS_MIN: u32 = 50;
+const CALM_WINDOWS_MAX: usize = 60;
+/// Latencies are counted in buckets of which four make a doubling, from a microsecond up.
+const BUCKETS_PER_DOUBLING: usize = 4;
+const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
+/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.4.
+const TOLERATED_BUCKETS: usize = 2;
+/// At this level a pass still works a third of the time, so it always ends.
+const LEVEL_MAX: u32 = 3;
+const REST_MAX: Duration = Duration::from_millis(500);
+
+pub struct Brake {
+    latencies: [AtomicU32; BUCKETS],
+    /// The pages that passes have done in this window.
+    pages: AtomicU32,
+    level: AtomicU32,
+}
+
+impl Default for Brake {
+    fn default() -> Brake {
+        Brake { latencies: [const { AtomicU32::new(0) }; BUCKETS], pages: 0.into(), level: 0.into() }
+    }
+}
+
+impl Brake {
+    pub fn note_statement(&self, took: Duration) {
+        let bucket = (took.as_secs_f32() * 1e6).log2() * BUCKETS_PER_DOUBLING as f32;
+        self.latencies[(bucket as usize).min(BUCKETS - 1)].fetch_add(1, Relaxed);
+    }
+
+    /// A pass works on one page at a time while this holds.
+    pub fn is_on(&self) -> bool {
+        self.level.load(Relaxed) > 0
+    }
+
+    /// The size of the next page, if `full` is that at full speed.
+    pub fn page_size(&self, full: u64) -> u64 {
+        (full >> self.level.load(Relaxed)).max(1)
+    }
+
+    /// A pass calls this between two pages, with the time that the last one took.
+    pub async fn rest(&self, worked: Duration) {
+        self.pages.fetch_add(1, Relaxed);
+        let rest = (worked * self.level.load(Relaxed).saturating_sub(1)).min(REST_MAX);
+        if !rest.is_zero() {
+            tokio::time::sleep(rest).await;
+        }
+    }
+
+    /// Never ends.
+    pub async fn run(&self, db: &Db) {
+        let mut baseline = Baseline::default();
+        loop {
+            tokio::time::sleep(WINDOW).await;
+            if let Err(error) = tokio::try_join!(self.judge(db, &mut baseline), self.adjust(db)) {
+                tracing::debug!(error = %error.0.message, "the brake of jobs stays as it is");
+            }
+        }
+    }
+
+    async fn judge(&self, db: &Db, baseline: &mut Baseline) -> SqlResult<()> {
+        let Some(window) = self.take_window() else { return Ok(()) };
+        if !is_signalled(db, JobIndex::Passing).await? {
+            baseline.learn(window);
+        } else if baseline.is_exceeded_by(window) {
+            signal(db, JobIndex::Strained).await?;
+        }
+        Ok(())
+    }
+
+    async fn adjust(&self, db: &Db) -> SqlResult<()> {
+        let mut is_strained = false;
+        if self.pages.swap(0, Relaxed) > 0 {
+            signal(db, JobIndex::Passing).await?;
+            is_strained = is_signalled(db, JobIndex::Strained).await?;
+        }
+
+        let level = self.level.load(Relaxed);
+        self.level
+            .store(if is_strained { LEVEL_MAX.min(level + 1) } else { level.saturating_sub(1) }, Relaxed);
+        Ok(())
+    }
+
+    fn take_window(&self) -> Option<Window> {
+        if self.latencies.iter().map(|count| count.load(Relaxed)).sum::<u32>() < WINDOW_STATEMENTS_MIN {
+            return None;
+        }
+
+        let mut total = 0;
+        let up_to = self.latencies.each_ref().map(|count| {
+            total += u64::from(count.swap(0, Relaxed));
+            total
+        });
+        let percentile = |percent: u64| up_to.partition_point(|count| count * 100 < total * percent);
+        Some(Window { median: percentile(50), p99: percentile(99) })
+    }
+}
+
+async fn signal(db: &Db, row: JobIndex) -> SqlResult<()> {
+    Ok(db.put(row.key(&[0]), db.clock().now().to_timestamp().encode_to_vec()).await?)
+}
+
+async fn is_signalled(db: &Db, row: JobIndex) -> SqlResult<bool> {
+    let at: Option<Timestamp> = claim::read_row(db, row.key(&[0])).await?;
+    Ok(at.is_some_and(|at| db.clock().now().to_timestamp() < at.add_ns(SIGNAL_NS)))
+}
+
+/// Latencies, as numbers of buckets.
+#[derive(Clone, Copy)]
+struct Window {
+    median: usize,
+    p99: usize,
+}
+
+/// The p99 of the last windows without a pass.
+#[derive(Default)]
+struct Baseline(VecDeque<usize>);
+
+impl Baseline {
+    fn learn(&mut self, window: Window) {
+        self.0.truncate(CALM_WINDOWS_MAX - 1);
+        self.0.push_front(window.p99);
+    }
+
+    /// For clients that came after the pass began, four times their median stands for the usual p99.
+    fn is_exceeded_by(&self, window: Window) -> bool {
+        let mut calm = Vec::from(self.0.clone());
+        calm.sort_unstable();
+        let usual = calm.get(calm.len() / 2).copied().unwrap_or(window.median + 2 * BUCKETS_PER_DOUBLING);
+        window.p99 > usual + TOLERATED_BUCKETS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn window(slowest_micros: u64) -> Window {
+        let brake = Brake::default();
+        for number in 0..100 {
+            brake.note_statement(Duration::from_micros(if number < 95 { 200 } else { slowest_micros }));
+        }
+        brake.take_window().unwrap()
+    }
+
+    #[test]
+    fn statements_suffer_when_their_tail_is_longer_than_without_a_pass() {
+        let mut baseline = Baseline::default();
+        assert!(!baseline.is_exceeded_by(window(600)) && baseline.is_exceeded_by(window(5_000)));
+
+        [5_000, 90_000, 5_000].into_iter().for_each(|slowest| baseline.learn(window(slowest)));
+        assert!(!baseline.is_exceeded_by(window(6_000)) && baseline.is_exceeded_by(window(9_000)));
+    }
+
+    #[test]
+    fn a_few_slow_statements_brake_nothing() {
+        let brake = Brake::default();
+        brake.note_statement(Duration::from_secs(100_000));
+        assert!(brake.take_window().is_none());
+    }
+}

@@ -1,0 +1,184 @@
+//! One pass of a job over several domiciles, side by side: by the job's own worker, or by errands where it may not read.
+
+use super::claim::{self, Claimable};
+use super::errand::{self, EXPECTED_FOR, LOOK_EVERY, LOOK_SOON};
+use super::kind::JobKind;
+use super::pass::Part;
+use super::progress::{Count, Meter};
+use super::worker::Worker;
+use super::{failure, record};
+use catalog::job::{Errand, Job};
+use catalog::reserved;
+use futures::future::try_join_all;
+use kv::{DomicileDescriptor, DomicileId, Key, Timestamp};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tokio::time::{Instant, sleep, timeout};
+
+/// A shorter pass writes nothing into the job's row: the next worker would simply do it again.
+const RECORDED_AFTER: Duration = Duration::from_millis(500);
+/// A region whose routers have not begun after this time counts as trouble.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// An older pass begins anew if its hold has expired: cells keep old versions for four hours.
+const READABLE_NS: u64 = 3 * 3_600 * 1_000_000_000;
+
+/// Rows that only routers of one region may read.
+struct Elsewhere {
+    region: String,
+    key: Key,
+    errand: Errand,
+    meter: Meter,
+}
+
+/// Calls `JobKind::work_in` for each domicile, with one timestamp for all.
+///
+/// # Errors
+/// The first one that comes up. Other routers stop when the job recalls their errands.
+pub async fn everywhere(
+    worker: &Worker,
+    kind: &dyn JobKind,
+    mut domiciles: Vec<DomicileId>,
+) -> SqlResult<()> {
+    let (cx, job) = (&*worker.cx, worker.claim.seen());
+    let is_resumed = can_resume(worker, &job).await?;
+    let read_at = if is_resumed { job.read_at } else { cx.now() };
+    domiciles.retain(|domicile| !is_resumed || !job.done_domiciles.contains(&domicile.0));
+
+    let rows = try_join_all(domiciles.iter().map(|domicile| cx.domicile(*domicile))).await?;
+    let (mut here, mut elsewhere) = (Vec::new(), Vec::new());
+    worker.progress.lock().begin_pass();
+    for (domicile, row) in domiciles.into_iter().zip(rows) {
+        let (row, meter) = (row.unwrap_or_default(), worker.progress.lock().new_meter());
+        match row.regions.first().filter(|_| row.is_hidden_from(&cx.options.region)) {
+            None => here.push(work_here(worker, kind, Part::new(&job, domicile, read_at, meter), row)),
+            Some(region) => {
+                let key = reserved::errand_key(region, job.id, domicile);
+                let errand =
+                    Errand { job_id: job.id, domicile_id: domicile.0, read_at, ..Default::default() };
+                elsewhere.push(Elsewhere { region: region.clone(), key, errand, meter });
+            }
+        }
+    }
+
+    let mut here = try_join_all(here);
+    if job.read_at.is_zero()
+        && elsewhere.is_empty()
+        && let Ok(done) = timeout(RECORDED_AFTER, &mut here).await
+    {
+        return done.map(drop);
+    }
+
+    let recorded = async {
+        if !is_resumed {
+            worker.update(|job| (job.read_at, job.done_domiciles) = (read_at, Vec::new())).await?;
+        }
+        await_errands(worker, &elsewhere, read_at).await
+    };
+    txn::history::keep(&cx.db, read_at, Box::pin(async { tokio::try_join!(recorded, here) })).await?;
+
+    if !job.read_at.is_zero() {
+        // An earlier worker in another region may have left other errands.
+        errand::recall(cx, job.id).await?;
+    }
+    let errands: Vec<Key> = elsewhere.into_iter().map(|asked| asked.key).collect();
+    let ended = worker.update(|job| record::end_pass(job, read_at));
+    tokio::try_join!(ended, claim::delete_rows(&cx.db, &errands)).map(drop)
+}
+
+/// Whether the row records a pass whose timestamp can still be read.
+async fn can_resume(worker: &Worker, job: &Job) -> SqlResult<bool> {
+    let is_recent = worker.cx.now() <= job.read_at.add_ns(READABLE_NS);
+    Ok(!job.read_at.is_zero() && (is_recent || txn::history::is_kept(&worker.cx.db, job.read_at).await?))
+}
+
+async fn work_here(
+    worker: &Worker,
+    kind: &dyn JobKind,
+    part: Part,
+    domicile: DomicileDescriptor,
+) -> SqlResult<()> {
+    if let Err(mut error) = kind.work_in(&worker.cx, &part).await {
+        // The client learns nothing of what rows of another region hold.
+        if domicile.home().is_some_and(|home| home != worker.cx.options.region) {
+            (error.0.message, error.0.detail) = (failure::without_values(&error), None);
+        }
+        return Err(error);
+    }
+    part.meter.lock().left = Some(0);
+
+    let note_done = |job: &mut Job| {
+        if job.read_at == part.at && !job.done_domiciles.contains(&part.domicile.0) {
+            job.done_domiciles.push(part.domicile.0);
+        }
+    };
+    if worker.claim.seen().read_at == part.at {
+        worker.update(note_done).await?;
+    }
+    Ok(())
+}
+
+/// Asks the routers of other regions, and waits until all are done.
+async fn await_errands(worker: &Worker, asked: &[Elsewhere], read_at: Timestamp) -> SqlResult<()> {
+    let (db, begun) = (&worker.cx.db, Instant::now());
+    let mut errands = try_join_all(asked.iter().map(|one| errand::ask(db, &one.key, &one.errand))).await?;
+    loop {
+        for (one, errand) in asked.iter().zip(&errands) {
+            *one.meter.lock() = Count { done: errand.rows_done, left: errand.rows_left };
+            if errand.done && !errand.error_code.is_empty() {
+                return Err(failure::recorded(&errand.error_code, &errand.error));
+            }
+        }
+        if begun.elapsed() > PATIENCE {
+            note_trouble(worker, asked, &errands, read_at).await?;
+        }
+        if errands.iter().all(|errand| errand.done) {
+            return Ok(());
+        }
+
+        sleep(if begun.elapsed() < EXPECTED_FOR { LOOK_SOON } else { LOOK_EVERY }).await;
+        if worker.claim.seen().read_at != read_at {
+            return Err(failure::pass_begins_anew());
+        }
+        errands = try_join_all(asked.iter().map(|one| errand::look(db, &one.key, &one.errand))).await?;
+    }
+}
+
+/// Lets SHOW JOBS name the regions in which nobody works.
+///
+/// # Errors
+/// 57P03: no cell of such a region answers, or it has had no router for as long as the pass can be kept.
+async fn note_trouble(
+    worker: &Worker,
+    asked: &[Elsewhere],
+    errands: &[Errand],
+    read_at: Timestamp,
+) -> SqlResult<()> {
+    let (db, now) = (&worker.cx.db, worker.cx.now());
+    let (mut regions, mut texts) = (Vec::new(), BTreeSet::new());
+    for (Elsewhere { region, .. }, errand) in asked.iter().zip(errands) {
+        if !errand.done && errand.is_free(now) {
+            regions.push(region.clone());
+            texts.insert(match errand.error.is_empty() {
+                true => format!("waits for a router in {region}"),
+                false => format!("{region} tries again: {}", errand.error),
+            });
+        }
+    }
+
+    let trouble = Vec::from_iter(texts).join("; ");
+    let is_news = worker.progress.lock().trouble != trouble;
+    if is_news && let Some(region) = db.missing_regions(&regions).await.first() {
+        return Err(SqlError::new(
+            SqlState::CANNOT_CONNECT_NOW,
+            format!("no cell of region \"{region}\" answers"),
+        ));
+    }
+    if !trouble.is_empty() && now > read_at.add_ns(READABLE_NS) {
+        // A region without a router must not keep the whole cluster from collecting for ever.
+        txn::history::give_up(db, read_at).await?;
+        return Err(SqlError::new(SqlState::CANNOT_CONNECT_NOW, trouble));
+    }
+    worker.progress.lock().trouble = trouble;
+    Ok(())
+}

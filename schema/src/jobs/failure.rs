@@ -1,0 +1,41 @@
+//! The errors of jobs: which are worth another attempt, and what a row that all regions have may say of them.
+
+use datum::DatumError;
+use tables::error::{SqlError, SqlState};
+
+/// Whether the error says nothing against the change itself.
+pub fn is_transient(error: &SqlError) -> bool {
+    matches!(&error.code().0[..2], "40" | "08" | "57" | "53")
+}
+
+/// An error after which the worker reads its job's row again, and goes on from there.
+pub fn try_again(why: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::SERIALIZATION_FAILURE, why)
+}
+
+pub fn pass_begins_anew() -> SqlError {
+    try_again("what rows were when the job began to read them is not kept any more; it begins anew")
+}
+
+pub fn table_gone(table_id: u32) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_TABLE, format!("table {table_id} was dropped while the job ran"))
+}
+
+/// The error that a row of a job or an errand records.
+pub fn recorded(code: &str, text: &str) -> SqlError {
+    SqlError::new(SqlState::from_code(code).unwrap_or(SqlState::INTERNAL_ERROR), text)
+}
+
+/// The message to record. Messages of class 22 name a value.
+pub fn without_values(error: &SqlError) -> String {
+    match error.code().0.starts_with("22") {
+        true => "a stored row holds a value that does not fit".to_owned(),
+        false => error.0.message.clone(),
+    }
+}
+
+/// What a policy or an expression says of a stored row may name values. So it becomes the detail, which is never recorded.
+pub fn about_row(text: String, said: DatumError) -> SqlError {
+    let said = SqlError::from(said);
+    SqlError::new(said.code(), text).with_detail(said.0.message)
+}

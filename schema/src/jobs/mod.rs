@@ -1,0 +1,38 @@
+//! Jobs: the schema changes that need stored rows, or several versions of a descriptor.
+//!
+//! ```text
+//! filed -> invisible steps and passes over rows -> last step -> cleaning up -> succeeded
+//!                        `-> failure, CANCEL JOB, ROLLBACK -> taking back -> failed or cancelled
+//! ```
+//! A job is a row that one router at a time claims. If that router dies, another goes on from what the descriptors show, so a kind
+//! of job (`kinds`) must be able to repeat everything. A *detached* job takes its last step itself. An *attached* job leaves it to
+//! the commit of an open transaction, and is taken back if that commit does not come.
+
+mod failure;
+mod claim;
+mod record;
+mod progress;
+mod brake;
+mod context;
+mod step;
+mod worker;
+pub(crate) mod pass;
+mod kind;
+mod errand;
+mod everywhere;
+pub(crate) mod kinds;
+mod run;
+mod attach;
+mod follow;
+mod adopt;
+mod erase;
+mod commands;
+mod service;
+
+pub use attach::AttachedJob;
+pub use commands::Wish;
+pub use kind::RowWork;
+pub use kinds::kind_of;
+pub use record::{jobs_of, new_job};
+pub use service::Jobs;
+pub use step::Descriptors;

@@ -1,0 +1,92 @@
+//! What the rest of a router asks of jobs.
+
+use super::attach::{AttachedJob, Scaffolding};
+use super::claim::Claims;
+use super::commands::{self, Wish};
+use super::context::Context;
+use super::{adopt, erase, follow};
+use crate::lease::Waiter;
+use crate::options::{CatalogOptions, DomicileMaker};
+use crate::publish::Publisher;
+use catalog::job::Job;
+use datum::Datum;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::SessionCatalog;
+use tables::error::SqlResult;
+
+/// The jobs of one router.
+#[derive(Clone)]
+pub struct Jobs(Arc<Context>);
+
+impl Jobs {
+    pub fn new(publisher: Publisher, domiciles: Arc<dyn DomicileMaker>, options: CatalogOptions) -> Jobs {
+        let (db, cache) = (publisher.db().clone(), publisher.cache().clone());
+        let claims = Claims::new(db.clone(), options.router_id);
+        let (brake, stopped) = Default::default();
+        Jobs(Arc::new(Context { db, cache, publisher, domiciles, options, claims, brake, stopped }))
+    }
+
+    /// Adopts jobs, runs errands and erases what was dropped. Dropping the future stops all workers of this router.
+    pub async fn run(&self) {
+        let cx = &self.0;
+        let _stop_workers = cx.stopped.clone().drop_guard();
+        tokio::join!(
+            adopt::adopt_jobs(cx),
+            adopt::run_errands(cx),
+            Box::pin(erase::run(cx)),
+            cx.brake.run(&cx.db)
+        );
+    }
+
+    /// Runs the detached jobs that a transaction has committed, in order. Dropping the future leaves them running.
+    ///
+    /// # Errors
+    /// One has failed, was cancelled or is paused. 55P03: it has waited longer than the client's `lock_timeout`, and is taken back.
+    pub async fn finish(&self, jobs: &[u64], waiter: &Waiter) -> SqlResult<()> {
+        Box::pin(follow::finish(&self.0, jobs, waiter)).await
+    }
+
+    /// Waits until jobs of others have ended, in whatever way. The caller must not hold the locks of their objects.
+    ///
+    /// # Errors
+    /// 55006: one is paused. 55P03, 40P01.
+    pub async fn wait_for(&self, jobs: &[u64], waiter: &Waiter) -> SqlResult<()> {
+        for id in jobs {
+            Box::pin(follow::wait_for(&self.0, *id, waiter)).await?;
+        }
+        Ok(())
+    }
+
+    /// Files a job for the transaction `job.client`, which holds the locks of `ids`, and takes its invisible steps.
+    ///
+    /// # Errors
+    /// The job has failed or was cancelled, and was taken back.
+    pub async fn attach(
+        &self,
+        job: Job,
+        ids: &[u32],
+        scaffolding: Scaffolding<'_>,
+        waiter: &Waiter,
+    ) -> SqlResult<AttachedJob> {
+        Box::pin(AttachedJob::start(&self.0, job, ids, scaffolding, waiter)).await
+    }
+
+    /// The rows of SHOW JOBS.
+    pub async fn show(&self, session: &SessionCatalog) -> SqlResult<Vec<Vec<Datum>>> {
+        commands::show(&self.0, session).await
+    }
+
+    /// Pauses, resumes or cancels a job. Once this has returned, a detached job that is to stop takes no further step forward.
+    ///
+    /// # Errors
+    /// 42704, 42501; 55000: the job's state does not allow it.
+    pub async fn request(&self, session: &SessionCatalog, id: i64, wish: Wish) -> SqlResult<()> {
+        commands::request(&self.0, session, id, wish).await
+    }
+
+    /// Tells the brake how long a client's statement has taken.
+    pub fn note_statement(&self, took: Duration) {
+        self.0.brake.note_statement(took);
+    }
+}

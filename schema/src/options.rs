@@ -1,0 +1,68 @@
+//! What the process that runs a router gives to its catalog.
+
+use async_trait::async_trait;
+use kv::{DomicileDescriptor, DomicileId};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tables::error::SqlResult;
+
+/// Makes domiciles and their first ranges; wired by `meridian`.
+#[async_trait]
+pub trait DomicileMaker: Send + Sync {
+    /// A new domicile as `wanted` says (its id is chosen here) with its first range, ready to be written.
+    ///
+    /// # Errors
+    /// The cells cannot be reached, or there are not enough of them.
+    async fn make(&self, wanted: DomicileDescriptor) -> SqlResult<DomicileId>;
+    /// What there is to live in.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    async fn premises(&self) -> SqlResult<Premises>;
+    /// Whether each copy of a domicile's ranges lies in a region that it permits, and none comes or goes now.
+    ///
+    /// # Errors
+    /// One of the ranges does not answer.
+    async fn is_at_home(&self, domicile: DomicileId) -> SqlResult<bool>;
+    /// The regions among these of which no cell answers now. Heartbeats would tell only after seconds.
+    async fn missing_regions(&self, among: &[String]) -> Vec<String>;
+}
+
+/// The cluster as far as databases depend on it.
+#[derive(Clone, Debug, Default)]
+pub struct Premises {
+    /// Regions with cells.
+    pub regions: BTreeSet<String>,
+    /// Voters of a range that survives the failure of a zone.
+    pub voters: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct CatalogOptions {
+    /// Unique among routers, random.
+    pub router_id: u64,
+    /// Where it stands: rows that may not leave another region are left to the routers there.
+    pub region: String,
+    /// How often a router in use asks whether the catalog moved.
+    pub poll: Duration,
+    /// A router that nobody used for so long gives up its lease, and asks nothing.
+    pub idle_after: Duration,
+    /// The rows of one page of a job's pass.
+    pub page_rows: u64,
+    /// How long the rows of what was dropped stay.
+    pub erase_after: Duration,
+}
+
+impl CatalogOptions {
+    pub fn new(router_id: u64, region: String) -> Self {
+        let (poll, idle_after) = (Duration::from_millis(500), Duration::from_secs(30));
+        CatalogOptions {
+            router_id,
+            region,
+            poll,
+            idle_after,
+            page_rows: 5_000,
+            erase_after: Duration::from_secs(60),
+        }
+    }
+}
