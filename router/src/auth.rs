@@ -169,6 +169,9 @@ async fn log_in(
     settings.set_initial("max_connections", options.connections_max.to_string());
     identity::log_in(&mut settings, &snapshot, user_id)?;
     settings.take_changed();
+    if let Some(cache) = services.catalog.cache() {
+        snapshot = cache.provide(&[tables::snapshot::Lack::Outline(database_id)]).await?;
+    }
     let (user, database) = (Arc::from(user.as_str()), Arc::from(database.as_str()));
     Ok((LogIn { user_id, user, database_id, database, settings, snapshot }, slot))
 }

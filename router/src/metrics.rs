@@ -1,6 +1,11 @@
 //! Counters of one router, for Prometheus.
 
-use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, Registry};
+use parking_lot::Mutex;
+use prometheus::{
+    Histogram, HistogramOpts, IntCounter, IntCounterVec, IntGauge, Opts, PullingGauge, Registry,
+};
+use schema::cache::CatalogCache;
+use std::sync::{Arc, Weak};
 
 /// Bounds of the latency buckets, seconds.
 const LATENCY_BUCKETS: [f64; 14] =
@@ -24,6 +29,8 @@ pub struct Metrics {
     pub copied_rows: IntCounter,
     /// Written rows of tables with a policy in MODE MONITOR, by what it says of them.
     pub watched_rows: IntCounterVec,
+    /// Their descriptors are counted at each scrape.
+    pub(crate) caches: Arc<Mutex<Vec<Weak<CatalogCache>>>>,
 }
 
 impl Default for Metrics {
@@ -54,6 +61,7 @@ impl Metrics {
                 HistogramOpts::new("meridian_sql_statement_seconds", "time of a statement in the router")
                     .buckets(LATENCY_BUCKETS.to_vec()),
             )),
+            caches: Arc::default(),
             retries: counter("meridian_sql_retries_total", "statements tried again by the server"),
             cancels: counter("meridian_sql_cancels_total", "cancel requests that met a session"),
             plan_cache_hits: counter("meridian_sql_plan_cache_hits_total", "statements planned before"),
@@ -81,6 +89,14 @@ impl Metrics {
         registry.register(Box::new(self.plan_cache_misses.clone()))?;
         registry.register(Box::new(self.copied_rows.clone()))?;
         registry.register(Box::new(self.watched_rows.clone()))?;
-        Ok(())
+
+        let caches = self.caches.clone();
+        let loaded = |cache: &Weak<CatalogCache>| Some(cache.upgrade()?.current()?.all_loaded().len() as f64);
+        let count = Box::new(move || caches.lock().iter().filter_map(loaded).fold(0.0, |sum, n| sum + n));
+        registry.register(Box::new(PullingGauge::new(
+            "meridian_sql_descriptors",
+            "descriptors in memory",
+            count,
+        )?))
     }
 }

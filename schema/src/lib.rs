@@ -36,6 +36,7 @@ pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use change::DescriptorChange;
 pub use ddl::check_by_row;
 pub use domiciles::used_domiciles;
+pub use editor::needs_whole_database;
 pub use inspect::{CellTasks, Inspector, check_tables};
 pub use lease::{Entered, Lease, Routers, StatementWaits, Use, User, Uses, Waiter};
 pub use options::{CatalogOptions, DomicileMaker, Premises};

@@ -9,7 +9,7 @@ use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
-use tables::snapshot::CatalogSnapshot;
+use tables::snapshot::{CatalogSnapshot, Lack};
 use txn::Transaction;
 
 /// Who asks for a change of the catalog, and from where.
@@ -57,9 +57,13 @@ pub trait CatalogStore: Send + Sync {
     ///
     /// # Errors
     /// The system domicile cannot be read as of that time.
-    async fn at(&self, time: kv::Timestamp) -> SqlResult<Arc<CatalogSnapshot>>;
+    async fn at(&self, time: kv::Timestamp, parts: &[Lack]) -> SqlResult<Arc<CatalogSnapshot>>;
     /// Where transactions register their uses. A catalog that never changes has none.
     fn lease(&self) -> Option<&Arc<Lease>>;
+    /// Loads what snapshots lack. Without it they lack nothing.
+    fn cache(&self) -> Option<&Arc<crate::cache::CatalogCache>> {
+        self.lease().map(|lease| &lease.cache)
+    }
     /// Carries out a schema change inside `txn`.
     ///
     /// # Errors

@@ -42,7 +42,9 @@ impl Statement<'_> {
         &self,
         schema: &SchemaTransaction,
     ) -> SqlResult<(SchemaTransaction, BTreeSet<Lock>)> {
-        let run = Run { is_dry: true, ..Run::on(schema.committed_below(&self.session.catalog.snapshot)) };
+        let mut run = Run { is_dry: true, ..Run::on(schema.committed_below(&self.session.catalog.snapshot)) };
+        // The session loads what it lacks, and asks again.
+        run.loads.lacks = self.session.catalog.snapshot.lacks();
         let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
 
         let start = self.txn.savepoint();
@@ -64,17 +66,18 @@ impl Statement<'_> {
             let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
             let writes = self.txn.savepoint_keeping_locks();
             let ran = self.run_once(&mut edit).await;
+            let has_lacked = edit.load_lacking().await?;
 
             // A refusal, or a name that is skipped, must hold for the newest catalog too.
             let is_in_doubt = match &ran {
                 Ok(()) => !edit.outcome.catalog_changed || !edit.outcome.notices.is_empty(),
                 Err(error) => error.retry() == Retry::Never && !edit.run.has_failed,
             };
-            if is_in_doubt {
+            if is_in_doubt && !has_lacked {
                 edit.catch_up_once().await?;
             }
 
-            if !edit.is_stale() || edit.run.has_failed {
+            if !(has_lacked || edit.is_stale()) || edit.run.has_failed {
                 self.txn.release(writes);
                 ran?;
                 let (edited, outcome) = edit.close();
@@ -94,6 +97,7 @@ impl Statement<'_> {
     }
 
     async fn run_once(&self, edit: &mut Editor<'_>) -> SqlResult<()> {
+        edit.need_parts(self.ddl)?;
         edit.allow(self.ddl)?;
         ddl::execute(edit, self.desk.domiciles, self.desk.policies, self.ddl).await?;
         edit.check_distinct_names()?;
@@ -106,8 +110,8 @@ impl Statement<'_> {
         let bound = &self.session.catalog.snapshot;
         let has_changed = |id: u32| {
             bound
-                .entry(id)
-                .is_some_and(|old| run.committed.entry(id).is_none_or(|new| new.version > old.version))
+                .loaded(id)
+                .is_some_and(|old| run.committed.loaded(id).is_none_or(|new| new.version > old.version))
         };
         let is_bound = matches!(self.ddl, Ddl::CreateTable(_) | Ddl::AlterTable { .. } | Ddl::CreateIndex(_));
         is_bound && run.locks.iter().map(Lock::object).any(has_changed)

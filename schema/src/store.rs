@@ -16,7 +16,7 @@ use kv::Timestamp;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::CatalogSnapshot;
+use tables::snapshot::{CatalogSnapshot, Lack};
 use txn::{Db, Transaction};
 
 pub struct KvCatalogStore {
@@ -58,12 +58,12 @@ impl CatalogStore for KvCatalogStore {
         self.lease.refresh().await
     }
 
-    async fn at(&self, time: Timestamp) -> SqlResult<Arc<CatalogSnapshot>> {
+    async fn at(&self, time: Timestamp, parts: &[Lack]) -> SqlResult<Arc<CatalogSnapshot>> {
         // The privileges are those of the present, for which the router needs its lease.
         if self.current().is_none() {
             self.refresh().await?;
         }
-        self.cache.at(time, &[]).await
+        self.cache.at(time, parts).await
     }
 
     fn lease(&self) -> Option<&Arc<Lease>> {

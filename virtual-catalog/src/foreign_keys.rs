@@ -39,9 +39,8 @@ fn references(catalog: &SessionCatalog) -> impl Iterator<Item = Reference<'_>> {
 
 /// `pg_get_constraintdef`.
 pub fn definition_by_oid(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    relations::tables(catalog).find_map(|(_, child)| {
-        definition(catalog, child, &plain_dump::foreign_key(catalog, child.foreign_key(oid)?))
-    })
+    let child = catalog.snapshot.table_of_element(oid)?.descriptor;
+    definition(catalog, &child, &plain_dump::foreign_key(catalog, child.foreign_key(oid)?))
 }
 
 pub fn definition(catalog: &SessionCatalog, child: &TableDescriptor, key: &ForeignKey) -> Option<String> {

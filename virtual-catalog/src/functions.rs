@@ -143,8 +143,8 @@ fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Op
     if let Some((t, index)) = catalog.snapshot.index_by_oid(oid) {
         return Some(print::key_constraint(&t.descriptor, index));
     }
-    let mut checks = relations::tables(catalog).flat_map(|(_, t)| t.checks.iter());
-    let Some(check) = checks.find(|c| c.oid == oid) else {
+    let table = catalog.snapshot.table_of_element(oid)?.descriptor;
+    let Some(check) = table.checks.iter().find(|c| c.oid == oid) else {
         return foreign_keys::definition_by_oid(catalog, oid);
     };
     Some(catalog.name_types(&print::check_constraint(check, pretty)).into_owned())
@@ -160,7 +160,9 @@ fn serial_sequence(catalog: &SessionCatalog, table: &str, column: &str) -> Resul
         ))
     })?;
     let owned = |s: &catalog::SequenceDescriptor| s.owned_by_table == id && s.owned_by_column == c.id;
-    let sequence = catalog.sequences().find(|(sequence, s)| *sequence == c.owned_sequence || owned(s));
+    let ids = catalog.snapshot.sequences_of(id).into_iter().chain([c.owned_sequence]);
+    let mut sequences = ids.filter_map(|id| Some((id, catalog.snapshot.sequence(id)?.1)));
+    let sequence = sequences.find(|(sequence, s)| *sequence == c.owned_sequence || owned(s));
     Ok(text(sequence.map(|(_, s)| {
         print::qualified(&catalog.snapshot.schema_name(s.schema_id).unwrap_or_default(), &s.name)
     })))

@@ -50,6 +50,7 @@ mod roles;
 mod routines;
 mod sequences;
 mod sessions;
+mod sources;
 mod time_zones;
 mod types;
 
@@ -58,6 +59,7 @@ mod tests;
 
 pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
+pub use sources::{Source, source_of};
 
 use async_trait::async_trait;
 use datum::{Datum, DatumError};

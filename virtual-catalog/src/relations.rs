@@ -321,7 +321,8 @@ fn element_comments(table: &TableDescriptor) -> impl Iterator<Item = (u32, u32, 
 
 /// The comment on an index or a constraint.
 pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option<String> {
-    let mut all = tables(catalog).flat_map(|(_, table)| element_comments(table));
+    let table = catalog.snapshot.table_of_element(oid)?.descriptor;
+    let mut all = element_comments(&table);
     all.find(|comment| (comment.0, comment.1) == (class, oid)).map(|(_, _, text)| text.clone())
 }
 

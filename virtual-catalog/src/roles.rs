@@ -96,13 +96,9 @@ pub fn schemas(catalog: &SessionCatalog) -> Vec<(u32, String, u32, Datum)> {
         .iter()
         .map(|(oid, name)| (*oid, (*name).to_owned(), reserved::ROOT_ROLE_ID, Datum::Null))
         .collect();
-    for e in catalog.snapshot.entries() {
-        if let tables::snapshot::Object::Schema(s) = &e.object
-            && s.database_id == catalog.database_id
-        {
-            let list = print::access_list(&catalog.snapshot, rights::Object::schema(s));
-            out.push((e.id, s.name.clone(), s.owner, list));
-        }
+    for (id, s) in catalog.snapshot.schemas(catalog.database_id) {
+        let list = print::access_list(&catalog.snapshot, rights::Object::schema(s));
+        out.push((id, s.name.clone(), s.owner, list));
     }
     out
 }

@@ -11,7 +11,6 @@ use datum::{Datum, TypeId as T, aggregates, cast, operators};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use tables::SessionCatalog;
-use tables::snapshot::Object;
 
 const LANGUAGE_INTERNAL: u32 = 12;
 const AM_BTREE: u32 = 403;
@@ -119,10 +118,7 @@ fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo, kind: u8) {
 
 /// The enum types of the session's database.
 fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)> {
-    catalog.snapshot.entries().filter_map(move |e| match &e.object {
-        Object::Enum(d) if d.database_id == catalog.database_id => Some((T(e.id), &**d)),
-        _ => None,
-    })
+    catalog.snapshot.enum_descriptors(catalog.database_id).map(|(id, d)| (T(id), &**d))
 }
 pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for t in TYPES {

@@ -233,7 +233,7 @@ impl Session {
             false => oldest.max(now.saturating_sub_ns(FOLLOWER_READ_LAG_NS)),
         };
         // `plan` reads tables as they are now: no further back than they have been so.
-        let then = self.services.catalog.at(at).await?;
+        let then = self.services.catalog.at(at, &[]).await?;
         let same = then.version == catalog.snapshot.version;
         Ok(if same { at } else { oldest.max(catalog.snapshot.loaded_at) })
     }

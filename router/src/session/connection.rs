@@ -483,6 +483,7 @@ impl Session {
         if self.txn.failed && !ends_block(prepared) {
             return Err(failed_block());
         }
+        self.loading.wanted.clear();
         let time = self.time_of(prepared)?;
 
         let (handle, deadline) = (self.handle.clone(), self.message_deadline());

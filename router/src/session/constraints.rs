@@ -49,6 +49,7 @@ impl Session {
         changes: Changes,
         mode: Mode,
     ) -> SqlResult<()> {
+        self.loading.wanted.lacks.check()?;
         let ended = match (scope, mode.autocommit) {
             (None, true) => self.commit().await,
             (None, false) => self.transaction().end_statement().await.map_err(SqlError::from),
@@ -121,6 +122,7 @@ impl Session {
     ) -> SqlResult<()> {
         let named = names.unwrap_or_default().iter().map(|name| deferrable_named(catalog, name, mode));
         let oids = named.collect::<SqlResult<Vec<_>>>()?.concat();
+        catalog.snapshot.check_answered()?;
         if self.txn.block == Block::None {
             let text = "SET CONSTRAINTS can only be used in transaction blocks";
             self.notice(SqlError::warning(SqlState::NO_ACTIVE_SQL_TRANSACTION, text));
@@ -217,9 +219,8 @@ fn deferrable_named(
     let (snapshot, name) = (&catalog.snapshot, &name.name);
 
     for (schema_id, _) in schemas.iter().filter_map(|schema| snapshot.schema(catalog.database_id, schema)) {
-        let tables =
-            || snapshot.tables(catalog.database_id).map(|(_, t)| t).filter(|t| t.schema_id == schema_id);
-        let count = tables().filter(|table| table.constraints().any(|(n, _)| n == name)).count();
+        let tables = || snapshot.tables_with_constraint(schema_id, name).map(|(_, t)| t);
+        let count = tables().count();
         let keys = tables().flat_map(|table| &table.foreign_keys);
         let oids: Vec<u32> =
             keys.filter(|k| k.name == *name && k.timing() != Timing::NotDeferrable).map(|k| k.oid).collect();

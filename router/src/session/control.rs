@@ -214,7 +214,7 @@ impl Session {
                     ));
                 }
                 let prepared = Prepared::new(Arc::new((**statement).clone()), types.clone());
-                let (planned, _) = prepared.plan(self.plan_key(catalog), catalog)?;
+                let (planned, _) = prepared.plan(catalog)?;
                 let row = StatementRow {
                     name: name.clone(),
                     statement: bound.prepared.statement.text.clone(),
@@ -229,7 +229,7 @@ impl Session {
             Command::Execute { name, arguments } => {
                 let prepared = self.find_prepared(name)?;
                 let ctx = self.eval_context();
-                let (inner, _) = prepared.plan(self.plan_key(catalog), catalog)?;
+                let (inner, _) = prepared.plan(catalog)?;
                 self.keep_shape(name, &inner.fields)?;
                 self.count_execution(name);
                 let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?;

@@ -60,7 +60,7 @@ impl Session {
             && let Command::Execute { name, arguments } = command.as_ref()
         {
             let (prepared, ctx) = (self.find_prepared(name)?, self.eval_context());
-            let (inner, _) = prepared.plan(self.plan_key(catalog), catalog)?;
+            let (inner, _) = prepared.plan(catalog)?;
             let params = planning::execute_arguments(arguments, &inner.plan, name, catalog, &ctx)?.into();
             return Ok((Bound { prepared, params, formats: Vec::new() }, declared(&inner.plan.parameters)));
         }
@@ -84,7 +84,7 @@ impl Session {
         };
         statement.refuse_as_of("CREATE TABLE AS")?;
 
-        let plan = planning::plan(statement, &declared, catalog)?;
+        let plan = planning::plan(statement, &declared, &**catalog)?;
         catalog.may_run(&plan)?;
         if create.column_names.len() > plan.columns.len() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified"));

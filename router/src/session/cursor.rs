@@ -78,7 +78,7 @@ impl Session {
         let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
         // What is wrong with the query is said now.
         let prepared = Prepared::new(Arc::new(query.clone()), declared);
-        let (compiled, _) = prepared.plan(self.plan_key(catalog), catalog)?;
+        let (compiled, _) = prepared.plan(catalog)?;
         let compiled = catalog.allow(compiled)?;
         self.use_plan(&compiled.plan, &catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
@@ -120,7 +120,9 @@ impl Session {
         let was_ready = matches!(portal.state, PortalState::Ready);
         let result = self.fetch_from(wire, catalog, &mut portal, rows_max, is_move, formats, mode).await;
         if let Err(error) = &result {
-            let starts_over = was_ready && error.retry() != Retry::Never && !wire.sent_since_mark();
+            let may_retry = error.retry() != Retry::Never || !self.loading.wanted.lacks.is_empty();
+            self.loading.is_repeatable &= was_ready;
+            let starts_over = was_ready && may_retry && !wire.sent_since_mark();
             portal.state = if starts_over { PortalState::Ready } else { PortalState::Failed };
         }
         if !matches!(portal.state, PortalState::Ready) {
@@ -196,6 +198,7 @@ impl Session {
             count: 0,
             verb: Verb::Select,
             guard: Some(guard),
+            lacks: self.loading.wanted.lacks.clone(),
         }))
     }
 
@@ -264,7 +267,7 @@ impl Session {
         for name in names {
             let Some(mut portal) = self.portals.remove(&name) else { continue };
             if matches!(portal.state, PortalState::Ready) {
-                let catalog = self.load_catalog(None).await?;
+                let (catalog, _) = self.look_up(None, |catalog| portal.catch_up(catalog)).await?;
                 portal.state = PortalState::Suspended(self.open_to_hold(&catalog, &mut portal).await?);
             }
             portal.view = None;

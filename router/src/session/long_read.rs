@@ -41,18 +41,21 @@ impl Session {
     }
 
     /// The catalog that the transaction keeps, with the privileges of `newest`; `newest` itself if it keeps none.
-    pub(super) fn kept_or(&mut self, newest: Arc<CatalogSnapshot>) -> Arc<CatalogSnapshot> {
+    pub(super) async fn kept_or(&mut self, newest: Arc<CatalogSnapshot>) -> SqlResult<Arc<CatalogSnapshot>> {
         let is_long_read = self.is_long_read();
-        let Some(kept) = self.txn.kept_catalog.as_mut().filter(|_| is_long_read) else { return newest };
+        let Some(kept) = self.txn.kept_catalog.as_mut().filter(|_| is_long_read) else { return Ok(newest) };
+        if let Some(cache) = self.services.catalog.cache() {
+            *kept = Box::pin(cache.complete(kept, self.loading.wanted.parts())).await?;
+        }
 
         if kept.privileges_version.unwrap_or(kept.version) != newest.version {
-            Arc::make_mut(kept).take_privileges(&newest);
+            Arc::make_mut(kept).take_privileges(&newest.within(self.database_id));
         }
         if let Some(txn) = &self.txn.txn {
             // The present policies decide whether rows may leave their region.
             txn.set_catalog_version(newest.version);
         }
-        kept.clone()
+        Ok(kept.clone())
     }
 
     /// LOCK TABLE IN ACCESS SHARE MODE. It locks nothing, since a snapshot stays readable when its tables are changed or dropped.

@@ -15,6 +15,8 @@
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! portal_view  what a cursor sees of its own transaction
+//! loading      the parts of the catalog that a statement lacks
+//! dependencies when a cached plan still holds
 //! long_read    the snapshot of pg_dump, LOCK TABLE
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
@@ -33,8 +35,10 @@ mod control;
 mod copy;
 mod create_as;
 mod cursor;
+mod dependencies;
 pub mod identity;
 mod interrupt;
+mod loading;
 mod long_read;
 pub mod parameter;
 mod planning;
@@ -57,7 +61,7 @@ use crate::server::{Services, SessionHandle};
 use as_of::ReadTime;
 use datum::EvalContext;
 use datum::context::SessionInfo;
-use prepared::{Named, PlanCache, PlanKey, Portal, Prepared};
+use prepared::{Named, PlanCache, Portal, Prepared};
 use schema::DdlSession;
 use shared::SessionShared;
 use std::collections::HashMap;
@@ -91,17 +95,15 @@ pub struct Session {
     links: Option<Arc<Links>>,
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
-    /// Grows when the temporary schema comes or goes; part of what plans depend on.
-    names_version: u64,
+    loading: loading::Loading,
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,
 }
 
-#[derive(PartialEq, Eq)]
+/// What the session's catalog was made from.
 struct CatalogKey {
-    /// The snapshot's address, only to compare: it is kept alive beside the key.
-    snapshot: usize,
+    snapshot: Arc<CatalogSnapshot>,
     settings_version: u64,
 }
 
@@ -119,8 +121,9 @@ impl Session {
     pub fn new(services: Arc<Services>, handle: Arc<SessionHandle>, log_in: LogIn) -> Session {
         let LogIn { user_id, user, database_id, database, settings, snapshot } = log_in;
         let counters = services.statistics.open(database_id, &snapshot);
+        let loading = loading::Loading::default();
         let catalog = Arc::new(SessionCatalog {
-            snapshot,
+            snapshot: Arc::new(snapshot.within(database_id).noting(&loading.wanted.lacks)),
             database_id,
             database: database.clone(),
             user_id,
@@ -172,7 +175,7 @@ impl Session {
             counters,
             links: None,
             catalog: None,
-            names_version: 0,
+            loading,
             notices: Vec::new(),
             temporary_schema: None,
         }
@@ -212,18 +215,18 @@ impl Session {
             Some(ReadTime::NotBefore(_)) | None => self.txn.as_of,
         };
         let snapshot = if let Some(at) = past {
-            self.services.catalog.at(at).await?
+            self.services.catalog.at(at, &self.parts()).await?
         } else if self.txn.schema.has_changes() {
             let newest = self.newest_snapshot().await?;
             self.txn.schema.view(&newest)
         } else {
             let newest = self.newest_snapshot().await?;
-            self.kept_or(newest)
+            self.kept_or(newest).await?
         };
         let settings_version = self.shared.settings.lock().version();
-        let key = CatalogKey { snapshot: Arc::as_ptr(&snapshot).addr(), settings_version };
         if let Some((have, catalog)) = &self.catalog
-            && *have == key
+            && Arc::ptr_eq(&have.snapshot, &snapshot)
+            && have.settings_version == settings_version
         {
             return Ok(catalog.clone());
         }
@@ -248,7 +251,7 @@ impl Session {
         let shared = Arc::downgrade(&self.shared);
         let surveyor = shared.clone();
         let catalog = Arc::new(SessionCatalog {
-            snapshot,
+            snapshot: Arc::new(snapshot.within(self.database_id).noting(&self.loading.wanted.lacks)),
             database_id: self.database_id,
             database: self.database.clone(),
             user_id: self.user_id,
@@ -264,7 +267,7 @@ impl Session {
             survey: Arc::new(move || surveyor.upgrade().map(|s| s.survey()).unwrap_or_default()),
         });
         *self.shared.catalog.lock() = catalog.clone();
-        self.catalog = Some((key, catalog.clone()));
+        self.catalog = Some((CatalogKey { snapshot, settings_version }, catalog.clone()));
         Ok(catalog)
     }
     /// Plans a statement; `time`: when it reads, if it says so. What it names and is not there may have been made through
@@ -279,12 +282,14 @@ impl Session {
         time: Option<ReadTime>,
     ) -> SqlResult<(Arc<SessionCatalog>, Arc<Compiled>, bool)> {
         // The end of a block needs no catalog, and must come through without one.
-        let ends = run::ends_block(prepared);
+        if run::ends_block(prepared) {
+            let catalog = self.shared.catalog();
+            return prepared.plan(&catalog).map(|(compiled, was_planned)| (catalog, compiled, was_planned));
+        }
+
         let fenced = self.services.catalog.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
-        let catalog = if ends { self.shared.catalog() } else { self.load_catalog(time).await? };
-        let first = prepared.plan(self.plan_key(&catalog), &catalog);
+        let (catalog, first) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
         let is_in_doubt = match &first {
-            _ if ends => false,
             Ok((compiled, _)) => uses::may_depend_on(&compiled.plan, &fenced),
             Err(error) => error.is_undefined() || !fenced.is_empty(),
         };
@@ -292,24 +297,10 @@ impl Session {
             return first.map(|(compiled, was_planned)| (catalog, compiled, was_planned));
         }
 
-        let catalog = self.load_catalog(time).await?;
-        let (compiled, was_planned) = prepared.plan(self.plan_key(&catalog), &catalog)?;
-        Ok((catalog, compiled, was_planned))
+        let (catalog, second) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
+        second.map(|(compiled, was_planned)| (catalog, compiled, was_planned))
     }
-    async fn newest_snapshot(&self) -> SqlResult<Arc<CatalogSnapshot>> {
-        match self.services.catalog.current() {
-            Some(s) => Ok(s),
-            None => self.services.catalog.refresh().await,
-        }
-    }
-    fn plan_key(&self, catalog: &SessionCatalog) -> Option<PlanKey> {
-        (!catalog.snapshot.uncommitted).then(|| PlanKey {
-            catalog_version: catalog.snapshot.version,
-            privileges_version: catalog.snapshot.privileges_version,
-            settings_version: self.shared.settings.lock().version() + self.names_version,
-            user_id: self.user_id,
-        })
-    }
+
     fn ddl_session(&self, catalog: &Arc<SessionCatalog>, text: &Arc<str>) -> DdlSession {
         DdlSession {
             database_id: self.database_id,

@@ -1,10 +1,10 @@
 //! The way into the planner.
 
 use datum::{Datum, EvalContext, SqlType};
-use planner::Result;
 use planner::parse::Statement;
 use planner::parse::ddl::{Ddl, PolicyCode};
 use planner::plan::Plan;
+use planner::{CatalogView, Result};
 use std::borrow::Cow;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -21,9 +21,9 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 ///
 /// # Errors
 /// For the client.
-pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &SessionCatalog) -> Result<Plan> {
+pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
     for ty in declared.iter().flatten().map(|t| t.id.element().unwrap_or(t.id)).filter(|t| t.is_enum()) {
-        catalog.snapshot.enums_of(catalog.database_id).get(ty)?;
+        catalog.enums().get(ty)?;
     }
     planner::bind(statement, catalog, declared)
 }

@@ -1,5 +1,7 @@
 //! Prepared statements, portals and the session's plans.
 
+use super::dependencies::{Dependencies, Recorder};
+use super::loading::look_ahead;
 use super::portal_view::PortalView;
 use super::source::Source;
 use crate::wire::row::RowWriter;
@@ -9,7 +11,7 @@ use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::plan::{Column, PlanKind};
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tables::SessionCatalog;
 use tables::activity::listing::{CursorRow, Listed, StatementRow};
 use tables::compiled::Compiled;
@@ -23,15 +25,11 @@ const PLANS_MAX: usize = 512;
 /// Longest text that is kept.
 const PLAN_TEXT_BYTES_MAX: usize = 16 << 10;
 
-/// What a plan depends on besides its text and descriptors.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PlanKey {
-    pub catalog_version: u64,
-    /// Privileges on schemas decide what names mean.
-    pub privileges_version: Option<u64>,
-    /// Grows with each change of settings (search path, date style) and role.
-    pub settings_version: u64,
-    pub user_id: u32,
+struct Planned {
+    compiled: Arc<Compiled>,
+    dependencies: Dependencies,
+    /// The last catalog in which they were found to hold.
+    checked: Weak<SessionCatalog>,
 }
 
 /// A parsed statement, with its plan once it was planned.
@@ -39,34 +37,47 @@ pub struct Prepared {
     pub statement: Arc<Statement>,
     /// As declared by Parse or PREPARE; `None`: to be inferred.
     pub declared: Vec<Option<SqlType>>,
-    planned: Mutex<Option<(PlanKey, Arc<Compiled>)>>,
+    planned: Mutex<Option<Planned>>,
 }
 
 impl Prepared {
     pub fn new(statement: Arc<Statement>, declared: Vec<Option<SqlType>>) -> Arc<Prepared> {
         Arc::new(Prepared { statement, declared, planned: Mutex::new(None) })
     }
-    /// The plan for this state of the session; made anew if the one at hand is stale. `key` absent: over uncommitted
-    /// changes, not kept. Says whether it was at hand.
+
+    /// The plan for this catalog; made anew if the one at hand is stale. Says whether it was at hand.
     ///
     /// # Errors
-    /// For the client.
-    pub fn plan(&self, key: Option<PlanKey>, catalog: &SessionCatalog) -> SqlResult<(Arc<Compiled>, bool)> {
-        if let (Some(key), Some((have, compiled))) = (key, self.planned.lock().as_ref())
-            && *have == key
-        {
-            return Ok((compiled.clone(), true));
-        }
-        let plan = super::planning::plan(&self.statement, &self.declared, catalog)?;
+    /// For the client; or the catalog lacks something that the plan needs.
+    pub fn plan(&self, catalog: &Arc<SessionCatalog>) -> SqlResult<(Arc<Compiled>, bool)> {
+        let mut kept = self.planned.lock();
+        let is_valid = match &*kept {
+            Some(planned) if planned.checked.as_ptr() == Arc::as_ptr(catalog) => {
+                return Ok((planned.compiled.clone(), true));
+            }
+            Some(planned) => planned.dependencies.hold_in(catalog),
+            None => false,
+        };
+
+        let planned = match &mut *kept {
+            Some(planned) if is_valid => planned,
+            stale => stale.insert(self.bind(catalog)?),
+        };
+        look_ahead(&planned.compiled.plan, catalog);
+        catalog.snapshot.check_answered()?;
+        planned.checked = Arc::downgrade(catalog);
+        Ok((planned.compiled.clone(), is_valid))
+    }
+
+    fn bind(&self, catalog: &SessionCatalog) -> SqlResult<Planned> {
+        let recorder = Recorder::new(catalog);
+        let plan = super::planning::plan(&self.statement, &self.declared, &recorder)?;
         let fields = match &plan.kind {
             PlanKind::Session(command) => super::control::command_fields(command),
             _ => fields(&plan.columns),
         };
         let compiled = Arc::new(Compiled::new(Arc::new(plan), fields)?);
-        if let Some(key) = key {
-            *self.planned.lock() = Some((key, compiled.clone()));
-        }
-        Ok((compiled, false))
+        Ok(Planned { compiled, dependencies: recorder.finish(), checked: Weak::new() })
     }
 }
 
@@ -165,10 +176,11 @@ impl Portal {
         let is_current =
             |&(id, version): &(u32, u64)| snapshot.entry(id).is_some_and(|e| e.version == version);
         if self.compiled.plan.versions.iter().all(is_current) {
-            return Ok(());
+            look_ahead(&self.compiled.plan, &self.catalog);
+            return snapshot.check_answered();
         }
 
-        let (compiled, _) = self.prepared.plan(None, &self.catalog)?;
+        let (compiled, _) = self.prepared.plan(&self.catalog)?;
         if compiled.fields != self.compiled.fields {
             return Err(SqlError::unsupported("cached plan must not change result type"));
         }
@@ -218,6 +230,8 @@ pub struct Suspended {
     pub verb: Verb,
     /// Dropped with the rows: it ends the query behind them.
     pub guard: Option<DropGuard>,
+    /// No row leaves once a look-up has gone unanswered.
+    pub lacks: tables::snapshot::Lacks,
 }
 
 /// What the tag of a statement that returns rows begins with.

@@ -97,6 +97,7 @@ impl Session {
         self.log_statement(&bound.prepared.statement);
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.txn.opening = None;
+        self.loading.is_repeatable = false;
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
@@ -159,12 +160,19 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<Option<Box<Suspended>>> {
         wire.set_mark();
+        self.loading.wanted.clear();
         let mut attempt = 1;
         loop {
             let token = CancellationToken::new();
             // The query goes on behind a portal whose rows are not all given out.
             let guard = Some(token.clone().drop_guard());
-            let error = match self.attempt(wire, bound, mode, &token).await {
+            self.loading.is_repeatable = true;
+            let attempted = self.attempt(wire, bound, mode, &token).await;
+            if self.take_back_for_lacks(wire)? {
+                continue;
+            }
+
+            let error = match attempted {
                 Ok(Finished::Tag(tag)) => {
                     self.take_notices(wire);
                     backend::command_complete(&mut wire.out, &tag);
@@ -203,6 +211,26 @@ impl Session {
             self.services.metrics.retries.inc();
             pause_before(&self.services.db, attempt).await;
         }
+    }
+
+    /// Takes an attempt back, whatever came of it, if the catalog has not answered all its look-ups. Says whether it did.
+    fn take_back_for_lacks(&mut self, wire: &mut Wire) -> SqlResult<bool> {
+        if !std::mem::take(&mut self.loading.is_repeatable) {
+            return Ok(false);
+        }
+        if wire.sent_since_mark() {
+            self.loading.wanted.lacks.check()?;
+        }
+        if !self.loading.wanted.grow(self.database_id)? {
+            return Ok(false);
+        }
+
+        wire.reset_to_mark();
+        self.notices.clear();
+        self.shared.sequences.lock().give_back();
+        self.shared.sleeps.lock().begin_attempt(false);
+        self.take_back_statement()?;
+        Ok(true)
     }
 
     /// Marks the point to which another attempt returns. What the transaction has read and written before it stays.
@@ -288,7 +316,10 @@ impl Session {
         // From here on a restart forgets what was read since: that must not be what earlier statements have read.
         self.begin_statement();
         let time = self.time_of(&bound.prepared)?;
-        let (catalog, compiled, was_planned) = self.planned(&bound.prepared, time).await?;
+        let (mut catalog, mut compiled, was_planned) = self.planned(&bound.prepared, time).await?;
+        if time.is_none() && self.catch_up_for(&compiled.plan, &catalog).await {
+            (catalog, compiled, _) = self.planned(&bound.prepared, time).await?;
+        }
         let ctx = self.eval_context();
         let metrics = &self.services.metrics;
         if was_planned {
@@ -493,6 +524,7 @@ impl Session {
             count: 0,
             verb,
             guard: None,
+            lacks: self.loading.wanted.lacks.clone(),
         });
         rest.left = self.first_rows(&mut rest.source).await?;
         rest.left.reverse();
@@ -519,6 +551,7 @@ impl Session {
         let PortalState::Suspended(rest) = &mut portal.state else { return Ok(()) };
         wire.set_mark();
         rest.count = 0;
+        self.loading.wanted.clear();
         let ctx = self.eval_context();
         self.begin_statement();
         let done = self
@@ -554,6 +587,7 @@ impl Session {
             return Err(read_only("a schema change"));
         }
         self.refuse_pending(catalog, ddl)?;
+        self.notice_migration(ddl, catalog);
         let catalog = &self.with_temporary_schema(catalog, ddl).await?;
         let txn = self.transaction();
         txn.begin_statement();
@@ -599,6 +633,7 @@ impl Suspended {
         ctx: &EvalContext,
         rows_max: usize,
     ) -> SqlResult<bool> {
+        self.lacks.check()?;
         let mut given = 0;
         loop {
             while let Some(row) = self.left.pop() {
@@ -614,7 +649,9 @@ impl Suspended {
                     return Ok(false);
                 }
             }
-            match self.source.next().await? {
+            let batch = self.source.next().await;
+            self.lacks.check()?;
+            match batch? {
                 Some(mut batch) => {
                     batch.reverse();
                     self.left = batch;

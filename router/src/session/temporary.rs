@@ -30,6 +30,7 @@ impl Session {
         let schema = self.temporary_schema.as_ref().and_then(|schema| snapshot.schema(database, schema));
         let exists =
             schema.is_some_and(|(schema, _)| snapshot.relation(database, schema, &name.name).is_some());
+        snapshot.check_answered()?;
         if *drop_at_commit && !exists {
             self.txn.drop_at_commit.push(name.clone());
         }
@@ -38,7 +39,6 @@ impl Session {
         }
         self.temporary_schema = Some(self.services.temporary_schema(self.handle.pid).into());
         // Names mean something else now.
-        self.names_version += 1;
         self.catalog = None;
         self.load_catalog(None).await
     }
@@ -70,7 +70,6 @@ impl Session {
             self.commit().await?;
             // Pools discard after each transaction: the next time there is nothing to look for.
             self.temporary_schema = None;
-            self.names_version += 1;
             self.catalog = None;
         }
         Ok(())
@@ -80,6 +79,7 @@ impl Session {
         if self.temporary_schema.is_none() {
             return;
         }
+        self.loading.wanted.clear();
         let done = tokio::time::timeout(DROP_TIMEOUT, async {
             while let Err(e) = self.discard_temporary().await {
                 self.rollback().await;

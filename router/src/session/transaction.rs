@@ -123,6 +123,7 @@ impl Session {
     /// # Errors
     /// 40001, 40003, 23505 of a buffered write, 23503 of a deferred foreign key; a failed job of a schema change.
     pub(super) async fn commit(&mut self) -> SqlResult<()> {
+        self.loading.before_commit()?;
         let shield = self.shield.clone();
         shield.raise();
         let prepared = tokio::select! {
@@ -194,6 +195,7 @@ impl Session {
         if self.txn.deferred.is_pending() {
             Box::pin(self.check_deferred()).await.map_err(no_retry)?;
         }
+        self.loading.wanted.lacks.check()?;
         if self.shared.sequences.lock().has_restarts() {
             Box::pin(self.publish_restarts()).await?;
         }

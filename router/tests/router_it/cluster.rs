@@ -257,7 +257,7 @@ impl CatalogStore for Fixed {
         }
         Ok(self.snapshot.lock().clone())
     }
-    async fn at(&self, _: kv::Timestamp) -> SqlResult<Arc<CatalogSnapshot>> {
+    async fn at(&self, _: kv::Timestamp, _: &[tables::snapshot::Lack]) -> SqlResult<Arc<CatalogSnapshot>> {
         self.refresh().await
     }
     async fn execute_ddl(

@@ -74,7 +74,14 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
         (dropped.includes(id, 0) || dropped.includes(s.owned_by_table, s.owned_by_column)).then_some(s)
     };
 
-    for (id, old) in catalog.snapshot.tables(catalog.database_id) {
+    let relations = match &dropped {
+        Dropped::Relations(ids) => *ids,
+        Dropped::Column { table, .. } => std::slice::from_ref(table),
+    };
+    let owned = relations.iter().flat_map(|id| catalog.snapshot.sequences_of(*id));
+    let sequences: Vec<u32> = owned.chain(relations.iter().copied()).collect();
+
+    for (id, old) in catalog.snapshot.tables_naming_sequences(&sequences) {
         let mut table = old.clone();
         for (at, column) in old.columns.iter().enumerate() {
             if dropped.includes(id, column.id) || column.identity != 0 {

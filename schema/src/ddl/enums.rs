@@ -259,11 +259,7 @@ async fn put(edit: &mut Editor<'_>, id: u32, ty: EnumDescriptor) -> SqlResult<()
     Ok(())
 }
 fn users(edit: &Editor<'_>, id: u32) -> Vec<(u32, TableDescriptor)> {
-    let uses = |e: &tables::snapshot::Entry| match &e.object {
-        Object::Table(t) if t.enums.iter().any(|u| u.type_id == id) => Some((e.id, (**t).clone())),
-        _ => None,
-    };
-    edit.snapshot().entries().filter_map(uses).collect()
+    edit.snapshot().tables_using_enum(id).map(|(id, table)| (id, (**table).clone())).collect()
 }
 
 /// What would be left without its type, as PostgreSQL words it; tables of `except` do not count.

@@ -103,14 +103,15 @@ fn name(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef) -> SqlR
     if let Some(name) = &def.name {
         return keys::must_be_free(table, name).map(|()| name.clone());
     }
-    let neighbours =
-        edit.snapshot().tables(table.database_id).filter(|(_, t)| t.schema_id == table.schema_id);
-    let taken: Vec<String> = neighbours
-        .flat_map(|(_, t)| t.constraints().map(|(name, _)| name))
-        .filter(|n| n.contains("_fkey"))
-        .cloned()
-        .collect();
-    Ok(edit.choose_name(table.schema_id, &table.name, &def.columns.join("_"), "fkey", &taken))
+
+    let mut taken = Vec::new();
+    loop {
+        let name = edit.choose_name(table.schema_id, &table.name, &def.columns.join("_"), "fkey", &taken);
+        if edit.snapshot().tables_with_constraint(table.schema_id, &name).next().is_none() {
+            return Ok(name);
+        }
+        taken.push(name);
+    }
 }
 
 fn check_persistence(edit: &Editor<'_>, table: &TableDescriptor, parent: &TableDescriptor) -> SqlResult<()> {

@@ -32,13 +32,9 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
             let want_tables = matches!(on, GrantObject::AllTablesInSchemas(_));
             for schema in schemas {
                 let (schema_id, _) = edit.schema(schema)?;
-                out.extend(edit.snapshot().entries().filter_map(|e| match &e.object {
-                    Object::Table(t) if want_tables && t.schema_id == schema_id => {
-                        Some((e.id, privilege::TABLE_ALL))
-                    }
-                    Object::Sequence(s) if !want_tables && s.schema_id == schema_id => {
-                        Some((e.id, privilege::SEQUENCE_ALL))
-                    }
+                out.extend(edit.snapshot().in_schema(schema_id).filter_map(|e| match &e.object {
+                    Object::Table(_) if want_tables => Some((e.id, privilege::TABLE_ALL)),
+                    Object::Sequence(_) if !want_tables => Some((e.id, privilege::SEQUENCE_ALL)),
                     _ => None,
                 }));
             }

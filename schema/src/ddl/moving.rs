@@ -59,7 +59,13 @@ pub async fn follow_sequences(edit: &mut Editor<'_>, before: &SessionCatalog) ->
         defaults::qualified(&after, id).filter(|new| Some(new) != defaults::qualified(before, id).as_ref())
     };
 
-    for (id, old) in after.snapshot.tables(after.database_id) {
+    let mut moved: Vec<u32> = edit.touched.iter().copied().collect();
+    for schema in edit.touched.iter().filter(|id| before.snapshot.schema_by_id(**id).is_some()) {
+        moved.extend(before.snapshot.in_schema(*schema).map(|entry| entry.id));
+    }
+
+    for (id, _) in before.snapshot.tables_naming_sequences(&moved) {
+        let Some(old) = &after.snapshot.table(id).map(|table| table.descriptor) else { continue };
         let mut table = old.clone();
         for (at, column) in old.columns.iter().enumerate() {
             let sql = defaults::renamed(before, column, new_name);

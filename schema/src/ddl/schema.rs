@@ -58,13 +58,11 @@ pub async fn drop_all(
         };
         let inside: Vec<(u32, String)> = edit
             .snapshot()
-            .entries()
+            .in_schema(id)
             .filter_map(|e| match &e.object {
-                Object::Table(t) if t.schema_id == id => Some((e.id, format!("table {name}.{}", t.name))),
-                Object::Sequence(s) if s.schema_id == id => {
-                    Some((e.id, format!("sequence {name}.{}", s.name)))
-                }
-                Object::Enum(t) if t.schema_id == id => Some((e.id, format!("type {name}.{}", t.name))),
+                Object::Table(t) => Some((e.id, format!("table {name}.{}", t.name))),
+                Object::Sequence(s) => Some((e.id, format!("sequence {name}.{}", s.name))),
+                Object::Enum(t) => Some((e.id, format!("type {name}.{}", t.name))),
                 _ => None,
             })
             .collect();
@@ -146,13 +144,7 @@ pub async fn drop_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
     }
 }
 async fn drop_with_contents(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
-    let inside = |e: &tables::snapshot::Entry| match &e.object {
-        Object::Table(t) => t.schema_id == id,
-        Object::Sequence(s) => s.schema_id == id,
-        Object::Enum(t) => t.schema_id == id,
-        _ => false,
-    };
-    let objects: Vec<u32> = edit.snapshot().entries().filter(|e| inside(e)).map(|e| e.id).collect();
+    let objects: Vec<u32> = edit.snapshot().in_schema(id).map(|e| e.id).collect();
     for object in objects {
         table::forget(edit, object).await?;
     }

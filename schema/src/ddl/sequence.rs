@@ -293,7 +293,7 @@ pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Depe
         )
     };
 
-    for (table_id, old) in catalog.snapshot.tables(catalog.database_id) {
+    for (table_id, old) in catalog.snapshot.tables_naming_sequences(&[id]) {
         if !old.columns.iter().any(is_tied) {
             continue;
         }

@@ -15,7 +15,7 @@ use planner::{CatalogView, Relation, TableRef};
 use tables::compiled::rewrite::draft::Pages;
 use tables::compiled::table::TableCodec;
 use tables::error::{SqlError, SqlResult};
-use tables::snapshot::{CatalogSnapshot, Entry, Object};
+use tables::snapshot::CatalogSnapshot;
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
 /// Entries deleted between two flushes.
@@ -159,13 +159,8 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
 }
 
 fn owned_sequences(catalog: &CatalogSnapshot, tables: &[TableRef]) -> Vec<(u32, SequenceDescriptor)> {
-    let owned = |entry: &Entry| match &entry.object {
-        Object::Sequence(s) if tables.iter().any(|t| t.id == s.owned_by_table) => {
-            Some((entry.id, (**s).clone()))
-        }
-        _ => None,
-    };
-    catalog.entries().filter_map(owned).collect()
+    let ids = tables.iter().flat_map(|table| catalog.sequences_of(table.id));
+    ids.filter_map(|id| Some((id, (**catalog.sequence(id)?.1).clone()))).collect()
 }
 
 /// RESTART IDENTITY. It changes the catalog, since every session has to give up the values that it holds.

@@ -46,6 +46,8 @@ pub struct Run {
     pub has_failed: bool,
     /// The statement is only explained.
     pub is_dry: bool,
+    /// The parts of the catalog that earlier runs have lacked.
+    pub loads: tables::snapshot::Wanted,
 }
 
 impl Run {
@@ -56,6 +58,7 @@ impl Run {
             locks: BTreeSet::new(),
             has_failed: false,
             is_dry: false,
+            loads: Default::default(),
         }
     }
 }
@@ -92,7 +95,8 @@ impl<'a> Editor<'a> {
         run: Run,
     ) -> Editor<'a> {
         let mut catalog = (*session.catalog).clone();
-        catalog.snapshot = schema.view(&run.committed);
+        catalog.snapshot =
+            Arc::new(schema.view(&run.committed).within(session.database_id).noting(&run.loads.lacks));
         Arc::make_mut(&mut catalog.snapshot).uncommitted = true;
 
         Editor {
@@ -154,12 +158,12 @@ impl<'a> Editor<'a> {
 
     /// An id that was never given out before. A rollback leaves a gap.
     pub async fn new_id(&self) -> SqlResult<u32> {
-        self.desk.ids.take(self.db, 1).await
+        self.desk.ids.take(self.db, 1).await.inspect(|id| self.run.loads.lacks.exempt(*id))
     }
 
     /// An id for an enum type; the next one is that of the type of its arrays.
     pub async fn new_type_id(&self) -> SqlResult<u32> {
-        self.desk.ids.take(self.db, 2).await
+        self.desk.ids.take(self.db, 2).await.inspect(|id| self.run.loads.lacks.exempt(*id))
     }
 
     /// Writes a new or changed descriptor; a changed one gets the next version.

@@ -14,6 +14,7 @@ impl Editor<'_> {
     /// # Errors
     /// 55P03, 40P01. The statement passes on any error: it may be the one by which it is run again.
     pub async fn lock(&mut self, ids: &[u32]) -> SqlResult<()> {
+        self.check_answered()?;
         ids.iter().for_each(|id| self.require(Lock::Change(*id)));
         if self.run.is_dry || self.wanted.is_empty() {
             return Ok(());

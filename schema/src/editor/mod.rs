@@ -9,11 +9,13 @@
 mod ids;
 mod edit;
 mod names;
+mod load;
 mod lock;
 
 pub use crate::rows::{counter_value, locked_version};
 pub use edit::{Desk, Editor, Run};
 pub use ids::IdAllocator;
+pub use load::needs_whole_database;
 pub use names::undefined_table;
 
 /// Reads the version counter and all descriptors in one transaction.

@@ -27,7 +27,7 @@ impl CatalogSnapshot {
 impl SessionCatalog {
     /// Whether an OID is that of an object in another database. For this session there is no such object.
     pub fn is_foreign(&self, oid: u32) -> bool {
-        let id = self.snapshot.index_by_oid(oid).map_or(oid, |(table, _)| table.id);
+        let id = self.snapshot.table_of_element(oid).map_or(oid, |table| table.id);
         self.snapshot.entry(id).and_then(Entry::database_id).is_some_and(|id| id != self.database_id)
     }
 

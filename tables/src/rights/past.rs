@@ -17,7 +17,8 @@ impl CatalogSnapshot {
 
         // A module would lose its loaded code, and has no grants.
         let own = self.clone();
-        for entry in own.all_loaded().filter(|entry| !matches!(entry.object, Object::PolicyModule(_))) {
+        let changed = own.all_loaded().filter(|entry| present.loaded(entry.id) != Some(*entry));
+        for entry in changed.filter(|entry| !matches!(entry.object, Object::PolicyModule(_))) {
             let now = present.guarded(entry.id).map(Acl::of);
             if now != own.guarded(entry.id).map(Acl::of)
                 && let Some(now) = now

@@ -53,9 +53,9 @@ impl CatalogSnapshot {
         CatalogSnapshot { lacks: Some(lacks.clone()), ..self.clone() }
     }
 
-    /// The same catalog for the user of `other`.
-    pub fn used_like(&self, other: &CatalogSnapshot) -> CatalogSnapshot {
-        CatalogSnapshot { home: other.home, lacks: other.lacks.clone(), ..self.clone() }
+    /// Where it notes them.
+    pub fn lacks(&self) -> Lacks {
+        self.lacks.clone().unwrap_or_default()
     }
 
     /// # Errors

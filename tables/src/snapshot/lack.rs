@@ -9,6 +9,9 @@ use std::sync::Arc;
 
 /// Single relations that are noted. Whoever lacks more lacks their database.
 const SINGLES_MAX: usize = 1_000;
+/// A statement that needs more loads than this gets its whole database.
+const SINGLE_LOADS_MAX: u32 = 16;
+const LOADS_MAX: u32 = 32;
 
 /// A part of the catalog that can be loaded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,21 +28,36 @@ pub enum Lack {
 
 /// The lacks of one user of snapshots. Clones share them.
 #[derive(Clone, Default)]
-pub struct Lacks(Arc<Mutex<BTreeSet<Lack>>>);
+pub struct Lacks(Arc<Mutex<Notes>>);
+
+#[derive(Default)]
+struct Notes {
+    lacks: BTreeSet<Lack>,
+    fresh_ids: BTreeSet<u32>,
+}
 
 impl Lacks {
     pub(super) fn note(&self, lack: Lack, home: Option<u32>) {
-        let mut all = self.0.lock();
+        let Notes { lacks: all, fresh_ids } = &mut *self.0.lock();
+        if matches!(&lack, Lack::Object(id) if fresh_ids.contains(id)) {
+            return;
+        }
+
         let is_too_many = all.len() >= SINGLES_MAX && matches!(lack, Lack::Relation { .. } | Lack::Object(_));
         all.insert(home.filter(|_| is_too_many).map_or(lack, Lack::Database));
     }
 
+    /// Says that an id has just been given out, so that no stored object has it.
+    pub fn exempt(&self, id: u32) {
+        self.0.lock().fresh_ids.insert(id);
+    }
+
     pub fn is_empty(&self) -> bool {
-        self.0.lock().is_empty()
+        self.0.lock().lacks.is_empty()
     }
 
     pub fn take(&self) -> Vec<Lack> {
-        std::mem::take(&mut *self.0.lock()).into_iter().collect()
+        std::mem::take(&mut self.0.lock().lacks).into_iter().collect()
     }
 
     /// Call it before a result takes effect.
@@ -52,5 +70,45 @@ impl Lacks {
         }
         let text = "the statement needs a part of the catalog that this router had not loaded";
         Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text).with_hint("Run the transaction again."))
+    }
+}
+
+/// The parts that one statement has found lacking so far.
+#[derive(Default)]
+pub struct Wanted {
+    pub lacks: Lacks,
+    parts: Vec<Lack>,
+    loads: u32,
+}
+
+impl Wanted {
+    pub fn parts(&self) -> &[Lack] {
+        &self.parts
+    }
+
+    /// Takes over the noted lacks, and says whether there were any. The statement works in `database`.
+    ///
+    /// # Errors
+    /// It has asked too often.
+    pub fn grow(&mut self, database: u32) -> SqlResult<bool> {
+        let lacks = self.lacks.take();
+        let Some(first) = lacks.first() else { return Ok(false) };
+        self.loads += 1;
+        if self.loads > LOADS_MAX {
+            return Err(SqlError::internal(format!(
+                "the statement still lacks {first:?} after {LOADS_MAX} loads"
+            )));
+        }
+
+        self.parts.extend(lacks);
+        self.parts.extend((self.loads == SINGLE_LOADS_MAX).then_some(Lack::Database(database)));
+        Ok(true)
+    }
+
+    /// Begins the next statement.
+    pub fn clear(&mut self) {
+        self.lacks.take();
+        self.parts.clear();
+        self.loads = 0;
     }
 }

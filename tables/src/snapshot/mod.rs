@@ -20,7 +20,7 @@ mod list;
 mod tests;
 
 pub use entry::{Entry, Object};
-pub use lack::{Lack, Lacks};
+pub use lack::{Lack, Lacks, Wanted};
 
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, rights};
 use coverage::Coverage;

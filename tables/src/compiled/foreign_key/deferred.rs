@@ -67,6 +67,12 @@ impl Deferred {
         }
     }
 
+    /// The tables that its checks may read.
+    pub fn tables(&self) -> impl Iterator<Item = u32> {
+        let links = self.queues.iter().map(|queue| &queue.suspects.link);
+        links.flat_map(|link| [link.child.codec.table.id, link.key.parent_id])
+    }
+
     pub fn set_all(&mut self, mode: ConstraintMode) {
         self.modes = Modes { all: Some(mode), by_oid: BTreeMap::new() };
     }

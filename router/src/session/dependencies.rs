@@ -1,0 +1,145 @@
+//! What a plan depends on: the questions that the binder put to the catalog, and their answers.
+//!
+//! A plan holds for every catalog that gives the same answers. That covers a table that shadows another on the search path, and the
+//! right to use a schema. Rights on the objects themselves are checked at each execution.
+
+use catalog::{ColumnDescriptor, RoleDescriptor};
+use datum::{DatumError, EnumTypes, TypeId};
+use planner::{CatalogView, Relation, TableRef};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::SessionCatalog;
+
+/// Asks one question again, and says whether the answer is the same.
+type Check = Box<dyn Fn(&SessionCatalog) -> bool + Send + Sync>;
+
+/// A method of `CatalogView` with its arguments. The binder may ask the same for each of many rows.
+type Question = (&'static str, Option<String>, String);
+
+pub struct Dependencies(Vec<Check>);
+
+impl Dependencies {
+    pub fn hold_in(&self, catalog: &SessionCatalog) -> bool {
+        self.0.iter().all(|check| check(catalog))
+    }
+}
+
+/// A catalog that remembers what it is asked.
+pub struct Recorder<'a> {
+    catalog: &'a SessionCatalog,
+    checks: RefCell<BTreeMap<Question, Check>>,
+}
+
+impl Recorder<'_> {
+    pub fn new(catalog: &SessionCatalog) -> Recorder<'_> {
+        Recorder { catalog, checks: RefCell::default() }
+    }
+
+    pub fn finish(self) -> Dependencies {
+        Dependencies(self.checks.into_inner().into_values().collect())
+    }
+
+    fn ask<T: Clone + Send + Sync + 'static>(
+        &self,
+        (method, scope, name): (&'static str, Option<&str>, &str),
+        answer: impl Fn(&SessionCatalog, Option<&str>, &str) -> T + Send + Sync + 'static,
+        is_same: fn(&T, &T) -> bool,
+    ) -> T {
+        let given = answer(self.catalog, scope, name);
+        let question = (method, scope.map(str::to_owned), name.to_owned());
+        self.checks.borrow_mut().entry(question).or_insert_with_key(|question| {
+            let ((_, scope, name), given) = (question.clone(), given.clone());
+            Box::new(move |catalog| is_same(&given, &answer(catalog, scope.as_deref(), &name)))
+        });
+        given
+    }
+}
+
+/// Versions would not do: a transaction that rolls back leaves its version numbers to other descriptors.
+fn is_same_relation(old: &Option<Relation>, new: &Option<Relation>) -> bool {
+    use Relation::{Sequence, Table, Virtual};
+    match (old, new) {
+        (Some(Table(old)), Some(Table(new))) => Arc::ptr_eq(&old.descriptor, &new.descriptor),
+        (Some(Sequence { descriptor: old, .. }), Some(Sequence { descriptor: new, .. })) => {
+            Arc::ptr_eq(old, new)
+        }
+        (Some(Virtual(old)), Some(Virtual(new))) => old.oid == new.oid,
+        (None, None) => true,
+        _ => false,
+    }
+}
+
+/// A statement that has failed leaves no plan, so errors need not be told apart.
+fn is_same_result<T: PartialEq>(old: &Result<T, DatumError>, new: &Result<T, DatumError>) -> bool {
+    old.as_ref().ok() == new.as_ref().ok()
+}
+
+impl CatalogView for Recorder<'_> {
+    fn current_database(&self) -> &str {
+        self.catalog.current_database()
+    }
+
+    fn current_user(&self) -> &str {
+        self.ask(("current_user", None, ""), |c, _, _| c.user.clone(), PartialEq::eq);
+        self.catalog.current_user()
+    }
+
+    fn search_path(&self) -> Vec<String> {
+        self.ask(("search_path", None, ""), |c, _, _| c.search_path(), PartialEq::eq)
+    }
+
+    fn schema_exists(&self, name: &str) -> bool {
+        self.ask(("schema_exists", None, name), |c, _, name| c.schema_exists(name), PartialEq::eq)
+    }
+
+    fn use_schema(&self, name: &str) -> Result<(), DatumError> {
+        self.ask(("use_schema", None, name), |c, _, name| c.use_schema(name), is_same_result)
+    }
+
+    fn relation(&self, schema: Option<&str>, name: &str) -> Option<Relation> {
+        self.ask(("relation", schema, name), SessionCatalog::relation, is_same_relation)
+    }
+
+    fn table_by_id(&self, id: u32) -> Option<TableRef> {
+        let question = ("table_by_id", None, &*id.to_string());
+        self.ask(question, move |c, _, _| c.table_by_id(id).map(Relation::Table), is_same_relation);
+        self.catalog.table_by_id(id)
+    }
+
+    fn schema_name(&self, id: u32) -> Option<String> {
+        self.ask(("schema_name", None, &id.to_string()), move |c, _, _| c.schema_name(id), PartialEq::eq)
+    }
+
+    fn role(&self, name: &str) -> Option<Arc<RoleDescriptor>> {
+        self.ask(("role", None, name), |c, _, name| c.role(name), PartialEq::eq)
+    }
+
+    fn enum_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        self.ask(("enum_named", schema, name), SessionCatalog::enum_named, PartialEq::eq)
+    }
+
+    fn sequence_of_default(&self, column: &ColumnDescriptor, name: &str) -> Option<u32> {
+        let (owned, column) = (column.owned_sequence.to_string(), column.clone());
+        let question = ("sequence_of_default", Some(owned.as_str()), name);
+        self.ask(question, move |c, _, name| c.sequence_of_default(&column, name), PartialEq::eq)
+    }
+
+    fn qualify_sequence(&self, name: &str) -> Result<Option<String>, DatumError> {
+        self.ask(("qualify_sequence", None, name), |c, _, name| c.qualify_sequence(name), is_same_result)
+    }
+
+    /// A new type changes no plan, unless its name does.
+    fn enums(&self) -> EnumTypes {
+        self.ask(
+            ("enums", None, ""),
+            |c, _, _| c.snapshot.enums_stamp(c.database_id).cloned(),
+            |old, new| old.is_none() || old.as_ref().map(Arc::as_ptr) == new.as_ref().map(Arc::as_ptr),
+        );
+        self.catalog.enums()
+    }
+
+    fn policy_module(&self, name: &str) -> Option<u32> {
+        self.ask(("policy_module", None, name), |c, _, name| c.policy_module(name), PartialEq::eq)
+    }
+}

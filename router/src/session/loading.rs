@@ -1,0 +1,156 @@
+//! Loads the parts of the catalog that a statement lacks.
+//!
+//! The session's snapshots note what they cannot answer. Planning repeats until nothing is noted, and asks in advance for what the
+//! plan will look up. A lack that arises later stops the statement before it sends a row or commits, and it runs again.
+
+use super::Session;
+use super::as_of::ReadTime;
+use datum::TypeId;
+use planner::parse::ddl::{Ddl, Session as Command, TEMPORARY_SCHEMA};
+use planner::{Plan, PlanKind};
+use std::sync::Arc;
+use std::time::Duration;
+use tables::SessionCatalog;
+use tables::error::SqlResult;
+use tables::snapshot::{CatalogSnapshot, Lack, Wanted};
+use virtual_catalog::{Source, source_of};
+
+/// A session that creates more tables is a migration. It loads its database, which spares it a read for each new name.
+const CREATED_LAZILY_MAX: u32 = 8;
+/// How long a query of the catalog waits for the newest version. After that the lease vouches for the one at hand.
+const NEWEST_WAIT_MAX: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(super) struct Loading {
+    /// Of the statement that runs.
+    pub wanted: Wanted,
+    /// An attempt is under way that can still be taken back.
+    pub is_repeatable: bool,
+    created_tables: u32,
+}
+
+impl Loading {
+    /// # Errors
+    /// The statement that wants to commit must run again first.
+    pub fn before_commit(&mut self) -> SqlResult<()> {
+        if self.is_repeatable {
+            self.wanted.lacks.check()?;
+        }
+        self.is_repeatable = false;
+        self.wanted.clear();
+        Ok(())
+    }
+}
+
+impl Session {
+    /// What the catalog of the next statement must hold, whatever was evicted since the last.
+    pub(super) fn parts(&self) -> Vec<Lack> {
+        let own = if self.is_long_read() { Lack::Database } else { Lack::Outline };
+        let mut parts = vec![own(self.database_id)];
+        parts.extend_from_slice(self.loading.wanted.parts());
+        parts
+    }
+
+    /// The newest known catalog with these parts, and with the tables whose checks are deferred.
+    pub(super) async fn newest_snapshot(&self) -> SqlResult<Arc<CatalogSnapshot>> {
+        let newest = match self.services.catalog.current() {
+            Some(current) => current,
+            None => self.services.catalog.refresh().await?,
+        };
+
+        let mut parts = self.parts();
+        parts.extend(self.txn.deferred.tables().map(Lack::Object));
+        match self.services.catalog.cache().filter(|_| !parts.iter().all(|part| newest.covers(part))) {
+            Some(cache) => Box::pin(cache.provide(&parts)).await,
+            None => Ok(newest),
+        }
+    }
+
+    /// Calls `look` until the catalog has answered all its look-ups.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub(super) async fn look_up<T>(
+        &mut self,
+        time: Option<ReadTime>,
+        mut look: impl FnMut(&Arc<SessionCatalog>) -> T,
+    ) -> SqlResult<(Arc<SessionCatalog>, T)> {
+        // An enclosing statement, such as EXECUTE, must not lose its own lacks.
+        self.loading.wanted.lacks.check()?;
+        loop {
+            let catalog = self.load_catalog(time).await?;
+            let found = look(&catalog);
+            if !self.loading.wanted.grow(self.database_id)? {
+                return Ok((catalog, found));
+            }
+        }
+    }
+
+    /// Catches up before a statement that shows the catalog, which another router may have changed a moment ago. Says whether the
+    /// statement must be planned again.
+    pub(super) async fn catch_up_for(&self, plan: &Plan, catalog: &SessionCatalog) -> bool {
+        if self.txn.as_of.is_some() || self.txn.kept_catalog.is_some() || !shows_catalog(plan, catalog) {
+            return false;
+        }
+        let newest = Box::pin(tokio::time::timeout(NEWEST_WAIT_MAX, self.services.catalog.refresh())).await;
+        matches!(newest, Ok(Ok(newest)) if newest.version != catalog.snapshot.version)
+    }
+
+    pub(super) fn notice_migration(&mut self, ddl: &Ddl, catalog: &SessionCatalog) {
+        if matches!(ddl, Ddl::CreateTable(table) if table.name.schema.as_deref() != Some(TEMPORARY_SCHEMA)) {
+            if self.loading.created_tables < CREATED_LAZILY_MAX {
+                self.loading.created_tables += 1;
+            } else {
+                catalog.snapshot.need(Lack::Database(self.database_id));
+            }
+        }
+    }
+}
+
+fn source(plan: &Plan) -> Source {
+    plan.lookups.views.iter().map(|(schema, name)| source_of(schema, name)).max().unwrap_or(Source::Nothing)
+}
+
+fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
+    catalog.virtuals.reg_in(catalog, TypeId::REGCLASS.0, name).ok().flatten()
+}
+
+fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
+    source(plan) > Source::Nothing
+        || plan.lookups.by_rows && plan.read_only && plan.versions.is_empty()
+        || plan.lookups.names.iter().any(|name| relation_named(catalog, name).is_none())
+        || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::ShowCreateTable { .. }))
+}
+
+/// Looks up what the plan will look up when it runs.
+pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
+    let (snapshot, database) = (&catalog.snapshot, Lack::Database(catalog.database_id));
+    for id in plan.lookups.names.iter().filter_map(|name| relation_named(catalog, name)) {
+        snapshot.entry(id);
+    }
+    match source(plan) {
+        Source::AllDatabases => snapshot.databases().for_each(|(id, _)| snapshot.need(Lack::Database(id))),
+        Source::Database => snapshot.need(database.clone()),
+        Source::Outline | Source::Nothing => {}
+    }
+
+    let names_relation = |ty: TypeId| matches!(ty, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY);
+    let mut needs_all = plan.lookups.by_rows || plan.parameters.iter().any(|ty| names_relation(ty.id));
+    match &plan.kind {
+        PlanKind::Insert(insert) => snapshot.need_neighbours([insert.table.id]),
+        PlanKind::Update(update) => snapshot.need_neighbours([update.table.id]),
+        PlanKind::Delete(delete) => snapshot.need_neighbours([delete.table.id]),
+        PlanKind::CopyFrom(copy) => {
+            snapshot.need_neighbours([copy.table.id]);
+            needs_all |= copy.table.descriptor.columns.iter().any(|c| names_relation(c.sql_type().id));
+        }
+        PlanKind::CopyTo(copy) => needs_all |= copy.source.columns.iter().any(|c| names_relation(c.ty.id)),
+        PlanKind::Explain(explain) => look_ahead(&explain.statement, catalog),
+        PlanKind::Ddl(ddl) => needs_all |= schema::needs_whole_database(ddl),
+        PlanKind::Session(command) => needs_all |= matches!(**command, Command::CheckTable { .. }),
+        PlanKind::Query(_) | PlanKind::Empty => {}
+    }
+    if needs_all {
+        snapshot.need(database);
+    }
+}

@@ -1,0 +1,62 @@
+//! Which descriptors each computed table is made from. A session loads them before its statement sends the first row.
+
+use planner::VirtualTable;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// No schema change alters its rows. It must answer while the catalog cannot be read.
+    Nothing,
+    /// Roles, databases, and the schemas and types of the session's database.
+    Outline,
+    Database,
+    AllDatabases,
+}
+
+pub fn source_of(schema: &str, name: &str) -> Source {
+    match (schema, name) {
+        (
+            "meridian_catalog",
+            "tables" | "table_ranges" | "policy_modules" | "policy_warnings" | "watched_policies",
+        ) => Source::AllDatabases,
+        ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
+        ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,
+        ("information_schema", "schemata" | "enabled_roles" | "applicable_roles") => Source::Outline,
+        ("pg_catalog", _) if OF_NOTHING.contains(&name) => Source::Nothing,
+        ("pg_catalog", _) if OF_OUTLINE.contains(&name) => Source::Outline,
+        _ => Source::Database,
+    }
+}
+
+const OF_NOTHING: [&str; 17] = [
+    "pg_aggregate",
+    "pg_am",
+    "pg_cast",
+    "pg_collation",
+    "pg_cursors",
+    "pg_extension",
+    "pg_locks",
+    "pg_operator",
+    "pg_prepared_statements",
+    "pg_proc",
+    "pg_range",
+    "pg_settings",
+    "pg_stat_activity",
+    "pg_stat_ssl",
+    "pg_tablespace",
+    "pg_timezone_abbrevs",
+    "pg_timezone_names",
+];
+
+const OF_OUTLINE: [&str; 11] = [
+    "pg_auth_members",
+    "pg_authid",
+    "pg_database",
+    "pg_enum",
+    "pg_group",
+    "pg_namespace",
+    "pg_roles",
+    "pg_shadow",
+    "pg_stat_database",
+    "pg_type",
+    "pg_user",
+];
