@@ -41,7 +41,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let cluster = ClusterTables { db: parts.db.clone(), local: parts.local_cells, traffic: parts.traffic };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
-    let sweep = schema::sweep_temporary(router.services().db.clone(), router.services().clone());
+    let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
     let upkeep = async move {
         tokio::join!(catalog.run(), sweep, listen);
@@ -70,6 +70,7 @@ mod tests {
     mod placement;
     mod removal;
     mod standstill;
+    mod two_changes;
     mod upgrade;
 
     use super::*;

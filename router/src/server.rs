@@ -1,5 +1,6 @@
 //! The router: accepts connections, knows its sessions, cancels statements, stops in order.
 
+use catalog::descriptor::TemporarySession;
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
@@ -227,10 +228,11 @@ impl Services {
         true
     }
 
-    /// The schema of a session's temporary tables: no other session, before or after, has this name.
-    pub fn temporary_schema(&self, pid: i32) -> String {
-        let session = pid & ((1 << PID_SESSION_BITS) - 1);
-        format!("pg_temp_{}_{}_{session}", self.options.router_id, self.started_micros)
+
+    /// Names a session for its temporary schema: no other session, before or after, has this name.
+    pub fn temporary_session(&self, pid: i32) -> TemporarySession {
+        let pid = pid & ((1 << PID_SESSION_BITS) - 1);
+        TemporarySession { router_id: self.options.router_id, started_micros: self.started_micros, pid }
     }
     /// What the sessions of this router do.
     pub fn backends(&self) -> Vec<Backend> {

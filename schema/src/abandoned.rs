@@ -1,18 +1,20 @@
 //! Drops temporary schemas that have outlived their session.
 //!
-//! A schema's name says which start of which router made it. That router knows whether the session is still there. For the others
+//! A schema says which start of which router made it. That router knows whether the session is still there. For the others
 //! it changes a heartbeat row as long as it has such schemas, and they take it for dead when the row has stood still for
 //! `SILENT_ROUNDS_MAX` of their own rounds. Rounds that fail do not count, so neither an outage nor a wrong clock costs a table.
 
-use super::editor;
-use catalog::{ClusterVersion, DescriptorKind, reserved};
-use kv::{Bytes, Key, Timestamp};
-use prost::Message;
+use crate::change::DescriptorChange;
+use crate::publish::Publisher;
+use crate::{rows, unattended};
+use catalog::descriptor::TemporarySession;
+use catalog::names::{self, Name, NameKind};
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, reserved};
+use kv::{Bytes, Key, Span};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tables::error::{SqlResult, came_of};
-use tables::snapshot::{CatalogSnapshot, Object};
+use tables::error::SqlResult;
 use txn::{Db, Transaction, TxnOptions};
 
 const ROUND: Duration = Duration::from_secs(10);
@@ -20,31 +22,45 @@ const SILENT_ROUNDS_MAX: u32 = 30;
 /// An open schema change must not hold up the next heartbeat.
 const LOCK_TIMEOUT_MS: u64 = 2_000;
 
-/// The names that a router gives to the temporary schemas of its sessions.
+/// The sessions of a router, as their temporary schemas name them.
 pub trait TemporarySchemas: Send + Sync {
-    fn name_for(&self, pid: i32) -> String;
-    /// Those of the sessions that are there now.
-    fn in_use(&self) -> BTreeSet<String>;
+    fn session_for(&self, pid: i32) -> TemporarySession;
+    /// Those that are there now.
+    fn in_use(&self) -> Vec<TemporarySession>;
 }
 
 /// Looks for abandoned temporary schemas, now and then; never ends.
-pub async fn sweep_temporary(db: Db, sessions: Arc<dyn TemporarySchemas>) {
+pub async fn sweep_temporary(publisher: Publisher, sessions: Arc<dyn TemporarySchemas>) {
     let mut sweeper = Sweeper::default();
     loop {
         tokio::time::sleep(ROUND).await;
-        if let Err(error) = sweeper.round(&db, &*sessions).await {
+        if let Err(error) = sweeper.round(&publisher, &*sessions).await {
             tracing::debug!(%error, "abandoned temporary tables are dropped later");
         }
     }
 }
 
-/// The part of a temporary schema's name that all sessions of a router share.
-fn router_of(schema: &str) -> &str {
-    schema.rsplit_once('_').map_or(schema, |(router, _)| router)
+/// One start of one router.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Start {
+    router_id: u64,
+    micros: i64,
 }
 
-fn heartbeat_key(router: &str) -> Key {
-    reserved::setting_key(&format!("heartbeat.{router}"))
+impl Start {
+    fn of(session: &TemporarySession) -> Start {
+        Start { router_id: session.router_id, micros: session.started_micros }
+    }
+
+    fn heartbeat_key(self) -> Key {
+        reserved::setting_key(&format!("heartbeat.pg_temp_{}_{}", self.router_id, self.micros))
+    }
+}
+
+struct TemporarySchema {
+    id: u32,
+    database_id: u32,
+    session: TemporarySession,
 }
 
 /// What was last seen of another router.
@@ -67,81 +83,84 @@ impl Pulse {
 struct Sweeper {
     catalog_version: u64,
     cluster_version: ClusterVersion,
-    /// The temporary schemas at that version of the catalog, by id.
-    schemas: BTreeMap<u32, String>,
-    others: BTreeMap<String, Pulse>,
+    /// Those at that version of the catalog.
+    schemas: Vec<TemporarySchema>,
+    others: BTreeMap<Start, Pulse>,
     has_heartbeat: bool,
 }
 
 impl Sweeper {
-    async fn round(&mut self, db: &Db, sessions: &dyn TemporarySchemas) -> SqlResult<()> {
-        self.read_catalog(db).await?;
-        let own = sessions.name_for(0);
-        let own = router_of(&own);
+    async fn round(&mut self, publisher: &Publisher, sessions: &dyn TemporarySchemas) -> SqlResult<()> {
+        let (db, own) = (publisher.db(), Start::of(&sessions.session_for(0)));
+        self.list_schemas(db).await?;
         self.beat(db, own).await?;
 
         // A session is older than its schema, so the sessions are listed after the schemas.
-        let in_use = sessions.in_use();
-        let dead = &self.dead_routers(db, own).await?;
-        let is_abandoned = |name: &String| {
-            dead.contains(router_of(name)) || (router_of(name) == own && !in_use.contains(name))
+        let in_use: BTreeSet<i32> = sessions.in_use().iter().map(|session| session.pid).collect();
+        let dead = self.dead_routers(db, own).await?;
+        let is_abandoned = |schema: &&TemporarySchema| match Start::of(&schema.session) {
+            start if start == own => !in_use.contains(&schema.session.pid),
+            start => dead.contains(&start),
         };
-        let schemas: &BTreeSet<u32> =
-            &self.schemas.iter().filter(|(_, name)| is_abandoned(name)).map(|(id, _)| *id).collect();
+        let schemas: Vec<_> = self.schemas.iter().filter(is_abandoned).collect();
         if schemas.is_empty() {
             return Ok(());
         }
 
         let options = TxnOptions { lock_timeout_ms: LOCK_TIMEOUT_MS, ..Default::default() };
-        db.run(options, |txn| async move { came_of(drop_schemas(&txn, schemas, dead).await) }).await??;
+        unattended::change(publisher, options, |txn| drop_schemas(txn, &schemas, &dead)).await?;
         tracing::info!(schemas = schemas.len(), "abandoned temporary tables are dropped");
         Ok(())
     }
 
-    /// Reads without a descriptor lease, which an idle router is not to hold.
-    async fn read_catalog(&mut self, db: &Db) -> SqlResult<()> {
-        let counter = db.get(reserved::catalog_version_key()).await?;
-        if counter.map_or(Ok(0), |bytes| editor::counter_value(&bytes))? == self.catalog_version {
+    /// Reads past the cache, which is to hold only what sessions use.
+    async fn list_schemas(&mut self, db: &Db) -> SqlResult<()> {
+        let txn = db.begin(TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() });
+        let counter = txn.get(reserved::catalog_version_key()).await?;
+        let version = counter.map_or(Ok(0), |bytes| rows::counter_value(&bytes))?;
+        if version == self.catalog_version {
             return Ok(());
         }
 
-        let options = TxnOptions { start: Some(db.clock().now().to_timestamp()), ..Default::default() };
-        let (version, descriptors) = editor::load(&db.begin(options), false).await?;
-        let catalog = CatalogSnapshot::new(version, Timestamp::ZERO, descriptors);
-        let temporary = catalog.entries().filter_map(|entry| match &entry.object {
-            Object::Schema(schema) if catalog.is_temporary(entry.id) => Some((entry.id, schema.name.clone())),
-            _ => None,
-        });
-        self.schemas = temporary.collect();
-        (self.catalog_version, self.cluster_version) = (version, catalog.cluster_version);
+        // No other schema has a name that begins with "pg_".
+        let reserved_in = |id| Span::new(Name::schema(id, "pg_").key(), Name::schema(id, "pg_~").key());
+        let databases = rows::read_named(&txn, &[names::span(0, NameKind::Database, 0)]).await?;
+        let spans: Vec<Span> = databases.iter().map(|database| reserved_in(database.id)).collect();
+
+        let temporary = |descriptor: Descriptor| {
+            let DescriptorKind::Schema(schema) = descriptor.kind? else { return None };
+            Some(TemporarySchema { id: descriptor.id, database_id: schema.database_id, session: schema.temporary? })
+        };
+        self.schemas = rows::read_named(&txn, &spans).await?.into_iter().filter_map(temporary).collect();
+        self.cluster_version = rows::stored_cluster_version(&txn).await?;
+        self.catalog_version = version;
         Ok(())
     }
 
-    async fn beat(&mut self, db: &Db, own: &str) -> SqlResult<()> {
-        let is_needed = self.schemas.values().any(|name| router_of(name) == own);
+    async fn beat(&mut self, db: &Db, own: Start) -> SqlResult<()> {
+        let is_needed = self.schemas.iter().any(|schema| Start::of(&schema.session) == own);
         if is_needed {
-            db.put(heartbeat_key(own), rand::random::<[u8; 8]>().to_vec()).await?;
+            db.put(own.heartbeat_key(), db.entropy().below(u64::MAX).to_be_bytes().to_vec()).await?;
         } else if self.has_heartbeat {
-            db.run(Default::default(), |txn| async move { txn.delete(heartbeat_key(own)).await }).await?;
+            db.run(Default::default(), |txn| async move { txn.delete(own.heartbeat_key()).await }).await?;
         }
         self.has_heartbeat = is_needed;
         Ok(())
     }
 
-    async fn dead_routers(&mut self, db: &Db, own: &str) -> SqlResult<BTreeSet<String>> {
-        let mut dead = BTreeSet::new();
+    async fn dead_routers(&mut self, db: &Db, own: Start) -> SqlResult<BTreeSet<Start>> {
+        let starts = self.schemas.iter().map(|schema| Start::of(&schema.session)).filter(|start| *start != own);
+        let (mut dead, others): (BTreeSet<Start>, BTreeSet<Start>) = starts.partition(|start| start.router_id == own.router_id);
         // Routers of earlier releases have no heartbeat.
         if self.cluster_version < ClusterVersion::V0_3 {
             return Ok(dead);
         }
 
-        let routers: BTreeSet<&str> =
-            self.schemas.values().map(|name| router_of(name)).filter(|r| *r != own).collect();
-        self.others.retain(|router, _| routers.contains(router.as_str()));
-        for router in routers {
-            let heartbeat = db.get(heartbeat_key(router)).await?;
-            if self.others.entry(router.to_owned()).or_default().has_stopped(heartbeat) {
-                dead.insert(router.to_owned());
+        self.others.retain(|start, _| others.contains(start));
+        for start in others {
+            let heartbeat = db.get(start.heartbeat_key()).await?;
+            if self.others.entry(start).or_default().has_stopped(heartbeat) {
+                dead.insert(start);
             }
         }
         Ok(dead)
@@ -149,33 +168,31 @@ impl Sweeper {
 }
 
 /// Drops the schemas with all that is in them. Foreign keys do not leave a temporary schema, so no other table changes.
-async fn drop_schemas(txn: &Transaction, schemas: &BTreeSet<u32>, dead: &BTreeSet<String>) -> SqlResult<()> {
-    let (version, descriptors) = editor::load(txn, true).await?;
-    for mut descriptor in descriptors {
-        let key = reserved::descriptor_key(descriptor.id);
-        let (schema, dropped) = match &mut descriptor.kind {
-            Some(DescriptorKind::Table(table)) => (table.schema_id, Some(&mut table.dropped)),
-            Some(DescriptorKind::Sequence(sequence)) => (sequence.schema_id, Some(&mut sequence.dropped)),
-            Some(DescriptorKind::Enum(ty)) => (ty.schema_id, None),
-            Some(DescriptorKind::Schema(_)) => (descriptor.id, None),
-            _ => continue,
-        };
-        match dropped {
-            _ if !schemas.contains(&schema) => {}
-            None => txn.delete(key).await?,
-            Some(true) => {}
-            Some(dropped) => {
-                *dropped = true;
-                descriptor.version += 1;
-                txn.put(key, descriptor.into_stored().encode_to_vec()).await?;
-            }
-        }
+async fn drop_schemas(txn: Transaction, schemas: &[&TemporarySchema], dead: &BTreeSet<Start>) -> SqlResult<Vec<DescriptorChange>> {
+    for start in dead {
+        txn.delete(start.heartbeat_key()).await?;
     }
 
-    for router in dead {
-        txn.delete(heartbeat_key(router)).await?;
+    let mut spans = Vec::new();
+    for TemporarySchema { id, database_id, session } in schemas {
+        spans.push(Span::point(Name::schema(*database_id, &session.schema_name()).key()));
+        spans.extend([NameKind::Type, NameKind::Relation].map(|kind| names::span(*database_id, kind, *id)));
     }
-    Ok(txn.put(reserved::catalog_version_key(), (version + 1).to_be_bytes().to_vec()).await?)
+    spans.sort_by(|a, b| a.start.cmp(&b.start));
+
+    let change = |before: Descriptor| DescriptorChange { id: before.id, after: dropped(&before), before: Some(before) };
+    Ok(rows::read_named(&txn, &spans).await?.into_iter().map(change).collect())
+}
+
+/// What stays of an object until its rows are erased.
+fn dropped(before: &Descriptor) -> Option<Descriptor> {
+    let mut after = Descriptor { version: before.version + 1, ..before.clone() };
+    match after.kind.as_mut()? {
+        DescriptorKind::Table(table) => table.dropped = true,
+        DescriptorKind::Sequence(sequence) => sequence.dropped = true,
+        _ => return None,
+    }
+    Some(after)
 }
 
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! The catalog of a new cluster: the first role, the first databases. Written once, in one transaction.
 
 use super::ddl::{public_database, public_schema};
-use super::editor;
+use crate::change::DescriptorChange;
+use crate::publish::Publisher;
+use crate::{rows, unattended};
+use catalog::names::Name;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
-use kv::DomicileId;
-use prost::Message;
+use kv::{DomicileId, Span};
 use tables::error::{SqlResult, came_of};
 use txn::{Db, Transaction};
 
@@ -66,14 +68,16 @@ pub async fn seed(db: &Db, options: &SeedOptions) -> SqlResult<bool> {
     });
     seeded.await?
 }
+
 async fn put_first(txn: &Transaction, descriptors: &[Descriptor]) -> SqlResult<bool> {
-    let (version, found) = editor::load(txn, true).await?;
-    if version > 0 || !found.is_empty() {
+    if rows::locked_version(txn).await? > 0 {
         return Ok(false);
     }
-    for d in descriptors {
-        txn.put(reserved::descriptor_key(d.id), d.encode_to_vec()).await?;
-    }
+
+    let made = |new: &Descriptor| DescriptorChange { id: new.id, before: None, after: Some(new.clone()) };
+    let changes: Vec<_> = descriptors.iter().map(made).collect();
+    rows::write(txn, &changes, catalog::ClusterVersion::CURRENT).await?;
+
     let last_id = descriptors.iter().map(|d| i64::from(d.id)).max().unwrap_or_default();
     txn.put(reserved::catalog_version_key(), 1u64.to_be_bytes().to_vec()).await?;
     txn.put(reserved::id_counter_key(), last_id.to_be_bytes().to_vec()).await?;
@@ -85,23 +89,18 @@ async fn put_first(txn: &Transaction, descriptors: &[Descriptor]) -> SqlResult<b
 /// # Errors
 /// The system domicile cannot be written.
 pub async fn set_password(db: &Db, role: &str, verifier: String) -> SqlResult<bool> {
-    let set = db.run(Default::default(), |txn| {
-        let verifier = verifier.clone();
-        async move { came_of(put_verifier(&txn, role, verifier).await) }
-    });
-    set.await?
+    let publisher = Publisher::alone(db.clone());
+    unattended::change(&publisher, Default::default(), |txn| with_verifier(txn, role, &verifier)).await
 }
-async fn put_verifier(txn: &Transaction, name: &str, verifier: String) -> SqlResult<bool> {
-    let (version, descriptors) = editor::load(txn, true).await?;
-    for mut descriptor in descriptors {
-        match &mut descriptor.kind {
-            Some(DescriptorKind::Role(role)) if role.name == name => role.scram_verifier = verifier,
-            _ => continue,
+
+async fn with_verifier(txn: Transaction, role: &str, verifier: &str) -> SqlResult<Vec<DescriptorChange>> {
+    let change = |before: Descriptor| {
+        let mut after = Descriptor { version: before.version + 1, ..before.clone() };
+        if let Some(DescriptorKind::Role(role)) = &mut after.kind {
+            role.scram_verifier = verifier.to_owned();
         }
-        descriptor.version += 1;
-        txn.put(reserved::descriptor_key(descriptor.id), descriptor.encode_to_vec()).await?;
-        txn.put(reserved::catalog_version_key(), (version + 1).to_be_bytes().to_vec()).await?;
-        return Ok(true);
-    }
-    Ok(false)
+        DescriptorChange { id: before.id, before: Some(before), after: Some(after) }
+    };
+    let found = rows::read_named(&txn, &[Span::point(Name::role(role).key())]).await?;
+    Ok(found.into_iter().map(change).collect())
 }

@@ -1,18 +1,26 @@
 //! Reads and raises the cluster's version in the catalog, which opens the gate of `catalog::version`.
+//!
+//! The transaction that raises the version also writes the name rows, under the lock that all schema changes take until then.
+//! So a crash leaves either the old version or all rows.
 
-use super::{editor, lease};
+use crate::change::DescriptorChange;
+use crate::rows;
+use crate::unattended;
+use catalog::names::{self, Name};
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, reserved};
-use kv::Bytes;
-use prost::Message;
-use tables::error::{SqlError, SqlResult, came_of};
+use std::collections::{BTreeMap, BTreeSet};
+use tables::error::{SqlResult, came_of};
 use txn::{Db, Transaction};
+
+/// Bytes of a duplicate name that are kept in front of its number.
+const STEM_BYTES_MAX: usize = 52;
 
 /// The version that the catalog records.
 ///
 /// # Errors
 /// The system domicile cannot be read, or a newer release wrote the version.
 pub async fn cluster_version(db: &Db) -> SqlResult<ClusterVersion> {
-    decode(db.get(reserved::descriptor_key(reserved::CLUSTER_ID)).await?)
+    db.run(Default::default(), |txn| async move { came_of(rows::stored_cluster_version(&txn).await) }).await?
 }
 
 /// Raises the version to that of this binary, and waits until every router uses it. The caller makes sure that no older binary can
@@ -21,30 +29,87 @@ pub async fn cluster_version(db: &Db) -> SqlResult<ClusterVersion> {
 /// # Errors
 /// The system domicile cannot be written; it is safe to call again.
 pub async fn raise_cluster_version(db: &Db) -> SqlResult<()> {
-    let raised = db.run(Default::default(), |txn| async move { came_of(raise(&txn).await) });
-    match raised.await?? {
-        Some(catalog_version) => lease::promise::wait_for_older(db, catalog_version).await,
-        None => Ok(()),
+    let publisher = crate::publish::Publisher::alone(db.clone());
+    while cluster_version(db).await? < ClusterVersion::CURRENT {
+        unattended::change(&publisher, Default::default(), next_step).await?;
     }
+    Ok(())
 }
 
-/// Returns the new version of the catalog, or `None` if there was nothing to raise.
-async fn raise(txn: &Transaction) -> SqlResult<Option<u64>> {
-    let key = reserved::descriptor_key(reserved::CLUSTER_ID);
-    if decode(txn.get(key.clone()).await?)? >= ClusterVersion::CURRENT {
-        return Ok(None);
+/// Makes names unique if they are not. Otherwise writes their rows and raises the version.
+async fn next_step(txn: Transaction) -> SqlResult<Vec<DescriptorChange>> {
+    if rows::stored_cluster_version(&txn).await? >= ClusterVersion::CURRENT {
+        return Ok(Vec::new());
     }
 
-    let catalog_version = editor::locked_version(txn).await? + 1;
-    txn.put(key, ClusterVersion::CURRENT.descriptor().encode_to_vec()).await?;
-    txn.put(reserved::catalog_version_key(), catalog_version.to_be_bytes().to_vec()).await?;
-    Ok(Some(catalog_version))
+    let descriptors = rows::read_all(&txn).await?;
+    let holders = holders(&descriptors);
+    let renamed = rename_duplicates(&descriptors, &holders);
+    if !renamed.is_empty() {
+        return Ok(renamed);
+    }
+
+    for (name, id) in &holders {
+        txn.put(name.key(), names::encode_id(*id)).await?;
+    }
+
+    let before = descriptors.into_iter().find(|descriptor| descriptor.id == reserved::CLUSTER_ID);
+    let version = before.as_ref().map_or(1, |before| before.version + 1);
+    let after = Some(Descriptor { version, ..ClusterVersion::CURRENT.descriptor() });
+    Ok(vec![DescriptorChange { id: reserved::CLUSTER_ID, before, after }])
 }
 
-fn decode(stored: Option<Bytes>) -> SqlResult<ClusterVersion> {
-    let Some(bytes) = stored else { return Ok(ClusterVersion::default()) };
-    match Descriptor::decode_checked(reserved::CLUSTER_ID, &bytes)?.kind {
-        Some(DescriptorKind::Cluster(cluster)) => Ok(cluster.into()),
-        _ => Err(SqlError::internal("the cluster's descriptor is of another kind")),
+/// What each name meant in earlier releases: the newest object that has it, and an index only if nothing else does.
+fn holders(descriptors: &[Descriptor]) -> BTreeMap<Name, u32> {
+    let (mut of_indexes, mut of_objects) = (BTreeMap::new(), BTreeMap::new());
+    for descriptor in descriptors {
+        for name in descriptor.kind.iter().flat_map(names::of) {
+            match &descriptor.kind {
+                Some(DescriptorKind::Table(table)) if table.name != name.name => of_indexes.insert(name, descriptor.id),
+                _ => of_objects.insert(name, descriptor.id),
+            };
+        }
     }
+    of_indexes.append(&mut of_objects);
+    of_indexes
+}
+
+/// Numbers the relations whose name means another one. Earlier releases did not compare the names that one statement gave.
+fn rename_duplicates(descriptors: &[Descriptor], holders: &BTreeMap<Name, u32>) -> Vec<DescriptorChange> {
+    let (mut changes, mut given) = (Vec::new(), BTreeSet::new());
+    for before in descriptors {
+        let mut after = before.clone();
+        for old in before.kind.iter().flat_map(names::of).filter(|name| holders[name] != before.id) {
+            let stem = &old.name[..old.name.floor_char_boundary(STEM_BYTES_MAX)];
+            let new = (1u32..)
+                .map(|n| Name { name: format!("{stem}{n}"), ..old.clone() })
+                .find(|name| !holders.contains_key(name) && given.insert(name.clone()))
+                .expect("numbers do not end before names do");
+
+            tracing::warn!(id = before.id, %old, %new, "an object is renamed, since another has its name");
+            relation_names(&mut after).into_iter().filter(|name| **name == old.name).for_each(|name| name.clone_from(&new.name));
+        }
+
+        if after != *before {
+            after.version += 1;
+            changes.push(DescriptorChange { id: before.id, before: Some(before.clone()), after: Some(after) });
+        }
+    }
+    changes
+}
+
+fn relation_names(descriptor: &mut Descriptor) -> Vec<&mut String> {
+    let mut next = match &mut descriptor.kind {
+        Some(DescriptorKind::Sequence(sequence)) => return vec![&mut sequence.name],
+        Some(DescriptorKind::Table(table)) => Some(table),
+        _ => None,
+    };
+
+    let mut names = Vec::new();
+    while let Some(shape) = next {
+        let indexes = shape.indexes.iter_mut().chain(&mut shape.new_primary).chain([&mut shape.primary]);
+        names.extend(indexes.map(|index| &mut index.name).chain([&mut shape.name]));
+        next = shape.rewrite.as_mut().map(|rewrite| &mut rewrite.other);
+    }
+    names
 }

@@ -5,7 +5,7 @@ use crate::server::Services;
 use datum::context::SessionInfo;
 use parking_lot::Mutex;
 use schema::TemporarySchemas;
-use std::collections::BTreeSet;
+use catalog::descriptor::TemporarySession;
 use std::sync::Arc;
 use tables::activity::listing::{CursorRow, StatementRow};
 use tables::activity::statistics::DatabaseCounters;
@@ -52,11 +52,11 @@ impl RouterState for Services {
 }
 
 impl TemporarySchemas for Services {
-    fn name_for(&self, pid: i32) -> String {
-        self.temporary_schema(pid)
+    fn session_for(&self, pid: i32) -> TemporarySession {
+        self.temporary_session(pid)
     }
 
-    fn in_use(&self) -> BTreeSet<String> {
-        self.sessions().iter().map(|session| self.temporary_schema(session.pid)).collect()
+    fn in_use(&self) -> Vec<TemporarySession> {
+        self.sessions().iter().map(|session| self.temporary_session(session.pid)).collect()
     }
 }

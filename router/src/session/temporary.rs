@@ -1,5 +1,5 @@
 //! Temporary tables. They are tables as others are, in a schema of the session's own that is searched first (`pg_temp`)
-//! and is dropped when the session ends. If that fails or the router dies, `catalog_store::abandoned` drops it later.
+//! and is dropped when the session ends. If that fails or the router dies, `schema::sweep_temporary` drops it later.
 
 use super::Session;
 use super::transaction::Block;
@@ -37,7 +37,7 @@ impl Session {
         if self.temporary_schema.is_some() {
             return Ok(catalog.clone());
         }
-        self.temporary_schema = Some(self.services.temporary_schema(self.handle.pid).into());
+        self.temporary_schema = Some(self.services.temporary_session(self.handle.pid).schema_name().into());
         // Names mean something else now.
         self.catalog = None;
         self.load_catalog(None).await

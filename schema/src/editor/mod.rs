@@ -12,20 +12,7 @@ mod names;
 mod load;
 mod lock;
 
-pub use crate::rows::{counter_value, locked_version};
 pub use edit::{Desk, Editor, Run};
 pub use ids::IdAllocator;
 pub use load::needs_whole_database;
 pub use names::undefined_table;
-
-/// Reads the version counter and all descriptors in one transaction.
-pub async fn load(
-    txn: &txn::Transaction,
-    lock: bool,
-) -> tables::error::SqlResult<(u64, Vec<catalog::Descriptor>)> {
-    if lock {
-        locked_version(txn).await?;
-    }
-    let counter = txn.get(catalog::reserved::catalog_version_key()).await?;
-    Ok((counter.map_or(Ok(0), |b| counter_value(&b))?, crate::rows::read_all(txn).await?))
-}

@@ -1,6 +1,7 @@
 //! Reads descriptors and counters past the cache.
 
-use catalog::{ClusterVersion, Descriptor, DescriptorKind, reserved};
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, names, reserved};
+use std::collections::BTreeSet;
 use kv::{Key, Span, reply::Row, request::WaitPolicy};
 use tables::error::{SqlError, SqlResult};
 use txn::{ScanOptions, Transaction};
@@ -22,6 +23,25 @@ pub async fn read_all(txn: &Transaction) -> SqlResult<Vec<Descriptor>> {
         Ok(Descriptor::decode_checked(id, &row.value)?)
     };
     scan_all(txn, reserved::descriptor_span()).await?.into_iter().map(decode).collect()
+}
+
+/// The descriptors whose names lie in `spans`, by ascending id. Before there are name rows it must read all descriptors.
+pub async fn read_named(txn: &Transaction, spans: &[Span]) -> SqlResult<Vec<Descriptor>> {
+    if !stored_cluster_version(txn).await?.allows(Feature::IndependentChanges) {
+        let is_meant = |key: Key| spans.iter().any(|span| span.contains(&key));
+        let mut all = read_all(txn).await?;
+        all.retain(|descriptor| descriptor.kind.iter().flat_map(names::of).any(|name| is_meant(name.key())));
+        return Ok(all);
+    }
+
+    let mut ids = BTreeSet::new();
+    for mut page in txn.scan_many(spans, ScanOptions::default()).await? {
+        if let Some(rest) = page.resume {
+            page.rows.extend(scan_all(txn, rest).await?);
+        }
+        ids.extend(page.rows.iter().filter_map(|row| names::decode_id(&row.value)));
+    }
+    Ok(read(txn, &Vec::from_iter(ids)).await?.into_iter().flatten().collect())
 }
 
 /// All rows of a span, read page by page.

@@ -2,12 +2,16 @@
 
 use super::{find_table, serve};
 use crate::{demo, local};
-use catalog::{Descriptor, reserved};
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, TableDescriptor, names, reserved};
+use kv::request::WaitPolicy;
+use prost::Message;
 use schema::raise_cluster_version;
 use std::sync::Arc;
 use tokio_postgres::error::SqlState;
 use txn::Db;
 
+/// The first database. Its schema `public` has the next id.
+const APP: u32 = reserved::FIRST_USER_ID;
 const GATED: [&str; 4] = [
     "create table children (parent int references parents)",
     "alter table parents alter column size type bigint",
@@ -55,4 +59,51 @@ async fn new_features_and_formats_wait_until_the_upgrade_is_finished() {
     }
     assert_eq!(format_of(&db, "parents").await, 2);
     cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_upgrade_is_finished_with_a_row_for_each_name() {
+    const COPIES: std::ops::Range<u32> = 1_000_000..1_010_000;
+    let (dir, places) = (tempfile::tempdir().unwrap(), local::tests::places());
+    let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
+    demo::make_database(&cluster, "secret").await.unwrap();
+    let db = cluster.home();
+
+    // The catalog of 0.3, in which the first key has the name of the second table.
+    let txn = db.begin(Default::default());
+    for row in txn.scan(names::all_span(), Default::default()).await.unwrap().rows {
+        txn.delete(row.key).await.unwrap();
+    }
+    let tables = COPIES.map(|id| old_table(id, if id == COPIES.start { "t1000001" } else { "" }));
+    for descriptor in tables.chain([ClusterVersion::V0_3.descriptor()]) {
+        txn.put(reserved::descriptor_key(descriptor.id), descriptor.encode_to_vec()).await.unwrap();
+    }
+    txn.commit().await.unwrap();
+
+    // A lock on the last name stops the upgrade when it has sent most rows.
+    let name = |id: u32| names::Name::relation(APP, APP + 1, &format!("t{id}")).key();
+    let obstacle = db.begin(Default::default());
+    obstacle.get_for_update(name(COPIES.end - 1), WaitPolicy::Block).await.unwrap();
+    let has_begun = async {
+        while db.begin(Default::default()).get_for_update(name(COPIES.start), WaitPolicy::Error).await.is_ok() {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+    };
+    tokio::select! {
+        ended = raise_cluster_version(&db) => panic!("the upgrade has passed a lock: {ended:?}"),
+        () = has_begun => obstacle.rollback().await,
+    }
+    assert_eq!(schema::cluster_version(&db).await.unwrap(), ClusterVersion::V0_3);
+
+    raise_cluster_version(&db).await.unwrap();
+    assert_eq!(schema::cluster_version(&db).await.unwrap(), ClusterVersion::CURRENT);
+    assert_eq!(schema::check_catalog(&db).await.unwrap(), [""; 0]);
+    assert_eq!(find_table(&db, "t1000000").await.1.primary.name, "t10000011");
+    cluster.shutdown().await;
+}
+
+fn old_table(id: u32, key_name: &str) -> Descriptor {
+    let mut table = TableDescriptor { name: format!("t{id}"), database_id: APP, schema_id: APP + 1, ..Default::default() };
+    (table.primary.name, table.primary.constraint) = (key_name.to_owned(), !key_name.is_empty());
+    Descriptor::new(id, DescriptorKind::Table(table))
 }
