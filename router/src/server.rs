@@ -1,6 +1,5 @@
 //! The router: accepts connections, knows its sessions, cancels statements, stops in order.
 
-use catalog::descriptor::TemporarySession;
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
@@ -8,6 +7,7 @@ use crate::metrics::Metrics;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
 use crate::wire::Socket;
+use catalog::descriptor::TemporarySession;
 use parking_lot::Mutex;
 use schema::CatalogStore;
 use std::collections::HashMap;
@@ -227,7 +227,6 @@ impl Services {
         handle.cancel.notify_waiters();
         true
     }
-
 
     /// Names a session for its temporary schema: no other session, before or after, has this name.
     pub fn temporary_session(&self, pid: i32) -> TemporarySession {

@@ -129,7 +129,11 @@ impl Sweeper {
 
         let temporary = |descriptor: Descriptor| {
             let DescriptorKind::Schema(schema) = descriptor.kind? else { return None };
-            Some(TemporarySchema { id: descriptor.id, database_id: schema.database_id, session: schema.temporary? })
+            Some(TemporarySchema {
+                id: descriptor.id,
+                database_id: schema.database_id,
+                session: schema.temporary?,
+            })
         };
         self.schemas = rows::read_named(&txn, &spans).await?.into_iter().filter_map(temporary).collect();
         self.cluster_version = rows::stored_cluster_version(&txn).await?;
@@ -149,8 +153,10 @@ impl Sweeper {
     }
 
     async fn dead_routers(&mut self, db: &Db, own: Start) -> SqlResult<BTreeSet<Start>> {
-        let starts = self.schemas.iter().map(|schema| Start::of(&schema.session)).filter(|start| *start != own);
-        let (mut dead, others): (BTreeSet<Start>, BTreeSet<Start>) = starts.partition(|start| start.router_id == own.router_id);
+        let starts =
+            self.schemas.iter().map(|schema| Start::of(&schema.session)).filter(|start| *start != own);
+        let (mut dead, others): (BTreeSet<Start>, BTreeSet<Start>) =
+            starts.partition(|start| start.router_id == own.router_id);
         // Routers of earlier releases have no heartbeat.
         if self.cluster_version < ClusterVersion::V0_3 {
             return Ok(dead);
@@ -168,7 +174,11 @@ impl Sweeper {
 }
 
 /// Drops the schemas with all that is in them. Foreign keys do not leave a temporary schema, so no other table changes.
-async fn drop_schemas(txn: Transaction, schemas: &[&TemporarySchema], dead: &BTreeSet<Start>) -> SqlResult<Vec<DescriptorChange>> {
+async fn drop_schemas(
+    txn: Transaction,
+    schemas: &[&TemporarySchema],
+    dead: &BTreeSet<Start>,
+) -> SqlResult<Vec<DescriptorChange>> {
     for start in dead {
         txn.delete(start.heartbeat_key()).await?;
     }
@@ -180,7 +190,11 @@ async fn drop_schemas(txn: Transaction, schemas: &[&TemporarySchema], dead: &BTr
     }
     spans.sort_by(|a, b| a.start.cmp(&b.start));
 
-    let change = |before: Descriptor| DescriptorChange { id: before.id, after: dropped(&before), before: Some(before) };
+    let change = |before: Descriptor| DescriptorChange {
+        id: before.id,
+        after: dropped(&before),
+        before: Some(before),
+    };
     Ok(rows::read_named(&txn, &spans).await?.into_iter().map(change).collect())
 }
 

@@ -88,12 +88,28 @@ impl Statement<'_> {
             run = edit.run;
             self.txn.rollback_to(writes)?;
             self.txn.release(writes);
-            if self.must_bind_again(&run) {
+
+            let must_bind_again = self.must_bind_again(&run);
+            if !run.jobs_ahead.is_empty() {
+                self.let_jobs_pass(&mut run, start).await?;
+            }
+            if must_bind_again {
                 break;
             }
         }
-        let _ = start;
         Err(self.txn.retry("the schema has changed meanwhile").into())
+    }
+
+    /// Gives up the locks of the statement, which the jobs need for their steps, and waits for the jobs.
+    async fn let_jobs_pass(&self, run: &mut Run, start: Savepoint) -> SqlResult<()> {
+        self.txn.rollback_to(start)?;
+        run.locks.clear();
+        run.current_at = kv::Timestamp::ZERO;
+
+        let waiter = &self.session.waiter;
+        waiter.within_lock_timeout(self.desk.jobs.wait_for(&run.jobs_ahead, waiter)).await?;
+        run.jobs_ended.append(&mut run.jobs_ahead);
+        Ok(())
     }
 
     async fn run_once(&self, edit: &mut Editor<'_>) -> SqlResult<()> {

@@ -84,6 +84,7 @@ impl CatalogStore for KvCatalogStore {
         let desk = Desk {
             db: &self.db,
             router_id: self.options.router_id,
+            jobs: &self.jobs,
             ids: &self.ids,
             store: self,
             domiciles: &*self.domiciles,

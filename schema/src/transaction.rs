@@ -52,21 +52,15 @@ impl SchemaTransaction {
 
     /// The catalog as the transaction sees it: its own descriptors, and all others as in `committed`.
     pub fn view(&mut self, committed: &Arc<CatalogSnapshot>) -> Arc<CatalogSnapshot> {
-        if self.edits.is_empty() {
+        let Some(view) = self.view.as_mut().filter(|_| !self.edits.is_empty()) else {
             return committed.clone();
+        };
+        if !Arc::ptr_eq(&view.committed, committed) {
+            Arc::make_mut(&mut view.edited)
+                .follow(&view.committed, committed, |id| self.edits.contains_key(&id));
+            view.committed = committed.clone();
         }
-        if let Some(view) = self.view.as_ref().filter(|view| Arc::ptr_eq(&view.committed, committed)) {
-            return view.edited.clone();
-        }
-
-        let mut edited = (**committed).clone();
-        edited.uncommitted = true;
-        self.edits.keys().for_each(|id| edited.remove(*id));
-        self.edits.values().flatten().for_each(|descriptor| edited.put((**descriptor).clone()));
-
-        let edited = Arc::new(edited);
-        self.set_view(committed.clone(), edited.clone());
-        edited
+        view.edited.clone()
     }
 
     pub(crate) fn set_view(&mut self, committed: Arc<CatalogSnapshot>, edited: Arc<CatalogSnapshot>) {

@@ -15,7 +15,11 @@ const ATTEMPTS_MAX: usize = 20;
 ///
 /// # Errors
 /// Those of `find`, of the locks and of the commit.
-pub async fn change<F>(publisher: &Publisher, options: TxnOptions, find: impl Fn(Transaction) -> F) -> SqlResult<bool>
+pub async fn change<F>(
+    publisher: &Publisher,
+    options: TxnOptions,
+    find: impl Fn(Transaction) -> F,
+) -> SqlResult<bool>
 where
     F: Future<Output = SqlResult<Vec<DescriptorChange>>>,
 {

@@ -65,7 +65,9 @@ fn holders(descriptors: &[Descriptor]) -> BTreeMap<Name, u32> {
     for descriptor in descriptors {
         for name in descriptor.kind.iter().flat_map(names::of) {
             match &descriptor.kind {
-                Some(DescriptorKind::Table(table)) if table.name != name.name => of_indexes.insert(name, descriptor.id),
+                Some(DescriptorKind::Table(table)) if table.name != name.name => {
+                    of_indexes.insert(name, descriptor.id)
+                }
                 _ => of_objects.insert(name, descriptor.id),
             };
         }
@@ -87,12 +89,19 @@ fn rename_duplicates(descriptors: &[Descriptor], holders: &BTreeMap<Name, u32>) 
                 .expect("numbers do not end before names do");
 
             tracing::warn!(id = before.id, %old, %new, "an object is renamed, since another has its name");
-            relation_names(&mut after).into_iter().filter(|name| **name == old.name).for_each(|name| name.clone_from(&new.name));
+            relation_names(&mut after)
+                .into_iter()
+                .filter(|name| **name == old.name)
+                .for_each(|name| name.clone_from(&new.name));
         }
 
         if after != *before {
             after.version += 1;
-            changes.push(DescriptorChange { id: before.id, before: Some(before.clone()), after: Some(after) });
+            changes.push(DescriptorChange {
+                id: before.id,
+                before: Some(before.clone()),
+                after: Some(after),
+            });
         }
     }
     changes

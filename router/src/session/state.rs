@@ -2,10 +2,10 @@
 
 use super::shared::SessionShared;
 use crate::server::Services;
+use catalog::descriptor::TemporarySession;
 use datum::context::SessionInfo;
 use parking_lot::Mutex;
 use schema::TemporarySchemas;
-use catalog::descriptor::TemporarySession;
 use std::sync::Arc;
 use tables::activity::listing::{CursorRow, StatementRow};
 use tables::activity::statistics::DatabaseCounters;

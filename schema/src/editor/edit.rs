@@ -28,6 +28,7 @@ use txn::{Db, Transaction};
 pub struct Desk<'a> {
     pub db: &'a Db,
     pub router_id: u64,
+    pub jobs: &'a crate::jobs::Jobs,
     pub ids: &'a IdAllocator,
     pub store: &'a dyn CatalogStore,
     pub domiciles: &'a dyn DomicileMaker,
@@ -42,6 +43,9 @@ pub struct Run {
     pub current_at: Timestamp,
     /// The locks that the statement has taken.
     pub locks: BTreeSet<Lock>,
+    /// Jobs of others that must end before the next run, and those that have.
+    pub jobs_ahead: Vec<u64>,
+    pub jobs_ended: Vec<u64>,
     /// A lock was refused, so no other run follows.
     pub has_failed: bool,
     /// The statement is only explained.
@@ -56,6 +60,8 @@ impl Run {
             committed,
             current_at: Timestamp::ZERO,
             locks: BTreeSet::new(),
+            jobs_ahead: Vec::new(),
+            jobs_ended: Vec::new(),
             has_failed: false,
             is_dry: false,
             loads: Default::default(),

@@ -1,15 +1,16 @@
 //! Takes the locks of a statement, and proves that it has run on the newest catalog.
 
 use super::edit::Editor;
-use crate::rows;
 use crate::rows::locks::{self, Lock};
+use crate::{jobs, rows};
 use catalog::Feature;
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
+use tables::snapshot::Object;
 
 impl Editor<'_> {
     /// Locks these objects and all that the edits so far need. A statement calls it before it does long work, or anything that
-    /// a rollback does not undo.
+    /// a rollback does not undo. It also waits for the jobs that others have begun on these objects.
     ///
     /// # Errors
     /// 55P03, 40P01. The statement passes on any error: it may be the one by which it is run again.
@@ -21,7 +22,7 @@ impl Editor<'_> {
         }
 
         let wanted = std::mem::take(&mut self.wanted);
-        let acquired = self.acquire(wanted).await;
+        let acquired = self.acquire(wanted, ids).await;
         self.run.has_failed = acquired.is_err();
         acquired?;
 
@@ -31,21 +32,54 @@ impl Editor<'_> {
         Ok(())
     }
 
-    async fn acquire(&mut self, wanted: BTreeSet<Lock>) -> SqlResult<()> {
-        let txn = self.txn;
+    async fn acquire(&mut self, wanted: BTreeSet<Lock>, ids: &[u32]) -> SqlResult<()> {
+        let (txn, waiter) = (self.txn, &self.session.waiter);
         if !self.snapshot().cluster_version.allows(Feature::IndependentChanges) {
             // Routers of earlier releases know this lock only.
-            rows::locked_version(txn).await?;
+            waiter.behind_lock("the catalog", rows::locked_version(txn)).await?;
             return self.catch_up().await;
         }
-        tokio::try_join!(biased; locks::acquire(txn, &wanted), self.catch_up_once())?;
+
+        let what = self.describe(&wanted);
+        tokio::try_join!(biased; waiter.behind_lock(&what, locks::acquire(txn, &wanted)), self.catch_up_once())?;
 
         // The read timestamp lies above the commits of all earlier holders.
         if txn.read_ts() > self.run.current_at {
             self.catch_up().await?;
         }
+        self.run.jobs_ahead = self.jobs_ahead(&wanted, ids);
         self.run.locks.extend(wanted);
         Ok(())
+    }
+
+    /// Names the first of some locks for a notice.
+    fn describe(&self, locks: &BTreeSet<Lock>) -> String {
+        let catalog = &self.run.committed;
+        let describe = |lock: &Lock| match lock {
+            Lock::Name(name) => Some(format!("the name \"{}\"", name.name)),
+            _ => catalog.loaded(lock.object()).map(|entry| match catalog.guarded(entry.id) {
+                Some(object) => format!("{} \"{}\"", object.kind, object.name),
+                None => "a role".to_owned(),
+            }),
+        };
+        let first = locks.iter().find_map(describe).unwrap_or_else(|| "an object".to_owned());
+        if locks.len() > 1 { format!("{first} or on what goes with it") } else { first }
+    }
+
+    /// The jobs in the way at tables that were just locked. Scaffolding there belongs to a transaction that has ended, and is
+    /// taken back without a lock, so every change waits for it.
+    fn jobs_ahead(&self, taken: &BTreeSet<Lock>, ids: &[u32]) -> Vec<u64> {
+        let mut ahead = Vec::new();
+        for lock in taken {
+            if let Lock::Change(id) = lock
+                && let Some(Object::Table(table)) = self.run.committed.loaded(*id).map(|entry| &entry.object)
+                && (ids.contains(id) || !table.scaffolds.is_empty())
+            {
+                ahead.extend(jobs::jobs_of(table));
+            }
+        }
+        ahead.retain(|job| !self.run.jobs_ended.contains(job));
+        ahead
     }
 
     /// Reads the newest catalog, unless that was done since the statement began.
@@ -63,8 +97,8 @@ impl Editor<'_> {
         Ok(())
     }
 
-    /// Whether the statement has run on an older catalog than the newest known one.
+    /// Whether the statement has run on an older catalog than the newest known one, or on one that a job will change.
     pub fn is_stale(&self) -> bool {
-        self.snapshot().version < self.run.committed.version
+        self.snapshot().version < self.run.committed.version || !self.run.jobs_ahead.is_empty()
     }
 }

@@ -7,6 +7,6 @@ pub mod garbage;
 mod write;
 mod verify;
 
-pub use read::{counter_value, locked_version, read, read_all, read_named, scan_all, stored_cluster_version};
+pub use read::{counter_value, locked_version, read, read_all, read_named, stored_cluster_version};
 pub use verify::check_catalog;
 pub use write::write;

@@ -1,8 +1,8 @@
 //! Reads descriptors and counters past the cache.
 
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, names, reserved};
-use std::collections::BTreeSet;
 use kv::{Key, Span, reply::Row, request::WaitPolicy};
+use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult};
 use txn::{ScanOptions, Transaction};
 

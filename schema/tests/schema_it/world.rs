@@ -138,7 +138,7 @@ impl World {
         );
 
         life.run(Box::pin(backends::listen(router.services().clone(), Arc::new(SimRelays(port)))));
-        life.run(Box::pin(schema::sweep_temporary(catalog.publisher(), router.services().clone())));
+        life.run(Box::pin(schema::sweep_temporary(store.publisher(), router.services().clone())));
         life.run(Box::pin(async move { store.run().await }));
         self.routers.lock().insert(number, (router, life));
     }

@@ -28,7 +28,13 @@ impl Sessions {
             let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
             workload::postgres::connect(&url).await.unwrap()
         };
-        Sessions { cluster, first: connect(one).await, second: connect(other).await, observer: connect(other).await, _dir: dir }
+        Sessions {
+            cluster,
+            first: connect(one).await,
+            second: connect(other).await,
+            observer: connect(other).await,
+            _dir: dir,
+        }
     }
 
     async fn until_second_waits(&self) {
@@ -42,12 +48,19 @@ impl Sessions {
     async fn lose_locks_of_first(&self) {
         let db = self.cluster.home();
         let (probe, held) = (db.begin(Default::default()), catalog::names::Name::role("filler_0").key());
-        let Err(txn::TxnError::LockNotAvailable { holder, .. }) = probe.get_for_update(held, kv::request::WaitPolicy::Error).await else {
+        let Err(txn::TxnError::LockNotAvailable { holder, .. }) =
+            probe.get_for_update(held, kv::request::WaitPolicy::Error).await
+        else {
             panic!("the first session holds no lock")
         };
 
         let span = Span::new(catalog::names::all_span().start, key::table_span(DomicileId::SYSTEM, 66).end);
-        let release = ResolveIntent { span, txn_id: holder.0.to_vec().into(), status: TxnStatus::Pending as i32, ..Default::default() };
+        let release = ResolveIntent {
+            span,
+            txn_id: holder.0.to_vec().into(),
+            status: TxnStatus::Pending as i32,
+            ..Default::default()
+        };
         txn::resolve_intents(&**db.sender(), vec![release]).await.unwrap();
     }
 
@@ -83,7 +96,12 @@ const RACES: &[[&str; 4]] = &[
     ["create role r#; create table t# ()", "grant select on t# to r#", "drop role r#", "2BP01"],
     ["create role r#; create table t# ()", "drop role r#", "grant select on t# to r#", "42704"],
     ["create role r#; create role m#", "grant r# to m#", "drop role r#", "ok"],
-    ["create role a#; create role b# role a#; create role c#; create role d# role c#", "grant c# to b#", "grant a# to d#", "0LP01"],
+    [
+        "create role a#; create role b# role a#; create role c#; create role d# role c#",
+        "grant c# to b#",
+        "grant a# to d#",
+        "0LP01",
+    ],
     ["create sequence q#", "create table t# (a int default nextval('q#'))", "drop sequence q#", "2BP01"],
     ["create sequence q#", "drop sequence q#", "create table t# (a int default nextval('q#'))", "42P01"],
     ["create table t# (a int)", "alter table t# rename a to b", "alter table t# add check (a > 0)", "42703"],
@@ -158,7 +176,8 @@ async fn a_wait_ends_by_lock_timeout_by_a_savepoint_or_as_a_deadlock() {
     run(first, "rollback to s; release s").await;
     run(second, "begin; create table b ()").await;
 
-    let mut outcomes: [String; 2] = tokio::join!(outcome(first, "create table b ()"), outcome(second, "create table a ()")).into();
+    let mut outcomes: [String; 2] =
+        tokio::join!(outcome(first, "create table b ()"), outcome(second, "create table a ()")).into();
     outcomes.sort();
     assert_eq!(outcomes, ["40P01", "ok"]);
     sessions.end().await;

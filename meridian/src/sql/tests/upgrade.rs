@@ -85,7 +85,8 @@ async fn an_interrupted_upgrade_is_finished_with_a_row_for_each_name() {
     let obstacle = db.begin(Default::default());
     obstacle.get_for_update(name(COPIES.end - 1), WaitPolicy::Block).await.unwrap();
     let has_begun = async {
-        while db.begin(Default::default()).get_for_update(name(COPIES.start), WaitPolicy::Error).await.is_ok() {
+        while db.begin(Default::default()).get_for_update(name(COPIES.start), WaitPolicy::Error).await.is_ok()
+        {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     };
@@ -103,7 +104,12 @@ async fn an_interrupted_upgrade_is_finished_with_a_row_for_each_name() {
 }
 
 fn old_table(id: u32, key_name: &str) -> Descriptor {
-    let mut table = TableDescriptor { name: format!("t{id}"), database_id: APP, schema_id: APP + 1, ..Default::default() };
+    let mut table = TableDescriptor {
+        name: format!("t{id}"),
+        database_id: APP,
+        schema_id: APP + 1,
+        ..Default::default()
+    };
     (table.primary.name, table.primary.constraint) = (key_name.to_owned(), !key_name.is_empty());
     Descriptor::new(id, DescriptorKind::Table(table))
 }
