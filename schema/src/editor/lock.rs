@@ -17,6 +17,7 @@ impl Editor<'_> {
     pub async fn lock(&mut self, ids: &[u32]) -> SqlResult<()> {
         self.check_answered()?;
         ids.iter().for_each(|id| self.require(Lock::Change(*id)));
+        self.wanted.retain(|lock| !self.schema.has_made(lock.object()));
         if self.run.is_dry || self.wanted.is_empty() {
             return Ok(());
         }

@@ -141,7 +141,7 @@ mod tests {
             Conflict::Writers
         );
         assert_eq!(of(|t| t.checks.push(Default::default())), Conflict::Writers);
-        assert_eq!(of(|t| t.indexes[0].retire()), Conflict::All);
+        assert_eq!(of(|t| drop(t.indexes[0].retire())), Conflict::All);
         assert_eq!(of(|t| t.columns.push(Default::default())), Conflict::All);
         assert_eq!(of(|t| t.dropped = true), Conflict::All);
     }

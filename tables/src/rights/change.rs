@@ -13,7 +13,7 @@ pub struct Change {
     pub(super) objects: BTreeSet<u32>,
     /// Memberships are stored with the members, so a statement about one role changes others.
     pub(super) roles: bool,
-    /// Temporary schemas and their contents, also those that a killed router has left behind.
+    /// Temporary schemas and their contents.
     pub(super) temporary: bool,
 }
 
