@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 use tables::activity::{Backend, Survey};
 use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
-use tokio::sync::{Mutex as AsyncMutex, Notify};
+use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify};
 use tokio::time::{Duration, Instant, sleep, timeout};
 use txn::Db;
 
@@ -30,6 +30,8 @@ const CHANGES_FOLLOW: Duration = Duration::from_secs(10);
 const POLLS_MEANWHILE: u32 = 10;
 /// How often a router looks whether an old promise is still used.
 const RETIRED_POLL: Duration = Duration::from_millis(10);
+/// How often a router looks for members whose lease has been over for as long.
+const SWEEP_EVERY: Duration = Duration::from_secs(60);
 
 /// The way to the routers of the cluster.
 #[async_trait]
@@ -139,7 +141,7 @@ impl Lease {
         loop {
             match self.current() {
                 Some(catalog) => return Ok(catalog),
-                None => self.renew().await?,
+                None => self.renew(&self.writing.lock().await).await?,
             }
         }
     }
@@ -159,8 +161,7 @@ impl Lease {
     }
 
     /// Takes or prolongs the lease if that is due. It writes first and catches up then, so no change falls between the two.
-    async fn renew(&self) -> SqlResult<()> {
-        let _writing = self.writing.lock().await;
+    async fn renew(&self, _writing: &MutexGuard<'_, ()>) -> SqlResult<()> {
         let promised = match self.cache.current() {
             Some(known) => to_promise(&known),
             None => to_promise(&*self.cache.refresh().await?),
@@ -203,15 +204,13 @@ impl Lease {
                 return Ok(());
             }
             state.replace_term(None);
+            state.members.clear();
         }
         roster::remove(&self.db, self.me, Timestamp::MAX).await?;
-
-        drop(writing);
-        self.withdraw_unused().await
+        self.withdraw_unused(&writing).await
     }
 
-    async fn withdraw_unused(&self) -> SqlResult<()> {
-        let _writing = self.writing.lock().await;
+    async fn withdraw_unused(&self, _writing: &MutexGuard<'_, ()>) -> SqlResult<()> {
         let unused: Vec<u64> = {
             let State { term, retired, registry, .. } = &mut *self.state.lock();
             if registry.has_commit_in_doubt() {
@@ -230,7 +229,7 @@ impl Lease {
 
     /// Keeps lease and catalog fresh until nobody has used them for `idle_after`. Never ends.
     pub async fn run(&self, poll: Duration, idle_after: Duration) {
-        tokio::join!(self.keep_forever(poll, idle_after), self.poll_forever(poll));
+        tokio::join!(self.keep_forever(poll, idle_after), self.poll_forever(poll), self.sweep_forever());
     }
 
     async fn keep_forever(&self, poll: Duration, idle_after: Duration) {
@@ -250,10 +249,29 @@ impl Lease {
         if last_used.add_ns(idle_after.as_nanos() as u64) < self.now() {
             self.release().await?;
         }
+
+        let writing = self.writing.lock().await;
         if self.state.lock().term.is_some() {
-            self.renew().await?;
+            self.renew(&writing).await?;
         }
-        self.withdraw_unused().await
+        self.withdraw_unused(&writing).await
+    }
+
+    /// Takes dead routers off the roster where no change does. Each router looks at those that follow it, up to a live one.
+    async fn sweep_forever(&self) {
+        loop {
+            sleep(SWEEP_EVERY).await;
+            let mut members = self.state.lock().members.clone();
+            let Some(own) = members.iter().position(|member| *member == self.me) else { continue };
+            members.rotate_left(own);
+
+            let limit = self.now().saturating_sub_ns(SWEEP_EVERY.as_nanos() as u64);
+            for member in &members[1..] {
+                if !roster::remove(&self.db, *member, limit).await.unwrap_or(false) {
+                    break;
+                }
+            }
+        }
     }
 
     async fn poll_forever(&self, poll: Duration) {

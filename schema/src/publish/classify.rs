@@ -114,8 +114,9 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
 
     // A reader of the old version needs only what was public in it.
     for table in &mut both {
+        table.remove_scaffolds(|_| true);
         table.indexes.retain(|index| old.indexes.iter().any(|was| was.id == index.id && was.is_public()));
-        (table.checks, table.job_ids, table.next_index_id) = Default::default();
+        (table.checks, table.job_ids, table.next_index_id, table.next_column_id) = Default::default();
         (table.foreign_keys, table.referenced_by) = Default::default();
     }
     if both[0] == both[1] { Conflict::Writers } else { Conflict::All }

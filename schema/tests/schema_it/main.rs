@@ -18,3 +18,4 @@ mod story;
 
 mod seeds;
 mod check_table;
+mod leases;

@@ -113,7 +113,7 @@ impl World {
         (0..ROUTERS).for_each(|number| self.start_router(number, number + 1));
     }
 
-    fn start_router(&self, number: u64, router_id: u64) {
+    pub fn start_router(&self, number: u64, router_id: u64) {
         self.cluster.trace.event(format_args!("router {number} starts with id {router_id}"));
         let region = self.cluster.layout.regions[number as usize];
         let process = self.cluster.process(&self.network, number, region);
@@ -141,6 +141,10 @@ impl World {
         life.run(Box::pin(schema::sweep_temporary(store.publisher(), router.services().clone())));
         life.run(Box::pin(async move { store.run().await }));
         self.routers.lock().insert(number, (router, life));
+    }
+
+    pub fn router(&self, number: u64) -> (Router, Life) {
+        self.routers.lock()[&number].clone()
     }
 
     /// Tries until the router lets the client in.

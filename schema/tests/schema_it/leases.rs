@@ -1,0 +1,108 @@
+//! Switches while routers pause, die, join and leave. Times are virtual.
+
+use crate::client::Client;
+use crate::world::{ONE_REGION, World, in_peace};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// Longer than a lease, and than a router stays on the roster unused.
+const LONG: Duration = Duration::from_secs(40);
+/// Shorter than what is left of any lease.
+const SHORT: Duration = Duration::from_secs(3);
+
+async fn changer_and_user(world: &World) -> (Client, Client) {
+    let changer = world.connect(0, "changer").await;
+    changer
+        .lines("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE other (id int); INSERT INTO t VALUES (1)")
+        .await;
+    (changer, world.connect(1, "user").await)
+}
+
+#[test]
+fn a_transaction_outlasts_leases_and_changes_of_other_tables() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, user) = changer_and_user(world).await;
+        user.lines("BEGIN; INSERT INTO t VALUES (2)").await;
+        timeout(SHORT, changer.lines("DROP TABLE other")).await.unwrap();
+
+        sleep(LONG).await;
+        user.lines("INSERT INTO t VALUES (3); COMMIT").await;
+        assert_eq!(changer.lines("SELECT id FROM t WHERE id = 3").await, ["3"]);
+    });
+}
+
+#[test]
+fn a_paused_router_is_waited_out_and_its_transaction_cannot_commit() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, user) = changer_and_user(world).await;
+        user.lines("BEGIN; SELECT id FROM t WHERE id = 1").await;
+        world.router(1).1.pause(LONG / 2);
+        changer.lines("ALTER TABLE t ADD COLUMN v int DEFAULT 7").await;
+
+        // The router joins again for the INSERT, which must not prolong the transaction.
+        user.lines("INSERT INTO other VALUES (1)").await;
+        assert_eq!(user.refusal("COMMIT").await, "40001");
+        assert_eq!(user.lines("SELECT * FROM t WHERE id = 1").await, ["1|7"]);
+    });
+}
+
+#[test]
+fn a_router_that_has_left_is_not_waited_for() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, _user) = changer_and_user(world).await;
+        changer.lines("DROP TABLE other").await;
+
+        let (router, life) = world.router(1);
+        router.services().catalog.lease().unwrap().release().await.unwrap();
+        life.end();
+        timeout(SHORT, changer.lines("DROP TABLE t")).await.unwrap();
+    });
+}
+
+#[test]
+fn a_router_that_joins_at_any_moment_of_a_switch_sees_one_version_in_a_transaction() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, user) = changer_and_user(world).await;
+        for ms in 0..60 {
+            world.router(1).0.services().catalog.lease().unwrap().release().await.unwrap();
+            sleep(Duration::from_secs(1)).await;
+
+            let change = async {
+                sleep(Duration::from_millis(30)).await;
+                changer.lines(&format!("ALTER TABLE t ADD COLUMN c{ms} int")).await;
+            };
+            let read_twice = async {
+                sleep(Duration::from_millis(ms)).await;
+                let first = user.lines("BEGIN; SELECT * FROM t WHERE id = 1").await;
+                sleep(Duration::from_secs(1)).await;
+                assert_eq!(user.lines("SELECT * FROM t WHERE id = 1; COMMIT").await, first);
+            };
+            tokio::join!(change, read_twice);
+        }
+    });
+}
+
+#[test]
+fn a_publisher_that_dies_at_any_moment_leaves_no_fence_and_no_stale_router() {
+    in_peace(ONE_REGION, async |world| {
+        let (_, user) = changer_and_user(world).await;
+        let (mut ms, mut columns) = (0, 1);
+        while columns < 3 {
+            let changer = world.connect(0, "changer").await;
+            changer.lines(&format!("COMMENT ON TABLE t IS 'the router before {ms} is off the roster'")).await;
+            changer.lines(&format!("BEGIN; ALTER TABLE t ADD COLUMN c{ms} int")).await;
+            let _ = timeout(Duration::from_millis(ms), changer.run("COMMIT")).await;
+            world.router(0).1.end();
+
+            let seen = user.run("BEGIN; SELECT * FROM t WHERE id = 1").await.unwrap()[0].len();
+            sleep(SHORT).await;
+            columns =
+                world.tables().await.iter().find(|(_, table)| table.name == "t").unwrap().1.columns.len();
+            assert_eq!(seen, columns);
+
+            user.lines("COMMIT").await;
+            world.start_router(0, 1);
+            ms += 2;
+        }
+    });
+}
