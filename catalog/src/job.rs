@@ -67,7 +67,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -174,9 +174,12 @@ pub enum JobDetails {
     /// Checks that each stored row has its parent.
     #[prost(message, tag = "24")]
     ValidateForeignKey(ValidateForeignKey),
+    /// Fills indexes, checks constraints or holds writers for an open transaction.
+    #[prost(message, tag = "140")]
+    FitRows(FitRows),
 }
 
-/// What one statement needs of the stored rows of a table.
+/// What one statement needs of the stored rows of a table. One job does the indexes, or the checks and NOT NULL, or one foreign key.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct FitRows {
     #[prost(uint32, tag = "1")]
@@ -196,6 +199,16 @@ pub struct FitRows {
     /// The tables that carry a scaffold of the job.
     #[prost(uint32, repeated, tag = "7")]
     pub scaffolded_ids: Vec<u32>,
+    /// The settings under which the checks are evaluated.
+    #[prost(message, required, tag = "8")]
+    pub settings: crate::rewrite::StepSettings,
+}
+
+impl FitRows {
+    pub fn reads_rows(&self) -> bool {
+        let needs = [&self.index_ids, &self.check_oids, &self.not_null_column_ids, &self.foreign_key_oids];
+        needs.iter().any(|ids| !ids.is_empty())
+    }
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

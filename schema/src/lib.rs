@@ -6,6 +6,7 @@
 //! lease     which transactions use which objects
 //! publish   commits descriptors, and waits for the users of the old ones
 //! jobs      changes that need the stored rows
+//! attached  runs them within a statement
 //! ddl       statements, which edit the private descriptors of their transaction
 //! store     wires these together for a router
 //! ```
@@ -23,8 +24,10 @@ mod estimate;
 mod jobs;
 mod inspect;
 mod seam;
+mod attachments;
 mod transaction;
 mod editor;
+mod attached;
 mod ddl;
 mod statement;
 mod unattended;
@@ -34,6 +37,7 @@ mod upgrade;
 mod store;
 
 pub use abandoned::{TemporarySchemas, sweep_temporary};
+pub use attached::wait_for_holder;
 pub use change::DescriptorChange;
 pub use ddl::check_by_row;
 pub use domiciles::used_domiciles;

@@ -24,6 +24,8 @@ pub struct DdlSession {
     pub statement: Arc<str>,
     /// Other statements may commit together with this one.
     pub in_block: bool,
+    /// An earlier attempt at the statement has met a conflict.
+    pub is_repeated: bool,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
     pub waiter: Waiter,
@@ -75,6 +77,17 @@ pub trait CatalogStore: Send + Sync {
         session: &DdlSession,
         ddl: &Ddl,
     ) -> SqlResult<DdlOutcome>;
+    /// Makes other writers of tables that `txn` has altered wait until it ends.
+    ///
+    /// # Errors
+    /// For the client.
+    async fn hold_tables(
+        &self,
+        txn: &Transaction,
+        schema: &mut SchemaTransaction,
+        session: &DdlSession,
+        ids: &[u32],
+    ) -> SqlResult<()>;
     /// After a change has been committed and announced: waits until its jobs are done, and
     /// until rows have no copies where they must not have any now. Dropping the future leaves the jobs running.
     ///

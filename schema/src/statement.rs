@@ -62,7 +62,9 @@ impl Statement<'_> {
         start: Savepoint,
     ) -> SqlResult<DdlOutcome> {
         let mut run = Run::on(schema.committed_below(&self.session.catalog.snapshot));
+        schema.attached.share();
         for _ in 0..RUNS_MAX {
+            schema.take_back_abandoned(self.desk.db).await?;
             let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
             let writes = self.txn.savepoint_keeping_locks();
             let ran = self.run_once(&mut edit).await;

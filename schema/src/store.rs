@@ -2,7 +2,7 @@
 
 use crate::cache::CatalogCache;
 use crate::ddl;
-use crate::editor::{Desk, IdAllocator};
+use crate::editor::{Desk, Editor, IdAllocator, Run};
 use crate::jobs::{Jobs, Wish};
 use crate::lease::{Lease, Waiter};
 use crate::options::{CatalogOptions, DomicileMaker};
@@ -40,6 +40,19 @@ impl KvCatalogStore {
 
     pub fn publisher(&self) -> Publisher {
         Publisher::new(self.lease.clone())
+    }
+
+    fn desk(&self) -> Desk<'_> {
+        Desk {
+            db: &self.db,
+            router_id: self.options.router_id,
+            jobs: &self.jobs,
+            small_table_rows_max: self.options.small_table_rows_max,
+            ids: &self.ids,
+            store: self,
+            domiciles: &*self.domiciles,
+            policies: self.cache.policies(),
+        }
     }
 
     /// Keeps the lease, and works on jobs. Ends when the returned future is dropped.
@@ -81,16 +94,22 @@ impl CatalogStore for KvCatalogStore {
         if let Some(tag) = ddl::truncate::run(txn, session, statement, &mut notices).await? {
             return Ok(DdlOutcome { tag: tag.to_owned(), notices, ..Default::default() });
         }
-        let desk = Desk {
-            db: &self.db,
-            router_id: self.options.router_id,
-            jobs: &self.jobs,
-            ids: &self.ids,
-            store: self,
-            domiciles: &*self.domiciles,
-            policies: self.cache.policies(),
-        };
+        let desk = self.desk();
         Statement { desk, txn, session, ddl: statement }.execute(schema).await
+    }
+
+    async fn hold_tables(
+        &self,
+        txn: &Transaction,
+        schema: &mut SchemaTransaction,
+        session: &DdlSession,
+        ids: &[u32],
+    ) -> SqlResult<()> {
+        let run = Run::on(schema.committed_below(&session.catalog.snapshot));
+        let mut edit = Editor::open(self.desk(), txn, session, schema.clone(), run);
+        crate::attached::hold(&mut edit, ids).await?;
+        *schema = edit.close().0;
+        Ok(())
     }
 
     async fn committed(&self, schema: &SchemaTransaction, waiter: &Waiter) -> SqlResult<()> {

@@ -2,16 +2,18 @@
 //!
 //! All parts are persistent collections, so a savepoint is a clone and a statement costs what it changes.
 
+use crate::attachments::Attachments;
 use crate::change::DescriptorChange;
 use crate::rows::locks::{self, Lock};
 use catalog::job::Job;
-use catalog::{Descriptor, reserved};
+use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
 use imbl::{OrdMap, OrdSet};
+use kv::request::WaitPolicy;
 use prost::Message;
 use std::sync::Arc;
 use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
-use txn::Transaction;
+use txn::{Db, Transaction};
 
 /// See the module. The session owns it.
 #[derive(Clone, Default)]
@@ -26,6 +28,7 @@ pub struct SchemaTransaction {
     /// The objects that it has made: nobody else can see them yet.
     pub(crate) created: OrdSet<u32>,
     pub(crate) held: OrdSet<Lock>,
+    pub(crate) attached: Attachments,
     /// Databases whose rows must not have copies in other regions any more when the client hears that it is done.
     pub come_home: OrdSet<u32>,
 }
@@ -110,7 +113,8 @@ impl SchemaTransaction {
     ///
     /// # Errors
     /// As writes of the transaction.
-    pub async fn prepare_commit(&self, txn: &Transaction) -> SqlResult<Vec<DescriptorChange>> {
+    pub async fn prepare_commit(&mut self, txn: &Transaction) -> SqlResult<Vec<DescriptorChange>> {
+        self.commit_attached(txn).await?;
         for job in self.jobs() {
             txn.put(reserved::job_key(job.id), job.encode_to_vec()).await?;
         }
@@ -119,4 +123,111 @@ impl SchemaTransaction {
         }
         Ok(self.changes())
     }
+}
+
+/// Attached jobs change the stored descriptors while the transaction is open.
+impl SchemaTransaction {
+    pub(crate) fn stored_table(&self, id: u32) -> Option<&TableDescriptor> {
+        table_in(self.stored(id)?)
+    }
+
+    /// Whether the transaction has altered a table that others may still write.
+    pub fn must_hold(&self, id: u32, view: &CatalogSnapshot) -> bool {
+        let (Some(stored), Some(own)) = (self.stored_table(id), view.table(id)) else { return false };
+        let own = &*own.descriptor;
+        view.cluster_version.allows(Feature::IndependentChanges)
+            && !self.attached.held.contains(&id)
+            && !view.is_temporary(own.schema_id)
+            && (stored.name != own.name
+                || stored.foreign_keys != own.foreign_keys
+                || stored.shape() != own.shape())
+    }
+
+    /// Goes back to a savepoint. `take_back_abandoned` then removes the scaffolds of later statements.
+    pub fn roll_back_to(&mut self, savepoint: &SchemaTransaction) {
+        let attached = self.attached.rolled_back_to(&savepoint.attached);
+        *self = SchemaTransaction { attached, ..savepoint.clone() };
+    }
+
+    /// Forgets all changes, and waits until their scaffolds are gone.
+    pub async fn roll_back(&mut self) {
+        let attached = std::mem::take(self).attached.rolled_back_to(&Attachments::default());
+        attached.take_back_abandoned().await;
+    }
+
+    /// Waits until the scaffolds of failed and undone statements are gone.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn take_back_abandoned(&mut self, db: &Db) -> SqlResult<()> {
+        if !self.attached.take_back_abandoned().await {
+            return Ok(());
+        }
+        self.follow_stored(db, &self.scaffolded()).await
+    }
+
+    /// The changed tables on which jobs have worked.
+    fn scaffolded(&self) -> Vec<u32> {
+        self.attached.tables().into_iter().filter(|id| self.has_changed(*id)).collect()
+    }
+
+    pub(crate) async fn follow_stored(&mut self, db: &Db, ids: &[u32]) -> SqlResult<()> {
+        let stored = crate::rows::read(&db.begin(Default::default()), ids).await?;
+        stored.into_iter().flatten().for_each(|stored| self.follow(stored));
+        Ok(())
+    }
+
+    /// Takes a newer base. Rows and entries may carry the ids that it has given out, so the private table skips them.
+    fn follow(&mut self, stored: Descriptor) {
+        // After a lost lock another transaction may have changed more. The old base then makes the commit fail.
+        if self.stored_table(stored.id).map(without_scaffolding) != table_in(&stored).map(without_scaffolding)
+        {
+            return;
+        }
+
+        let known = self.stored_table(stored.id).map(|known| known.referenced_by.clone()).unwrap_or_default();
+        if let Some(base) = table_in(&stored)
+            && let Some(Some(own)) = self.edits.get_mut(&stored.id)
+            && let Some(DescriptorKind::Table(own)) = &mut Arc::make_mut(own).kind
+        {
+            own.next_column_id = own.next_column_id.max(base.next_column_id);
+            own.next_index_id = own.next_index_id.max(base.next_index_id);
+            own.referenced_by.extend(
+                base.referenced_by
+                    .iter()
+                    .filter(|id| !known.contains(id) && !own.referenced_by.contains(id))
+                    .collect::<Vec<_>>(),
+            );
+        }
+        if let (Some(view), Some(Some(own))) = (&mut self.view, self.edits.get(&stored.id)) {
+            Arc::make_mut(&mut view.edited).put((**own).clone());
+        }
+        self.move_base(stored);
+    }
+
+    async fn commit_attached(&mut self, txn: &Transaction) -> SqlResult<()> {
+        // A job that is still being taken back must not move these descriptors any more.
+        let ids = self.scaffolded();
+        let keys: Vec<_> = ids.iter().map(|id| reserved::descriptor_key(*id)).collect();
+        for (id, row) in ids.into_iter().zip(txn.get_many_for_update(&keys, WaitPolicy::Block).await?) {
+            if let Some(bytes) = row.value {
+                self.follow(Descriptor::decode_checked(id, &bytes)?);
+            }
+        }
+        self.attached.succeed_in(txn).await
+    }
+}
+
+fn table_in(descriptor: &Descriptor) -> Option<&TableDescriptor> {
+    match &descriptor.kind {
+        Some(DescriptorKind::Table(table)) => Some(table),
+        _ => None,
+    }
+}
+
+fn without_scaffolding(table: &TableDescriptor) -> TableDescriptor {
+    let mut bare = TableDescriptor { next_column_id: 0, next_index_id: 0, ..table.clone() };
+    bare.remove_scaffolds(|_| true);
+    (bare.referenced_by, bare.job_ids) = Default::default();
+    bare
 }

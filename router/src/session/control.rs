@@ -141,6 +141,7 @@ impl Session {
             Command::RollbackToSavepoint { name } => {
                 self.need_block("ROLLBACK TO SAVEPOINT")?;
                 self.rollback_to_savepoint(name)?;
+                Box::pin(self.txn.schema.take_back_abandoned(&self.services.db)).await?;
                 tag("ROLLBACK")
             }
             Command::SetConstraints { names, mode } => {

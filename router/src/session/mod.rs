@@ -36,6 +36,7 @@ mod copy;
 mod create_as;
 mod cursor;
 mod dependencies;
+mod held;
 pub mod identity;
 mod interrupt;
 mod loading;
@@ -78,6 +79,8 @@ pub struct Session {
     services: Arc<Services>,
     handle: Arc<SessionHandle>,
     shared: Arc<SessionShared>,
+    /// The number of the present attempt at the statement.
+    attempt: u32,
     /// As whom statements run. `load_catalog` takes it from the settings.
     user_id: u32,
     user: Arc<str>,
@@ -161,6 +164,7 @@ impl Session {
             services,
             handle,
             shared,
+            attempt: 1,
 
             user_id,
             user,
@@ -308,6 +312,7 @@ impl Session {
             search_path: catalog.search_path.to_vec(),
             statement: text.clone(),
             in_block: self.in_block(),
+            is_repeated: self.attempt > 1,
             catalog: catalog.clone(),
             eval: self.eval_context(),
             waiter: self.waiter(),

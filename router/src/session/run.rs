@@ -161,7 +161,7 @@ impl Session {
     ) -> SqlResult<Option<Box<Suspended>>> {
         wire.set_mark();
         self.loading.wanted.clear();
-        let mut attempt = 1;
+        self.attempt = 1;
         loop {
             let token = CancellationToken::new();
             // The query goes on behind a portal whose rows are not all given out.
@@ -204,12 +204,12 @@ impl Session {
                     tokio::time::sleep(Duration::from_micros(micros)).await;
                     continue;
                 }
-                _ if attempt >= ATTEMPTS_MAX => return Err(error),
-                _ => attempt += 1,
+                _ if self.attempt >= ATTEMPTS_MAX => return Err(error),
+                _ => self.attempt += 1,
             }
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
-            pause_before(&self.services.db, attempt).await;
+            pause_before(&self.services.db, self.attempt).await;
         }
     }
 

@@ -142,7 +142,7 @@ impl Session {
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
-        let TxnContext { block, txn, schema, mut uses, .. } = context;
+        let TxnContext { block, txn, mut schema, mut uses, .. } = context;
         let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
         let interrupt = shield.interrupted().map(drop);
@@ -165,6 +165,9 @@ impl Session {
         }
         self.portals.retain(|_, p| p.savepoints.is_none());
 
+        if result.is_err() {
+            Box::pin(schema.roll_back()).await;
+        }
         let committed = result.map_err(|e| {
             let error = match e {
                 TxnError::Ambiguous { .. } => e.into(),
@@ -227,7 +230,7 @@ impl Session {
 
     /// Rolls back, and leaves no transaction.
     pub(super) async fn rollback(&mut self) {
-        let context = std::mem::take(&mut self.txn);
+        let mut context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.savepoints.is_none());
         self.counters.rollbacks.add(u64::from(context.has_begun()));
         if let Some(txn) = context.txn {
@@ -235,6 +238,7 @@ impl Session {
         }
         self.shared.sequences.lock().forget_restarts();
         self.shared.settings.lock().end_transaction(false);
+        Box::pin(context.schema.roll_back()).await;
     }
     /// A statement has failed: an explicit block waits for its end, anything else is rolled back.
     pub(super) async fn fail(&mut self) {
@@ -246,7 +250,7 @@ impl Session {
                     && let Some(txn) = self.txn.txn.take()
                 {
                     txn.rollback().await;
-                    self.txn.schema = SchemaTransaction::default();
+                    Box::pin(self.txn.schema.roll_back()).await;
                     self.txn.uses = Uses::default();
                 }
             }
@@ -262,7 +266,7 @@ impl Session {
         self.txn.uses = Uses::default();
         self.txn.kept_catalog = None;
         self.txn.statement_start = None;
-        self.txn.schema = SchemaTransaction::default();
+        Box::pin(self.txn.schema.roll_back()).await;
     }
     pub(super) fn has_savepoints(&self) -> bool {
         !self.txn.savepoints.is_empty()
@@ -323,7 +327,7 @@ impl Session {
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         self.txn.read_only = read_only;
-        self.txn.schema = self.txn.savepoints[at].schema.clone();
+        self.txn.schema.roll_back_to(&self.txn.savepoints[at].schema);
         self.txn.drop_at_commit.truncate(self.txn.savepoints[at].drops_at_commit);
         self.txn.copied_drafts.clear();
         self.portals.retain(|_, p| p.savepoints <= Some(at));

@@ -18,6 +18,10 @@ impl Session {
     /// # Errors
     /// As `use_objects`.
     pub(super) async fn use_plan(&mut self, plan: &Plan, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+        if self.txn.schema.has_changes() {
+            Box::pin(self.hold_altered(plan, snapshot)).await?;
+        }
+
         let accessed = plan.access.iter().map(|access| match access.object {
             AccessObject::Table(id) | AccessObject::Sequence(id) => id,
         });
@@ -77,6 +81,7 @@ impl Session {
         }
 
         add_dependencies(&mut uses, snapshot, self.database_id);
+        self.wait_for_holders(&uses, snapshot).await?;
         self.enter(&uses, snapshot).await?;
 
         // Deferred checks of foreign keys will read the tables of earlier statements by this catalog.

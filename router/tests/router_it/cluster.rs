@@ -269,6 +269,15 @@ impl CatalogStore for Fixed {
     ) -> SqlResult<DdlOutcome> {
         Err(SqlError::unsupported("this catalog is fixed"))
     }
+    async fn hold_tables(
+        &self,
+        _: &Transaction,
+        _: &mut schema::SchemaTransaction,
+        _: &DdlSession,
+        _: &[u32],
+    ) -> SqlResult<()> {
+        unreachable!("no table is altered")
+    }
     async fn committed(&self, _: &schema::SchemaTransaction, _: &schema::Waiter) -> SqlResult<()> {
         Ok(())
     }

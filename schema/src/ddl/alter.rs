@@ -1,18 +1,16 @@
-//! The actions of ALTER TABLE. What an older version of the table would misread goes through states by a job; the rest is one edit.
+//! The actions of ALTER TABLE. Each edits the descriptor, and declares what it needs of the stored rows.
 
 use super::defaults::{self, Dropped};
 use super::foreign_key::{self, Occasion};
-use super::index::{self, Rows};
-use super::{draft, keys, locality, policy_column, references, sequence, table as create_table};
+use super::{
+    add_column, in_steps, index, keys, locality, policy_column, references, sequence, table as create_table,
+};
+use crate::attached::{self, Need};
 use crate::editor::Editor;
 use catalog::rights::Dependents;
-use catalog::{
-    ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor,
-    descriptor::ElementState,
-    job::{AdvanceColumn, JobDetails, Validate},
-};
-use datum::{Datum, SqlType, TypeId};
-use planner::parse::ddl::{AlterTable, ColumnDef, TableConstraint};
+use catalog::{ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor};
+use datum::TypeId;
+use planner::parse::ddl::{AlterTable, TableConstraint};
 use planner::parse::stored::{names_column, rename_columns};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::policy::{self, Purpose};
@@ -58,8 +56,16 @@ pub async fn one(
         index::rewrite_must_rest(&table)?;
     }
     match action {
-        AlterTable::AddColumn { column, if_not_exists, constraints } => {
-            return add_column(edit, id, table, column, *if_not_exists, constraints).await;
+        // `alter_statement` makes its constraints actions of their own.
+        AlterTable::AddColumn { column, if_not_exists, .. } => {
+            let Some(taken) = add_column::name_taken(&table, column) else {
+                return add_column::add(edit, id, table, column).await;
+            };
+            if !if_not_exists {
+                return Err(taken);
+            }
+            edit.notice(format!("{}, skipping", taken.0.message));
+            return Ok(());
         }
         AlterTable::DropColumn { name, if_exists, cascade } => {
             return drop_column(edit, id, table, name, *if_exists, *cascade).await;
@@ -115,9 +121,8 @@ pub async fn one(
             let at = position(&table, column)?;
             if !table.columns[at].not_null {
                 table.columns[at].not_null = true;
-                let column_id = table.columns[at].id;
-                validate(edit, &mut table, Validate { table_id: id, column_id, ..Default::default() })
-                    .await?;
+                let need = Need::NotNull(table.columns[at].id);
+                return attached::declare(edit, id, table, need).await;
             }
         }
         AlterTable::DropNotNull { column } => {
@@ -225,20 +230,12 @@ pub async fn one(
                 Some(_) => return Ok(()),
                 None => {}
             }
-            let check = table
-                .checks
-                .iter()
-                .find(|c| c.name == *name)
-                .cloned()
-                .ok_or_else(|| no_constraint(&table, name))?;
-            if check.not_valid {
-                let rule = Validate {
-                    table_id: id,
-                    constraint_oid: check.oid,
-                    column_id: 0,
-                    keeps_constraint: true,
-                };
-                validate(edit, &mut table, rule).await?;
+            let Some(check) = table.checks.iter_mut().find(|c| c.name == *name) else {
+                return Err(no_constraint(&table, name));
+            };
+            if std::mem::take(&mut check.not_valid) {
+                let need = Need::Check(check.oid);
+                return attached::declare(edit, id, table, need).await;
             }
         }
         AlterTable::RenameColumn { from, to } => {
@@ -324,114 +321,6 @@ fn not_generated(table: &TableDescriptor, at: usize) -> SqlResult<()> {
     }
     let what = format!("column \"{}\" of relation \"{}\" is a generated column", c.name, table.name);
     Err(SqlError::new(SqlState::SYNTAX_ERROR, what))
-}
-
-async fn add_column(
-    edit: &mut Editor<'_>,
-    id: u32,
-    mut table: TableDescriptor,
-    def: &ColumnDef,
-    if_not_exists: bool,
-    constraints: &[TableConstraint],
-) -> SqlResult<()> {
-    if table.columns.iter().any(|c| c.name == def.name) {
-        if if_not_exists {
-            edit.notice(format!(
-                "column \"{}\" of relation \"{}\" already exists, skipping",
-                def.name, table.name
-            ));
-            return Ok(());
-        }
-        return Err(SqlError::new(
-            SqlState::DUPLICATE_COLUMN,
-            format!("column \"{}\" of relation \"{}\" already exists", def.name, table.name),
-        ));
-    }
-    if table.columns.len() >= create_table::COLUMNS_MAX {
-        return Err(SqlError::new(
-            SqlState::TOO_MANY_COLUMNS,
-            format!("tables can have at most {} columns", create_table::COLUMNS_MAX),
-        ));
-    }
-    let rows = index::stored_rows(edit, &table, id).await?;
-    let fresh = edit.created.contains(&id) || table.is_draft();
-    if rows == Rows::Some && (def.serial || def.identity.is_some()) {
-        return Err(SqlError::unsupported(
-            "adding a serial or identity column to a table with rows is not supported",
-        )
-        .with_hint(
-            "Add the column without it, fill it by UPDATE, then ALTER COLUMN ... SET DEFAULT nextval(...).",
-        ));
-    }
-    if table.new_primary.is_some() {
-        return Err(being_built(&table, "primary key"));
-    }
-    let state = if fresh { ElementState::Public } else { ElementState::WriteOnly };
-    let column_id = create_table::add_column(edit, id, &mut table, def, state).await?;
-    if table.is_draft() {
-        draft::fill_column(edit, &mut table, column_id)?;
-    } else if (rows != Rows::None || !fresh) && def.generated.is_none() {
-        let value = match &def.default_sql {
-            Some(sql) => match default_value(edit, sql, def.ty) {
-                // Of rows that come meanwhile the job says it.
-                Err(_) if rows == Rows::None => Datum::Null,
-                value => value?,
-            },
-            None => Datum::Null,
-        };
-        // Of rows that nobody looks at here the job says it.
-        if value.is_null() && def.not_null && rows == Rows::Some {
-            return Err(SqlError::new(
-                SqlState::NOT_NULL_VIOLATION,
-                format!("column \"{}\" of relation \"{}\" contains null values", def.name, table.name),
-            )
-            .with_hint("Give the column a DEFAULT."));
-        }
-        if !value.is_null() {
-            let mut bytes = Vec::new();
-            datum::value_format::encode(&mut bytes, &value);
-            let last = table.columns.last_mut().expect("the column was just added");
-            last.missing_value = Some(bytes.into());
-        }
-    }
-    if !fresh {
-        let job = edit
-            .add_job(JobDetails::AdvanceColumn(AdvanceColumn { table_id: id, column_id, dropping: false }))
-            .await?;
-        table.job_ids.push(job);
-    }
-    edit.put_table(id, table).await?;
-    for constraint in constraints {
-        let table = edit.snapshot().table(id).expect("it was just written");
-        Box::pin(add_constraint(edit, id, (*table.descriptor).clone(), constraint)).await?;
-    }
-    Ok(())
-}
-
-/// What rows from before the column hold: the default, evaluated once. A volatile default would have to differ by row.
-pub fn default_value(edit: &Editor<'_>, sql: &str, ty: SqlType) -> SqlResult<Datum> {
-    let unbound = || SqlError::internal(format!("the default {sql} was not bound"));
-    let statements = planner::parse(&format!("SELECT CAST(({sql}) AS {ty})"))?;
-    let plan = planner::bind(statements.first().ok_or_else(unbound)?, &edit.catalog, &[])?;
-    if plan.volatile && !is_now(sql) {
-        return Err(SqlError::unsupported(format!(
-            "a volatile default ({sql}) for a new column of a table with rows is not supported"
-        ))
-        .with_hint("Add the column without a default, fill it by UPDATE, then set the default."));
-    }
-    let planner::PlanKind::Query(rel) = &plan.kind else { return Err(unbound()) };
-    let scalar = match &rel.kind {
-        planner::RelKind::Values(rows) => rows.first().and_then(|r| r.first()),
-        planner::RelKind::Project { exprs, .. } => exprs.first(),
-        _ => None,
-    };
-    Ok(planner::eval(scalar.ok_or_else(unbound)?, &[], &[], &[], &edit.session.eval)?)
-}
-
-/// Whether an expression depends on nothing that varies by row but the transaction's time.
-fn is_now(sql: &str) -> bool {
-    let plain = sql.trim().to_ascii_lowercase();
-    matches!(plain.as_str(), "now()" | "current_timestamp" | "current_date" | "transaction_timestamp()")
 }
 
 async fn drop_column(
@@ -531,25 +420,11 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
         create_table::forget(edit, column.owned_sequence).await?;
     }
     let mut table = (*edit.snapshot().table(id).expect("it was just written").descriptor).clone();
-    if index::is_unfilled(edit, &table, id).await? {
-        table.columns.retain(|c| c.id != column.id);
-    } else {
-        table.columns.iter_mut().filter(|c| c.id == column.id).for_each(ColumnDescriptor::retire);
-        let details = AdvanceColumn { table_id: id, column_id: column.id, dropping: true };
-        let job = edit.add_job(JobDetails::AdvanceColumn(details)).await?;
-        table.job_ids.push(job);
+    if in_steps::is_needed(edit, id, &table) {
+        return in_steps::drop_column(edit, id, table, column.id).await;
     }
+    table.columns.retain(|c| c.id != column.id);
     edit.put_table(id, table).await
-}
-
-async fn validate(edit: &mut Editor<'_>, table: &mut TableDescriptor, rule: Validate) -> SqlResult<()> {
-    if index::is_unfilled(edit, table, rule.table_id).await? {
-        table.checks.iter_mut().filter(|c| c.oid == rule.constraint_oid).for_each(|c| c.not_valid = false);
-        return Ok(());
-    }
-    let job = edit.add_job(JobDetails::Validate(rule)).await?;
-    table.job_ids.push(job);
-    Ok(())
 }
 
 async fn add_constraint(
@@ -574,22 +449,19 @@ async fn add_constraint(
         }
         TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,
         other => {
-            let mut check = create_table::check_constraint(edit, &table, other).await?;
-            let oid = check.oid;
-            let wanted_valid = !check.not_valid;
-            check.not_valid = true;
+            let check = create_table::check_constraint(edit, &table, other).await?;
+            let need = (!check.not_valid).then_some(Need::Check(check.oid));
             table.checks.push(check);
-            if wanted_valid {
-                let rule = Validate { table_id: id, constraint_oid: oid, ..Default::default() };
-                validate(edit, &mut table, rule).await?;
+            match need {
+                Some(need) => attached::declare(edit, id, table, need).await,
+                None => edit.put_table(id, table).await,
             }
-            edit.put_table(id, table).await
         }
     }
 }
 
 /// 55000: a change that goes through all rows would miss what the job at work writes.
-fn being_built(table: &TableDescriptor, what: &str) -> SqlError {
+pub fn being_built(table: &TableDescriptor, what: &str) -> SqlError {
     let text = format!("{what} of table \"{}\" is being built", table.name);
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
         .with_hint("Wait for its job (SHOW JOBS), then try again.")

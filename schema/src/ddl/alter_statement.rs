@@ -1,16 +1,17 @@
 //! ALTER TABLE as a whole: finds the table, decides whether the statement rewrites it, and runs its actions in order.
 
+use super::add_column::Filling;
 use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
-use super::index::{self, Rows};
-use super::{draft, sequence};
+use super::{draft, in_steps, index, sequence};
+use crate::attached;
 use crate::editor::{Editor, undefined_table};
 use catalog::{Feature, TableDescriptor};
-use planner::parse::ddl::{AlterTable, ColumnDef, ObjectName, TableConstraint};
+use planner::parse::ddl::{AlterTable, ObjectName, TableConstraint};
 use planner::{CatalogView, Relation};
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// The order of the actions in a statement that changes types or rewrites, as in PostgreSQL.
+/// The order of the actions in a statement, as in PostgreSQL.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Drop,
@@ -53,11 +54,96 @@ pub async fn alter(
     };
     edit.covered(id)?;
 
+    let actions = in_order(&table, actions);
+    if !computes_in_place(edit, id, &actions)? {
+        return run_together(edit, id, &actions).await;
+    }
+
+    // A lock that is taken after the first job could make the statement run again, so a rehearsal finds all of them first.
+    let before = (edit.schema.clone(), edit.catalog.clone(), edit.outcome.notices.clone(), edit.run.is_dry);
+    edit.run.is_dry = true;
+    let rehearsed = Box::pin(run_holding(edit, id, &actions)).await;
+    (edit.schema, edit.catalog, edit.outcome.notices, edit.run.is_dry) = before;
+    edit.declared.clear();
+    rehearsed?;
+
+    Box::pin(run_holding(edit, id, &actions)).await
+}
+
+/// Runs actions while other writers wait. The new columns get their values between two rewrites at most.
+async fn run_holding(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
+    attached::hold(edit, &[id]).await?;
+    let (before, rest) = actions.split_at(actions.partition_point(|action| phase(action) < Phase::AddColumn));
+    let (columns, after) = rest.split_at(rest.partition_point(|action| phase(action) == Phase::AddColumn));
+    run_together(edit, id, before).await?;
+    run(edit, id, columns).await?;
+    run_together(edit, id, after).await
+}
+
+/// Sorts the actions by phase. The constraints of a new column become actions of their own.
+fn in_order(table: &TableDescriptor, actions: &[AlterTable]) -> Vec<AlterTable> {
+    let is_dropped = |column: &String| {
+        actions.iter().any(|a| matches!(a, AlterTable::DropColumn { name, .. } if name == column))
+    };
+    let mut taken: Vec<&String> =
+        table.columns.iter().map(|c| &c.name).filter(|name| !is_dropped(name)).collect();
+
+    let mut sorted = Vec::new();
+    for action in actions {
+        let AlterTable::AddColumn { column, if_not_exists, constraints } = action else {
+            sorted.push(action.clone());
+            continue;
+        };
+        let mut new = column.clone();
+        if taken.contains(&&column.name) {
+            // It is skipped or refused, so nothing must be prepared for its values.
+            (new.serial, new.identity, new.generated, new.default_sql) = (false, None, None, None);
+        } else {
+            sorted.extend(constraints.iter().cloned().map(AlterTable::AddConstraint));
+        }
+        sorted.push(AlterTable::AddColumn {
+            column: new,
+            if_not_exists: *if_not_exists,
+            constraints: Vec::new(),
+        });
+        taken.push(&column.name);
+    }
+    sorted.sort_by_key(phase);
+    sorted
+}
+
+/// Whether the transaction computes the new columns itself, while other writers wait. A rewrite lets them go on, but it cannot draw
+/// from a sequence, nor keep an index over volatile values.
+fn computes_in_place(edit: &Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<bool> {
+    if !attached::is_allowed(edit) && !edit.created.contains(&id) {
+        return Ok(false);
+    }
+
+    let adds_key = actions.iter().any(|action| phase(action) == Phase::AddKey);
+    for action in actions {
+        let AlterTable::AddColumn { column, .. } = action else { continue };
+        let is_better = match Filling::of(edit, column)? {
+            Filling::Constant => false,
+            Filling::Numbered => return Ok(true),
+            Filling::Volatile => adds_key || attached::owns(edit, id),
+            Filling::Generated => attached::owns(edit, id),
+        };
+        if is_better && attached::reads_all_rows(edit, id)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Runs actions, with one rewrite for all that need it.
+async fn run_together(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
+    let table = edit.table_to_edit(id)?;
     for action in actions {
         if needs_rewrite(edit, id, &table, action, actions).await? {
             draft::begin(edit, id).await?;
         }
     }
+
     run(edit, id, actions).await?;
     if table.is_draft() && actions.iter().all(fits_every_row) {
         return Ok(());
@@ -68,11 +154,6 @@ pub async fn alter(
 async fn run(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
     let before = edit.table_to_edit(id)?;
     let mut changes: Vec<TypeChange<'_>> = actions.iter().filter_map(TypeChange::of).collect();
-    let mut actions: Vec<&AlterTable> = actions.iter().collect();
-    if before.is_draft() || !changes.is_empty() {
-        actions.sort_by_key(|action| phase(action));
-    }
-
     for action in actions {
         let table = edit.table_to_edit(id)?;
         alter::one(edit, id, table, action).await?;
@@ -144,6 +225,7 @@ async fn needs_rewrite(
             let has_rows = !index::is_unfilled(edit, table, id).await?;
             has_rows || columns.iter().any(is_new_column)
         }
+        AlterTable::AddConstraint(TableConstraint::Check { .. }) if attached::is_allowed(edit) => false,
         // Until an upgrade is finished, the check gets a job of its own after that of its column.
         AlterTable::AddConstraint(TableConstraint::Check { .. })
             if !edit.snapshot().cluster_version.allows(Feature::AlterColumnType) =>
@@ -153,39 +235,14 @@ async fn needs_rewrite(
         AlterTable::AddConstraint(
             TableConstraint::PrimaryKey { columns, .. } | TableConstraint::Check { columns, .. },
         ) => columns.iter().any(is_new_column),
-        AlterTable::AddColumn { column, if_not_exists: true, .. }
-            if position(table, &column.name).is_ok() =>
-        {
-            false
+        AlterTable::AddColumn { column, .. } if !attached::is_allowed(edit) => {
+            !edit.created.contains(&id) && in_steps::column_needs_rewrite(edit, id, column, all).await?
         }
-        AlterTable::AddColumn { column, constraints, .. } => {
-            column_needs_rewrite(edit, id, table, column, constraints).await?
-        }
+        AlterTable::AddColumn { column, .. } => match Filling::of(edit, column)? {
+            Filling::Constant | Filling::Numbered => false,
+            Filling::Generated => all.len() > 1 || !attached::is_lone(edit),
+            Filling::Volatile => true,
+        },
         _ => false,
     })
-}
-
-async fn column_needs_rewrite(
-    edit: &Editor<'_>,
-    id: u32,
-    table: &TableDescriptor,
-    column: &ColumnDef,
-    constraints: &[TableConstraint],
-) -> SqlResult<bool> {
-    if index::is_unfilled(edit, table, id).await? {
-        return Ok(false);
-    }
-
-    let may_fail = |constraint: &TableConstraint| match constraint {
-        TableConstraint::PrimaryKey { .. } | TableConstraint::Check { .. } => true,
-        TableConstraint::Unique { .. } => column.default_sql.is_some() || column.generated.is_some(),
-        _ => false,
-    };
-    if constraints.iter().any(may_fail) || column.generated.is_some() && edit.created.contains(&id) {
-        return Ok(true);
-    }
-
-    let differs_by_row =
-        column.default_sql.as_ref().is_some_and(|sql| alter::default_value(edit, sql, column.ty).is_err());
-    Ok(differs_by_row && index::stored_rows(edit, table, id).await? != Rows::None)
 }

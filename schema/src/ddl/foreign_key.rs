@@ -1,6 +1,7 @@
 //! Makes, validates and alters foreign keys. What drops them is in `references`.
 
-use super::keys;
+use super::{in_steps, keys};
+use crate::attached::{self, Need};
 use crate::editor::Editor;
 use catalog::descriptor::privilege;
 use catalog::foreign_key::{Action, Timing};
@@ -9,15 +10,11 @@ use catalog::{ForeignKey, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use planner::parse::ddl::ForeignKeyDef;
 use std::sync::Arc;
-use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_rows, verify_table};
-use tables::compiled::rewrite::draft::Pages;
+use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Columns of a foreign key at most, as in PostgreSQL.
 const COLUMNS_MAX: usize = 32;
-/// Stored rows that a statement tries before it leaves the rest to the job: by itself, and within a transaction block.
-const TRIED_ROWS_MAX: usize = 1_000;
-const TRIED_IN_BLOCK_ROWS_MAX: usize = 100_000;
 const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
 
 /// Why stored rows are checked.
@@ -220,7 +217,7 @@ pub fn check_types(key: &ForeignKey, child: &TableDescriptor, parent: &TableDesc
     Ok(())
 }
 
-fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, Arc<Link>)> {
+pub fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, Arc<Link>)> {
     let links = Links::new(edit.catalog.snapshot.clone());
     let link =
         links.get(table_id, oid)?.ok_or_else(|| SqlError::internal(format!("foreign key {oid} is gone")))?;
@@ -236,7 +233,7 @@ fn prepare(edit: &Editor<'_>, table_id: u32, oid: u32) -> SqlResult<(Scope, Arc<
 }
 
 /// Whether no job is still adding a column of the constraint, or the index that it refers to, or has to rewrite a table.
-fn is_complete(link: &Link) -> bool {
+pub fn is_complete(link: &Link) -> bool {
     let columns = &link.child.codec.descriptor().columns;
     let is_rewritten = [&link.child, &link.parent].iter().any(|end| end.codec.descriptor().rewrite.is_some());
     !is_rewritten && link.parent.is_point() && link.child.positions.iter().all(|at| columns[*at].is_public())
@@ -261,34 +258,18 @@ fn advise_index(edit: &mut Editor<'_>, link: &Link) {
     edit.outcome.notices.push(SqlError::notice(text).with_hint(hint));
 }
 
-/// Checks the stored rows: now those of a table that this transaction made, and by a job whatever others may write meanwhile.
+/// Has the stored rows checked.
 ///
 /// # Errors
 /// 23503.
 pub async fn validate(edit: &mut Editor<'_>, table_id: u32, oid: u32, occasion: Occasion) -> SqlResult<()> {
-    let (scope, link) = prepare(edit, table_id, oid)?;
-    let is_checked_now = edit.created.contains(&table_id) && is_complete(&link);
-    if is_checked_now {
-        verify_table(&scope, &link).await?;
-    } else if can_try_rows(edit, &link)? {
-        try_rows(edit, &scope, &link).await?;
+    if !attached::is_allowed(edit) {
+        return in_steps::validate_foreign_key(edit, table_id, oid, occasion).await;
     }
-    drop(scope);
 
     let mut table = edit.table_to_edit(table_id)?;
-    table
-        .foreign_keys
-        .iter_mut()
-        .filter(|key| key.oid == oid)
-        .for_each(|key| key.not_valid = !is_checked_now);
-    edit.put_table(table_id, table).await?;
-
-    if !is_checked_now || !edit.created.contains(&link.key.parent_id) {
-        let is_new = occasion == Occasion::Add && !is_checked_now;
-        let details = ValidateForeignKey { table_id, constraint_oid: oid, is_new, skips_rows: false };
-        edit.add_job(JobDetails::ValidateForeignKey(details)).await?;
-    }
-    Ok(())
+    table.foreign_keys.iter_mut().filter(|key| key.oid == oid).for_each(|key| key.not_valid = false);
+    attached::declare(edit, table_id, table, Need::ForeignKey(oid)).await
 }
 
 /// Checks the stored rows again after this statement has converted those of one of the tables.
@@ -302,43 +283,6 @@ pub async fn revalidate(edit: &mut Editor<'_>, table_id: u32, oid: u32) -> SqlRe
     }
     edit.txn.see_own_writes();
     verify_table(&scope, &link).await
-}
-
-/// Whether the rows of both tables have their final values, and may be read from any region.
-fn can_try_rows(edit: &Editor<'_>, link: &Link) -> SqlResult<bool> {
-    let is_plain = |table: &TableDescriptor| {
-        let has_residency =
-            tables::policy::uses(table).any(|(_, used)| used.purpose == tables::policy::Purpose::Region);
-        table.rewrite.is_none() && table.filling_column().is_none() && !has_residency
-    };
-    let are_plain = is_plain(link.child.codec.descriptor()) && is_plain(link.parent.codec.descriptor());
-    Ok(are_plain && link.parent.is_point() && !edit.database()?.restricted)
-}
-
-/// Checks the first stored rows, so that an orphan among them fails the statement and with it the whole transaction. Only the
-/// job's pass is a proof, since others go on writing.
-async fn try_rows(edit: &Editor<'_>, scope: &Scope, link: &Arc<Link>) -> SqlResult<()> {
-    // A read by the transaction itself conflicts with every writer of the table, but only that one sees its own writes.
-    let has_written = [&link.child, &link.parent]
-        .iter()
-        .any(|end| end.codec.primary().spans().any(|span| edit.txn.may_have_written(&span)));
-    let scope =
-        Scope { txn: if has_written { edit.txn.clone() } else { edit.outside_reader() }, ..scope.clone() };
-
-    let mut left = if edit.session.in_block { TRIED_IN_BLOCK_ROWS_MAX } else { TRIED_ROWS_MAX };
-    for (domicile, span) in
-        link.child.domiciles().into_iter().zip(link.child.codec.primary().spans().collect::<Vec<_>>())
-    {
-        let mut pages = Pages::of_rows(std::iter::once(span));
-        while left > 0
-            && let Some(page) = pages.next(&scope.txn).await?
-        {
-            let rows: Vec<_> = page.into_iter().take(left).map(|row| (row.key, row.value)).collect();
-            left -= rows.len();
-            verify_rows(&scope, link, domicile, &rows).await?;
-        }
-    }
-    Ok(())
 }
 
 /// ALTER CONSTRAINT.

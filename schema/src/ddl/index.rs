@@ -1,13 +1,10 @@
-//! Indexes: descriptors of new ones, and the job that fills one on a table that has rows.
+//! Indexes: makes, drops and renames them.
 
-use super::{locality, operator_class, references};
+use super::{in_steps, locality, operator_class, references};
+use crate::attached::{self, Need};
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::Dependents;
-use catalog::{
-    IndexColumn, IndexDescriptor, TableDescriptor,
-    descriptor::ElementState,
-    job::{BuildIndex, DropIndex, JobDetails},
-};
+use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
 use datum::TypeId;
 use futures::future::try_join_all;
 use planner::parse::ddl::{CreateIndex, ObjectName};
@@ -229,18 +226,6 @@ pub async fn unique(
 pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {
     let (table_id, old) = edit.owned_table(&create.table)?;
     let mut table = (*old).clone();
-    let column_names: Vec<&str> = create.columns.iter().map(|c| c.name.as_str()).collect();
-    let name = match &create.name {
-        Some(n) if edit.name_taken(table.schema_id, n) => {
-            if create.if_not_exists {
-                edit.notice(format!("relation \"{n}\" already exists, skipping"));
-                return Ok(());
-            }
-            return Err(taken(n));
-        }
-        Some(n) => n.clone(),
-        None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
-    };
     let mut key = Vec::new();
     let version = edit.session.catalog.snapshot.cluster_version;
     for column in &create.columns {
@@ -255,39 +240,46 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         });
     }
     let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
+
+    let column_names: Vec<&str> = create.columns.iter().map(|c| c.name.as_str()).collect();
+    let name = match &create.name {
+        Some(n) if edit.name_taken(table.schema_id, n) => {
+            if create.if_not_exists {
+                edit.notice(format!("relation \"{n}\" already exists, skipping"));
+                return Ok(());
+            }
+            return Err(taken(n));
+        }
+        Some(n) => n.clone(),
+        None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
+    };
+
     let index = new_index(edit, &mut table, name, create.unique, key, stored).await?;
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await
 }
 
-/// Adds an index: at once to a table that this transaction made, else by a job.
+/// Adds an index, and declares that it must be filled.
 pub async fn add(
     edit: &mut Editor<'_>,
     table_id: u32,
     mut table: TableDescriptor,
-    mut index: IndexDescriptor,
+    index: IndexDescriptor,
 ) -> SqlResult<()> {
     if table.columns.iter().any(|column| !column.is_public() && index.holds_column(column.id)) {
         edit.snapshot().cluster_version.require(catalog::Feature::IndexOnNewColumn)?;
     }
 
-    if is_unfilled(edit, &table, table_id).await? {
-        table.indexes.push(index);
-        return edit.put_table(table_id, table).await;
-    }
     if table.new_primary.is_some() {
         must_rest(&table)?; // it would refer to the one that goes
     }
-    if !index.partitions.is_empty() {
+    if !index.partitions.is_empty() && !edit.created.contains(&table_id) {
         locality::regions_must_rest(&*edit.database()?)?;
     }
-    index.state = ElementState::DeleteOnly as i32;
-    let index_id = index.id;
+
+    let need = Need::Index(index.id);
     table.indexes.push(index);
-    let job =
-        edit.add_job(JobDetails::BuildIndex(BuildIndex { table_id, index_id, ..Default::default() })).await?;
-    table.job_ids.push(job);
-    edit.put_table(table_id, table).await
+    attached::declare(edit, table_id, table, need).await
 }
 
 /// What a transaction knows of a table's rows.
@@ -369,28 +361,20 @@ pub async fn drop_all(
     Ok(())
 }
 
-/// Takes an index out: at once from a table that this transaction made, else by a job, because routers at the version
-/// before still read it and would miss rows of writers that no longer fill it. It loses its name at once.
+/// Takes an index out of its table.
 pub async fn remove(
     edit: &mut Editor<'_>,
     table_id: u32,
     mut table: TableDescriptor,
     index_id: u32,
 ) -> SqlResult<()> {
-    if edit.created.contains(&table_id) || table.is_draft() {
-        table.indexes.retain(|i| i.id != index_id);
-        return edit.put_table(table_id, table).await;
-    }
     if table.new_primary.is_some() {
         must_rest(&table)?; // its successor would come back in its place
     }
-    for index in table.indexes.iter_mut().filter(|i| i.id == index_id) {
-        index.retire();
-        // Its constraint is gone with the statement: only the entries are kept right.
-        index.constraint = false;
+    if in_steps::is_needed(edit, table_id, &table) {
+        return in_steps::drop_index(edit, table_id, table, index_id).await;
     }
-    let job = edit.add_job(JobDetails::DropIndex(DropIndex { table_id, index_id })).await?;
-    table.job_ids.push(job);
+    table.indexes.retain(|i| i.id != index_id);
     edit.put_table(table_id, table).await
 }
 

@@ -11,6 +11,8 @@ mod foreign_key_regions;
 mod schema;
 mod operator_class;
 mod table;
+mod in_steps;
+mod add_column;
 mod alter;
 mod alter_statement;
 mod column_type;
@@ -256,6 +258,7 @@ pub async fn execute(
     };
     defaults::check_names(edit, ddl)?;
     foreign_key_regions::check_confinement(edit)?;
+    crate::attached::run_declared(edit, crate::attached::Effects::of(ddl)).await?;
     edit.outcome.tag = tag.to_owned();
     Ok(())
 }

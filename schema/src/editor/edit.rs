@@ -14,7 +14,7 @@ use datum::{TypeId, types};
 use imbl::OrdSet;
 use kv::Timestamp;
 use planner::parse::ddl::Ddl;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -29,6 +29,7 @@ pub struct Desk<'a> {
     pub db: &'a Db,
     pub router_id: u64,
     pub jobs: &'a crate::jobs::Jobs,
+    pub small_table_rows_max: u64,
     pub ids: &'a IdAllocator,
     pub store: &'a dyn CatalogStore,
     pub domiciles: &'a dyn DomicileMaker,
@@ -86,6 +87,8 @@ pub struct Editor<'a> {
     pub touched: BTreeSet<u32>,
     /// Locks that the edits need, and that the transaction does not hold yet.
     pub wanted: BTreeSet<Lock>,
+    /// What the statement still needs of stored rows, by table.
+    pub declared: BTreeMap<u32, catalog::job::FitRows>,
     pub run: Run,
     allowed: Option<Allowed<Change>>,
     /// Objects that this statement has made.
@@ -116,6 +119,7 @@ impl<'a> Editor<'a> {
             outcome: DdlOutcome::default(),
             touched: BTreeSet::new(),
             wanted: BTreeSet::new(),
+            declared: BTreeMap::new(),
             run,
             allowed: None,
             made: BTreeSet::new(),

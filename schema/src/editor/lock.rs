@@ -33,6 +33,15 @@ impl Editor<'_> {
         Ok(())
     }
 
+    /// As `lock`, before a job moves the catalog: that is no reason to run the statement again.
+    pub async fn lock_for_good(&mut self, ids: &[u32]) -> SqlResult<()> {
+        self.lock(ids).await?;
+        if self.run.current_at.is_zero() {
+            self.run.current_at = self.txn.start_ts();
+        }
+        Ok(())
+    }
+
     async fn acquire(&mut self, wanted: BTreeSet<Lock>, ids: &[u32]) -> SqlResult<()> {
         let (txn, waiter) = (self.txn, &self.session.waiter);
         if !self.snapshot().cluster_version.allows(Feature::IndependentChanges) {

@@ -19,3 +19,4 @@ mod story;
 mod seeds;
 mod check_table;
 mod leases;
+mod in_transaction;

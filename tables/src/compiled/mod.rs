@@ -17,6 +17,7 @@ pub mod table;
 pub mod row_locks;
 mod travel;
 pub mod write;
+pub mod fitting;
 mod field;
 
 pub use field::Field;

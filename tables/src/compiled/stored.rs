@@ -60,11 +60,18 @@ pub fn bound_insert(table: &TableRef) -> SqlResult<(Insert, Vec<usize>)> {
 pub fn contains_nulls(table: &TableDescriptor, position: usize) -> SqlError {
     let column = &table.columns[position].name;
     let text = format!("column \"{column}\" of relation \"{}\" contains null values", table.name);
-    SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(column.clone())
+    of_table(table, SqlError::new(SqlState::NOT_NULL_VIOLATION, text).with_column(column.clone()))
 }
 
 /// 23514.
 pub fn violated_by_some_row(table: &TableDescriptor, check: &str) -> SqlError {
     let text = format!("check constraint \"{check}\" of relation \"{}\" is violated by some row", table.name);
-    SqlError::new(SqlState::CHECK_VIOLATION, text).with_constraint(check)
+    of_table(table, SqlError::new(SqlState::CHECK_VIOLATION, text).with_constraint(check))
+}
+
+/// Fills the fields of an error that name its table.
+pub fn of_table(table: &TableDescriptor, mut error: SqlError) -> SqlError {
+    error.0.table = Some(table.name.clone());
+    error.0.schema_id = table.schema_id;
+    error
 }

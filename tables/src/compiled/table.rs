@@ -240,10 +240,8 @@ impl TableCodec {
         .with_constraint(name);
         self.name_table(self.show_row(error, row, ctx))
     }
-    pub(super) fn name_table(&self, mut error: SqlError) -> SqlError {
-        error.0.table = Some(self.descriptor().name.clone());
-        error.0.schema_id = self.descriptor().schema_id;
-        error
+    pub(super) fn name_table(&self, error: SqlError) -> SqlError {
+        super::stored::of_table(self.descriptor(), error)
     }
     fn show_row(&self, error: SqlError, row: &[Datum], ctx: &EvalContext) -> SqlError {
         // A row without a key has no place to live.

@@ -105,7 +105,7 @@ impl TableCodec {
     }
 
     /// The keys in other regions that must be absent for a new key of an index to be unique.
-    fn elsewhere(&self, tag: usize, key: &Key, row: &[Datum]) -> Vec<Key> {
+    pub(super) fn elsewhere(&self, tag: usize, key: &Key, row: &[Datum]) -> Vec<Key> {
         let index = &self.indexes[tag];
         if !index.over_regions || index.codec.key_columns.iter().any(|k| row[k.position].is_null()) {
             return Vec::new();

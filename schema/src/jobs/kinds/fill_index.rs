@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::span::Target as Wanted;
-use tables::compiled::stored::contains_nulls;
+use tables::compiled::stored::{contains_nulls, of_table};
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
@@ -37,7 +37,7 @@ const SETTLED_TOGETHER: usize = 500;
 /// 23505 and 23502 for the rows that forbid the index; others for the store.
 pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
     let source = fill.source.clone();
-    pass::run_in(cx, part, &source, Arc::new(fill)).await
+    pass::run_in(cx, part, &source, Arc::new(Fill { client: part.client.clone(), ..fill })).await
 }
 
 /// Checks the keys that must differ between regions, once all of these are filled.
@@ -90,6 +90,8 @@ pub struct Fill {
     table: TableDescriptor,
     source: IndexCodec,
     targets: Vec<Target>,
+    /// The open transaction whose rows count, too.
+    client: Option<kv::Txn>,
 }
 
 /// An entry to be written, and the stored row that it is of.
@@ -165,8 +167,19 @@ impl Fill {
         let source = IndexCodec::new(table_id, &table, &table.primary)?;
         let wanted = table.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
         let targets = wanted.map(|index| Target::new(build, &table, index)).collect::<SqlResult<Vec<_>>>()?;
-        Ok(Some(Fill { table, source, targets }))
+        Ok(Some(Fill { table, source, targets, client: None }))
     }
+
+    /// For secondary indexes in whatever state.
+    pub fn of_indexes(table: &planner::TableRef, ids: &[u32]) -> SqlResult<Fill> {
+        let (build, table) =
+            (BuildIndex { table_id: table.id, ..Default::default() }, (*table.descriptor).clone());
+        let source = IndexCodec::new(build.table_id, &table, &table.primary)?;
+        let wanted = table.indexes.iter().filter(|index| ids.contains(&index.id));
+        let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
+        Ok(Fill { table, source, targets, client: None })
+    }
+
     /// The entries of each target, sorted by key.
     fn entries(&self, rows: &[Row]) -> SqlResult<Vec<Vec<Entry>>> {
         let wanted = vec![true; self.table.columns.len()];
@@ -244,7 +257,7 @@ impl Fill {
             let (me, lot) = (self.clone(), Arc::new(lot.to_vec()));
             let settled = db.run(Default::default(), move |txn| {
                 let (me, lot) = (me.clone(), lot.clone());
-                async move { me.settle_in(&txn, target, &lot).await }
+                async move { me.settle_in(db, &txn, target, &lot).await }
             });
             if let Some(violation) = settled.await? {
                 return Err(violation);
@@ -254,6 +267,7 @@ impl Fill {
     }
     async fn settle_in(
         &self,
+        db: &Db,
         txn: &Transaction,
         target: usize,
         claims: &[(Key, Vec<Key>)],
@@ -261,7 +275,10 @@ impl Fill {
         let keys: Vec<Key> = claims.iter().map(|c| c.0.clone()).collect();
         let rows: Vec<Key> = claims.iter().flat_map(|c| c.1.clone()).collect();
         let present = txn.get_many(&keys).await?;
-        let mut stored = txn.get_many(&rows).await?.into_iter();
+        // A later writer of one of these rows writes its key too, so the read of the keys protects the commit.
+        let reader =
+            self.client.as_ref().map_or_else(|| txn.clone(), |client| db.begin_as(client, txn.read_ts()));
+        let mut stored = reader.get_many(&rows).await?.into_iter();
         for ((key, rows), entry) in claims.iter().zip(present) {
             let now = rows.iter().zip(stored.by_ref()).filter_map(|(k, v)| Some((k, v?)));
             let now: Vec<Row> = now.map(|(k, v)| Row { key: k.clone(), value: v }).collect();
@@ -295,7 +312,7 @@ impl Fill {
         let mut error =
             SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
                 .with_constraint(name.clone());
-        error.0.table = Some(self.table.name.clone());
+        error = of_table(&self.table, error);
         let mut row = vec![Datum::Null; self.table.columns.len()];
         let wanted: Vec<bool> = (0..row.len()).map(|p| codec.covers(p)).collect();
         if codec.decode(&entry.key, &entry.value, &wanted, &mut row).is_ok() {

@@ -11,6 +11,7 @@ mod drop_index;
 mod place_rows;
 pub(crate) mod build_index;
 mod foreign_key;
+mod fit_rows;
 mod replace_module;
 mod region;
 mod rewrite_tables;
@@ -24,6 +25,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::BuildIndex(kind) => kind,
         JobDetails::AdvanceColumn(kind) => kind,
         JobDetails::Validate(kind) => kind,
+        JobDetails::FitRows(kind) => kind,
         JobDetails::DropIndex(kind) => kind,
         JobDetails::RewriteTables(kind) => kind,
         JobDetails::ChangeRegion(kind) => kind,

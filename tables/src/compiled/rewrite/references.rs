@@ -42,7 +42,7 @@ impl Reach {
     pub fn insert_into(&mut self, table: &TableRef) {
         self.written.insert(table.id);
         self.read.insert(table.id);
-        self.read.extend(table.descriptor.foreign_keys.iter().map(|key| key.parent_id));
+        self.read.extend(table.descriptor.enforced_foreign_keys().map(|key| key.parent_id));
     }
 
     /// Adds a table whose rows are updated or deleted, its children, and whatever their actions reach.
@@ -51,8 +51,15 @@ impl Reach {
         self.insert_into(table);
         let mut changed = vec![table.id];
         while let Some(parent_id) = changed.pop() {
+            // This also covers the children whose foreign key is only a scaffold.
+            self.read.extend(
+                catalog
+                    .table(parent_id)
+                    .iter()
+                    .flat_map(|parent| &parent.descriptor.referenced_by)
+                    .filter(|id| catalog.table(**id).is_some()),
+            );
             for (child, key) in catalog.references_to(parent_id) {
-                self.read.insert(child.id);
                 if (acts(key.on_delete()) || acts(key.on_update())) && !self.written.contains(&child.id) {
                     self.insert_into(&child);
                     changed.push(child.id);

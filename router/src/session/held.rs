@@ -1,0 +1,64 @@
+//! Held tables: while a transaction works with the rows of a table that it has altered, other writers wait.
+//!
+//! Such a transaction commits at the present, so any row that another wrote meanwhile would spoil what it has read.
+
+use super::Session;
+use planner::{Plan, PlanKind};
+use schema::Use;
+use tables::error::SqlResult;
+use tables::snapshot::{CatalogSnapshot, Object};
+
+impl Session {
+    /// Holds the altered tables whose rows a plan reads.
+    ///
+    /// # Errors
+    /// 55P03, 40P01, 40001.
+    pub(super) async fn hold_altered(&mut self, plan: &Plan, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let only_extended = match &plan.kind {
+            PlanKind::Insert(insert) if insert.on_conflict.is_none() => Some(insert.table.id),
+            PlanKind::CopyFrom(copy) => Some(copy.table.id),
+            _ => None,
+        };
+        let read = plan.versions.iter().map(|(id, _)| *id).filter(|id| Some(*id) != only_extended);
+        let ids: Vec<u32> = read.filter(|id| self.txn.schema.must_hold(*id, snapshot)).collect();
+        if ids.is_empty() {
+            return Ok(());
+        }
+
+        // The statement's text may hold values of rows, which the job's row must not.
+        let names: Vec<String> =
+            ids.iter().filter_map(|id| snapshot.table(*id)).map(|t| t.descriptor.name.clone()).collect();
+        let description = format!("hold the writers of {}", names.join(", "));
+        let (txn, session) =
+            (self.transaction(), self.ddl_session(&self.shared.catalog(), &description.into()));
+        self.services.catalog.hold_tables(&txn, &mut self.txn.schema, &session, &ids).await
+    }
+
+    /// Waits for the transaction that holds a table which a statement writes. A transaction that has written there before goes on,
+    /// since the holder waits for it.
+    ///
+    /// # Errors
+    /// After a wait 40001, which asks for another attempt by the new catalog; 55P03, 40P01.
+    pub(super) async fn wait_for_holders(
+        &mut self,
+        uses: &[Use],
+        snapshot: &CatalogSnapshot,
+    ) -> SqlResult<()> {
+        for used in uses.iter().filter(|used| **used == Use::write(used.id)) {
+            let Some(Object::Table(table)) = snapshot.loaded(used.id).map(|entry| &entry.object) else {
+                continue;
+            };
+            let Some(job_id) = table.holder().filter(|_| !self.txn.uses.held().contains(used)) else {
+                continue;
+            };
+
+            let (txn, waiter) = (self.transaction(), self.waiter());
+            if let Some(lease) = self.services.catalog.lease() {
+                let wait = schema::wait_for_holder(lease, &txn, used.id, job_id);
+                Box::pin(waiter.within_lock_timeout(wait)).await?;
+            }
+            return Err(txn.retry("the schema has changed").into());
+        }
+        Ok(())
+    }
+}

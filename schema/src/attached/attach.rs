@@ -1,0 +1,114 @@
+//! Runs a job for the open transaction, and holds tables for it.
+
+use super::scaffold::erect;
+use crate::editor::Editor;
+use crate::jobs::{self, Descriptors};
+use catalog::job::{FitRows, Job, JobDetails};
+use catalog::scaffold::Scaffold;
+use catalog::{Feature, TableDescriptor};
+use futures::FutureExt;
+use tables::error::{SqlError, SqlResult};
+
+/// Whether all routers know scaffolds, and a commit switches descriptors at once.
+pub fn is_allowed(edit: &Editor<'_>) -> bool {
+    edit.snapshot().cluster_version.allows(Feature::IndependentChanges)
+}
+
+/// Whether the statement is a transaction by itself, and has attached no job.
+pub fn is_lone(edit: &Editor<'_>) -> bool {
+    !edit.session.in_block && edit.schema.attached.live.is_empty()
+}
+
+/// Whether no other session can use the table.
+pub fn is_private(edit: &Editor<'_>, id: u32) -> bool {
+    let is_temporary =
+        || edit.snapshot().table(id).is_some_and(|t| edit.snapshot().is_temporary(t.descriptor.schema_id));
+    edit.created.contains(&id) || is_allowed(edit) && is_temporary()
+}
+
+/// Whether no other transaction writes the table before this one has ended.
+pub fn owns(edit: &Editor<'_>, id: u32) -> bool {
+    is_private(edit, id) || edit.schema.attached.held.contains(&id)
+}
+
+/// Takes the invisible steps of a job now. `scaffold` prepares the stored descriptors of the tables `ids`. The job succeeds with the
+/// transaction's commit, and is taken back in every other case.
+///
+/// # Errors
+/// What the job finds in the rows; 55P03, 40P01; 40001 if others have changed what the transaction has read.
+pub async fn run(
+    edit: &mut Editor<'_>,
+    job_id: u64,
+    details: JobDetails,
+    ids: &[u32],
+    scaffold: &(dyn Fn(&mut Descriptors) -> SqlResult<()> + Sync),
+) -> SqlResult<()> {
+    let (session, now) = (edit.session, edit.db.clock().now().to_timestamp());
+    let job = jobs::new_job(job_id, details, &session.statement, session.role_id, edit.desk.router_id, now);
+
+    // The transaction goes by private descriptors, so it never meets its own scaffolds, and its commit removes them.
+    for &id in ids {
+        if !edit.schema.has_changed(id) {
+            edit.put_table(id, edit.table_to_edit(id)?).await?;
+        }
+    }
+    if edit.is_dry_run() {
+        edit.schema.jobs.insert(job_id, job.into());
+        return Ok(());
+    }
+    edit.lock_for_good(ids).await?;
+
+    let job = Job { client: Some(edit.txn.share_writes().await?), ..job };
+    edit.schema.attached.begin(job_id, ids);
+    let ready = edit.desk.jobs.attach(job, ids, scaffold, &session.waiter).boxed().await?;
+    edit.schema.attached.keep(job_id, ready);
+    edit.schema.follow_stored(edit.db, ids).await?;
+
+    // The job's entries, and the rows of the writers that it has waited for, are younger than the transaction's reads.
+    Ok(edit
+        .txn
+        .refresh("another transaction has written what this one read before its schema change")
+        .await?)
+}
+
+/// Runs a `FitRows` behind these scaffolds, each with the id of its table.
+pub async fn run_behind(
+    edit: &mut Editor<'_>,
+    mut fit: FitRows,
+    scaffolds: Vec<(u32, Scaffold)>,
+) -> SqlResult<()> {
+    let job_id = u64::from(edit.new_id().await?);
+    let ids: Vec<u32> = scaffolds.iter().map(|(id, _)| *id).collect();
+    let own = ids.iter().map(|id| edit.table_to_edit(*id)).collect::<SqlResult<Vec<TableDescriptor>>>()?;
+    fit.scaffolded_ids.clone_from(&ids);
+
+    let child_id = fit.table_id;
+    let erect_all = |stored: &mut Descriptors| {
+        for ((id, scaffold), own) in scaffolds.iter().zip(&own) {
+            let table = stored.table(*id).ok_or_else(|| SqlError::internal(format!("table {id} is gone")))?;
+            erect(table, own, Scaffold { job_id, ..scaffold.clone() });
+
+            let is_parent =
+                scaffolds.iter().any(|(_, s)| s.foreign_keys.iter().any(|key| key.parent_id == *id));
+            if is_parent && !table.referenced_by.contains(&child_id) {
+                table.referenced_by.push(child_id);
+            }
+        }
+        Ok(())
+    };
+    run(edit, job_id, JobDetails::FitRows(fit), &ids, &erect_all).await?;
+
+    edit.schema.attached.held.extend(scaffolds.iter().filter(|(_, s)| s.holds_writers).map(|(id, _)| *id));
+    Ok(())
+}
+
+/// Waits for the writers of these tables, and makes later ones wait until the transaction ends. Readers go on.
+///
+/// # Errors
+/// As `run`.
+pub async fn hold(edit: &mut Editor<'_>, ids: &[u32]) -> SqlResult<()> {
+    let holding = || Scaffold { holds_writers: true, ..Default::default() };
+    let scaffolds: Vec<_> = ids.iter().filter(|id| !owns(edit, **id)).map(|id| (*id, holding())).collect();
+    let Some(&(table_id, _)) = scaffolds.first() else { return Ok(()) };
+    run_behind(edit, FitRows { table_id, ..Default::default() }, scaffolds).await
+}

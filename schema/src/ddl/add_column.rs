@@ -1,0 +1,177 @@
+//! ADD COLUMN: gives the stored rows their values.
+
+use super::{alter, draft, in_steps, table as create_table};
+use crate::attached::{self, Effects, Need, Unfilled};
+use crate::editor::Editor;
+use catalog::descriptor::ElementState;
+use catalog::rewrite::Assignment;
+use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::{Datum, TypeId, functions::session::NEXT_IDENTITY};
+use kv::Bytes;
+use planner::Scalar;
+use planner::bind::conversion::assigned_value;
+use planner::parse::ddl::ColumnDef;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Where the stored rows get their values from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Filling {
+    /// All rows have the same value, which the descriptor keeps.
+    Constant,
+    Generated,
+    Volatile,
+    /// A sequence, from which only the client's session can draw.
+    Numbered,
+}
+
+impl Filling {
+    pub fn of(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Filling> {
+        if def.serial || def.identity.is_some() {
+            return Ok(Filling::Numbered);
+        }
+        if def.generated.is_some() {
+            return Ok(Filling::Generated);
+        }
+
+        let default = bind(edit, &[], def, def.default_sql.as_deref())?;
+        Ok(
+            if default.any(&mut |s| matches!(s, Scalar::Call { function, .. } if function.name == "nextval"))
+            {
+                Filling::Numbered
+            } else if planner::rules::is_volatile(&default) {
+                Filling::Volatile
+            } else {
+                Filling::Constant
+            },
+        )
+    }
+}
+
+/// Binds an expression over `inputs` as the value of the new column.
+fn bind(
+    edit: &Editor<'_>,
+    inputs: &[ColumnDescriptor],
+    def: &ColumnDef,
+    sql: Option<&str>,
+) -> SqlResult<Scalar> {
+    let Some(sql) = sql else { return Ok(Scalar::null(def.ty)) };
+    let column = ColumnDescriptor {
+        name: def.name.clone(),
+        type_oid: def.ty.id.0,
+        typmod: def.ty.typmod,
+        ..Default::default()
+    };
+    assigned_value(&edit.catalog, "", inputs, &Assignment { column, sql: sql.to_owned() })
+        .map_err(draft::without_position)
+}
+
+/// 42701, if the table has a column of that name.
+pub fn name_taken(table: &TableDescriptor, def: &ColumnDef) -> Option<SqlError> {
+    table.columns.iter().any(|column| column.name == def.name).then(|| {
+        let text = format!("column \"{}\" of relation \"{}\" already exists", def.name, table.name);
+        SqlError::new(SqlState::DUPLICATE_COLUMN, text)
+    })
+}
+
+pub async fn add(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    def: &ColumnDef,
+) -> SqlResult<()> {
+    if table.columns.len() >= create_table::COLUMNS_MAX {
+        let text = format!("tables can have at most {} columns", create_table::COLUMNS_MAX);
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, text));
+    }
+    if table.new_primary.is_some() {
+        return Err(alter::being_built(&table, "primary key"));
+    }
+
+    let filling = Filling::of(edit, def)?;
+    let column_id = create_table::add_column(edit, id, &mut table, def, ElementState::Public).await?;
+    if table.is_draft() {
+        draft::fill_column(edit, &mut table, column_id)?;
+        return edit.put_table(id, table).await;
+    }
+
+    let column = table.columns.last_mut().expect("the column was just added");
+    if filling == Filling::Constant {
+        column.missing_value = missing_value(edit, def)?;
+    }
+    let needs_no_rows = column.not_null && column.missing_value.is_none();
+
+    if in_steps::is_needed(edit, id, &table) || filling == Filling::Generated && !attached::owns(edit, id) {
+        return in_steps::add_column(edit, id, table).await;
+    }
+    match filling {
+        Filling::Constant if needs_no_rows => {
+            attached::declare(edit, id, table, Need::NotNull(column_id)).await
+        }
+        Filling::Constant => edit.put_table(id, table).await,
+        _ => compute(edit, id, table, def).await,
+    }
+}
+
+/// What rows from before the column hold: the default, evaluated once.
+fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<Bytes>> {
+    let default = bind(edit, &[], def, def.default_sql.as_deref())?;
+    let value = planner::eval(&default, &[], &[], &[], &edit.session.eval)?;
+    Ok((!value.is_null()).then(|| {
+        let mut bytes = Vec::new();
+        datum::value_format::encode(&mut bytes, &value);
+        bytes.into()
+    }))
+}
+
+/// Computes the table's last column for each row, in the transaction.
+async fn compute(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, def: &ColumnDef) -> SqlResult<()> {
+    let column = table.columns.last().expect("the column was just added");
+    let value = match column.owned_sequence {
+        0 => bind(
+            edit,
+            &table.columns,
+            def,
+            column.generated_sql.as_deref().or(column.default_sql.as_deref()),
+        )?,
+        sequence => next_value(edit, def, sequence)?,
+    };
+    let column_id = column.id;
+    edit.put_table(id, table.clone()).await?;
+    if attached::compute_column(edit, id, column_id, &value).await? == Unfilled::None {
+        return Ok(());
+    }
+
+    // A row abroad would be left with a NULL.
+    let text = format!(
+        "column \"{}\" cannot be numbered: table \"{}\" has rows that may not leave their region",
+        def.name, table.name
+    );
+    let hint =
+        "Add a plain column, fill it by an UPDATE in each region, then give it its default or identity.";
+    attached::declare(edit, id, table, Need::NotNull(column_id)).await?;
+    attached::run_declared(edit, Effects::Several).await.map_err(|error| {
+        if error.code() == SqlState::NOT_NULL_VIOLATION {
+            SqlError::unsupported(text).with_hint(hint)
+        } else {
+            error
+        }
+    })
+}
+
+/// The next value of the column's own sequence, which the session cannot name before the statement has ended.
+fn next_value(edit: &Editor<'_>, def: &ColumnDef, sequence: u32) -> SqlResult<Scalar> {
+    let next = ColumnDescriptor {
+        name: "drawn".to_owned(),
+        type_oid: TypeId::INT8.0,
+        typmod: -1,
+        ..Default::default()
+    };
+    let mut value = bind(edit, &[next], def, Some("drawn"))?;
+    value.transform(&mut |s| {
+        if matches!(s, Scalar::Column { .. }) {
+            let args = vec![Scalar::constant(Datum::Oid(sequence), TypeId::REGCLASS)];
+            *s = Scalar::Call { function: &NEXT_IDENTITY, args, spread: false, ty: TypeId::INT8.plain() };
+        }
+    });
+    Ok(value)
+}

@@ -1,0 +1,101 @@
+//! Checks stored rows against new constraints, and writes their entries into new indexes within a transaction.
+
+use super::stored::{bound_insert, contains_nulls, violated_by_some_row};
+use super::table::TableCodec;
+use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::job::FitRows;
+use datum::{Datum, EvalContext};
+use kv::reply::Row;
+use planner::{TableRef, plan::Check};
+use txn::{Transaction, TxnError};
+
+/// A bound `FitRows`, without its foreign keys.
+pub struct Fitting {
+    pub codec: TableCodec,
+    /// The numbers of the new indexes in `codec`.
+    indexes: Vec<usize>,
+    not_null: Vec<usize>,
+    checks: Vec<Check>,
+    /// The positions of the columns that the checks read.
+    positions: Vec<usize>,
+    ctx: EvalContext,
+}
+
+impl Fitting {
+    /// # Errors
+    /// The descriptor is malformed.
+    pub fn new(table: &TableRef, fit: &FitRows, ctx: EvalContext) -> SqlResult<Fitting> {
+        let codec = TableCodec::new(table)?;
+        let indexes =
+            (0..codec.indexes.len()).filter(|at| fit.index_ids.contains(&codec.indexes[*at].id)).collect();
+        let not_null = codec.positions(&fit.not_null_column_ids)?;
+
+        let (mut checks, mut positions) = (Vec::new(), Vec::new());
+        if !fit.check_oids.is_empty() {
+            let new = || table.descriptor.checks.iter().filter(|check| fit.check_oids.contains(&check.oid));
+            let bound = bound_insert(table)?;
+            (checks, positions) = (bound.0.checks, bound.1);
+            checks.retain(|bound| new().any(|check| check.name == bound.name));
+        }
+        Ok(Fitting { codec, indexes, not_null, checks, positions, ctx })
+    }
+
+    /// Decodes a row, and checks it.
+    ///
+    /// # Errors
+    /// 23502, 23514.
+    pub fn check(&self, stored: &Row) -> SqlResult<Vec<Datum>> {
+        let table = self.codec.descriptor();
+        let mut row = vec![Datum::Null; table.columns.len()];
+        self.codec.primary().decode(&stored.key, &stored.value, &vec![true; row.len()], &mut row)?;
+        if let Some(at) = self.not_null.iter().find(|at| row[**at].is_null()) {
+            return Err(contains_nulls(table, *at));
+        }
+
+        let seen: Vec<Datum> = self.positions.iter().map(|at| row[*at].clone()).collect();
+        for check in &self.checks {
+            if planner::eval(&check.condition, &seen, &[], &[], &self.ctx)?.as_bool() == Some(false) {
+                return Err(violated_by_some_row(table, &check.name));
+            }
+        }
+        Ok(row)
+    }
+
+    /// Checks rows, and writes their entries.
+    ///
+    /// # Errors
+    /// As `check`; 23505.
+    pub async fn write(&self, txn: &Transaction, rows: &[Row]) -> SqlResult<()> {
+        let named = |error| self.name_duplicate(error);
+        for stored in rows {
+            let row = self.check(stored)?;
+            for &tag in &self.indexes {
+                let index = &self.codec.indexes[tag];
+                let (key, value) = (index.codec.encode_key(&row)?, index.codec.encode_value(&row));
+                if !index.unique {
+                    txn.put(key, value).await.map_err(named)?;
+                    continue;
+                }
+                for other in self.codec.elsewhere(tag, &key, &row) {
+                    txn.require_absent(other, tag as u64).await.map_err(named)?;
+                }
+                txn.insert(key, value, tag as u64).await.map_err(named)?;
+            }
+        }
+        txn.end_statement().await.map_err(named)
+    }
+
+    fn name_duplicate(&self, error: TxnError) -> SqlError {
+        let TxnError::ConditionFailed { tag, key } = &error else { return error.into() };
+        let Some(index) = self.codec.indexes.get(*tag as usize) else { return error.into() };
+
+        let text = format!("could not create unique index \"{}\"", index.name);
+        let error = self
+            .codec
+            .name_table(SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(&index.name));
+        match self.codec.describe_key(index, key, &self.ctx) {
+            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
+            None => error,
+        }
+    }
+}
