@@ -31,7 +31,8 @@ struct Elsewhere {
     meter: Meter,
 }
 
-/// Calls `JobKind::work_in` for each domicile, with one timestamp for all.
+/// Calls `JobKind::work_in` for each domicile, with one timestamp for all. It resumes the pass that the job's row records, so a kind
+/// with several passes must take a step between them, by which `prepare` knows where it is.
 ///
 /// # Errors
 /// The first one that comes up. Other routers stop when the job recalls their errands.

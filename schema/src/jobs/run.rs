@@ -144,7 +144,10 @@ impl Run {
                 self.note_error(error).await?;
             }
 
+            // The renewal also voids a write of the dropped attempt that is still under way.
+            let expiration = self.worker.cx.now().add_ns(CLAIM_NS);
             let resume = |job: &mut Job| {
+                job.claim_expiration = expiration;
                 if job.state() == JobState::Pending {
                     job.set_state(JobState::Running);
                 }
