@@ -161,7 +161,7 @@ async fn prepare_and_stay(run: &mut Run, ready: oneshot::Sender<SqlResult<u64>>)
         return;
     }
 
-    let report = |job: &mut Job| worker.progress.lock().report(job);
+    let report = |job: &mut Job| worker.report(job);
     let mut job = worker.job.clone();
     report(&mut job);
     ready.send(Ok(job.rows_done)).ok();

@@ -163,7 +163,7 @@ impl Run {
         // The work that has ended the job may still have to announce its commit.
         let goes_on = |row: &Job| row.state == job.state || row.state().has_ended();
         progress.lock().waiting_for.clear();
-        claim.hold(goes_on, |row| progress.lock().report(row), work).await
+        claim.hold(goes_on, |row| self.worker.report(row), work).await
     }
 
     async fn go_forward(&self) -> SqlResult<()> {
@@ -192,7 +192,7 @@ impl Run {
     /// Lets the job fail, or pauses before its next attempt.
     async fn note_error(&mut self, error: SqlError) -> SqlResult<()> {
         let error = self.judge_outage(error);
-        let Worker { job, claim, progress, .. } = &self.worker;
+        let Worker { job, claim, .. } = &self.worker;
         self.setbacks += 1;
 
         // A client's transaction does not wait without end, and only its own end can resolve a deadlock.
@@ -205,7 +205,7 @@ impl Run {
         }
 
         if self.setbacks > SETBACKS_MAX {
-            claim.update(|job| progress.lock().report(job)).await?;
+            claim.update(|job| self.worker.report(job)).await?;
             return Err(error);
         }
         tracing::debug!(job = job.id, error = failure::without_values(&error), "a job is tried again");
@@ -238,7 +238,7 @@ async fn pause(worker: &Worker) -> SqlResult<()> {
 
     let paused = worker.claim.update(|job| {
         if job.state() == JobState::PauseRequested {
-            worker.progress.lock().report(job);
+            worker.report(job);
             job.set_state(JobState::Paused);
         }
         if !needs_worker(job) {
@@ -271,7 +271,7 @@ async fn take_back(worker: &Worker) -> SqlResult<()> {
 
 async fn end(worker: &Worker, state: JobState) -> SqlResult<()> {
     let ended = worker.update(|job| {
-        worker.progress.lock().report(job);
+        worker.report(job);
         record::end(job, state, worker.cx.now());
     });
     ended.await.map(drop)

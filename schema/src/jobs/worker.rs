@@ -12,9 +12,11 @@ use catalog::TableDescriptor;
 use catalog::job::{Job, JobState};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::error::SqlResult;
 
+const NAMED_PIDS_MAX: usize = 10;
 const OLD_USERS: &str = "transactions that use an older version of what it changes";
 
 /// Works on a job, or watches its worker, until it has ended or is paused.
@@ -77,7 +79,7 @@ impl Worker {
             edit(&mut step.descriptors);
             async move {
                 let (changes, mut row) = self.secure(&step).await?;
-                self.progress.lock().report(&mut row);
+                self.report(&mut row);
                 record::end(&mut row, JobState::Succeeded, self.cx.now());
                 record::file(&step.txn, &row).await?;
                 self.publish(&step, &changes, manner).await
@@ -142,6 +144,17 @@ impl Worker {
     /// 40001: another router has the job.
     pub async fn update(&self, change: impl Fn(&mut Job)) -> SqlResult<Job> {
         self.claim.update(change).await?.ok_or_else(|| record::taken_over(self.job.id))
+    }
+
+    /// Puts the figures for SHOW JOBS into the job's row.
+    pub fn report(&self, job: &mut Job) {
+        self.progress.lock().report(job);
+
+        let pids = BTreeSet::from_iter(self.waiter.waits.blocking_pids());
+        if job.waiting_for == OLD_USERS && !pids.is_empty() {
+            let pids: Vec<String> = pids.iter().take(NAMED_PIDS_MAX).map(i32::to_string).collect();
+            job.waiting_for = format!("{OLD_USERS} (process {})", pids.join(", "));
+        }
     }
 
     /// Lets SHOW JOBS name a wait while it lasts.

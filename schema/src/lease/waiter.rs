@@ -67,7 +67,7 @@ pub struct Waiter {
     /// The number of the client's transaction, which is never waited for.
     pub(crate) own: u64,
     pub(super) lock_timeout: Option<Duration>,
-    pub(super) waits: Arc<StatementWaits>,
+    pub(crate) waits: Arc<StatementWaits>,
 }
 
 impl Waiter {
