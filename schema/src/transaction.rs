@@ -4,6 +4,7 @@
 
 use crate::attachments::Attachments;
 use crate::change::DescriptorChange;
+use crate::publish::Manner;
 use crate::rows::locks::{self, Lock};
 use catalog::job::Job;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
@@ -25,6 +26,8 @@ pub struct SchemaTransaction {
     view: Option<View>,
     /// The jobs that begin after the commit, by id, which is their order.
     pub(crate) jobs: OrdMap<u64, Arc<Job>>,
+    /// Its edits are all the first step of a detached job, which waits for the users of the old descriptors itself.
+    pub(crate) only_begins_job: bool,
     /// The objects that it has made: nobody else can see them yet.
     pub(crate) created: OrdSet<u32>,
     pub(crate) held: OrdSet<Lock>,
@@ -89,6 +92,12 @@ impl SchemaTransaction {
 
     pub(crate) fn edit(&mut self, id: u32, descriptor: Option<Descriptor>) {
         self.edits.insert(id, descriptor.map(Arc::new));
+        self.only_begins_job = false;
+    }
+
+    /// How the commit publishes the edits.
+    pub fn manner(&self) -> Manner {
+        if self.only_begins_job { Manner::Announce } else { Manner::Switch }
     }
 
     /// What the commit would write of one object.

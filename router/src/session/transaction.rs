@@ -6,7 +6,7 @@ use crate::wire::backend::TxnState;
 use futures::FutureExt;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
-use schema::{Manner, Prepared, Publisher, SchemaTransaction, Uses};
+use schema::{Prepared, Publisher, SchemaTransaction, Uses};
 use std::sync::Arc;
 use tables::compiled::foreign_key::Deferred;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
@@ -218,7 +218,10 @@ impl Session {
         let Some(lease) = self.services.catalog.lease().filter(|_| !changes.is_empty()) else {
             return Ok(None);
         };
-        Publisher::new(lease.clone()).prepare(&txn, &changes, Manner::Switch, &self.waiter()).await.map(Some)
+        Publisher::new(lease.clone())
+            .prepare(&txn, &changes, self.txn.schema.manner(), &self.waiter())
+            .await
+            .map(Some)
     }
 
     /// Writes the counters of the sequences that the transaction has restarted.

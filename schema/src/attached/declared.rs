@@ -1,7 +1,7 @@
 //! Collects the needs of a statement, and chooses how each table's are met.
 
 use super::attach::{self, is_allowed, is_lone, is_private, owns};
-use super::detach::detach;
+use super::detach::{detach, detach_alone};
 use super::in_place::{self, own_table, readable_spans};
 use super::scaffold::Versions;
 use crate::editor::Editor;
@@ -133,7 +133,7 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
     }
 
     if is_lone(edit) && effects != Effects::Several {
-        return detach(edit, &fit).await;
+        return detach_alone(edit, &fit).await;
     }
     run_attached(edit, fit, &tables).await
 }

@@ -46,3 +46,20 @@ pub async fn detach(edit: &mut Editor<'_>, fit: &FitRows) -> SqlResult<()> {
     }
     edit.put_table(table_id, table).await
 }
+
+/// As `detach`, for a statement that does nothing else. Its commit is the job's first step, and so holds up no user of the table.
+pub async fn detach_alone(edit: &mut Editor<'_>, fit: &FitRows) -> SqlResult<()> {
+    detach(edit, fit).await?;
+    if edit.session.catalog.snapshot.uncommitted {
+        return Ok(());
+    }
+
+    // Later changes wait for the jobs that a table lists. Earlier releases would never take a foreign key's job off that list.
+    if !fit.foreign_key_oids.is_empty() {
+        let mut table = edit.table_to_edit(fit.table_id)?;
+        table.job_ids.extend(edit.schema.jobs.keys().copied());
+        edit.put_table(fit.table_id, table).await?;
+    }
+    edit.schema.only_begins_job = true;
+    Ok(())
+}

@@ -5,7 +5,7 @@
 
 use crate::jobs::context::Context;
 use crate::jobs::everywhere::everywhere;
-use crate::jobs::kind::{JobKind, RowWork, TakenBack};
+use crate::jobs::kind::{JobKind, RowWork, TakenBack, forget_job};
 use crate::jobs::pass::{PageWork, Part};
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
@@ -77,11 +77,12 @@ impl JobKind for ValidateForeignKey {
         check_in(cx, cx.cache.with_objects(&self.objects()).await?, part, self).await
     }
 
-    fn last_step(&self, _job_id: u64, descriptors: &mut Descriptors) {
+    fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
         let Some(table) = descriptors.table(self.table_id).filter(|_| !self.skips_rows) else { return };
         if let Some(key) = table.foreign_keys.iter_mut().find(|key| key.oid == self.constraint_oid) {
             key.not_valid = false;
         }
+        forget_job(table, job_id);
     }
 
     /// Takes away a constraint that came with the job or has lost what it refers to. Any other stays, NOT VALID.
@@ -92,6 +93,7 @@ impl JobKind for ValidateForeignKey {
             let Some(table) = all.table(self.table_id) else { return };
             table.foreign_keys.retain(|key| stays || key.oid != oid);
             table.foreign_keys.iter_mut().filter(|key| key.oid == oid).for_each(|key| key.not_valid = true);
+            forget_job(table, worker.job.id);
         };
         worker.step_without_wait(&ids, undo).await?;
         Ok(TakenBack::Yes)
