@@ -20,3 +20,4 @@ mod seeds;
 mod check_table;
 mod leases;
 mod in_transaction;
+mod jobs;
