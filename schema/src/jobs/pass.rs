@@ -23,11 +23,14 @@ use tokio_util::task::AbortOnDropHandle;
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
 /// Bytes of one page: one command of the log for each index that is filled.
-const PAGE_BYTES: u64 = 1 << 20;
+pub const PAGE_BYTES: u64 = 1 << 20;
 /// Pages in memory at most, beside the one that is read.
-const PAGES_IN_WORK: usize = 4;
+pub const PAGES_IN_WORK: usize = 4;
 /// How often the position is kept.
 const KEEP_EVERY: Duration = Duration::from_secs(1);
+/// What pages have gathered is written when it is this big, or this old: a successor has to read those pages again.
+const GATHERED_BYTES_MAX: usize = 64 << 20;
+const GATHERED_AGE_MAX: Duration = Duration::from_secs(10);
 /// A pass that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_millis(300);
 
@@ -35,6 +38,17 @@ const ESTIMATE_AFTER: Duration = Duration::from_millis(300);
 pub trait PageWork: Send + Sync + 'static {
     /// `rows` as they were at `at`. May be called again for the same page.
     fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>>;
+
+    /// The size of what pages have left for `flush`.
+    fn gathered_bytes(&self) -> usize {
+        0
+    }
+
+    /// Writes what pages have gathered.
+    fn flush(self: Arc<Self>, _: &Context, _: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// What the pages so far have found that is to be told at the end, because the others are worked on all the same.
     ///
     /// # Errors
@@ -174,17 +188,28 @@ async fn run_pages(cx: &Context, part: &Part, span: Span, work: Arc<dyn PageWork
             continue;
         }
 
-        let Some(InWork { task, rows, rest }) = in_work.pop_front() else { return work.outcome() };
+        let Some(InWork { task, rows, rest }) = in_work.pop_front() else {
+            work.clone().flush(cx, part.at).await?;
+            return work.outcome();
+        };
         task.await.map_err(|e| SqlError::internal(format!("the work on a page ended: {e}")))??;
         part.meter.lock().advance(rows);
         let Some(rest) = rest else { continue };
 
+        cx.brake.rest(rested.elapsed()).await;
+
+        let gathered = work.gathered_bytes();
+        let is_flushed =
+            gathered == 0 || gathered >= GATHERED_BYTES_MAX || kept.elapsed() >= GATHERED_AGE_MAX;
+        if is_flushed {
+            work.clone().flush(cx, part.at).await?;
+        }
+
         // A worker that goes on from a position knows nothing of what the pages before it have found.
-        if kept.elapsed() >= KEEP_EVERY && work.outcome().is_ok() {
+        if is_flushed && kept.elapsed() >= KEEP_EVERY && work.outcome().is_ok() {
             cx.db.put(part.position_key(), Position { at: part.at, next: rest.start }.encode()).await?;
             kept = Instant::now();
         }
-        cx.brake.rest(rested.elapsed()).await;
         rested = Instant::now();
     }
 }

@@ -4,6 +4,8 @@
 //! before T   every writer keeps the index right (write-only)
 //! at T       rows are read, and their entries are ingested at T: below whatever writers have written since
 //! ```
+//! The entries of many pages are merged into a sorted run first, since a store takes neighbouring keys much faster than scattered ones.
+//!
 //! A unique index needs more: until a row's entry is there, nothing stops a writer from taking its key. Writers touch only
 //! entries of their own rows (`compiled::write`), and the range names every key at which it found more than the entry: those
 //! few are settled by a transaction that looks at the rows as they are now.
@@ -17,15 +19,18 @@ use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
+use futures::stream::{FuturesOrdered, TryStreamExt};
 use kv::reply::Row;
 use kv::request::Ingest;
-use kv::{Bytes, Key, Timestamp};
+use kv::{Bytes, DomicileId, Key, Timestamp};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
 use tables::error::{SqlError, SqlResult, SqlState};
+use tokio::time::Instant;
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
 /// Contested keys that one transaction settles.
@@ -63,6 +68,8 @@ struct Target {
     /// Positions that a new primary key needs filled.
     not_null: Vec<usize>,
     unique: bool,
+    /// Each key includes that of its row.
+    is_uncontested: bool,
     /// Its keys must differ between the regions, too, and nothing that exists says that they do.
     over_regions: bool,
     name: String,
@@ -79,6 +86,7 @@ impl Target {
         Ok(Target {
             not_null: if is_primary { key.collect() } else { Vec::new() },
             unique,
+            is_uncontested: !index.unique && !is_primary,
             over_regions: unique && !is_known && index.is_unique_over_regions(),
             name: index.name.clone(),
             codec,
@@ -92,6 +100,8 @@ pub struct Fill {
     targets: Vec<Target>,
     /// The open transaction whose rows count, too.
     client: Option<kv::Txn>,
+    /// Blocks that are not written yet, by target and domicile.
+    gathered: Mutex<BTreeMap<(usize, Option<DomicileId>), Vec<Ingest>>>,
 }
 
 /// An entry to be written, and the stored row that it is of.
@@ -108,30 +118,36 @@ impl PageWork for Fill {
     fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
             for (number, entries) in self.entries(&rows)?.into_iter().enumerate() {
-                let unique = self.targets[number].unique;
-                let mut claims = if unique { twice(&entries) } else { Claims::new() };
-                // Of a key that comes twice the first entry is written; the claims say that there are more.
-                let mut contested = Vec::new();
+                let target = &self.targets[number];
+                let claims = if target.unique { twice(&entries) } else { Claims::new() };
+
                 // Rows of a page may live in several regions.
-                for part in
-                    entries.chunk_by(|a, b| kv::key::domicile_of(&a.key) == kv::key::domicile_of(&b.key))
-                {
-                    if let Some(block) = block(part, at) {
-                        contested.extend(db.ingest(block, at).await?);
+                let domicile = |entry: &Entry| kv::key::domicile_of(&entry.key).ok();
+                for part in entries.chunk_by(|a, b| domicile(a) == domicile(b)) {
+                    let Some(block) = block(part, at) else { continue };
+                    let block = Ingest { is_uncontested: target.is_uncontested, ..block };
+                    if claims.is_empty() {
+                        self.gathered.lock().entry((number, domicile(&part[0]))).or_default().push(block);
+                    } else {
+                        // Of a key that comes twice the first entry is written; the claims say that there are more.
+                        self.write(&db, number, block, at).await?;
                     }
-                }
-                if !unique {
-                    continue;
-                }
-                for found in contested {
-                    let mine = entries.iter().filter(|e| e.key == found.key).map(|e| e.row.clone());
-                    let mut rows: Vec<Key> = mine.collect();
-                    if let Some(other) = &found.other {
-                        rows.push(self.owner(number, &found.key, other)?);
-                    }
-                    claims.entry(found.key).or_default().extend(rows);
                 }
                 self.settle(&db, number, claims).await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn gathered_bytes(&self) -> usize {
+        self.gathered.lock().values().flatten().map(|block| block.versions.len()).sum()
+    }
+
+    fn flush(self: Arc<Self>, cx: &Context, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+        let gathered = std::mem::take(&mut *self.gathered.lock());
+        Box::pin(async move {
+            for ((target, _), blocks) in gathered {
+                self.write_run(cx, target, &blocks, at).await?;
             }
             Ok(())
         })
@@ -167,7 +183,7 @@ impl Fill {
         let source = IndexCodec::new(table_id, &table, &table.primary)?;
         let wanted = table.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
         let targets = wanted.map(|index| Target::new(build, &table, index)).collect::<SqlResult<Vec<_>>>()?;
-        Ok(Some(Fill { table, source, targets, client: None }))
+        Ok(Some(Fill { table, source, targets, client: None, gathered: Mutex::default() }))
     }
 
     /// For secondary indexes in whatever state.
@@ -177,7 +193,50 @@ impl Fill {
         let source = IndexCodec::new(build.table_id, &table, &table.primary)?;
         let wanted = table.indexes.iter().filter(|index| ids.contains(&index.id));
         let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
-        Ok(Fill { table, source, targets, client: None })
+        Ok(Fill { table, source, targets, client: None, gathered: Mutex::default() })
+    }
+
+    /// Writes blocks in the order of their keys, several at a time unless the brake is on.
+    async fn write_run(
+        self: &Arc<Self>,
+        cx: &Context,
+        target: usize,
+        blocks: &[Ingest],
+        at: Timestamp,
+    ) -> SqlResult<()> {
+        let mut writing = FuturesOrdered::new();
+        let mut rested = Instant::now();
+        for (number, block) in kv::ingest::merge(blocks, pass::PAGE_BYTES as usize).enumerate() {
+            let writing_max = if cx.brake.is_on() { 1 } else { pass::PAGES_IN_WORK };
+            while writing.len() >= writing_max {
+                writing.try_next().await?;
+            }
+
+            // Writes in flight may hold locks, so they are never left unpolled during a rest.
+            if number > 0 {
+                cx.brake.rest(if writing.is_empty() { rested.elapsed() } else { Default::default() }).await;
+                rested = Instant::now();
+            }
+            writing.push_back(Box::pin(self.write(&cx.db, target, block, at)));
+        }
+        writing.try_collect().await
+    }
+
+    /// Writes a block, and settles the keys of a unique index at which its ranges have found something else.
+    async fn write(self: &Arc<Self>, db: &Db, target: usize, block: Ingest, at: Timestamp) -> SqlResult<()> {
+        let contested = db.ingest(block.clone(), at).await?;
+        if !self.targets[target].unique || contested.is_empty() {
+            return Ok(());
+        }
+
+        let written: BTreeMap<&[u8], Bytes> = block.rows().collect();
+        let mut claims = Claims::new();
+        for found in contested {
+            for value in written.get(&found.key[..]).into_iter().chain(&found.other) {
+                claims.entry(found.key.clone()).or_default().push(self.owner(target, &found.key, value)?);
+            }
+        }
+        self.settle(db, target, claims).await
     }
 
     /// The entries of each target, sorted by key.
