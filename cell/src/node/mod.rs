@@ -392,7 +392,10 @@ impl Cell {
     /// # Errors
     /// See [`CellError`].
     pub async fn create_range(&self, descriptor: RangeDescriptor) -> Result<(), CellError> {
-        self.inner.create(descriptor).await
+        // It goes on without its caller. Rows and a log without a replica would be found by nobody until a restart.
+        let (inner, range) = (self.inner.clone(), descriptor.id());
+        let created = tokio::spawn(async move { inner.create(descriptor).await }).await;
+        created.map_err(|error| CellError::Start { range, why: error.to_string() })?
     }
     pub async fn handle_batch(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
         self.inner.clone().handle(batch).await
@@ -506,6 +509,9 @@ impl Inner {
     async fn create(&self, descriptor: RangeDescriptor) -> Result<(), CellError> {
         let (range, store) = (descriptor.id(), self.config.store_id);
         let _one = self.births.lock().await;
+        if self.is_stopping() {
+            return Err(CellError::Start { range, why: "the cell is stopping".to_owned() });
+        }
         if let Some(slot) = self.slot(range) {
             let same = slot.replica.descriptor().replicas == descriptor.replicas;
             return if same { Ok(()) } else { Err(CellError::Exists(range)) };

@@ -66,10 +66,16 @@ impl Replica {
 
         self.hear_leader();
         self.note_need();
-        *self.sleep.woke.lock() = Some(Instant::now());
+        let woke = Instant::now();
+        *self.sleep.woke.lock() = Some(woke);
         self.sleep.is_asleep.store(false, Ordering::Release);
         if let Err(error) = self.start_group().await {
             return self.set_fault(format!("range {} does not wake: {error}", self.range_id));
+        }
+
+        // openraft honours the former leader until the clock has moved, and virtual time moves only while tasks wait.
+        if woke.elapsed().is_zero() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
         }
 
         self.shared.counters.wakes.fetch_add(1, Ordering::Relaxed);
