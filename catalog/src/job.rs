@@ -67,7 +67,7 @@ pub struct Job {
     #[prost(message, required, tag = "11")]
     pub claim_expiration: Timestamp,
     /// The kind of work, and its parameters.
-    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140")]
+    #[prost(oneof = "JobDetails", tags = "12,13,14,16,17,18,21,24,50,140,150")]
     pub details: Option<JobDetails>,
     /// SQLSTATE of the failure for the client that waits; empty: none.
     #[prost(string, tag = "15")]
@@ -162,6 +162,9 @@ pub enum JobDetails {
     /// Converts the rows of all tables whose `Rewrite` names the job, and switches them to their new shapes.
     #[prost(message, tag = "50")]
     RewriteTables(RewriteTables),
+    /// Fills the new shape that an open transaction has given a table.
+    #[prost(message, tag = "150")]
+    ConvertRows(ConvertRows),
     /// Opens a region of a database for rows, or takes it out once it has none.
     #[prost(message, tag = "17")]
     ChangeRegion(ChangeRegion),
@@ -255,6 +258,12 @@ pub struct Validate {
     #[prost(bool, tag = "50")]
     pub keeps_constraint: bool,
 }
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ConvertRows {
+    #[prost(uint32, tag = "1")]
+    pub table_id: u32,
+}
+
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct RewriteTables {
     #[prost(uint32, tag = "1")]

@@ -116,7 +116,7 @@ pub fn job_feature(details: &JobDetails) -> Option<Feature> {
         | JobDetails::ChangeRegion(_)
         | JobDetails::PlaceRows(_)
         | JobDetails::ReplaceModule(_) => None,
-        JobDetails::FitRows(_) => Some(Feature::IndependentChanges),
+        JobDetails::FitRows(_) | JobDetails::ConvertRows(_) => Some(Feature::IndependentChanges),
         JobDetails::RewriteTables(_) => Some(Feature::AlterColumnType),
     }
 }

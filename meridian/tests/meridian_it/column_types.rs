@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio_postgres::{Client, error::SqlState};
 use workload::postgres::connect;
 
-/// More rows than a statement tries itself, and than the job converts at once.
+/// More rows than a statement converts itself, and than the job converts at once.
 const MANY_ROWS: u32 = 5_100;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -20,7 +20,7 @@ async fn types_change_online_and_whole() {
     no_write_is_lost_at_the_switch(&demo, &here).await;
     a_late_row_takes_the_whole_statement_back(&here).await;
     a_cancelled_job_leaves_the_table_as_it_was(&here, &there).await;
-    a_transaction_writes_only_what_the_old_type_holds(&here).await;
+    writers_keep_every_shape_of_an_open_transaction_right(&here, &there).await;
     children_keep_their_parents(&here, &there).await;
     rows_stay_in_their_regions(&demo, &here).await;
 }
@@ -108,7 +108,7 @@ async fn a_late_row_takes_the_whole_statement_back(here: &Client) {
 /// Runs a statement whose job is paused before its switch, and returns the job's id.
 async fn paused(here: &Client, there: &Client, sql: &str) -> String {
     // An open transaction holds the job up.
-    run(there, "begin; select 1").await;
+    run(there, "begin; delete from kept where id = 0").await;
     let pause = async {
         let running = "from meridian_catalog.jobs where state = 'running'";
         becomes(there, &format!("select count(*) {running}"), "1").await;
@@ -122,20 +122,36 @@ async fn paused(here: &Client, there: &Client, sql: &str) -> String {
 
 async fn a_cancelled_job_leaves_the_table_as_it_was(here: &Client, there: &Client) {
     run(here, "create table kept (id int primary key, v text); insert into kept values (1, '01')").await;
+    run(here, &format!("insert into kept select g, g from generate_series(3, {MANY_ROWS}) g")).await;
     let job = paused(here, there, "alter table kept alter v type int using v::int").await;
-    refused(here, "create index on kept (v)", "55000", "is being rewritten").await;
+    refused(here, "create index on kept (v)", "55006", "paused").await;
 
     run(here, &format!("cancel job {job}")).await;
     becomes(here, &format!("select state from meridian_catalog.jobs where id = {job}"), "cancelled").await;
     run(there, "insert into kept values (2, 'two')").await;
-    assert_eq!(rows(here, "select v from kept order by id").await, "01\ntwo");
+    assert_eq!(rows(here, "select v from kept where id < 3 order by id").await, "01\ntwo");
 }
 
-async fn a_transaction_writes_only_what_the_old_type_holds(here: &Client) {
-    let widen = "alter table kept alter id type bigint; insert into kept values (5000000000)";
-    refused(here, widen, "0A000", "former definition").await;
-    refused(here, "alter table kept alter id type uuid using gen_random_uuid()", "0A000", "volatile").await;
-    assert_eq!(rows(here, "select distinct pg_typeof(id) from kept").await, "integer");
+async fn writers_keep_every_shape_of_an_open_transaction_right(here: &Client, there: &Client) {
+    run(
+        here,
+        "create table shapes (id int primary key, v text); insert into shapes values (1, '1'), (2, '2')",
+    )
+    .await;
+    run(here, "begin; alter table shapes add step int default 10").await;
+    run(here, "alter table shapes alter v type int using v::int + step; create unique index on shapes (v)")
+        .await;
+    run(here, "savepoint wide; alter table shapes alter v type smallint").await;
+
+    run(there, "insert into shapes values (3, '3'); delete from shapes where id = 1").await;
+    refused(there, "insert into shapes values (4, '03')", "23505", "shapes_v_idx").await;
+    refused(there, "insert into shapes values (4, '40000')", "22003", "smallint").await;
+
+    run(here, "rollback to wide; alter table shapes alter id type bigint").await;
+    run(there, "insert into shapes values (4, '40000'); update shapes set v = '1' where id = 2").await;
+    run(here, "insert into shapes values (5000000000, 12); commit").await;
+    let by_index = "select id, v from shapes where v > 0 order by v";
+    assert_eq!(rows(there, by_index).await, "2|11\n5000000000|12\n3|13\n4|40010");
 }
 
 async fn children_keep_their_parents(here: &Client, there: &Client) {
@@ -190,6 +206,15 @@ async fn rows_stay_in_their_regions(demo: &Demo, root: &Client) {
             rows(&here, "select meridian_region, id + v from t order by id").await,
             "eu-west|11\nus-east|22"
         );
+
+        // Rows move with their transaction, or not at all.
+        let before = rows(&here, "show create table t").await;
+        let moved = "alter table t alter v type bigint; alter table t set locality regional by table";
+        refused(&here, &format!("{moved}; alter table t add check (v < 20)"), "23514", "t_v_check").await;
+        assert_eq!(rows(&here, "show create table t").await, before);
+        run(&here, &format!("{moved}; update t set v = v + 1; alter table t set locality regional by row"))
+            .await;
+        assert_eq!(rows(&there, "select v from t where meridian_region = 'us-east'").await, "21");
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a statement does first if one of its tables is being rewritten.
+//! What a statement does first if one of its tables is being rewritten by a change from before the upgrade to 0.4.
 //!
 //! A conversion has no inverse, so writers of the new shape cannot keep the old one right for routers that are a version behind.
 //! In the last stage before the switch, each statement therefore reads the table's descriptor in its transaction. Serializability

@@ -3,6 +3,7 @@
 use super::attach::{self, is_allowed, is_lone, is_private, owns};
 use super::detach::{detach, detach_alone};
 use super::in_place::{self, own_table, readable_spans};
+use super::mirror;
 use super::scaffold::Versions;
 use crate::editor::Editor;
 use catalog::job::FitRows;
@@ -135,7 +136,10 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
     if is_lone(edit) && effects != Effects::Several {
         return detach_alone(edit, &fit).await;
     }
-    run_attached(edit, fit, &tables).await
+    match mirror::draft_for(edit, &fit)? {
+        Some(draft) => mirror::fill(edit, id, draft).await,
+        None => run_attached(edit, fit, &tables).await,
+    }
 }
 
 /// The table, and the parents of the foreign keys.

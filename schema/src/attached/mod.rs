@@ -15,10 +15,13 @@ mod scaffold;
 mod attach;
 mod detach;
 mod in_place;
+mod mirror;
 mod declared;
+mod rewrite;
 mod held;
 
 pub use attach::{hold, is_allowed, is_lone, owns};
 pub use declared::{Effects, Need, declare, run_declared};
 pub use held::wait_for_holder;
 pub use in_place::{Unfilled, compute_column, reads_all_rows};
+pub use rewrite::{convert, convert_in_place, tries_in_place, volatile_key};

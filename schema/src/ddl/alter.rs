@@ -281,7 +281,9 @@ pub async fn one(
             table.name.clone_from(to);
         }
         AlterTable::SetSchema { to } => return super::moving::move_table(edit, id, table, to).await,
-        AlterTable::SetLocality(clause) => return locality::set(edit, id, table, clause).await,
+        AlterTable::SetLocality(clause) => {
+            return locality::set(edit, id, table, clause, locality::Move::of(edit)).await;
+        }
         AlterTable::SetResidency { call, monitor } => {
             return policy_column::set_residency(edit, id, table, call, *monitor).await;
         }

@@ -3,7 +3,7 @@
 use super::add_column::Filling;
 use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
-use super::{draft, in_steps, index, sequence};
+use super::{draft, in_steps, index, keys, sequence};
 use crate::attached;
 use crate::editor::{Editor, undefined_table};
 use catalog::{Feature, TableDescriptor};
@@ -216,6 +216,9 @@ async fn needs_rewrite(
             position(table, name).is_ok_and(|at| keys().any(|key| key.holds_column(table.columns[at].id)))
         }
         AlterTable::AddConstraint(TableConstraint::UsingIndex { primary, .. }) => *primary,
+        AlterTable::AddConstraint(TableConstraint::PrimaryKey { .. }) if attached::is_allowed(edit) => {
+            all.len() > 1 || !keys::is_built_after_commit(edit, id)?
+        }
         // A job would keep the transaction that made and filled the table from adding indexes to it.
         AlterTable::AddConstraint(TableConstraint::PrimaryKey { columns, .. })
             if edit.created.contains(&id)

@@ -1,42 +1,33 @@
-//! Drafts: how a transaction declares the rewrite of a table (`catalog::rewrite`).
+//! Drafts: how a statement declares the rewrite of a table (`catalog::rewrite`).
 //!
-//! From `begin` on, the transaction sees the table in its new shape, and its later changes edit that shape at once, as if the table
-//! were new. After the commit one job makes all of them true, or none. A table that no other session can see needs no job: its
-//! statement converts the rows.
+//! From `begin` on, the statement sees the table in its new shape, and its actions edit that shape at once, as if the table were
+//! new. `end_statement` makes all of them true, or none.
 
-use super::{index, locality, policy};
+use super::{index, lasting_draft, locality, policy};
+use crate::attached::{self, Effects};
 use crate::editor::Editor;
 use crate::jobs::kinds::build_index;
 use catalog::descriptor::ElementState;
-use catalog::job::{JobDetails, RewriteTables};
 use catalog::rewrite::{Assignment, ConversionStep, Rewrite, RewriteStage};
-use catalog::{ColumnDescriptor, DescriptorKind, Feature, TableDescriptor};
-use kv::Key;
-use planner::TableRef;
+use catalog::{ColumnDescriptor, Feature, TableDescriptor};
 use planner::bind::conversion::assigned_value;
 use planner::parse::stored::column_names;
-use std::collections::HashSet;
 use tables::compiled::rewrite::conversion::Conversion;
-use tables::compiled::rewrite::draft::{Pages, copy_rows};
-use tables::compiled::rewrite::references::endangered;
 use tables::compiled::rewrite::settings;
 use tables::error::{SqlError, SqlResult};
-use txn::TxnError;
-
-/// Rows that a statement outside a transaction block tries before it leaves the rest to the job.
-const TRIED_ROWS_MAX: usize = 1_000;
-/// Bytes of unique keys that a statement remembers to find duplicates. The job finds the others.
-const TRIED_KEY_BYTES_MAX: usize = 4 << 20;
 
 /// Makes a table a draft, unless it is one.
 ///
 /// # Errors
 /// 55000, 55006: an upgrade, another rewrite, or a change of regions or policies has to end first.
 pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
-    let old = edit.table_to_edit(id)?;
-    if old.is_draft() {
+    if edit.table_to_edit(id)?.is_draft() {
         return Ok(());
     }
+    edit.lock(&[id]).await?;
+    attached::run_declared(edit, Effects::Several).await?;
+
+    let old = edit.table_to_edit(id)?;
     edit.snapshot().cluster_version.require(Feature::AlterColumnType)?;
     index::rewrite_must_rest(&old)?;
     index::policy_must_rest(&old)?;
@@ -46,8 +37,8 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     let mut draft = after_jobs(old.clone());
     draft.next_index_id = draft.renumber_indexes(old.next_index_id);
     let mut job_id = 0;
-    if !is_private(edit, id, &old) {
-        job_id = job(edit, id, old.next_index_id).await?;
+    if !attached::is_allowed(edit) && !lasting_draft::is_private(edit, id, &old) {
+        job_id = lasting_draft::job(edit, id, old.next_index_id).await?;
         draft.job_ids.push(job_id);
     }
 
@@ -62,26 +53,6 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         settings: settings::capture(&edit.session.eval),
     }));
     edit.put_table(id, draft).await
-}
-
-/// Whether the statement can convert the rows itself: no other session uses the table, and no job has yet to complete its rows.
-fn is_private(edit: &Editor<'_>, id: u32, table: &TableDescriptor) -> bool {
-    let schema = edit.snapshot().schema_name(table.schema_id);
-    let is_temporary = schema.is_some() && schema.as_deref() == edit.catalog.temporary_schema.as_deref();
-    (edit.created.contains(&id) || is_temporary) && table.filling_column().is_none()
-}
-
-/// The transaction's job for rewrites, which is filed with its first draft.
-async fn job(edit: &mut Editor<'_>, first_table_id: u32, first_index_id: u32) -> SqlResult<u64> {
-    let drafts = edit.snapshot().rewritten_tables().into_iter().filter(|table| table.descriptor.is_draft());
-    let filed =
-        drafts.filter_map(|table| Some(table.descriptor.rewrite.as_ref()?.job_id)).find(|id| *id != 0);
-    match filed {
-        Some(job_id) => Ok(job_id),
-        None => {
-            edit.add_job(JobDetails::RewriteTables(RewriteTables { first_table_id, first_index_id })).await
-        }
-    }
 }
 
 /// The table as it will be when its jobs have succeeded.
@@ -190,88 +161,10 @@ pub async fn end_statement(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
         return Ok(());
     };
     let conversion = Conversion::new(&table).map_err(without_position)?;
-    if table.descriptor.rewrite.as_ref().is_some_and(|rewrite| rewrite.job_id == 0) {
-        return rewrite_now(edit, &table, &conversion).await;
+
+    if attached::is_allowed(edit) {
+        Box::pin(attached::convert(edit, &table, &conversion)).await
+    } else {
+        Box::pin(lasting_draft::end_statement(edit, &table, &conversion)).await
     }
-    refuse_volatile_keys(&conversion)?;
-    try_rows(edit, &conversion).await
-}
-
-async fn rewrite_now(edit: &mut Editor<'_>, table: &TableRef, conversion: &Conversion) -> SqlResult<()> {
-    copy_rows(edit.txn, conversion, usize::MAX).await?;
-
-    let (old, new) = (conversion.old.codec.descriptor(), conversion.new.codec.descriptor());
-    edit.put_table(table.id, new.clone()).await?;
-    for (child, key) in endangered(edit.snapshot(), table) {
-        super::foreign_key::revalidate(edit, child.id, key.oid).await?;
-    }
-
-    for column in &old.columns {
-        let Some((_, sequence)) = edit.snapshot().sequence(column.owned_sequence) else { continue };
-        let mut sequence = (**sequence).clone();
-        if sequence.follow_column(old, new) {
-            edit.put(column.owned_sequence, DescriptorKind::Sequence(sequence)).await?;
-        }
-    }
-    Ok(())
-}
-
-/// A writer finds the entries of a row by converting it again, so indexed values must come out the same each time.
-fn refuse_volatile_keys(conversion: &Conversion) -> SqlResult<()> {
-    let (codec, volatile) = (&conversion.new.codec, conversion.volatile_columns());
-    for (at, column) in
-        codec.descriptor().columns.iter().enumerate().filter(|(_, c)| volatile.contains(&c.id))
-    {
-        let is_key = codec.primary().row_key().any(|key| key == at);
-        if is_key || codec.indexes.iter().any(|index| !index.holds_rows && index.codec.covers(at)) {
-            let text =
-                format!("a volatile expression for the indexed column \"{}\" is not supported", column.name);
-            return Err(SqlError::unsupported(text)
-                .with_hint("Fill the column first, and add its index or key in a later transaction."));
-        }
-    }
-    Ok(())
-}
-
-/// Converts stored rows without writing them, so that a bad one fails the statement and with it the whole transaction. Only the
-/// job's pass is a proof: others go on writing, and some rows may not leave their region.
-async fn try_rows(edit: &Editor<'_>, conversion: &Conversion) -> SqlResult<()> {
-    let Conversion { old, new, .. } = conversion;
-    if old.codec.descriptor().filling_column().is_some() {
-        return Ok(());
-    }
-    let database = edit.database()?;
-    let is_hidden =
-        |key: &Key| kv::key::domicile_of(key).is_ok_and(|d| database.hides(d, edit.txn.gateway_region()));
-    let mut pages = Pages::of_rows(old.codec.primary().spans().filter(|span| !is_hidden(&span.start)));
-
-    // A read by the transaction itself conflicts with every writer of the table, but only that one sees its own writes.
-    let has_written = old.codec.primary().spans().any(|span| edit.txn.may_have_written(&span));
-    let reader = if has_written { edit.txn.clone() } else { edit.outside_reader() };
-
-    let (mut rows, mut keys, mut key_bytes) = (0, HashSet::new(), 0);
-    while edit.session.in_block || rows < TRIED_ROWS_MAX {
-        let page = match pages.next(&reader).await {
-            Err(TxnError::TravelRefused(_)) => continue,
-            page => page?,
-        };
-        let Some(page) = page else { break };
-        rows += page.len();
-
-        for stored in page {
-            let row =
-                conversion.convert_checked(&old.decode(&stored.key, &stored.value)?, reader.read_ts())?;
-            for index in new.codec.indexes.iter().filter(|index| index.unique) {
-                let key = index.codec.encode_key(&row)?;
-                if keys.contains(&key) {
-                    return Err(new.duplicate(index, Some(&key)));
-                }
-                if key_bytes < TRIED_KEY_BYTES_MAX {
-                    key_bytes += key.len();
-                    keys.insert(key);
-                }
-            }
-        }
-    }
-    Ok(())
 }

@@ -2,11 +2,18 @@
 
 use super::alter::position;
 use super::{index, locality, table::hidden_primary};
+use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::job::{BuildIndex, JobDetails};
 use catalog::{IndexDescriptor, TableDescriptor};
 use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
+pub fn is_built_after_commit(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
+    let Some(table) = edit.snapshot().table(id) else { return Ok(false) };
+    Ok(attached::is_lone(edit) && !attached::owns(edit, id) && !attached::tries_in_place(edit, &table)?)
+}
 
 /// A new primary index is built and swapped in; the hidden row id goes with the old one.
 pub async fn add_primary_key(

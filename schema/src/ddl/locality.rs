@@ -3,7 +3,8 @@
 //! Another locality is another place in the keyspace: a table with rows gets a new primary index there, which is built while others
 //! write and takes the old one's place (`jobs::kinds::build_index`).
 
-use super::index;
+use super::{draft, index};
+use crate::attached;
 use crate::editor::Editor;
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, IndexDescriptor, Locality, LocalityKind, TableDescriptor,
@@ -215,12 +216,28 @@ pub fn region_type(edit: &Editor<'_>, database: &DatabaseDescriptor) -> Option<A
     edit.snapshot().enums().get(TypeId(database.region_type_id)).ok().cloned()
 }
 
+/// When the rows of a table move to its new locality.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Move {
+    WithStatement,
+    AfterCommit,
+}
+
+impl Move {
+    /// A job follows the commit only if its failure leaves nothing of the transaction behind.
+    pub fn of(edit: &Editor<'_>) -> Move {
+        let is_all = attached::is_lone(edit) && !edit.schema.has_changes();
+        if is_all || !attached::is_allowed(edit) { Move::AfterCommit } else { Move::WithStatement }
+    }
+}
+
 /// ALTER TABLE ... SET LOCALITY.
 pub async fn set(
     edit: &mut Editor<'_>,
     id: u32,
     mut table: TableDescriptor,
     clause: &LocalityClause,
+    when: Move,
 ) -> SqlResult<()> {
     if policy::uses(&table).any(|(_, used)| used.purpose == Purpose::Region)
         && !matches!(clause, LocalityClause::ByRow { column: None })
@@ -243,16 +260,20 @@ pub async fn set(
         return Ok(());
     }
     super::foreign_key_regions::check_keys_outlast_locality(edit, id, &table)?;
-    let old_locality = std::mem::replace(&mut table.locality, locality.clone());
+
     if fresh {
-        let described = table.clone();
-        let indexes = std::iter::once(&mut table.primary).chain(&mut table.indexes);
-        for index in indexes {
-            place(&database, &locality, &described, index)?;
-        }
-        table.domicile_id = table.primary.domicile_id;
-        return edit.put_table(id, table).await;
+        return put_in(edit, id, table, locality).await;
     }
+    if when == Move::WithStatement {
+        // The old shape gets a new region column too: its rows read the missing value.
+        table.columns[columns_before..].iter_mut().for_each(|column| column.set_state(ElementState::Public));
+        edit.put_table(id, table).await?;
+        draft::begin(edit, id).await?;
+        put_in(edit, id, edit.table_to_edit(id)?, locality).await?;
+        return draft::end_statement(edit, id).await;
+    }
+
+    let old_locality = std::mem::replace(&mut table.locality, locality.clone());
     let added_column_id = match table.columns.len() > columns_before {
         true => locality.column_id,
         false => 0,
@@ -279,4 +300,22 @@ pub async fn set(
     let job = edit.add_job(JobDetails::BuildIndex(details)).await?;
     table.job_ids.push(job);
     edit.put_table(id, table).await
+}
+
+/// Gives a locality to a table whose indexes have no entries yet.
+async fn put_in(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    locality: Locality,
+) -> SqlResult<()> {
+    let (database, described) = (edit.database()?, table.clone());
+    for index in std::iter::once(&mut table.primary).chain(&mut table.indexes) {
+        place(&database, &locality, &described, index)?;
+    }
+    (table.locality, table.domicile_id) = (locality, table.primary.domicile_id);
+    edit.put_table(id, table).await?;
+
+    // No row may move before this is known.
+    super::foreign_key_regions::check_confinement(edit)
 }

@@ -16,6 +16,7 @@ mod add_column;
 mod alter;
 mod alter_statement;
 mod column_type;
+mod lasting_draft;
 pub mod draft;
 mod keys;
 mod index;

@@ -79,7 +79,8 @@ pub async fn set_residency(
         }
         region_column(&mut table, call)?;
     } else {
-        locality::set(edit, id, table, &LocalityClause::ByRow { column: None }).await?;
+        locality::set(edit, id, table, &LocalityClause::ByRow { column: None }, locality::Move::AfterCommit)
+            .await?;
         let changed = edit.snapshot().table(id).ok_or_else(|| SqlError::internal("the table is gone"))?;
         table = (*changed.descriptor).clone();
     }

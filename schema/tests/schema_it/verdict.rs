@@ -22,7 +22,7 @@ macro_rules! job_kinds {
 
 job_kinds! {
     BuildIndex DropIndex AdvanceColumn Validate ValidateForeignKey RewriteTables
-    ChangeRegion PlaceRows ReplaceModule FitRows
+    ChangeRegion PlaceRows ReplaceModule FitRows ConvertRows
 }
 
 async fn jobs(world: &World, span: kv::Span) -> Vec<Job> {

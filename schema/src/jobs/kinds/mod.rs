@@ -15,6 +15,7 @@ mod fit_rows;
 mod replace_module;
 mod region;
 mod rewrite_tables;
+mod convert_rows;
 
 use super::kind::JobKind;
 use catalog::job::{Job, JobDetails};
@@ -28,6 +29,7 @@ pub fn kind_of(details: &JobDetails) -> &dyn JobKind {
         JobDetails::FitRows(kind) => kind,
         JobDetails::DropIndex(kind) => kind,
         JobDetails::RewriteTables(kind) => kind,
+        JobDetails::ConvertRows(kind) => kind,
         JobDetails::ChangeRegion(kind) => kind,
         JobDetails::PlaceRows(kind) => kind,
         JobDetails::ReplaceModule(kind) => kind,

@@ -5,10 +5,11 @@
 
 use crate::jobs::context::Context;
 use crate::jobs::pass::{self, PageWork, Part};
+use catalog::LocalityKind;
 use catalog::row::IndexCodec;
 use datum::Datum;
 use futures::future::BoxFuture;
-use kv::{Bytes, Key, Span, Timestamp, reply::Row, request::Ingest};
+use kv::{Bytes, DomicileId, Key, Span, Timestamp, reply::Row, request::Ingest};
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::rewrite::conversion::Conversion;
@@ -23,7 +24,15 @@ use txn::{Db, Transaction, TxnOptions};
 /// A row does not convert, or violates a constraint of the new shape.
 pub async fn fill(cx: &Context, part: &Part, conversion: Conversion) -> SqlResult<()> {
     let source = conversion.old.codec.primary().clone();
-    pass::run_in(cx, part, &source, Arc::new(Fill(conversion))).await
+    let new = conversion.new.codec.descriptor();
+    let global = (new.locality.kind() == LocalityKind::Global).then_some(DomicileId(new.domicile_id));
+    pass::run_in(cx, part, &source, Arc::new(Fill(conversion))).await?;
+
+    // Replicas that lack the entries may still serve the present. A write there returns when that time has passed.
+    if let Some(domicile) = global {
+        pass::forget_position(&cx.db, &Part { domicile, ..part.clone() }).await?;
+    }
+    Ok(())
 }
 
 struct Fill(Conversion);
@@ -34,14 +43,18 @@ impl PageWork for Fill {
             let (new, rows) = (&self.0.new, converted(&self.0, &rows)?);
             rows.iter().try_for_each(|row| new.check(row, at))?;
 
-            for index in &new.codec.indexes {
+            for index in self.0.new_indexes() {
                 let entries = sorted_entries(&index.codec, &rows)?;
                 if let Some(pair) = entries.windows(2).find(|pair| pair[0].0 == pair[1].0) {
                     return Err(new.duplicate(index, Some(&pair[0].0)));
                 }
-                let block = Ingest::new(entries.iter().map(|(key, value)| (key, value)), at);
-                if let Some(block) = block {
-                    db.ingest(block, at).await?;
+
+                // A new locality may spread the rows of a page over several regions.
+                for part in entries.chunk_by(|a, b| kv::key::domicile_of(&a.0) == kv::key::domicile_of(&b.0))
+                {
+                    if let Some(block) = Ingest::new(part.iter().map(|(key, value)| (key, value)), at) {
+                        db.ingest(block, at).await?;
+                    }
                 }
             }
             Ok(())
@@ -65,14 +78,30 @@ fn sorted_entries(index: &IndexCodec, rows: &[Vec<Datum>]) -> SqlResult<Vec<(Key
 /// # Errors
 /// 23505.
 pub async fn check_unique(db: &Db, part: &Part, conversion: &Conversion) -> SqlResult<()> {
-    let reader = reader_at(db, part.at);
+    let reader = part.reader(db, part.at);
     let source = span_in(conversion.old.codec.primary(), part);
-    let rows = count(&reader, source.clone()).await?;
+    let (old, new) = (&conversion.old.codec.descriptor().primary, &conversion.new.codec.descriptor().primary);
+    if old.domiciles() != new.domiciles() || old.region_column_id != new.region_column_id {
+        return check_moved(&reader, source, conversion).await;
+    }
 
-    for index in &conversion.new.codec.indexes {
+    let rows = count(&reader, source.clone()).await?;
+    for index in conversion.new_indexes() {
         if index.unique && count(&reader, span_in(&index.codec, part)).await? != rows {
             let key = contested_key(&reader, source, conversion, &index.codec).await?;
             return Err(conversion.new.duplicate(index, key.as_ref()));
+        }
+    }
+    Ok(())
+}
+
+/// A new locality changes no value, so only keys that were unique within each region can meet.
+async fn check_moved(reader: &Transaction, source: Option<Span>, conversion: &Conversion) -> SqlResult<()> {
+    for (old, index) in conversion.old.codec.descriptor().all_indexes().zip(&conversion.new.codec.indexes) {
+        if old.unique_by_region
+            && let Some(key) = contested_key(reader, source.clone(), conversion, &index.codec).await?
+        {
+            return Err(conversion.new.duplicate(index, Some(&key)));
         }
     }
     Ok(())
@@ -120,7 +149,7 @@ async fn contested_key(
 /// 23505.
 pub async fn check_over_regions(db: &Db, conversion: &Conversion) -> SqlResult<()> {
     let reader = reader_at(db, db.clock().now().to_timestamp());
-    for index in &conversion.new.codec.indexes {
+    for index in conversion.new_indexes() {
         if !index.over_regions {
             continue;
         }

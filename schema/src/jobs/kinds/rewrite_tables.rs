@@ -1,8 +1,10 @@
 //! The job that rewrites tables into their new shapes (`catalog::rewrite`) while others read and write them.
 //!
 //! ```text
-//! Declared -> DeleteOnly -> WriteOnly -> (fill) -> Filled -> (check keys) -> Switching -> (check foreign keys) -> new shape
+//! Declared -> DeleteOnly -> WriteOnly -> (fill) -> Filled -> (check keys) -> [Switching -> (check foreign keys)] -> new shape
 //! ```
+//! Only a job from before the upgrade to 0.4 has several tables, or needs the part in brackets.
+//!
 //! All tables of the job take each step together. Nothing reads a new shape before the last step, so taking the job back only
 //! forgets the new shapes. The eraser collects the indexes of whichever shape is left over.
 
@@ -18,7 +20,7 @@ use crate::publish::Manner;
 use async_trait::async_trait;
 use catalog::job::{RewriteTables, ValidateForeignKey};
 use catalog::rewrite::RewriteStage;
-use catalog::{Descriptor, DescriptorKind, TableDescriptor};
+use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor};
 use planner::TableRef;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,6 +68,11 @@ impl JobKind for RewriteTables {
                     in_all_domiciles(worker, self, &tables).await?;
                     for table in &tables {
                         rewrite_rows::check_over_regions(&cx.db, &Conversion::new(table)?).await?;
+                    }
+
+                    let keeps_keys = tables.iter().all(|table| endangered(&catalog, table).is_empty());
+                    if keeps_keys && catalog.cluster_version.allows(Feature::IndependentChanges) {
+                        return Ok(());
                     }
                     RewriteStage::Switching
                 }

@@ -198,6 +198,19 @@ impl Conversion {
         Ok(hash.finalize().iter().take(8).fold(0, |id, byte| id << 8 | i64::from(*byte)) | i64::MIN)
     }
 
+    /// The name of an indexed column whose values are volatile. Nobody could find a row's entry by converting the row again.
+    pub fn volatile_key(&self) -> Option<&str> {
+        let (codec, volatile) = (&self.new.codec, self.volatile_columns());
+        let is_indexed = |at: usize| {
+            codec.primary().row_key().any(|key| key == at)
+                || codec.indexes.iter().any(|index| !index.holds_rows && index.codec.covers(at))
+        };
+        let mut columns = codec.descriptor().columns.iter().enumerate();
+        columns
+            .find(|(at, column)| volatile.contains(&column.id) && is_indexed(*at))
+            .map(|(_, column)| &*column.name)
+    }
+
     /// The ids of the columns that get another value each time a row is converted.
     pub fn volatile_columns(&self) -> BTreeSet<u32> {
         let mut volatile = BTreeSet::new();

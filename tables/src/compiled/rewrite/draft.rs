@@ -1,6 +1,7 @@
-//! The rows of a draft: what a transaction reads and writes between ALTER COLUMN TYPE and its commit.
+//! The rows of a draft: a transaction converts them itself.
 //!
-//! The old shape stays the truth until the job switches. A transaction that uses the table before then gets a private copy in the
+//! Until the upgrade to 0.4 is finished, a draft outlasts its statement, and the old shape stays the truth until the job switches.
+//! A transaction that uses the table before then gets a private copy in the
 //! new shape, which nobody uses after the commit. Each of its writes also goes to the old shape, as the row that converts into the
 //! written one. A write for which no such row is found is refused.
 
