@@ -20,7 +20,16 @@ impl Session {
             _ => None,
         };
         let read = plan.versions.iter().map(|(id, _)| *id).filter(|id| Some(*id) != only_extended);
-        let ids: Vec<u32> = read.filter(|id| self.txn.schema.must_hold(*id, snapshot)).collect();
+        self.hold_altered_among(read.collect(), snapshot).await
+    }
+
+    /// As `hold_altered`, for the tables with these ids.
+    pub(super) async fn hold_altered_among(
+        &mut self,
+        mut ids: Vec<u32>,
+        snapshot: &CatalogSnapshot,
+    ) -> SqlResult<()> {
+        ids.retain(|id| self.txn.schema.must_hold(*id, snapshot));
         if ids.is_empty() {
             return Ok(());
         }

@@ -55,6 +55,8 @@ impl Session {
                 found.extend(catalog.snapshot.references_to(id).iter().map(|(child, _)| child.id));
             }
         }
+
+        Box::pin(self.hold_altered_among(emptied.iter().copied().collect(), &catalog.snapshot)).await?;
         let uses = emptied.into_iter().flat_map(|id| [Use::read(id), Use::write(id)]).collect();
         self.use_objects(uses, &catalog.snapshot).await
     }
