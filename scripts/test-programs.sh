@@ -61,6 +61,7 @@ program "every statement as every kind of role" /usr/bin/python3 scripts/program
 program "the log and the past keep secrets" scripts/programs/secrets.sh "$url" "$work/demo.log"
 program "foreign keys answer as in PostgreSQL" scripts/programs/transcripts.sh foreign_keys "$url"
 program "schema changes in a transaction answer as in PostgreSQL" scripts/programs/transcripts.sh schema_transactions "$url"
+program "random schema changes answer as in PostgreSQL" scripts/programs/schema_fuzz/test.sh "$url" --seeds 5
 program "queries answer as in PostgreSQL" scripts/programs/transcripts.sh results "$url"
 program "pg_dump restores here and into PostgreSQL" scripts/dump/test.sh "$url"
 program "psycopg: types, savepoints, errors, COPY" /usr/bin/python3 scripts/programs/drivers.py "$url"
