@@ -23,7 +23,7 @@ pub fn is_lone(edit: &Editor<'_>) -> bool {
 pub fn is_private(edit: &Editor<'_>, id: u32) -> bool {
     let is_temporary =
         || edit.snapshot().table(id).is_some_and(|t| edit.snapshot().is_temporary(t.descriptor.schema_id));
-    edit.created.contains(&id) || is_allowed(edit) && is_temporary()
+    edit.schema.has_made(id) || is_allowed(edit) && is_temporary()
 }
 
 /// Whether no other transaction writes the table before this one has ended.

@@ -115,7 +115,7 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
 
     edit.txn.see_own_writes();
     if is_private(edit, id) {
-        let is_empty = edit.created.contains(&id) && !has_written(edit, id);
+        let is_empty = edit.schema.has_made(id) && !has_written(edit, id);
         return if is_empty || edit.is_dry_run() { Ok(()) } else { in_place::fit(edit, &fit, None).await };
     }
 

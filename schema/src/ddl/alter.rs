@@ -6,7 +6,7 @@ use super::{
     add_column, in_steps, index, keys, locality, policy_column, references, sequence, table as create_table,
 };
 use crate::attached::{self, Need};
-use crate::editor::Editor;
+use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
 use catalog::{ColumnDescriptor, DescriptorKind, LocalityKind, SequenceDescriptor, TableDescriptor};
 use datum::TypeId;
@@ -53,7 +53,7 @@ pub async fn one(
         action,
         AlterTable::SetLocality(_) | AlterTable::SetResidency { .. } | AlterTable::DropResidency(_)
     ) {
-        index::rewrite_must_rest(&table)?;
+        rewrite_must_rest(&table)?;
     }
     match action {
         // `alter_statement` makes its constraints actions of their own.

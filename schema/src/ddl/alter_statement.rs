@@ -115,7 +115,7 @@ fn in_order(table: &TableDescriptor, actions: &[AlterTable]) -> Vec<AlterTable> 
 /// Whether the transaction computes the new columns itself, while other writers wait. A rewrite lets them go on, but it cannot draw
 /// from a sequence, nor keep an index over volatile values.
 fn computes_in_place(edit: &Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<bool> {
-    if !attached::is_allowed(edit) && !edit.created.contains(&id) {
+    if !attached::is_allowed(edit) && !edit.schema.has_made(id) {
         return Ok(false);
     }
 
@@ -204,7 +204,7 @@ async fn needs_rewrite(
     let is_new_column = |name: &String| {
         let is_added =
             all.iter().any(|a| matches!(a, AlterTable::AddColumn { column, .. } if column.name == *name));
-        is_added && !edit.created.contains(&id)
+        is_added && !edit.schema.has_made(id)
             || table.columns.iter().any(|c| c.name == *name && !c.is_public())
     };
     Ok(match action {
@@ -221,7 +221,7 @@ async fn needs_rewrite(
         }
         // A job would keep the transaction that made and filled the table from adding indexes to it.
         AlterTable::AddConstraint(TableConstraint::PrimaryKey { columns, .. })
-            if edit.created.contains(&id)
+            if edit.schema.has_made(id)
                 && table.primary.partitions.is_empty()
                 && edit.snapshot().cluster_version.allows(Feature::AlterColumnType) =>
         {
@@ -239,7 +239,7 @@ async fn needs_rewrite(
             TableConstraint::PrimaryKey { columns, .. } | TableConstraint::Check { columns, .. },
         ) => columns.iter().any(is_new_column),
         AlterTable::AddColumn { column, .. } if !attached::is_allowed(edit) => {
-            !edit.created.contains(&id) && in_steps::column_needs_rewrite(edit, id, column, all).await?
+            !edit.schema.has_made(id) && in_steps::column_needs_rewrite(edit, id, column, all).await?
         }
         AlterTable::AddColumn { column, .. } => match Filling::of(edit, column)? {
             Filling::Constant | Filling::Numbered => false,

@@ -3,7 +3,7 @@
 
 use super::alter::{generated_from, position, says_region};
 use super::draft;
-use crate::editor::Editor;
+use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -126,10 +126,7 @@ fn check_foreign_keys(edit: &Editor<'_>, id: u32) -> SqlResult<()> {
     for (child, key) in catalog.table(id).iter().flat_map(|table| foreign_keys_of(catalog, table)) {
         let Some(parent) = catalog.table(key.parent_id) else { continue };
         let (child, parent) = (&*child.descriptor, &*parent.descriptor);
-        [child, parent]
-            .into_iter()
-            .filter(|end| !end.is_draft())
-            .try_for_each(super::index::rewrite_must_rest)?;
+        [child, parent].into_iter().filter(|end| !end.is_draft()).try_for_each(rewrite_must_rest)?;
         super::foreign_key::check_types(&key, child, parent)?;
     }
     Ok(())

@@ -5,7 +5,7 @@
 
 use super::{index, lasting_draft, locality, policy};
 use crate::attached::{self, Effects};
-use crate::editor::Editor;
+use crate::editor::{Editor, rewrite_must_rest};
 use crate::jobs::kinds::build_index;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::{Assignment, ConversionStep, Rewrite, RewriteStage};
@@ -29,7 +29,7 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
 
     let old = edit.table_to_edit(id)?;
     edit.snapshot().cluster_version.require(Feature::AlterColumnType)?;
-    index::rewrite_must_rest(&old)?;
+    rewrite_must_rest(&old)?;
     index::policy_must_rest(&old)?;
     locality::regions_must_rest(&*edit.database()?)?;
     tables::policy::uses(&old).try_for_each(|(_, used)| policy::version_must_rest(edit, used.module))?;
@@ -71,30 +71,6 @@ fn after_jobs(mut table: TableDescriptor) -> TableDescriptor {
         column.missing_value = None;
     }
     table
-}
-
-/// Keeps the two shapes of a table consistent with an edit that is about to be written.
-///
-/// # Errors
-/// 55000: the edit changes a shape that the job of another transaction is about to replace.
-pub fn reconcile(edit: &Editor<'_>, id: u32, table: &mut TableDescriptor) -> SqlResult<()> {
-    if table.rewrite.is_some() && !table.is_draft() {
-        let keeps_shape = edit.table_to_edit(id)?.shape() == table.shape();
-        return if keeps_shape { Ok(()) } else { index::rewrite_must_rest(table) };
-    }
-    let Some(rewrite) = &mut table.rewrite else { return Ok(()) };
-
-    // A default names its sequence, which gets a new name with the commit and not with the switch.
-    let calls_sequence =
-        |c: &ColumnDescriptor| c.default_sql.as_ref().is_some_and(|sql| sql.starts_with("nextval("));
-    for old in rewrite.other.columns.iter_mut().filter(|old| old.owned_sequence != 0 && calls_sequence(old)) {
-        if let Some(new) =
-            table.columns.iter().find(|new| new.owned_sequence == old.owned_sequence && calls_sequence(new))
-        {
-            old.default_sql.clone_from(&new.default_sql);
-        }
-    }
-    Ok(())
 }
 
 /// Whether the old shape of a draft owns a sequence. If the draft drops it, it stays until the switch.

@@ -1,6 +1,6 @@
 //! Enum types. A table holds the members of those that it uses, so a change of a type is one of these tables too.
 
-use crate::editor::Editor;
+use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -252,7 +252,7 @@ async fn put(edit: &mut Editor<'_>, id: u32, ty: EnumDescriptor) -> SqlResult<()
     edit.put(id, DescriptorKind::Enum(ty)).await?;
     for (table_id, table) in users(edit, id) {
         if renames_label {
-            super::index::rewrite_must_rest(&table)?; // its conversion may read or write the label
+            rewrite_must_rest(&table)?; // its conversion may read or write the label
         }
         edit.put_table(table_id, table).await?;
     }

@@ -2,7 +2,7 @@
 
 use super::{in_steps, keys};
 use crate::attached::{self, Need};
-use crate::editor::Editor;
+use crate::editor::{Editor, rewrite_must_rest};
 use catalog::descriptor::privilege;
 use catalog::foreign_key::{Action, Timing};
 use catalog::job::{JobDetails, ValidateForeignKey};
@@ -63,7 +63,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         || SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", def.parent));
     let (parent_id, parent) = edit.find_table(&def.parent)?.ok_or_else(missing)?;
     check_persistence(edit, table, &parent)?;
-    [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(super::index::rewrite_must_rest)?;
+    [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(rewrite_must_rest)?;
 
     let column_ids = columns(table, &def.columns)?;
     let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;

@@ -23,7 +23,7 @@ const TRIED_IN_BLOCK_ROWS_MAX: usize = 100_000;
 
 /// Whether the commit cannot switch the table from one descriptor to any other.
 pub fn is_needed(edit: &Editor<'_>, id: u32, table: &TableDescriptor) -> bool {
-    !attached::is_allowed(edit) && !edit.created.contains(&id) && !table.is_draft()
+    !attached::is_allowed(edit) && !edit.schema.has_made(id) && !table.is_draft()
 }
 
 /// Whether a new column needs a rewrite: its rows differ, or one of the statement's constraints may fail after it is public.
@@ -104,7 +104,7 @@ pub async fn validate_foreign_key(
     occasion: Occasion,
 ) -> SqlResult<()> {
     let (scope, link) = prepare(edit, table_id, oid)?;
-    let is_checked_now = edit.created.contains(&table_id) && is_complete(&link);
+    let is_checked_now = edit.schema.has_made(table_id) && is_complete(&link);
     if is_checked_now {
         verify_table(&scope, &link).await?;
     } else if can_try_rows(edit, &link)? {
@@ -120,7 +120,7 @@ pub async fn validate_foreign_key(
         .for_each(|key| key.not_valid = !is_checked_now);
     edit.put_table(table_id, table).await?;
 
-    if !is_checked_now || !edit.created.contains(&link.key.parent_id) {
+    if !is_checked_now || !edit.schema.has_made(link.key.parent_id) {
         let is_new = occasion == Occasion::Add && !is_checked_now;
         let details = ValidateForeignKey { table_id, constraint_oid: oid, is_new, skips_rows: false };
         edit.add_job(JobDetails::ValidateForeignKey(details)).await?;

@@ -2,7 +2,7 @@
 
 use super::{in_steps, locality, operator_class, references};
 use crate::attached::{self, Need};
-use crate::editor::{Editor, undefined_table};
+use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
 use datum::TypeId;
@@ -101,17 +101,6 @@ pub fn must_rest(table: &TableDescriptor) -> SqlResult<()> {
     };
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
         .with_hint("Wait for its job (SHOW JOBS), then try again."))
-}
-/// # Errors
-/// 55000: the table is being rewritten, or will be when this transaction commits.
-pub fn rewrite_must_rest(table: &TableDescriptor) -> SqlResult<()> {
-    let Some(rewrite) = &table.rewrite else { return Ok(()) };
-    let hint = match table.is_draft() {
-        true => "Commit the change that rewrites it first.".to_owned(),
-        false => format!("Wait for job {} (SHOW JOBS), or cancel it, then try again.", rewrite.job_id),
-    };
-    let text = format!("table \"{}\" is being rewritten", table.name);
-    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
 }
 /// # Errors
 /// 55006: a job changes the table's residency policy.
@@ -273,7 +262,7 @@ pub async fn add(
     if table.new_primary.is_some() {
         must_rest(&table)?; // it would refer to the one that goes
     }
-    if !index.partitions.is_empty() && !edit.created.contains(&table_id) {
+    if !index.partitions.is_empty() && !edit.schema.has_made(table_id) {
         locality::regions_must_rest(&*edit.database()?)?;
     }
 
@@ -293,7 +282,7 @@ pub enum Rows {
 
 /// Whether a change of the table needs no job of its own: it is a draft, or this transaction made it and left it empty.
 pub async fn is_unfilled(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
-    Ok(table.is_draft() || edit.created.contains(&table_id) && is_empty(edit, table, table_id).await?)
+    Ok(table.is_draft() || edit.schema.has_made(table_id) && is_empty(edit, table, table_id).await?)
 }
 /// Whether the transaction sees no row in the table. Where others have put rows that may not be read here, there are some.
 pub async fn is_empty(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<bool> {
@@ -301,7 +290,7 @@ pub async fn is_empty(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32)
 }
 pub async fn stored_rows(edit: &Editor<'_>, table: &TableDescriptor, table_id: u32) -> SqlResult<Rows> {
     let (database, region) = (edit.database()?, edit.txn.gateway_region());
-    let is_new = edit.created.contains(&table_id);
+    let is_new = edit.schema.has_made(table_id);
     let table = table.rewrite.as_ref().filter(|_| table.is_draft()).map_or(table, |rewrite| &rewrite.other);
     // It must see what it has written itself.
     let has_written =

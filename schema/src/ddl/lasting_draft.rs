@@ -23,7 +23,7 @@ const TRIED_KEY_BYTES_MAX: usize = 4 << 20;
 pub fn is_private(edit: &Editor<'_>, id: u32, table: &TableDescriptor) -> bool {
     let schema = edit.snapshot().schema_name(table.schema_id);
     let is_temporary = schema.is_some() && schema.as_deref() == edit.catalog.temporary_schema.as_deref();
-    (edit.created.contains(&id) || is_temporary) && table.filling_column().is_none()
+    (edit.schema.has_made(id) || is_temporary) && table.filling_column().is_none()
 }
 
 /// The transaction's job for rewrites, which is filed with its first draft.

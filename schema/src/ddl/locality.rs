@@ -247,7 +247,7 @@ pub async fn set(
             .with_hint(format!("ALTER TABLE {} DROP RESIDENCY first.", quote_ident(&table.name))));
     }
     let database = edit.database()?;
-    let fresh = edit.created.contains(&id) && index::is_empty(edit, &table, id).await?;
+    let fresh = edit.schema.has_made(id) && index::is_empty(edit, &table, id).await?;
     if !fresh {
         index::must_rest(&table)?;
         regions_must_rest(&database)?;

@@ -2,7 +2,7 @@
 
 use super::index::policy_must_rest;
 use super::locality::regions_must_rest;
-use crate::editor::Editor;
+use crate::editor::{Editor, rewrite_must_rest};
 use catalog::job::{JobDetails, ReplaceModule};
 use catalog::{
     ColumnDescriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, PolicySetting, ResidencyChange,
@@ -250,7 +250,7 @@ fn must_fit(edit: &mut Editor<'_>, table: u32, module: u32) -> SqlResult<()> {
     let new = new.ok_or_else(|| SqlError::internal("the new version of a policy module is not there"))?;
     let table = &table.descriptor;
     policy_must_rest(table)?;
-    super::index::rewrite_must_rest(table)?;
+    rewrite_must_rest(table)?;
     if let Policy::ShardKey(policy) = new.policy()? {
         let form = |bytes: u32, buckets: u32| match buckets {
             0 => format!("{bytes} bytes"),

@@ -84,7 +84,7 @@ pub async fn set_residency(
         let changed = edit.snapshot().table(id).ok_or_else(|| SqlError::internal("the table is gone"))?;
         table = (*changed.descriptor).clone();
     }
-    if edit.created.contains(&id) && index::is_empty(edit, &table, id).await? {
+    if edit.schema.has_made(id) && index::is_empty(edit, &table, id).await? {
         follow(edit, &mut table, call, &sql)?;
         return edit.put_table(id, table).await;
     }
@@ -147,7 +147,7 @@ pub async fn drop_residency(
         return edit.put_table(id, table).await;
     };
     let default_sql = Some(locality::home_region_sql(TypeId(region.type_oid)));
-    if edit.created.contains(&id) {
+    if edit.schema.has_made(id) {
         (region.generated_sql, region.default_sql) = (None, default_sql);
         return edit.put_table(id, table).await;
     }

@@ -51,7 +51,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         next_index_id: 1,
         ..Default::default()
     };
-    edit.created.insert(id);
+    edit.schema.created.insert(id);
     for column in &create.columns {
         if table.columns.iter().any(|c| c.name == column.name) {
             return Err(SqlError::new(

@@ -3,15 +3,12 @@
 use super::ids::IdAllocator;
 use crate::jobs;
 use crate::options::DomicileMaker;
-use crate::rows::locks::{self, Fact, Lock};
+use crate::rows::locks::{self, Lock};
 use crate::seam::{CatalogStore, DdlOutcome, DdlSession};
 use crate::transaction::SchemaTransaction;
-use catalog::descriptor::UsedEnum;
 use catalog::job::JobDetails;
 use catalog::rights::{self, Acl};
-use catalog::{ColumnDescriptor, Descriptor, DescriptorKind, TableDescriptor};
-use datum::{TypeId, types};
-use imbl::OrdSet;
+use catalog::{Descriptor, DescriptorKind};
 use kv::Timestamp;
 use planner::parse::ddl::Ddl;
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,8 +78,6 @@ pub struct Editor<'a> {
     /// A copy that replaces the session's if the run succeeds.
     pub schema: SchemaTransaction,
     pub outcome: DdlOutcome,
-    /// Objects that this transaction has made: nobody else can see them yet.
-    pub created: OrdSet<u32>,
     /// Objects that this statement has made, changed or removed.
     pub touched: BTreeSet<u32>,
     /// Locks that the edits need, and that the transaction does not hold yet.
@@ -114,7 +109,6 @@ impl<'a> Editor<'a> {
             txn,
             session,
             catalog,
-            created: schema.created.clone(),
             schema,
             outcome: DdlOutcome::default(),
             touched: BTreeSet::new(),
@@ -184,7 +178,6 @@ impl<'a> Editor<'a> {
         self.proof()?;
         if self.snapshot().entry(id).is_none() && !self.schema.has_changed(id) {
             self.made.insert(id);
-            self.created.insert(id);
             self.schema.created.insert(id);
         } else if !self.only_follows(id, &kind) {
             self.covered(id)?;
@@ -223,47 +216,6 @@ impl<'a> Editor<'a> {
         self.schema.change(id).iter().flat_map(locks::needed_for).for_each(|lock| self.require(lock));
     }
 
-    /// Keeps the sequences that new defaults name, and their schemas, from being dropped or renamed.
-    fn rely_on_sequences(&mut self, id: u32, table: &TableDescriptor) {
-        let old = self.snapshot().table(id).map(|old| old.descriptor);
-        for column in &table.columns {
-            if old
-                .as_ref()
-                .and_then(|old| old.column(column.id))
-                .is_some_and(|old| old.default_sql == column.default_sql)
-            {
-                continue;
-            }
-            for sequence in tables::defaults::sequences(&self.catalog, column) {
-                let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
-                schema
-                    .into_iter()
-                    .chain([sequence])
-                    .for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
-            }
-        }
-    }
-
-    /// As `put`, with the members of the enum types that the table uses.
-    ///
-    /// # Errors
-    /// 42704: such a type is gone.
-    pub async fn put_table(&mut self, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
-        if !table.dropped {
-            crate::ddl::draft::reconcile(self, id, &mut table)?;
-            table.enums = self.used_enums(&table)?;
-            self.rely_on_sequences(id, &table);
-        }
-        self.put(id, DescriptorKind::Table(table)).await
-    }
-
-    /// A copy of a table's descriptor with the edits so far.
-    pub fn table_to_edit(&self, id: u32) -> SqlResult<TableDescriptor> {
-        let table =
-            self.snapshot().table(id).ok_or_else(|| SqlError::internal(format!("table {id} is gone")))?;
-        Ok((*table.descriptor).clone())
-    }
-
     /// Reads the present beside the transaction, which then need not prove at its commit that the rows are unchanged.
     pub fn outside_reader(&self) -> Transaction {
         self.db.begin(txn::TxnOptions {
@@ -273,28 +225,6 @@ impl<'a> Editor<'a> {
             catalog_version: self.session.catalog.snapshot.version,
             ..Default::default()
         })
-    }
-
-    fn used_enums(&self, table: &TableDescriptor) -> SqlResult<Vec<UsedEnum>> {
-        let defaults = table.columns.iter().flat_map(|c| [&c.default_sql, &c.generated_sql]).flatten();
-        let defaults = defaults.map(String::as_str);
-        let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
-        let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
-        ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
-        if let Some(rewrite) = &table.rewrite {
-            ids.extend(table.enums.iter().map(|used| used.type_id));
-            ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
-        }
-        let used =
-            |id: u32| match self.snapshot().enum_by_id(id).filter(|t| t.database_id == table.database_id) {
-                Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
-                // A column that is on its way out outlives its type.
-                None => table.enums.iter().find(|u| u.type_id == id).cloned().ok_or_else(|| {
-                    let text = format!("type {} does not exist", TypeId(id));
-                    SqlError::new(SqlState::UNDEFINED_OBJECT, text)
-                }),
-            };
-        ids.into_iter().map(used).collect()
     }
 
     /// Removes a descriptor that leaves nothing to collect (schemas, roles).

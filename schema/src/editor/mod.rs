@@ -8,6 +8,7 @@
 
 mod ids;
 mod edit;
+mod table;
 mod names;
 mod load;
 mod lock;
@@ -16,3 +17,4 @@ pub use edit::{Desk, Editor, Run};
 pub use ids::IdAllocator;
 pub use load::needs_whole_database;
 pub use names::undefined_table;
+pub use table::rewrite_must_rest;

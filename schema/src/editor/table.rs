@@ -1,0 +1,111 @@
+//! Edits of tables, whose descriptors repeat and name parts of other objects.
+
+use super::edit::Editor;
+use crate::rows::locks::{Fact, Lock};
+use catalog::descriptor::UsedEnum;
+use catalog::{ColumnDescriptor, DescriptorKind, TableDescriptor};
+use datum::{TypeId, types};
+use std::collections::BTreeSet;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::Entry;
+
+impl Editor<'_> {
+    /// As `put`, with the members of the enum types that the table uses.
+    ///
+    /// # Errors
+    /// 42704: such a type is gone.
+    pub async fn put_table(&mut self, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
+        if !table.dropped {
+            reconcile(self, id, &mut table)?;
+            table.enums = self.used_enums(&table)?;
+            self.rely_on_sequences(id, &table);
+        }
+        self.put(id, DescriptorKind::Table(table)).await
+    }
+
+    /// A copy of a table's descriptor with the edits so far.
+    pub fn table_to_edit(&self, id: u32) -> SqlResult<TableDescriptor> {
+        let table =
+            self.snapshot().table(id).ok_or_else(|| SqlError::internal(format!("table {id} is gone")))?;
+        Ok((*table.descriptor).clone())
+    }
+
+    fn used_enums(&self, table: &TableDescriptor) -> SqlResult<Vec<UsedEnum>> {
+        let defaults = table.columns.iter().flat_map(|c| [&c.default_sql, &c.generated_sql]).flatten();
+        let defaults = defaults.map(String::as_str);
+        let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
+        let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
+        ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
+        if let Some(rewrite) = &table.rewrite {
+            ids.extend(table.enums.iter().map(|used| used.type_id));
+            ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
+        }
+        let used =
+            |id: u32| match self.snapshot().enum_by_id(id).filter(|t| t.database_id == table.database_id) {
+                Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
+                // A column that is on its way out outlives its type.
+                None => table.enums.iter().find(|u| u.type_id == id).cloned().ok_or_else(|| {
+                    let text = format!("type {} does not exist", TypeId(id));
+                    SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+                }),
+            };
+        ids.into_iter().map(used).collect()
+    }
+
+    /// Keeps the sequences that new defaults name, and their schemas, from being dropped or renamed.
+    fn rely_on_sequences(&mut self, id: u32, table: &TableDescriptor) {
+        let old = self.snapshot().table(id).map(|old| old.descriptor);
+        for column in &table.columns {
+            if old
+                .as_ref()
+                .and_then(|old| old.column(column.id))
+                .is_some_and(|old| old.default_sql == column.default_sql)
+            {
+                continue;
+            }
+            for sequence in tables::defaults::sequences(&self.catalog, column) {
+                let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
+                schema
+                    .into_iter()
+                    .chain([sequence])
+                    .for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
+            }
+        }
+    }
+}
+
+/// Keeps the two shapes of a table consistent with an edit that is about to be written.
+///
+/// # Errors
+/// 55000: the edit changes a shape that the job of another transaction is about to replace.
+fn reconcile(edit: &Editor<'_>, id: u32, table: &mut TableDescriptor) -> SqlResult<()> {
+    if table.rewrite.is_some() && !table.is_draft() {
+        let keeps_shape = edit.table_to_edit(id)?.shape() == table.shape();
+        return if keeps_shape { Ok(()) } else { rewrite_must_rest(table) };
+    }
+    let Some(rewrite) = &mut table.rewrite else { return Ok(()) };
+
+    // A default names its sequence, which gets a new name with the commit and not with the switch.
+    let calls_sequence =
+        |c: &ColumnDescriptor| c.default_sql.as_ref().is_some_and(|sql| sql.starts_with("nextval("));
+    for old in rewrite.other.columns.iter_mut().filter(|old| old.owned_sequence != 0 && calls_sequence(old)) {
+        if let Some(new) =
+            table.columns.iter().find(|new| new.owned_sequence == old.owned_sequence && calls_sequence(new))
+        {
+            old.default_sql.clone_from(&new.default_sql);
+        }
+    }
+    Ok(())
+}
+
+/// # Errors
+/// 55000: the table is being rewritten, or will be when this transaction commits.
+pub fn rewrite_must_rest(table: &TableDescriptor) -> SqlResult<()> {
+    let Some(rewrite) = &table.rewrite else { return Ok(()) };
+    let hint = match table.is_draft() {
+        true => "Commit the change that rewrites it first.".to_owned(),
+        false => format!("Wait for job {} (SHOW JOBS), or cancel it, then try again.", rewrite.job_id),
+    };
+    let text = format!("table \"{}\" is being rewritten", table.name);
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text).with_hint(hint))
+}
