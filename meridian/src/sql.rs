@@ -67,6 +67,7 @@ pub fn self_signed_tls() -> anyhow::Result<Arc<TlsFiles>> {
 mod tests {
     mod jobs;
     mod leases;
+    mod loading;
     mod placement;
     mod removal;
     mod standstill;
@@ -86,6 +87,11 @@ mod tests {
         region: &str,
         router_id: u64,
     ) -> (std::net::SocketAddr, tokio::task::JoinHandle<()>) {
+let (_, address, upkeep) = serve_router(cluster, region, router_id).await;
+(address, upkeep)
+}
+
+async fn serve_router(cluster: &Arc<local::LocalCluster>, region: &str, router_id: u64) -> (Router, std::net::SocketAddr, tokio::task::JoinHandle<()>) {
         let parts = Parts {
             db: cluster.db(region),
             domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
@@ -101,8 +107,9 @@ mod tests {
         let upkeep = tokio::spawn(upkeep);
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        tokio::spawn(async move { router.serve(listener).await });
-        (address, upkeep)
+        let serving = router.clone();
+tokio::spawn(async move { serving.serve(listener).await });
+        (router, address, upkeep)
     }
 
     async fn find_table(db: &Db, name: &str) -> (u32, TableDescriptor) {

@@ -21,3 +21,4 @@ mod check_table;
 mod leases;
 mod in_transaction;
 mod jobs;
+mod cache;

@@ -9,6 +9,7 @@ mod copies;
 mod cut_off;
 mod faults;
 mod near;
+mod numbers;
 mod presence;
 mod recovery;
 mod routing;

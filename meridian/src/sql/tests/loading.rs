@@ -1,0 +1,163 @@
+//! Statements on a router that has not loaded their tables, and plans that outlive changes.
+
+use super::serve_router;
+use crate::{demo, local};
+use catalog::reserved;
+use router::Router;
+use std::sync::Arc;
+use tokio_postgres::{Client, SimpleQueryMessage};
+
+/// With them the database is too large to be loaded at its first use.
+const IDLE_TABLES: usize = 120;
+
+const SCHEMA: &str = "
+    create type mood as enum ('sad', 'glad'); create sequence free; create schema front; create role reader;
+    create table parents (id serial primary key, mood mood, n int default nextval('free'));
+    create table children (id int primary key, parent int references parents on delete cascade);
+    create table toys (child int references children on delete cascade deferrable initially deferred);
+    insert into parents (mood) values ('sad'), ('glad'); insert into children values (1, 1); insert into toys values (1)";
+
+/// Statements with their last value or their SQLSTATE. They load only what they use.
+const NARROW: [(&str, &str); 18] = [
+    ("select mood from parents where id = 2", "glad"),
+    ("select * from missing", "42P01"),
+    ("insert into parents (mood) values ('sad') returning n > 2", "t"),
+    ("insert into children values (2, 99)", "23503"),
+    ("begin; insert into toys values (99); commit", "23503"),
+    ("delete from parents where id = 1; select count(*) from toys", "0"),
+    ("select nextval('free') > 3", "t"),
+    ("update parents set n = nextval('fr' || 'ee') where id = 2 returning n > 4", "t"),
+    ("select to_regclass('idle7') is null", "f"),
+    ("select to_regclass('missing') is null", "t"),
+    ("prepare counted as select count(*) from idle1; execute counted", "0"),
+    ("begin; declare c cursor with hold for select count(*) from idle2; commit; fetch c", "0"),
+    ("select count(*) from pg_type where typname = 'mood'", "1"),
+    ("create table idle3 (id int)", "42P07"),
+    ("create table idle3_pkey (id int)", "42P07"),
+    ("create table fresh (id serial primary key); insert into fresh default values returning id", "1"),
+    ("create temp table copied as select * from idle4; drop table copied", ""),
+    ("grant select on idle5 to reader", ""),
+];
+
+/// These need the whole database.
+const WIDE: [(&str, &str); 9] = [
+    ("select count(*) from pg_tables where tablename like 'idle%'", "120"),
+    ("select count(to_regclass('idle' || n)) from generate_series(0, 200) n", "120"),
+    ("select pg_get_serial_sequence('parents', 'id')", "public.parents_id_seq"),
+    ("begin isolation level repeatable read read only; select 1; select count(*) from idle1; commit", "0"),
+    ("drop sequence free", "2BP01"),
+    ("drop type mood", "2BP01"),
+    ("drop role reader", "2BP01"),
+    ("alter table idle6 rename to idle7", "42P07"),
+    ("alter sequence free rename to moved; insert into parents (mood) values ('sad') returning n > 5", "t"),
+];
+
+async fn answer(client: &Client, sql: &str) -> String {
+    let value = |message: &SimpleQueryMessage| match message {
+        SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
+        _ => None,
+    };
+    match client.simple_query(sql).await {
+        Ok(messages) => messages.iter().rev().find_map(value).unwrap_or_default(),
+        Err(error) => error.code().expect(sql).code().to_owned(),
+    }
+}
+
+/// A version without an entry in the change log makes a router begin anew.
+async fn unload(router: &Router) {
+    router.services().db.increment(reserved::catalog_version_key(), 1).await.unwrap();
+    router.services().catalog.refresh().await.unwrap();
+    assert_eq!(loaded_relations(router), 0);
+}
+
+fn loaded_relations(router: &Router) -> usize {
+    let snapshot = router.services().catalog.cache().unwrap().current().unwrap();
+    snapshot.all_loaded().filter(|entry| entry.is_relation()).count()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
+    let dir = tempfile::tempdir().unwrap();
+    let places = local::tests::places();
+    let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
+    demo::make_database(&cluster, "secret").await.unwrap();
+    let connect = async |router_id| {
+        let (router, address, _) = serve_router(&cluster, "eu-west", router_id).await;
+        let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
+        (router, workload::postgres::connect(&url).await.unwrap())
+    };
+    let ((router, client), (_, other)) = (connect(1).await, connect(2).await);
+    let idle: Vec<_> = (0..IDLE_TABLES).map(|n| format!("create table idle{n} (id int primary key)")).collect();
+    other.batch_execute(&idle.join(";")).await.unwrap();
+    other.batch_execute(SCHEMA).await.unwrap();
+
+    for (sql, expected) in NARROW {
+        unload(&router).await;
+        assert_eq!(answer(&client, sql).await, expected, "{sql}");
+        assert!(loaded_relations(&router) < 10, "{sql}");
+    }
+    for (sql, expected) in WIDE {
+        unload(&router).await;
+        assert_eq!(answer(&client, sql).await, expected, "{sql}");
+    }
+
+    transactions_outlive_what_is_loaded(&router, &client).await;
+    other_routers_show_at_once(&router, &client, &other).await;
+    plans_follow_their_names(&router, &client).await;
+    cluster.shutdown().await;
+}
+
+async fn transactions_outlive_what_is_loaded(router: &Router, client: &Client) {
+    client.batch_execute("begin; insert into toys values (99)").await.unwrap();
+    unload(router).await;
+    assert_eq!(answer(client, "create table beside (id int); commit").await, "23503");
+
+    client.batch_execute("begin; alter table idle8 rename to renamed").await.unwrap();
+    unload(router).await;
+    assert_eq!(answer(client, "select to_regclass('idle8') is null").await, "t");
+    assert_eq!(answer(client, "select count(*) from renamed, idle9; commit").await, "0");
+}
+
+async fn other_routers_show_at_once(router: &Router, client: &Client, other: &Client) {
+    unload(router).await;
+    let looks = [
+        "select count(*) + 1 from {}",
+        "select count(to_regclass('{}'))",
+        "select count(*) from information_schema.tables where table_name = '{}'",
+    ];
+    for (n, look) in looks.iter().enumerate() {
+        let look = look.replace("{}", &format!("late{n}"));
+        assert_ne!(answer(client, &look).await, "1");
+        other.batch_execute(&format!("create table late{n} (id int)")).await.unwrap();
+        assert_eq!(answer(client, &look).await, "1", "{look}");
+    }
+
+    let then = answer(other, "select clock_timestamp()").await;
+    other.batch_execute("drop table late0").await.unwrap();
+    unload(router).await;
+    assert_eq!(answer(client, &format!("select count(*) from late0 as of system time '{then}'")).await, "0");
+}
+
+async fn plans_follow_their_names(router: &Router, client: &Client) {
+    const QUERY: &str = "select count(*) || ' ' || 'sad'::mood from idle5";
+    client.batch_execute("set search_path = front, public").await.unwrap();
+    assert_eq!(answer(client, QUERY).await, "0 sad");
+
+    client.batch_execute("alter table idle1 add n int; create type other as enum ('a')").await.unwrap();
+    let misses = &router.services().metrics.plan_cache_misses;
+    let before = misses.get();
+    assert_eq!(answer(client, QUERY).await, "0 sad");
+    assert_eq!(misses.get(), before);
+
+    for (change, expected) in [
+        ("begin; create table front.idle5 as values (1), (2)", "2 sad"),
+        ("rollback", "0 sad"),
+        ("create table front.idle5 as values (1)", "1 sad"),
+        ("set role reader", "0 sad"),
+        ("reset role; grant usage on schema front to reader; set role reader", "42501"),
+        ("reset role; alter type mood rename value 'sad' to 'blue'", "22P02"),
+    ] {
+        client.batch_execute(change).await.expect(change);
+        assert_eq!(answer(client, QUERY).await, expected, "after {change}");
+    }
+}
