@@ -4,11 +4,12 @@ use super::load;
 use super::log::{self, CatalogUpdate, Changed, Position};
 use catalog::reserved;
 use parking_lot::Mutex;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
 use tables::policy::{PolicyModules, Reader};
-use tables::snapshot::CatalogSnapshot;
+use tables::snapshot::{CatalogSnapshot, Lack};
 use tokio::sync::{
     Mutex as AsyncMutex, Semaphore,
     watch::{Receiver, Sender},
@@ -19,6 +20,8 @@ use txn::watch::{self, Kind, Subject};
 
 /// Checks for a newer version that run side by side. Further callers share the next one.
 const CHECKS_AT_ONCE: usize = 4;
+/// How long an update waits for the one before it until the log is read.
+const OVERTAKEN_WAIT: Duration = Duration::from_millis(2);
 /// How often a step is repeated because the snapshot was replaced under it.
 pub(super) const ROUNDS_MAX: usize = 16;
 
@@ -37,7 +40,7 @@ pub struct CatalogCache {
     reloading: AsyncMutex<()>,
     compiling: AsyncMutex<()>,
     /// Loads of a database come one at a time, so that a crowd of sessions reads it once.
-    pub(super) turns: Mutex<std::collections::BTreeMap<tables::snapshot::Lack, Weak<AsyncMutex<()>>>>,
+    pub(super) turns: Mutex<BTreeMap<Lack, Weak<AsyncMutex<()>>>>,
     pub(super) evicted: Mutex<Instant>,
     /// Snapshots of the past as they were stored, each with a copy that has newer privileges.
     pub(super) past: Mutex<VecDeque<(Arc<CatalogSnapshot>, Arc<CatalogSnapshot>)>>,
@@ -146,6 +149,19 @@ impl CatalogCache {
     pub async fn apply(&self, update: &CatalogUpdate) -> SqlResult<Arc<CatalogSnapshot>> {
         if update.version == 0 {
             return self.refresh().await;
+        }
+
+        // The version before may be announced a moment later, or be read by a call that began earlier.
+        let mut versions = self.versions();
+        let predecessor = async { drop(versions.wait_for(|version| version + 1 >= update.version).await) };
+        let read = async {
+            tokio::time::sleep(OVERTAKEN_WAIT).await;
+            self.reach(update.version).await
+        };
+        tokio::select! {
+            biased;
+            () = predecessor => {}
+            reached = read => return reached,
         }
 
         if self.current().is_some_and(|current| current.version + 1 == update.version) {
