@@ -87,11 +87,15 @@ mod tests {
         region: &str,
         router_id: u64,
     ) -> (std::net::SocketAddr, tokio::task::JoinHandle<()>) {
-let (_, address, upkeep) = serve_router(cluster, region, router_id).await;
-(address, upkeep)
-}
+        let (_, address, upkeep) = serve_router(cluster, region, router_id).await;
+        (address, upkeep)
+    }
 
-async fn serve_router(cluster: &Arc<local::LocalCluster>, region: &str, router_id: u64) -> (Router, std::net::SocketAddr, tokio::task::JoinHandle<()>) {
+    async fn serve_router(
+        cluster: &Arc<local::LocalCluster>,
+        region: &str,
+        router_id: u64,
+    ) -> (Router, std::net::SocketAddr, tokio::task::JoinHandle<()>) {
         let parts = Parts {
             db: cluster.db(region),
             domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
@@ -108,7 +112,7 @@ async fn serve_router(cluster: &Arc<local::LocalCluster>, region: &str, router_i
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let serving = router.clone();
-tokio::spawn(async move { serving.serve(listener).await });
+        tokio::spawn(async move { serving.serve(listener).await });
         (router, address, upkeep)
     }
 

@@ -7,7 +7,6 @@ use catalog::{
     IndexDescriptor, RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor, WatchedWrites,
 };
 use datum::TypeId as T;
-use kv::Timestamp;
 use tables::snapshot::CatalogSnapshot;
 
 struct NoCluster;
@@ -131,7 +130,6 @@ fn catalog() -> Arc<SessionCatalog> {
         SchemaDescriptor { name: "public".into(), database_id: DATABASE, owner: 10, ..Default::default() };
     let snapshot = CatalogSnapshot::new(
         1,
-        Timestamp::ZERO,
         [
             Descriptor::new(10, DescriptorKind::Role(role("root", true))),
             Descriptor::new(BOB, DescriptorKind::Role(role("bob", false))),

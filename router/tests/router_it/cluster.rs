@@ -160,7 +160,6 @@ fn snapshot() -> CatalogSnapshot {
     );
     CatalogSnapshot::new(
         1,
-        Timestamp::ZERO,
         [
             catalog::ClusterVersion::CURRENT.descriptor(),
             Descriptor::new(10, role("root", true)),

@@ -4,7 +4,7 @@ use crate::rows;
 use catalog::names::{self, Name};
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};
 use futures::{StreamExt, TryStreamExt, stream};
-use kv::{Span, Timestamp};
+use kv::Span;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult};
 use tables::snapshot::{CatalogSnapshot, Lack};
@@ -57,7 +57,7 @@ pub(super) async fn root(txn: &Transaction) -> SqlResult<CatalogSnapshot> {
 
     let mut loaded = Loaded::default();
     loaded.read(txn, ids.into_iter().chain([reserved::CLUSTER_ID]).collect()).await?;
-    let mut snapshot = CatalogSnapshot::new(version, Timestamp::ZERO, []);
+    let mut snapshot = CatalogSnapshot::new(version, []);
     snapshot.loaded_at = txn.read_ts();
     loaded.add_to(&mut snapshot);
 

@@ -27,8 +27,7 @@ impl Subject {
     /// 42P01: the table does not exist at that time.
     pub async fn read(db: &Db, table_id: u32, at: Timestamp) -> SqlResult<Subject> {
         let reader = db.begin(TxnOptions { name: "check".to_owned(), start: Some(at), ..Default::default() });
-        let catalog =
-            Arc::new(CatalogSnapshot::new(0, Timestamp::ZERO, descriptors(&reader, table_id).await?));
+        let catalog = Arc::new(CatalogSnapshot::new(0, descriptors(&reader, table_id).await?));
 
         let gone = || {
             SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation with OID {table_id} does not exist"))

@@ -117,7 +117,7 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
                     .await?;
             }
 
-            let eval = settings::restore(&check.settings, subject.catalog.enums().clone());
+            let eval = settings::restore(&check.settings, subject.catalog.enums());
             Ok(Answer {
                 findings: Box::pin(part::check(&subject, domicile, eval)).await?,
                 ..Default::default()

@@ -28,7 +28,11 @@ fn loads_and_the_change_log_give_exact_versions_while_commits_overtake_each_othe
             let client = world.connect(n % 3, "changer").await;
             client.lines(&format!("create table kept{n} (id int primary key)")).await;
             for round in 0..ROUNDS {
-                client.lines(&format!("create table new{n} (c{round} int primary key); insert into new{n} values (1)")).await;
+                client
+                    .lines(&format!(
+                        "create table new{n} (c{round} int primary key); insert into new{n} values (1)"
+                    ))
+                    .await;
                 client.lines(&format!("drop table kept{n}; alter table new{n} rename to kept{n}")).await;
             }
         };

@@ -36,8 +36,6 @@ use std::sync::Arc;
 pub struct CatalogSnapshot {
     /// The catalog's version (`catalog::reserved::catalog_version_key`).
     pub version: u64,
-    /// A transaction that uses it commits below this (`Transaction::set_commit_below`).
-    pub expiration: Timestamp,
     /// This version was in force then, and maybe before.
     pub loaded_at: Timestamp,
     /// It holds changes of a transaction that has not committed: plans made over it are not for other sessions.
@@ -66,12 +64,8 @@ struct Enums {
 
 impl CatalogSnapshot {
     /// A catalog that consists of these descriptors, and so lacks nothing.
-    pub fn new(
-        version: u64,
-        expiration: Timestamp,
-        descriptors: impl IntoIterator<Item = Descriptor>,
-    ) -> CatalogSnapshot {
-        let mut out = CatalogSnapshot { version, expiration, ..CatalogSnapshot::default() };
+    pub fn new(version: u64, descriptors: impl IntoIterator<Item = Descriptor>) -> CatalogSnapshot {
+        let mut out = CatalogSnapshot { version, ..CatalogSnapshot::default() };
         out.add_loaded(rights::predefined::descriptors().chain(descriptors));
         out
     }

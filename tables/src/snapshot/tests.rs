@@ -38,7 +38,7 @@ fn role(id: u32, name: &str, member_of: Vec<u32>) -> Descriptor {
 
 #[test]
 fn a_renamed_object_is_found_by_its_new_name_only() {
-    let mut s = CatalogSnapshot::new(1, Timestamp::ZERO, [role(10, "root", vec![])]);
+    let mut s = CatalogSnapshot::new(1, [role(10, "root", vec![])]);
     s.put(role(10, "admin", vec![]));
     assert!(s.role("root").is_none());
     assert_eq!(s.role("admin").unwrap().0, 10);
@@ -48,11 +48,7 @@ fn a_renamed_object_is_found_by_its_new_name_only() {
 
 #[test]
 fn membership_is_followed_through_circles() {
-    let s = CatalogSnapshot::new(
-        1,
-        Timestamp::ZERO,
-        [role(1, "a", vec![2]), role(2, "b", vec![3]), role(3, "c", vec![1])],
-    );
+    let s = CatalogSnapshot::new(1, [role(1, "a", vec![2]), role(2, "b", vec![3]), role(3, "c", vec![1])]);
     assert_eq!(rights::memberships(&s, 1), [1, 2, 3]);
 }
 

@@ -87,7 +87,8 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
         (router, workload::postgres::connect(&url).await.unwrap())
     };
     let ((router, client), (_, other)) = (connect(1).await, connect(2).await);
-    let idle: Vec<_> = (0..IDLE_TABLES).map(|n| format!("create table idle{n} (id int primary key)")).collect();
+    let idle: Vec<_> =
+        (0..IDLE_TABLES).map(|n| format!("create table idle{n} (id int primary key)")).collect();
     other.batch_execute(&idle.join(";")).await.unwrap();
     other.batch_execute(SCHEMA).await.unwrap();
 

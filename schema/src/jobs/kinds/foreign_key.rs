@@ -157,7 +157,7 @@ pub async fn check_in(
 
     // Parents are read as of now, when the indexes of this catalog are complete.
     let txn = part.reader(&cx.db, cx.now());
-    let eval = EvalContext { enums: catalog.enums().clone(), ..EvalContext::default() };
+    let eval = EvalContext { enums: catalog.enums(), ..EvalContext::default() };
     let scope = Scope { links: Links::new(catalog), txn, eval, role_id: part.owner_role };
 
     let work = Validation { scope, link: link.clone(), domicile: part.domicile };

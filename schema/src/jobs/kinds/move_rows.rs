@@ -166,7 +166,7 @@ impl Pass {
             return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
         }
 
-        let eval = EvalContext { enums: self.snapshot.enums().clone(), ..EvalContext::default() };
+        let eval = EvalContext { enums: self.snapshot.enums(), ..EvalContext::default() };
         let scope = Scope { links, txn: txn.clone(), eval, role_id: table.descriptor.owner };
         let mut deferred = Deferred::default();
         deferred.set_all(ConstraintMode::Immediate);

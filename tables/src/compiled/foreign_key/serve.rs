@@ -14,7 +14,7 @@ use crate::error::{SqlError, SqlResult};
 use crate::policy::{PolicyModules, Reader};
 use crate::snapshot::CatalogSnapshot;
 use async_trait::async_trait;
-use kv::{Bytes, DomicileId, Timestamp};
+use kv::{Bytes, DomicileId};
 use prost::Message;
 use std::sync::Arc;
 use txn::{Hold, TaskRunner, Transaction, TxnError};
@@ -51,7 +51,7 @@ impl TaskRunner for ForeignKeyTasks {
 
 impl ForeignKeyTasks {
     async fn serve(&self, txn: &Transaction, order: &Order) -> SqlResult<Answer> {
-        let catalog = CatalogSnapshot::new(0, Timestamp::ZERO, order.descriptors.clone());
+        let catalog = CatalogSnapshot::new(0, order.descriptors.clone());
         self.modules.provide(&catalog, Reader::Transaction(txn)).await?;
         if self.modules.count() > MODULES_MAX {
             self.modules.retain(&catalog);
