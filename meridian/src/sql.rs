@@ -71,7 +71,6 @@ mod tests {
     mod placement;
     mod removal;
     mod standstill;
-    mod two_changes;
     mod upgrade;
 
     use super::*;

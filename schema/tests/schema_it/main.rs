@@ -18,6 +18,7 @@ mod story;
 
 mod seeds;
 mod check_table;
+mod two_changes;
 mod leases;
 mod in_transaction;
 mod jobs;

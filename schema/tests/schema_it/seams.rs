@@ -102,8 +102,9 @@ impl VirtualCatalog for Absent {
         Err(QueryError::Unsupported(name.to_owned()))
     }
 
-    fn reg_in(&self, _: &SessionCatalog, _: u32, _: &str) -> Result<Option<u32>, DatumError> {
-        Ok(None)
+    /// Knows sequences only, which defaults name.
+    fn reg_in(&self, catalog: &SessionCatalog, _: u32, text: &str) -> Result<Option<u32>, DatumError> {
+        Ok(tables::defaults::sequence(catalog, &Default::default(), text))
     }
 
     fn reg_out(&self, _: &SessionCatalog, _: u32, _: u32) -> Option<String> {
