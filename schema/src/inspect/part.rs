@@ -3,9 +3,11 @@
 use super::finding::Finding;
 use super::index::IndexCheck;
 use super::subject::Subject;
+use catalog::job::{Job, JobDetails};
 use datum::{Datum, EvalContext};
 use kv::DomicileId;
 use planner::Scalar;
+use prost::Message;
 use std::sync::Arc;
 use tables::compiled::foreign_key::{Link, Links, Scope, count_orphans};
 use tables::compiled::stored::bound_insert;
@@ -23,7 +25,7 @@ pub async fn check(subject: &Subject, domicile: DomicileId, eval: EvalContext) -
     // No role has the id 0, so no error shows a key.
     let scope =
         Scope { links: Links::new(subject.catalog.clone()), txn: subject.reader.clone(), eval, role_id: 0 };
-    let mut rules = rules(subject, &scope.links)?;
+    let mut rules = rules(subject, &scope.links, &unproven_columns(subject).await?)?;
     let mut indexes = subject
         .indexes()
         .skip(1)
@@ -54,8 +56,22 @@ pub async fn check(subject: &Subject, domicile: DomicileId, eval: EvalContext) -
     Ok(findings)
 }
 
+/// The columns that are NOT NULL for writers while a job still looks at the older rows.
+async fn unproven_columns(subject: &Subject) -> SqlResult<Vec<u32>> {
+    let mut columns = Vec::new();
+    for id in &subject.table.descriptor.job_ids {
+        let row = subject.reader.get(catalog::reserved::job_key(*id)).await?;
+        match row.and_then(|row| Job::decode(row).ok()?.details) {
+            Some(JobDetails::Validate(validate)) => columns.push(validate.column_id),
+            Some(JobDetails::BuildIndex(build)) => columns.extend(build.made_not_null),
+            _ => {}
+        }
+    }
+    Ok(columns)
+}
+
 /// The constraints that are said to hold for all stored rows.
-fn rules(subject: &Subject, links: &Links) -> SqlResult<Vec<(Rule, Finding)>> {
+fn rules(subject: &Subject, links: &Links, unproven: &[u32]) -> SqlResult<Vec<(Rule, Finding)>> {
     let table = &subject.table.descriptor;
     let unbound = |name: &str| {
         SqlError::internal(format!("constraint \"{name}\" does not fit table \"{}\"", table.name))
@@ -63,7 +79,7 @@ fn rules(subject: &Subject, links: &Links) -> SqlResult<Vec<(Rule, Finding)>> {
     let mut rules = Vec::new();
 
     for (at, column) in table.columns.iter().enumerate() {
-        if column.not_null && column.is_public() && !column.hidden {
+        if column.not_null && column.is_public() && !column.hidden && !unproven.contains(&column.id) {
             rules.push((Rule::NotNull(at), Finding::new(&column.name, "not null")));
         }
     }
