@@ -45,6 +45,27 @@ pub struct DdlOutcome {
     pub rows: Vec<Vec<Datum>>,
 }
 
+/// What a statement would do if it ran now.
+pub struct Forecast {
+    /// One line for each table whose rows it touches, or that there is none.
+    pub work: Vec<String>,
+    pub obstacles: std::collections::BTreeSet<Obstacle>,
+}
+
+/// What a statement would wait for, in the order in which it would.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub enum Obstacle {
+    /// A transaction that changes the same objects.
+    Change(kv::TxnId),
+    Job(u64),
+    User {
+        pid: i32,
+    },
+    SilentRouter,
+    /// Until an upgrade is finished, a change waits for every older transaction.
+    Upgrade,
+}
+
 /// Keeps the catalog: loads it, holds leases on it, changes it.
 #[async_trait]
 pub trait CatalogStore: Send + Sync {
@@ -77,6 +98,21 @@ pub trait CatalogStore: Send + Sync {
         session: &DdlSession,
         ddl: &Ddl,
     ) -> SqlResult<DdlOutcome>;
+
+    /// What a schema change would do. A store that only reads the catalog has no answer.
+    ///
+    /// # Errors
+    /// For the client.
+    async fn explain_ddl(
+        &self,
+        _: &Transaction,
+        _: &SchemaTransaction,
+        _: &DdlSession,
+        _: &Ddl,
+    ) -> SqlResult<Forecast> {
+        Err(SqlError::unsupported("this catalog cannot be changed"))
+    }
+
     /// Makes other writers of tables that `txn` has altered wait until it ends.
     ///
     /// # Errors

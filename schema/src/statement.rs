@@ -6,7 +6,6 @@ use crate::rows::locks::Lock;
 use crate::seam::{DdlOutcome, DdlSession};
 use crate::transaction::SchemaTransaction;
 use planner::parse::ddl::Ddl;
-use std::collections::BTreeSet;
 use tables::error::{Retry, SqlResult};
 use tables::policy::Reader;
 use txn::{Savepoint, Transaction};
@@ -34,14 +33,8 @@ impl Statement<'_> {
         outcome
     }
 
-    /// Runs the statement without locks or effects. Returns the transaction as it would be, and the locks that it would take.
-    ///
-    /// # Errors
-    /// Those of the statement that do not depend on rows.
-    pub async fn dry_run(
-        &self,
-        schema: &SchemaTransaction,
-    ) -> SqlResult<(SchemaTransaction, BTreeSet<Lock>)> {
+    /// Runs the statement without locks or effects. Returns the editor as the run has left it, and how the run has ended.
+    pub async fn dry_run(&self, schema: &SchemaTransaction) -> SqlResult<(Editor<'_>, SqlResult<()>)> {
         let mut run = Run { is_dry: true, ..Run::on(schema.committed_below(&self.session.catalog.snapshot)) };
         // The session loads what it lacks, and asks again.
         run.loads.lacks = self.session.catalog.snapshot.lacks();
@@ -51,9 +44,8 @@ impl Statement<'_> {
         let ran = self.run_once(&mut edit).await;
         self.txn.rollback_to(start)?;
         self.txn.release(start);
-
-        let locks = std::mem::take(&mut edit.wanted);
-        ran.map(|()| (edit.close().0, locks))
+        edit.check_answered()?;
+        Ok((edit, ran))
     }
 
     async fn run_until_current(

@@ -7,7 +7,7 @@ use crate::jobs::{Jobs, Wish};
 use crate::lease::{Lease, Waiter};
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
-use crate::seam::{CatalogStore, DdlOutcome, DdlSession};
+use crate::seam::{CatalogStore, DdlOutcome, DdlSession, Forecast};
 use crate::statement::Statement;
 use crate::transaction::SchemaTransaction;
 use async_trait::async_trait;
@@ -110,6 +110,21 @@ impl CatalogStore for KvCatalogStore {
         crate::attached::hold(&mut edit, ids).await?;
         *schema = edit.close().0;
         Ok(())
+    }
+
+    async fn explain_ddl(
+        &self,
+        txn: &Transaction,
+        schema: &SchemaTransaction,
+        session: &DdlSession,
+        ddl: &Ddl,
+    ) -> SqlResult<Forecast> {
+        crate::explain::forecast(
+            &Statement { desk: self.desk(), txn, session, ddl },
+            schema,
+            &self.publisher(),
+        )
+        .await
     }
 
     async fn committed(&self, schema: &SchemaTransaction, waiter: &Waiter) -> SqlResult<()> {

@@ -236,6 +236,7 @@ async fn change_people(client: &Client) {
     run(client, "create index on people (mail, name)").await;
     run(client, "alter table people add check (name <> '')").await;
     run(client, "alter table people add column whole text generated always as (name || mail) stored").await;
+    run(client, "check table people, notes_eu, notes_us; explain create index on people (age)").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

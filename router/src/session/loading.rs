@@ -117,6 +117,7 @@ fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
 
 fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
     source(plan) > Source::Nothing
+        || matches!(&plan.kind, PlanKind::Explain(explain) if matches!(explain.statement.kind, PlanKind::Ddl(_)))
         || plan.lookups.by_rows && plan.read_only && plan.versions.is_empty()
         || plan.lookups.names.iter().any(|name| relation_named(catalog, name).is_none())
         || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::ShowCreateTable { .. }))
@@ -147,8 +148,7 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
         PlanKind::CopyTo(copy) => needs_all |= copy.source.columns.iter().any(|c| names_relation(c.ty.id)),
         PlanKind::Explain(explain) => look_ahead(&explain.statement, catalog),
         PlanKind::Ddl(ddl) => needs_all |= schema::needs_whole_database(ddl),
-        PlanKind::Session(command) => needs_all |= matches!(**command, Command::CheckTable { .. }),
-        PlanKind::Query(_) | PlanKind::Empty => {}
+        PlanKind::Session(_) | PlanKind::Query(_) | PlanKind::Empty => {}
     }
     if needs_all {
         snapshot.need(database);

@@ -5,6 +5,7 @@
 //! run          one statement: plan, privileges, attempts, rows out
 //! analyze      EXPLAIN ANALYZE
 //! check        CHECK TABLE
+//! forecast     EXPLAIN of a schema change
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
 //! backends     what statements see of other sessions, and do to them
@@ -27,6 +28,7 @@
 pub mod activity;
 mod analyze;
 mod check;
+mod forecast;
 mod as_of;
 mod backends;
 mod connection;

@@ -372,7 +372,12 @@ impl Session {
                 Ok(Finished::Tag(tag))
             }
             (PlanKind::Explain(e), _) => {
-                let mut lines = self.explain(e)?;
+                let mut lines = match &e.statement.kind {
+                    PlanKind::Ddl(ddl) if schema::is_explainable(ddl) && !e.analyze => {
+                        Box::pin(self.forecast(&catalog, &bound.prepared.statement.text, ddl)).await?
+                    }
+                    _ => self.explain(e)?,
+                };
                 if e.analyze {
                     lines.extend(self.analyze(wire, bound, mode).await?);
                 }

@@ -116,7 +116,8 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
     edit.txn.see_own_writes();
     if is_private(edit, id) {
         let is_empty = edit.schema.has_made(id) && !has_written(edit, id);
-        return if is_empty || edit.is_dry_run() { Ok(()) } else { in_place::fit(edit, &fit, None).await };
+        let work = crate::jobs::kind_of(&catalog::job::JobDetails::FitRows(fit.clone())).row_work();
+        return if is_empty || edit.skips(id, work) { Ok(()) } else { in_place::fit(edit, &fit, None).await };
     }
 
     // A writer that interferes makes the commit fail, and the next attempt leaves the rows to a job.

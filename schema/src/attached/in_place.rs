@@ -104,7 +104,7 @@ pub enum Unfilled {
 /// # Errors
 /// 23502, or what the expression or a sequence says.
 pub async fn compute_column(
-    edit: &Editor<'_>,
+    edit: &mut Editor<'_>,
     table_id: u32,
     column_id: u32,
     value: &Scalar,
@@ -113,7 +113,7 @@ pub async fn compute_column(
     let codec = TableCodec::new(&table)?;
     let at = codec.position(column_id)?;
     let column = &table.descriptor.columns[at];
-    if edit.is_dry_run() {
+    if edit.skips(table_id, crate::jobs::RowWork::Rewrite) {
         return Ok(Unfilled::None);
     }
 

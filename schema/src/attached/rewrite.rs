@@ -119,7 +119,7 @@ async fn detach(edit: &mut Editor<'_>, draft: &TableRef) -> SqlResult<()> {
 
 /// Converts the rows within the transaction. It does not check foreign keys.
 pub async fn convert_in_place(edit: &mut Editor<'_>, conversion: &Conversion) -> SqlResult<()> {
-    if !edit.is_dry_run() {
+    if !edit.skips(conversion.old.codec.table.id, crate::jobs::RowWork::Rewrite) {
         copy_rows(edit.txn, conversion, usize::MAX).await?;
         edit.txn.see_own_writes();
     }

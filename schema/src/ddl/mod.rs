@@ -248,6 +248,7 @@ pub async fn execute(
             return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")));
         }
         Ddl::DropExtension { .. } => return Err(SqlError::unsupported("DROP EXTENSION is not supported")),
+        Ddl::Truncate { restart_identity: false, .. } => "TRUNCATE TABLE",
         Ddl::Truncate { names, cascade, .. } => {
             truncate::restart_identities(edit, names, Dependents::of(*cascade)).await?;
             "TRUNCATE TABLE"

@@ -45,12 +45,9 @@ pub async fn run(
     notices: &mut Vec<SqlError>,
 ) -> SqlResult<Option<&'static str>> {
     match statement {
-        Ddl::Truncate { names, restart_identity, cascade } => {
-            let allowed = session.catalog.allow_change(statement)?;
-            let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
-            let tables = with_children(session, named, Dependents::of(*cascade), notices)?;
+        Ddl::Truncate { restart_identity, .. } => {
+            let tables = tables_of(session, statement, notices)?;
             for table in &tables {
-                allowed.covers(&session.catalog.snapshot, table.id)?;
                 truncate(txn, table).await?;
             }
             let restarts =
@@ -71,6 +68,23 @@ pub async fn run(
         }
         _ => Ok(None),
     }
+}
+
+/// The tables that a statement empties.
+///
+/// # Errors
+/// 42P01, 42501, 0A000.
+pub fn tables_of(
+    session: &DdlSession,
+    statement: &Ddl,
+    notices: &mut Vec<SqlError>,
+) -> SqlResult<Vec<TableRef>> {
+    let Ddl::Truncate { names, cascade, .. } = statement else { return Ok(Vec::new()) };
+    let allowed = session.catalog.allow_change(statement)?;
+    let named = names.iter().map(|name| table(session, name)).collect::<SqlResult<_>>()?;
+    let tables = with_children(session, named, Dependents::of(*cascade), notices)?;
+    tables.iter().try_for_each(|table| allowed.covers(&session.catalog.snapshot, table.id))?;
+    Ok(tables)
 }
 
 /// The tables, and under CASCADE all that refer to them.

@@ -48,6 +48,8 @@ pub struct Run {
     pub has_failed: bool,
     /// The statement is only explained.
     pub is_dry: bool,
+    /// What a dry run would have done to the rows of tables in its own transaction.
+    pub skipped_work: Vec<(u32, crate::jobs::RowWork)>,
     /// The parts of the catalog that earlier runs have lacked.
     pub loads: tables::snapshot::Wanted,
 }
@@ -62,6 +64,7 @@ impl Run {
             jobs_ended: Vec::new(),
             has_failed: false,
             is_dry: false,
+            skipped_work: Vec::new(),
             loads: Default::default(),
         }
     }
@@ -149,6 +152,14 @@ impl<'a> Editor<'a> {
 
     /// Whether the statement is only explained: it must have no effect outside of `txn` then.
     pub fn is_dry_run(&self) -> bool {
+        self.run.is_dry
+    }
+
+    /// Whether to leave out some work on the rows of a table. A dry run does, and notes it for EXPLAIN.
+    pub fn skips(&mut self, table_id: u32, work: crate::jobs::RowWork) -> bool {
+        if self.run.is_dry {
+            self.run.skipped_work.push((table_id, work));
+        }
         self.run.is_dry
     }
 

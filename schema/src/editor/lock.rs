@@ -18,6 +18,10 @@ impl Editor<'_> {
         self.check_answered()?;
         ids.iter().for_each(|id| self.require(Lock::Change(*id)));
         self.wanted.retain(|lock| !self.schema.has_made(lock.object()));
+        if self.run.is_dry {
+            let ahead = self.jobs_ahead(&self.wanted, ids);
+            self.run.jobs_ahead.extend(ahead);
+        }
         if self.run.is_dry || self.wanted.is_empty() {
             return Ok(());
         }

@@ -169,16 +169,19 @@ impl Publisher {
         Box::pin(wait.during(drain::older_users(&self.lease, question, &wait))).await
     }
 
-    /// The transactions for which these changes would wait now. Routers tell only after the upgrade is finished.
+    /// The transactions for which these changes would wait now, and those with one of `further` uses. Routers tell only after the
+    /// upgrade is finished.
     ///
     /// # Errors
     /// The system domicile cannot be read.
     pub async fn would_wait_for(
         &self,
         changes: &[DescriptorChange],
+        further: Vec<Use>,
         waiter: &Waiter,
     ) -> SqlResult<Vec<User>> {
         let uses = classify::impact(changes, &*self.known_catalog().await?).uses;
+        let uses = sorted(uses.into_iter().chain(further));
         if uses.is_empty() {
             return Ok(Vec::new());
         }

@@ -7,6 +7,7 @@
 //! verdict   what must hold in the end                   story    one seed: load, faults, healing, verdict
 //! ```
 
+mod planted;
 mod seams;
 mod client;
 mod world;
@@ -23,3 +24,4 @@ mod leases;
 mod in_transaction;
 mod jobs;
 mod cache;
+mod explain;

@@ -7,7 +7,7 @@ use datum::{Datum, DatumError};
 use kv::{DomicileDescriptor, DomicileId, StoreId};
 use planner::{Plan, Rel, VirtualTable};
 use proto::CallError;
-use proto::wire::{RelayReply, RelayRequest};
+use proto::wire::{RelayReply, RelayRequest, relay_request::Call};
 use router::backends::{RelayCell, Relays};
 use schema::{CellTasks, DomicileMaker, Premises};
 use sim::network::Port;
@@ -26,17 +26,26 @@ impl CellPolicies for SqlInCells {
     }
 }
 
-pub struct SimRelays(pub Arc<Port>);
+pub struct SimRelays {
+    pub port: Arc<Port>,
+    /// Is applied to every answer of a router.
+    pub tamper: Option<Tamper>,
+}
+
+pub type Tamper = fn(&mut kv::Bytes);
 
 #[async_trait]
 impl Relays for SimRelays {
     fn relay_cells(&self) -> Vec<RelayCell> {
-        let cells = self.0.book().cells().into_iter();
+        let cells = self.port.book().cells().into_iter();
         cells.map(|cell| RelayCell { store: StoreId(cell.store_id), region: cell.region }).collect()
     }
 
-    async fn relay(&self, store: StoreId, request: RelayRequest) -> Result<RelayReply, CallError> {
-        self.0.relay(store, request).await.map_err(|error| CallError::Lost(error.to_string()))
+    async fn relay(&self, store: StoreId, mut request: RelayRequest) -> Result<RelayReply, CallError> {
+        if let (Some(tamper), Some(Call::Listen(listen))) = (self.tamper, &mut request.call) {
+            listen.answers.iter_mut().for_each(|answer| tamper(&mut answer.payload));
+        }
+        self.port.relay(store, request).await.map_err(|error| CallError::Lost(error.to_string()))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Runs seeds: `SEEDS=N`, `FIRST=N` and `SEED=N` choose others, as in `sim`.
 
-use crate::story::Plot;
+use crate::story::{Plot, Victims};
 use crate::verdict::JOB_KINDS;
 use sim::tally::Counts;
 
@@ -47,4 +47,18 @@ fn a_seed_repeats() {
         let parted = first.iter().zip(&second).position(|(a, b)| a != b);
         assert_eq!((parted, first.len()), (None, second.len()), "two runs of seed {seed} part at this event");
     }
+}
+
+#[test]
+fn finds_changes_that_do_not_wait_for_old_users() {
+    let is_found = |seed| {
+        let mut plot =
+            Plot { seed, victims: Victims::Nobody, planted: Some(crate::planted::hide_users), ..Plot::of(1) };
+        plot.script.block.clear();
+        plot.script.lone.retain(|line| line.starts_with("CREATE INDEX"));
+        plot.run().is_err_and(|failure| {
+            ["CHECK TABLE: ", "by its stamp"].iter().any(|sign| failure.to_string().contains(sign))
+        })
+    };
+    assert!((1..=5).any(is_found));
 }

@@ -4,7 +4,7 @@ use crate::changer::Changer;
 use crate::client::Client;
 use crate::script::{Script, TABLES};
 use crate::verdict;
-use crate::world::{ONE_REGION, ROUTERS, THREE_REGIONS, World, simulate, think};
+use crate::world::{ONE_REGION, ROUTERS, THREE_REGIONS, Tuning, World, simulate, think};
 use crate::writer::Writer;
 use catalog::{ClusterVersion, reserved};
 use futures::FutureExt;
@@ -38,6 +38,7 @@ pub struct Plot {
     pub theme: &'static str,
     pub victims: Victims,
     pub script: Script,
+    pub planted: Option<crate::seams::Tamper>,
 }
 
 pub struct Report {
@@ -56,7 +57,7 @@ impl Plot {
             // Until the upgrade is finished, jobs run after the commit, so a block is not atomic.
             script.block.clear();
         }
-        Plot { seed, theme, victims, script }
+        Plot { seed, theme, victims, script, planted: None }
     }
 
     pub fn run(self) -> Result<Report, Failure> {
@@ -102,6 +103,7 @@ impl Plot {
             let old = ClusterVersion::V0_3.descriptor().encode_to_vec();
             world.db.put(reserved::descriptor_key(reserved::CLUSTER_ID), old).await.unwrap();
         }
+        *world.tuning.lock() = Tuning { options: Some(scale_down), tamper: self.planted };
         world.start_routers();
 
         let client = world.connect(0, "setup").await;
@@ -122,6 +124,14 @@ impl Plot {
             }
         }
         world.act.set(Phase::Peace);
+    }
+}
+
+/// Makes a few dozen rows a big table, except at one router.
+fn scale_down(router: u64, options: &mut schema::CatalogOptions) {
+    (options.page_rows, options.erase_after) = (4, Duration::from_secs(5));
+    if router > 0 {
+        options.small_table_rows_max = 0;
     }
 }
 

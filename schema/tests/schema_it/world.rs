@@ -1,7 +1,7 @@
 //! A simulated cluster with three routers, and the faults that hit routers.
 
 use crate::client::{Client, PASSWORD};
-use crate::seams::{Absent, Places, SimRelays, SqlInCells};
+use crate::seams::{Absent, Places, SimRelays, SqlInCells, Tamper};
 use catalog::{Descriptor, DescriptorKind, TableDescriptor, reserved};
 use control::domiciles::{Domiciles, RemoteSeeder};
 use futures::future::LocalBoxFuture;
@@ -31,11 +31,20 @@ const STACK_BYTES: usize = 64 << 20;
 /// Its salt is random, and two runs of a seed must send the same bytes.
 static VERIFIER: LazyLock<String> = LazyLock::new(|| router::make_verifier(PASSWORD));
 
+#[derive(Clone, Copy, Default)]
+pub struct Tuning {
+    /// Changes the product's options, given the router's number.
+    pub options: Option<fn(u64, &mut CatalogOptions)>,
+    pub tamper: Option<Tamper>,
+}
+
 pub struct World {
     pub cluster: Arc<Cluster>,
     pub act: Act,
     /// A client of the cells that no fault hits.
     pub db: Db,
+    /// Holds for the routers that start from now on.
+    pub tuning: Mutex<Tuning>,
     network: Network,
     routers: Mutex<BTreeMap<u64, (Router, Life)>>,
 }
@@ -106,7 +115,7 @@ impl World {
             domicile: OPEN,
         };
         assert!(schema::seed(&admin.db, &first).await.unwrap());
-        Ok(World { cluster, act, db: admin.db, network, routers: Mutex::default() })
+        Ok(World { cluster, act, db: admin.db, tuning: Mutex::default(), network, routers: Mutex::default() })
     }
 
     pub fn start_routers(&self) {
@@ -125,7 +134,11 @@ impl World {
             seeder: Arc::new(RemoteSeeder(port.clone())),
         });
 
-        let options = CatalogOptions::new(router_id, region.to_owned());
+        let Tuning { options: tune, tamper } = *self.tuning.lock();
+        let mut options = CatalogOptions::new(router_id, region.to_owned());
+        if let Some(tune) = tune {
+            tune(number, &mut options);
+        }
         let store = KvCatalogStore::new(db.clone(), Arc::new(places), options);
         let options = RouterOptions { router_id, region: region.to_owned(), ..Default::default() };
         let router = Router::new(
@@ -137,7 +150,7 @@ impl World {
             options,
         );
 
-        life.run(Box::pin(backends::listen(router.services().clone(), Arc::new(SimRelays(port)))));
+        life.run(Box::pin(backends::listen(router.services().clone(), Arc::new(SimRelays { port, tamper }))));
         life.run(Box::pin(schema::sweep_temporary(store.publisher(), router.services().clone())));
         life.run(Box::pin(async move { store.run().await }));
         self.routers.lock().insert(number, (router, life));

@@ -1,0 +1,162 @@
+//! EXPLAIN of a schema change. It knows no rules of its own: it runs the statement dry, and reports the jobs, locks and changes of that.
+
+use crate::ddl::truncate;
+use crate::editor::Editor;
+use crate::estimate::COUNTED_MAX;
+use crate::inspect::Inspector;
+use crate::jobs::{self, RowWork};
+use crate::lease::Use;
+use crate::publish::{Publisher, Users};
+use crate::rows::locks::Lock;
+use crate::seam::{Forecast, Obstacle};
+use crate::statement::Statement;
+use crate::transaction::SchemaTransaction;
+use catalog::Feature;
+use kv::{TxnId, request::WaitPolicy};
+use planner::parse::ddl::Ddl;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tables::SqlResult;
+use txn::{TxnError, Values};
+
+/// How long routers have to name their users.
+const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Whether a statement has a dry run. Others, such as CREATE DATABASE, have effects outside of their transaction.
+pub fn is_explainable(ddl: &Ddl) -> bool {
+    matches!(
+        ddl,
+        Ddl::AlterTable { .. }
+            | Ddl::CreateIndex(_)
+            | Ddl::DropIndex { .. }
+            | Ddl::DropTable { .. }
+            | Ddl::Truncate { .. }
+    )
+}
+
+/// # Errors
+/// Those of the statement that do not depend on rows, 42501 among them.
+pub async fn forecast(
+    statement: &Statement<'_>,
+    schema: &SchemaTransaction,
+    publisher: &Publisher,
+) -> SqlResult<Forecast> {
+    let emptied = truncate::tables_of(statement.session, statement.ddl, &mut Vec::new())?;
+    let (edit, ran) = statement.dry_run(schema).await?;
+    let mut obstacles: BTreeSet<Obstacle> = edit.run.jobs_ahead.iter().copied().map(Obstacle::Job).collect();
+    if ran.is_err() && !obstacles.is_empty() {
+        return Ok(Forecast { work: vec!["Depends on what a running job leaves".to_owned()], obstacles });
+    }
+    ran?;
+
+    let (row_work, mut uses) = of_jobs(&edit, schema);
+    let mut work = Vec::new();
+    for table in emptied {
+        work.push(rows_line(statement, "Deletes", table.id).await?);
+        uses.push(Use::write(table.id));
+    }
+    for (id, kind) in row_work {
+        let verb = match kind {
+            RowWork::None => continue,
+            RowWork::Read => "Reads",
+            RowWork::Index => "Indexes",
+            RowWork::Rewrite => "Rewrites",
+        };
+        work.push(rows_line(statement, verb, id).await?);
+    }
+    if work.is_empty() {
+        work.push(
+            if edit.touched.is_empty() { "Changes nothing" } else { "Changes only the catalog" }.to_owned(),
+        );
+    }
+
+    let held = edit.schema.attached.held.iter().filter(|id| !schema.attached.held.contains(*id));
+    for table in held.filter_map(|id| edit.snapshot().table(*id)) {
+        work.push(format!("Makes writers of \"{}\" wait until the transaction ends", table.descriptor.name));
+    }
+
+    obstacles.extend(transactions_ahead(&edit, uses, publisher).await?);
+    Ok(Forecast { work, obstacles })
+}
+
+/// The heaviest work on each table, and the uses that the steps of the statement's jobs wait for.
+fn of_jobs(edit: &Editor<'_>, before: &SchemaTransaction) -> (BTreeMap<u32, RowWork>, Vec<Use>) {
+    let (mut work, mut uses) = (edit.run.skipped_work.clone(), Vec::new());
+    for job in edit.schema.jobs.values().filter(|job| !before.jobs.contains_key(&job.id)) {
+        let Some(kind) = job.details.as_ref().map(jobs::kind_of) else { continue };
+        let is_rewritten = |id: &u32| {
+            let table = edit.snapshot().table(*id);
+            table.is_some_and(|table| {
+                table.descriptor.rewrite.as_ref().is_some_and(|rewrite| rewrite.job_id == job.id)
+            })
+        };
+        // The other objects of a job are the parents of foreign keys.
+        let tables =
+            kind.objects().into_iter().take(1).chain(edit.touched.iter().copied().filter(is_rewritten));
+        work.extend(tables.map(|id| (id, kind.row_work())));
+
+        let awaited = if kind.awaited_users() == Users::All { Use::read } else { Use::write };
+        uses.extend(kind.objects().into_iter().map(awaited));
+    }
+
+    // Of the pairs with one key, the map keeps the last.
+    work.sort_unstable();
+    (work.into_iter().collect(), uses)
+}
+
+async fn rows_line(statement: &Statement<'_>, verb: &str, id: u32) -> SqlResult<String> {
+    let catalog = &*statement.session.catalog;
+    let table = catalog
+        .snapshot
+        .table(id)
+        .ok_or_else(|| tables::SqlError::internal(format!("table {id} is gone")))?
+        .descriptor;
+    let parts = Inspector { db: statement.desk.db, catalog }.estimate(id, &table.primary).await?;
+
+    let rows = match parts.iter().sum::<u64>() {
+        1 => "1 row".to_owned(),
+        rows if parts.iter().all(|part| *part <= COUNTED_MAX) => format!("{rows} rows"),
+        rows => {
+            let unit = 10u64.pow(rows.ilog10() - 1);
+            format!("about {} rows", (rows + unit / 2) / unit * unit)
+        }
+    };
+    Ok(format!("{verb} {rows} of \"{}\"", table.name))
+}
+
+async fn transactions_ahead(
+    edit: &Editor<'_>,
+    uses: Vec<Use>,
+    publisher: &Publisher,
+) -> SqlResult<Vec<Obstacle>> {
+    if !edit.snapshot().cluster_version.allows(Feature::IndependentChanges) {
+        return Ok(vec![Obstacle::Upgrade]);
+    }
+
+    let mut ahead = Vec::new();
+    for lock in &edit.wanted {
+        ahead.extend(holder(edit.db, lock).await?.filter(|id| *id != edit.txn.id()).map(Obstacle::Change));
+    }
+
+    let changes: Vec<_> = edit.touched.iter().filter_map(|id| edit.schema.change(*id)).collect();
+    let asking = Box::pin(publisher.would_wait_for(&changes, uses, &edit.session.waiter));
+    match tokio::time::timeout(ANSWER_WAIT_MAX, asking).await {
+        Ok(users) => ahead.extend(users?.iter().map(|user| Obstacle::User { pid: user.pid })),
+        Err(_) => ahead.push(Obstacle::SilentRouter),
+    }
+    Ok(ahead)
+}
+
+/// A range names the holder of a lock only to somebody who wants it. So this asks without waiting, and gives a free lock back at once.
+async fn holder(db: &txn::Db, lock: &Lock) -> SqlResult<Option<TxnId>> {
+    let probe = db.begin(Default::default());
+    probe.allow_weak_locks();
+    let tried = probe.lock_many(&[lock.key()], Values::None, lock.strength(), WaitPolicy::Error).await;
+    probe.rollback().await;
+
+    match tried {
+        Ok(_) => Ok(None),
+        Err(TxnError::LockNotAvailable { holder, .. }) => Ok(Some(holder)),
+        Err(error) => Err(error.into()),
+    }
+}
