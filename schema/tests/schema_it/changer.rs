@@ -20,6 +20,7 @@ enum Effect {
 struct Change {
     sql: String,
     effect: Effect,
+    fits_block: bool,
     undo: Option<Box<Change>>,
 }
 
@@ -63,7 +64,7 @@ impl Changer {
     fn draw(&mut self, setting: Setting, rng: &mut StdRng) -> Change {
         if rng.random_range(0..STANDING_MAX) < self.undos.len() as u32 {
             let at = rng.random_range(0..self.undos.len());
-            if setting == Setting::Lone || !self.undos[at].sql.contains("CONCURRENTLY") {
+            if setting == Setting::Lone || self.undos[at].fits_block {
                 return self.undos.swap_remove(at);
             }
         }
@@ -78,14 +79,16 @@ impl Changer {
         }
         self.last_number += 1;
         let table = TABLES[rng.random_range(0..TABLES.len())];
-        let line = deck.pop().unwrap().replace("{t}", table).replace("{k}", &self.last_number.to_string());
+        let line = deck.pop().unwrap();
+        let fits_block = self.script.block.contains(&line);
+        let line = line.replace("{t}", table).replace("{k}", &self.last_number.to_string());
 
         let mut fields = line.split('|').map(|field| field.trim().to_owned());
         let (sql, name) = (fields.next().unwrap(), fields.next().unwrap_or_default());
-        let undo = fields
-            .next()
-            .map(|sql| Box::new(Change { sql, effect: Effect::Removes(name.clone()), undo: None }));
-        Change { sql, effect: Effect::Adds(name), undo }
+        let undo = fields.next().map(|sql| {
+            Box::new(Change { sql, effect: Effect::Removes(name.clone()), fits_block, undo: None })
+        });
+        Change { sql, effect: Effect::Adds(name), fits_block, undo }
     }
 
     fn note(&mut self, changes: Vec<Change>, fate: Fate) {
@@ -172,6 +175,7 @@ impl Changer {
         block.changes.push(Change {
             sql: sql.clone(),
             effect: Effect::Adds(self.last_number.to_string()),
+            fits_block: true,
             undo: None,
         });
         client.run(&sql).await.map(drop)

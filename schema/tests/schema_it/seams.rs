@@ -120,7 +120,8 @@ impl VirtualCatalog for Absent {
         None
     }
 
-    fn function(&self, _: &SessionCatalog, name: &str, _: &[Datum]) -> Result<Datum, DatumError> {
-        Err(DatumError::FeatureNotSupported(name.to_owned()))
+    fn function(&self, catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
+        let answers = tables::policy::function(&catalog.snapshot, name, &[args]);
+        Ok(answers.ok_or_else(|| DatumError::FeatureNotSupported(name.to_owned()))??.remove(0))
     }
 }

@@ -218,7 +218,11 @@ async fn judge(world: &World, changers: &[Changer], writers: &[Writer]) -> Resul
     // Every router must have caught up with the catalog.
     for (number, writer) in (0..).zip(writers.iter().chain(changers.iter().map(|changer| &changer.writer))) {
         let client = world.connect(number % ROUTERS, "judge").await;
-        while writer.verify_all(world, &client).await.is_err() && world.cluster.failure().is_none() {
+        let until = Instant::now() + PATIENCE;
+        while let Err(error) = writer.verify_all(world, &client).await {
+            if Instant::now() > until {
+                return Err(format!("rows cannot be read: {error:?}"));
+            }
             sleep(LOOK_EVERY).await;
         }
     }

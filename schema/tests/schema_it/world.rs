@@ -1,6 +1,6 @@
 //! A simulated cluster with three routers, and the faults that hit routers.
 
-use crate::client::{Client, PASSWORD};
+use crate::client::Client;
 use crate::seams::{Absent, Places, SimRelays, SqlInCells, Tamper};
 use catalog::{Descriptor, DescriptorKind, TableDescriptor, reserved};
 use control::domiciles::{Domiciles, RemoteSeeder};
@@ -15,7 +15,7 @@ use sim::conductor::{Act, Phase};
 use sim::story::{CLIENTS, Failure};
 use sim::{calls, clock::Time, disk::Life, network::Network, trace::Trace, wires::FIRST_CLIENT};
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{Db, ScanOptions};
@@ -28,8 +28,8 @@ pub const THREE_REGIONS: &[&str] = &["eu", "us", "ap", "eu", "us", "ap", "eu", "
 const RUN_MAX: Duration = Duration::from_secs(600);
 const RECONNECT_AFTER: Duration = Duration::from_millis(200);
 const STACK_BYTES: usize = 64 << 20;
-/// Its salt is random, and two runs of a seed must send the same bytes.
-static VERIFIER: LazyLock<String> = LazyLock::new(|| router::make_verifier(PASSWORD));
+/// Of the clients' password, with a fixed salt: two runs of a seed must send the same bytes.
+const VERIFIER: &str = "SCRAM-SHA-256$1:c2FsdA==$wN56iZgRmJc8bLR+mwOwuVJuCvu3CIrVguKdgdp7J6s=:ywJYVz0nm/y3tcyI3qXB89hBjaX1PJEJLUzrN3+/5aM=";
 
 #[derive(Clone, Copy, Default)]
 pub struct Tuning {
@@ -111,7 +111,7 @@ impl World {
         let first = SeedOptions {
             database: "app".to_owned(),
             user: "root".to_owned(),
-            verifier: VERIFIER.clone(),
+            verifier: VERIFIER.to_owned(),
             domicile: OPEN,
         };
         assert!(schema::seed(&admin.db, &first).await.unwrap());
