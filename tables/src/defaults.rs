@@ -25,6 +25,8 @@ pub fn sequence(catalog: &SessionCatalog, column: &ColumnDescriptor, text: &str)
         snapshot.sequence(id).map(|_| id)
     };
     let anywhere = || {
+        // The search needs the whole database, and what is still to be loaded may make it needless.
+        snapshot.check_answered().ok()?;
         let mut found = catalog.sequences().filter(|(_, s)| s.name == name).map(|(id, _)| id);
         found.next().filter(|_| found.next().is_none())
     };
