@@ -82,8 +82,9 @@ impl Coordinator {
             state.usable()?;
             let found = state.buffer.presence_of(keys.iter());
             let unknown = found.iter().filter(|(_, known)| known.is_none()).map(|(key, _)| *key);
+            // A reader from `Db::begin_as` does not know where its writer has intents.
             let (written, untouched): (Vec<&Key>, Vec<&Key>) =
-                unknown.partition(|key| state.has_intents_near(key));
+                unknown.partition(|key| self.options.start.is_some() || state.has_intents_near(key));
             (found, written, untouched, state.sequences.last())
         };
 
