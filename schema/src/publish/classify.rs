@@ -4,7 +4,7 @@
 
 use crate::change::DescriptorChange;
 use crate::lease::Use;
-use catalog::{DatabaseDescriptor, DescriptorKind as Kind, SequenceDescriptor, TableDescriptor};
+use catalog::{DatabaseDescriptor, DescriptorKind as Kind, ForeignKey, SequenceDescriptor, TableDescriptor};
 use std::collections::BTreeSet;
 use tables::snapshot::{CatalogSnapshot, Object};
 
@@ -56,6 +56,13 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
             Conflict::None => needs_answers = true,
             Conflict::Writers => uses.extend([Use::write(change.id)]),
             Conflict::All => uses.extend([Use::read(change.id), Use::read_all(database_id)]),
+        }
+        if let (Kind::Table(old), Some(Kind::Table(new))) = (before, after) {
+            // The writers of a parent enforce a foreign key too, and its descriptor may stay as it is.
+            let is_kept =
+                |key: &&ForeignKey| old.foreign_keys.contains(key) && new.foreign_keys.contains(key);
+            let changed = old.foreign_keys.iter().chain(&new.foreign_keys).filter(|key| !is_kept(key));
+            uses.extend(changed.map(|key| Use::write(key.parent_id)));
         }
         needs_answers |= !is_fence_enough(before, after);
     }

@@ -28,7 +28,7 @@ fn other_writers_follow_a_change_that_they_cannot_see() {
     in_peace(ONE_REGION, async |world| {
         let (changer, other) = two_sessions(world).await;
         let violations = [
-            ("INSERT INTO t VALUES (5, 1)", "23505"),
+            ("INSERT INTO t VALUES (5, 1) ON CONFLICT DO NOTHING", "23505"),
             ("INSERT INTO t VALUES (6, -1)", "23514"),
             ("INSERT INTO t VALUES (7, NULL)", "23502"),
             ("INSERT INTO t VALUES (8, 8, 8)", "23503"),
@@ -41,7 +41,7 @@ fn other_writers_follow_a_change_that_they_cannot_see() {
             changer.lines("ALTER TABLE t ADD UNIQUE (b), ADD CHECK (b > 0), ALTER b SET NOT NULL, ADD FOREIGN KEY (p) REFERENCES p").await;
 
             other.lines("DELETE FROM t WHERE id > 2; INSERT INTO t VALUES (4, 4); UPDATE t SET a = 20 WHERE id = 2").await;
-            assert_eq!(other.lines("SELECT * FROM t").await, ["1|1|1", "2|20|1", "4|4|1"]);
+            assert_eq!(other.lines("SELECT * FROM t WHERE id > 0").await, ["1|1|1", "2|20|1", "4|4|1"]);
             for (sql, code) in violations {
                 assert_eq!(other.refusal(sql).await, code, "{sql}");
             }
@@ -111,7 +111,7 @@ fn a_lock_timeout_leaves_nothing_of_the_statement() {
         other.lines("BEGIN; INSERT INTO t VALUES (4, 4)").await;
         changer.lines("BEGIN; SET LOCAL lock_timeout = 500; ALTER TABLE t ADD b int; SAVEPOINT s").await;
         assert_eq!(changer.refusal("CREATE UNIQUE INDEX ON t (a)").await, "55P03");
-        other.lines("INSERT INTO t VALUES (5, 4); COMMIT; BEGIN; SELECT * FROM t").await;
+        other.lines("INSERT INTO t VALUES (5, 4); COMMIT; BEGIN; SELECT * FROM t WHERE id > 0").await;
 
         // A reader holds up only the commit.
         changer.lines("ROLLBACK TO s; CREATE INDEX ON t (b)").await;
@@ -119,6 +119,21 @@ fn a_lock_timeout_leaves_nothing_of_the_statement() {
         other.lines("COMMIT").await;
         assert_settled(world, &other, "t").await;
         assert_eq!(changer.refusal("SELECT b FROM t").await, "42703");
+    });
+}
+
+#[test]
+fn a_second_foreign_key_waits_for_the_writers_of_its_parent() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, other) = two_sessions(world).await;
+        changer.lines("DELETE FROM t WHERE id = 3; ALTER TABLE t ADD FOREIGN KEY (p) REFERENCES p").await;
+        changer.lines("SET lock_timeout = 500").await;
+
+        let add = "ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p";
+        other.lines("BEGIN; DELETE FROM p WHERE id = 2").await;
+        assert_eq!(changer.refusal(add).await, "55P03");
+        other.lines("COMMIT").await;
+        assert_eq!(changer.refusal(add).await, "23503");
     });
 }
 

@@ -135,7 +135,9 @@ impl Write {
         let codec = tables.codec(&plan.table)?;
         let conflict = plan.on_conflict.as_ref().map(|c| {
             let counts = |(at, i): (usize, &super::table::IndexEntry)| {
-                let unique = i.unique && i.state != ElementState::DeleteOnly;
+                // No row is silently skipped for a scaffold, which may yet be rolled back.
+                let is_scaffold = codec.descriptor().index(i.id).is_none();
+                let unique = i.unique && i.state != ElementState::DeleteOnly && !is_scaffold;
                 (unique && (c.arbiters.is_empty() || c.arbiters.contains(&i.id))).then_some(at)
             };
             Conflict {
