@@ -100,8 +100,7 @@ impl Statement<'_> {
         run.locks.clear();
         run.current_at = kv::Timestamp::ZERO;
 
-        let waiter = &self.session.waiter;
-        waiter.within_lock_timeout(self.desk.jobs.wait_for(&run.jobs_ahead, waiter)).await?;
+        self.desk.jobs.wait_for(&run.jobs_ahead, &self.session.waiter).await?;
         run.jobs_ended.append(&mut run.jobs_ahead);
         Ok(())
     }

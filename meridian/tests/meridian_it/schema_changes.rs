@@ -101,15 +101,18 @@ async fn a_cancelled_job_does_not_get_through(demo: &Demo, here: &Client, there:
     let job = "from meridian_catalog.jobs where state = 'running' and description like '%kept_v%'";
     for url in [&demo.urls[0], &demo.urls[2]] {
         let told = connect(url).await.expect("a connection to the router that is told");
-        run(there, "begin").await;
-        assert_eq!(number(there, "select count(*) from kept").await, 1, "it holds the job up");
+        // An open writer holds the job up.
+        run(there, "begin; delete from kept where id = 0").await;
         let cancel = async {
             becomes(&told, &format!("select count(*) {job}"), "1").await;
             let id = number(&told, &format!("select id {job}")).await;
             run(&told, &format!("cancel job {id}")).await;
             run(there, "rollback").await;
         };
-        tokio::join!(refused(here, "create index kept_v on kept (v)", "57014", "was cancelled"), cancel);
+        tokio::join!(
+            refused(here, "create index concurrently kept_v on kept (v)", "57014", "was cancelled"),
+            cancel
+        );
         let left = "select count(*) from pg_indexes where indexname = 'kept_v'";
         assert_eq!(number(here, left).await, 0);
     }

@@ -53,6 +53,7 @@ pub async fn alter(
         return Err(undefined_table(name));
     };
     edit.covered(id)?;
+    edit.let_jobs_end(id)?;
 
     let actions = in_order(&table, actions);
     if !computes_in_place(edit, id, &actions)? {

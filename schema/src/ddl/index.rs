@@ -214,6 +214,7 @@ pub async fn unique(
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {
     let (table_id, old) = edit.owned_table(&create.table)?;
+    edit.let_jobs_end(table_id)?;
     let mut table = (*old).clone();
     let mut key = Vec::new();
     let version = edit.session.catalog.snapshot.cluster_version;
@@ -333,6 +334,7 @@ pub async fn drop_all(
             ));
         };
         edit.covered(table_id)?;
+        edit.let_jobs_end(table_id)?;
         let index = old.index(index_id).ok_or_else(|| undefined_table(name))?;
         if index.constraint {
             return Err(SqlError::new(

@@ -37,6 +37,33 @@ impl Editor<'_> {
         Ok(())
     }
 
+    /// Makes the statement wait for the jobs of others on a table, before it looks at what they have left half done.
+    ///
+    /// # Errors
+    /// The one by which the statement is run again after the wait.
+    pub fn let_jobs_end(&mut self, id: u32) -> SqlResult<()> {
+        // A job cannot end while this transaction holds the table's lock, or under the old protocol the catalog's.
+        let lock = Lock::Change(id);
+        if self.schema.held.contains(&lock)
+            || !self.snapshot().cluster_version.allows(Feature::IndependentChanges)
+        {
+            return Ok(());
+        }
+
+        // An attached job is waited for by its client's lock, where deadlocks are seen.
+        let Some(Object::Table(table)) = self.run.committed.loaded(id).map(|entry| &entry.object) else {
+            return Ok(());
+        };
+        if table.scaffolds.is_empty() {
+            let ahead = self.jobs_ahead(&BTreeSet::from([lock]), &[id]);
+            self.run.jobs_ahead.extend(ahead);
+        }
+        if self.run.is_dry || self.run.jobs_ahead.is_empty() {
+            return Ok(());
+        }
+        Err(self.txn.retry("a job changes the table").into())
+    }
+
     /// As `lock`, before a job moves the catalog: that is no reason to run the statement again.
     pub async fn lock_for_good(&mut self, ids: &[u32]) -> SqlResult<()> {
         self.lock(ids).await?;
