@@ -117,22 +117,17 @@ async fn a_new_catalog_is_not_used_at_an_old_time(a: &Client, b: &Client) {
 async fn an_interrupted_schema_change_goes_on(url: &str, old: &Client, admin: &Client) {
     let changer = connect(url).await;
     let pid = answer(&changer, "select pg_backend_pid()").await;
-    run(old, "begin; select * from t where id = 1").await;
-
-    let interrupt = async {
-        until(admin, "select to_regclass('newer') is null", "t").await;
+    run(old, "begin; select * from newer; delete from t where id = -1").await;
+    let interrupt = async || {
+        until(admin, &format!("select cardinality(pg_blocking_pids({pid}))"), "1").await;
         run(admin, &format!("select pg_cancel_backend({pid})")).await;
     };
-    assert_eq!(tokio::join!(answer(&changer, "drop table newer"), interrupt).0, "");
 
-    let jobs = answer(admin, "show jobs").await;
-    let interrupt = async {
-        while answer(admin, "show jobs").await == jobs {}
-        run(admin, &format!("select pg_cancel_backend({pid})")).await;
-    };
-    // The job waits for the old transaction, but only until its lease of the catalog ends.
-    let told = tokio::join!(answer(&changer, "create index by_v on t (v)"), interrupt).0;
-    assert!(["40003", ""].contains(&told.as_str()), "{told}");
+    // A drop waits before its commit, and a job after it.
+    assert_eq!(tokio::join!(answer(&changer, "drop table newer"), interrupt()).0, "57014");
+    assert_eq!(answer(admin, "select one from newer").await, "1");
+    let build = "create index concurrently by_v on t (v)";
+    assert_eq!(tokio::join!(answer(&changer, build), interrupt()).0, "40003");
     run(old, "rollback").await;
     until(admin, "select indisvalid from pg_index where indexrelid = to_regclass('by_v')", "t").await;
 }
