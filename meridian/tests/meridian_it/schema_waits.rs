@@ -31,8 +31,13 @@ impl Scene {
     }
 
     async fn must_wait(&self, change: &str) {
-        refused(&self.changer, &format!("set local lock_timeout = 200; {change}"), "55P03", "lock timeout")
-            .await;
+        refused(
+            &self.changer,
+            &format!("begin; set lock_timeout = 200; {change}; reset lock_timeout; commit"),
+            "55P03",
+            "lock timeout",
+        )
+        .await;
     }
 }
 
@@ -60,6 +65,9 @@ async fn a_reader_holds_up_only_what_it_could_notice(s: Scene) {
         run(&s.changer, change).await;
     }
     s.must_wait("alter table t drop column v").await;
+    run(&s.changer, "set statement_timeout = 500").await;
+    refused(&s.changer, "select 1; drop table t", "57014", "statement timeout").await;
+    run(&s.changer, "reset statement_timeout").await;
 
     let cancel = async {
         s.until_blocked(&s.changer_pid, &s.user_pid).await;

@@ -247,10 +247,13 @@ impl Session {
 
     /// The end of the statements between two Syncs, or of one simple query.
     async fn end_implicit(&mut self, wire: &mut Wire) -> SqlResult<()> {
-        match self.txn.block {
-            Block::Implicit => self.interrupts(wire, None).guard(pin!(self.commit_reporting(wire))).await,
-            _ => Ok(()),
+        if self.txn.block != Block::Implicit {
+            return Ok(());
         }
+
+        // A schema change waits here for what its statement would wait for in PostgreSQL.
+        let started = self.txn.schema.has_changes().then(tokio::time::Instant::now);
+        self.interrupts(wire, started).guard(pin!(self.commit_reporting(wire))).await
     }
 
     async fn simple_query(&mut self, wire: &mut Wire, text: &str) -> SqlResult<()> {

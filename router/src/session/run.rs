@@ -601,6 +601,10 @@ impl Session {
         for notice in outcome.notices {
             self.notice(notice);
         }
+        if outcome.catalog_changed {
+            self.txn.change_lock_timeout =
+                session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
+        }
         Ok((outcome.tag, outcome.catalog_changed))
     }
 

@@ -52,6 +52,8 @@ pub struct TxnContext {
     /// Temporary tables that go when it commits.
     pub drop_at_commit: Vec<ObjectName>,
     pub uses: Uses,
+    /// The shortest `lock_timeout` of its schema changes. Their wait comes at COMMIT, when the setting may have been reset.
+    pub change_lock_timeout: Option<std::time::Duration>,
     /// The newest version of the catalog that a statement has gone by.
     pub catalog_version: u64,
     /// Statements that ended well in this transaction: only before the first can it be begun anew.
@@ -218,8 +220,9 @@ impl Session {
         let Some(lease) = self.services.catalog.lease().filter(|_| !changes.is_empty()) else {
             return Ok(None);
         };
+        let waiter = self.waiter().at_most(self.txn.change_lock_timeout);
         Publisher::new(lease.clone())
-            .prepare(&txn, &changes, self.txn.schema.manner(), &self.waiter())
+            .prepare(&txn, &changes, self.txn.schema.manner(), &waiter)
             .await
             .map(Some)
     }

@@ -77,6 +77,16 @@ impl Waiter {
         Waiter { lock_timeout: None, ..self.clone() }
     }
 
+    /// The same client, with `limit` as its `lock_timeout` if that is shorter.
+    #[must_use]
+    pub fn at_most(&self, limit: Option<Duration>) -> Waiter {
+        Waiter { lock_timeout: self.lock_timeout.into_iter().chain(limit).min(), ..self.clone() }
+    }
+
+    pub fn lock_timeout(&self) -> Option<Duration> {
+        self.lock_timeout
+    }
+
     /// Runs `work` for at most the client's `lock_timeout`.
     ///
     /// # Errors

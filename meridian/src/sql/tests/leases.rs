@@ -20,8 +20,10 @@ async fn a_router_without_a_relay_is_asked_by_mail() {
     user.batch_execute("begin; insert into t values (1)").await.unwrap();
     changer.batch_execute("drop table u").await.unwrap();
     let rename = "alter table t rename column id to k";
-    let refused =
-        changer.batch_execute(&format!("set local lock_timeout = 2000; {rename}")).await.unwrap_err();
+    let refused = changer
+        .batch_execute(&format!("begin; set local lock_timeout = 2000; {rename}; commit"))
+        .await
+        .unwrap_err();
     assert_eq!(refused.code(), Some(&Code::LOCK_NOT_AVAILABLE));
 
     user.batch_execute("commit").await.unwrap();
