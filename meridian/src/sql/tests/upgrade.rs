@@ -110,6 +110,7 @@ fn old_table(id: u32, key_name: &str) -> Descriptor {
         schema_id: APP + 1,
         ..Default::default()
     };
-    (table.primary.name, table.primary.constraint) = (key_name.to_owned(), !key_name.is_empty());
+    table.primary.name = key_name.to_owned();
+    table.primary.over_row_ids = key_name.is_empty();
     Descriptor::new(id, DescriptorKind::Table(table))
 }
