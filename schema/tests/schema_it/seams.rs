@@ -3,9 +3,8 @@
 use async_trait::async_trait;
 use cell::node::CellConfig;
 use control::{domiciles::Domiciles, network::Network, seam::CellPolicies};
-use datum::{Datum, DatumError};
 use kv::{DomicileDescriptor, DomicileId, StoreId};
-use planner::{Plan, Rel, VirtualTable};
+use planner::{Plan, Rel};
 use proto::CallError;
 use proto::wire::{RelayReply, RelayRequest, relay_request::Call};
 use router::backends::{RelayCell, Relays};
@@ -14,8 +13,9 @@ use sim::network::Port;
 use std::sync::Arc;
 use tables::policy::TravelPolicies;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
-use tables::{SessionCatalog, SqlError, SqlResult, SqlState, VirtualCatalog};
+use tables::{SqlError, SqlResult, SqlState};
 use txn::{Db, TaskHost, Transaction};
+use virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 
 pub struct SqlInCells;
 
@@ -79,6 +79,10 @@ impl DomicileMaker for Places {
 /// DataFusion runs on threads of its own, so only the compiled road is simulated, and no system view.
 pub struct Absent;
 
+fn only_compiled<T>() -> Result<T, QueryError> {
+    Err(QueryError::Internal("the simulator runs only compiled plans".to_owned()))
+}
+
 #[async_trait]
 impl QueryRunner for Absent {
     async fn run(
@@ -88,7 +92,7 @@ impl QueryRunner for Absent {
         _: QueryContext,
         _: &Transaction,
     ) -> Result<RowStream, QueryError> {
-        Err(QueryError::Internal("the simulator runs only compiled plans".to_owned()))
+        only_compiled()
     }
 
     fn explain(&self, plan: &Plan, _: &Rel) -> Vec<String> {
@@ -97,31 +101,28 @@ impl QueryRunner for Absent {
 }
 
 #[async_trait]
-impl VirtualCatalog for Absent {
-    fn find(&self, _: &str, _: &str) -> Option<VirtualTable> {
-        None
+impl ClusterInfo for Absent {
+    async fn cells(&self) -> Result<Vec<CellRow>, QueryError> {
+        only_compiled()
     }
 
-    async fn scan(
-        &self,
-        _: &str,
-        name: &str,
-        _: &Arc<SessionCatalog>,
-    ) -> Result<Vec<Vec<Datum>>, QueryError> {
-        Err(QueryError::Unsupported(name.to_owned()))
+    async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
+        only_compiled()
     }
 
-    /// Knows sequences only, which defaults name.
-    fn reg_in(&self, catalog: &SessionCatalog, _: u32, text: &str) -> Result<Option<u32>, DatumError> {
-        Ok(tables::defaults::sequence(catalog, &Default::default(), text))
+    async fn jobs(&self) -> Result<Vec<JobRow>, QueryError> {
+        only_compiled()
     }
 
-    fn reg_out(&self, _: &SessionCatalog, _: u32, _: u32) -> Option<String> {
-        None
+    async fn watched_writes(&self) -> Result<Vec<(u32, catalog::WatchedWrites)>, QueryError> {
+        only_compiled()
     }
 
-    fn function(&self, catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<Datum, DatumError> {
-        let answers = tables::policy::function(&catalog.snapshot, name, &[args]);
-        Ok(answers.ok_or_else(|| DatumError::FeatureNotSupported(name.to_owned()))??.remove(0))
+    async fn counter(&self, _: kv::Key) -> Result<Option<kv::Bytes>, QueryError> {
+        only_compiled()
+    }
+
+    async fn traffic(&self) -> Vec<TrafficRow> {
+        Vec::new()
     }
 }

@@ -5,6 +5,9 @@ use crate::verdict::JOB_KINDS;
 use sim::tally::Counts;
 
 const USUAL_SEEDS: u64 = 10;
+const FURTHER_SEEDS_MAX: usize = 30;
+const EVENTS: [&str; 7] =
+    ["blocks", "failed blocks", "killed routers", "paused routers", "PAUSE", "RESUME", "CANCEL"];
 
 fn run_all(seeds: impl Iterator<Item = u64>) -> Counts {
     let (mut counts, mut failed) = (Counts::new(), Vec::new());
@@ -29,14 +32,16 @@ fn run_all(seeds: impl Iterator<Item = u64>) -> Counts {
 #[test]
 fn schema_changes_are_whole_under_faults() {
     let seeds = sim::seeds::asked(USUAL_SEEDS);
-    let counts = run_all(seeds.clone());
+    let mut counts = run_all(seeds.clone());
+    if seeds.end - seeds.start < USUAL_SEEDS {
+        return;
+    }
 
-    if seeds.end - seeds.start >= USUAL_SEEDS {
-        let events =
-            ["blocks", "failed blocks", "killed routers", "paused routers", "PAUSE", "RESUME", "CANCEL"];
-        let unseen: Vec<_> =
-            JOB_KINDS.iter().copied().chain(events).filter(|kind| !counts.contains_key(kind)).collect();
-        assert!(unseen.is_empty(), "no seed had {unseen:?}: {counts:?}");
+    // Any change of the product changes what a seed does, so further seeds run until everything has occurred.
+    let mut further = (seeds.end..).take(FURTHER_SEEDS_MAX);
+    while let Some(unseen) = JOB_KINDS.iter().chain(&EVENTS).find(|kind| !counts.contains_key(**kind)) {
+        let seed = further.next().unwrap_or_else(|| panic!("no seed had {unseen}"));
+        counts.extend(run_all(seed..=seed));
     }
 }
 

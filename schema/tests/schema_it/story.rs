@@ -110,6 +110,20 @@ impl Plot {
         for sql in &self.script.setup {
             client.lines(sql).await;
         }
+
+        // With several ranges, commits of rows and of descriptors need intents.
+        if self.seed.is_multiple_of(3) {
+            let (id, table) = world.tables().await.pop().unwrap();
+            let rows = kv::key::index_span(table.primary.domiciles()[0], id, table.primary.id + 1);
+            for key in [rows.start, reserved::descriptor_key(id)] {
+                let split = kv::Request::AdminSplit(kv::request::AdminSplit { key });
+                world.cluster.tally.count(if world.db.send(vec![split], 0).await.is_ok() {
+                    "splits"
+                } else {
+                    "refused splits"
+                });
+            }
+        }
     }
 
     async fn do_harm(&self, world: &World, mut rng: StdRng) {

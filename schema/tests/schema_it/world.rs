@@ -145,7 +145,7 @@ impl World {
             db.clone(),
             store.clone(),
             Arc::new(Absent),
-            Arc::new(Absent),
+            Arc::new(virtual_catalog::Virtuals::new(Arc::new(Absent))),
             Arc::new(Metrics::new()),
             options,
         );

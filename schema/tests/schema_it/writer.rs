@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 const ROWS: u32 = 6;
 /// Each writer has so many ids and stamps.
 const SHARE: u32 = 100_000;
+/// A write may fail for its connection, a constraint, a conflict, a closed region or an outage, and for nothing else.
+const EXCUSES: [&str; 5] = ["08", "23", "40", "55", "57"];
 
 /// What a client knows of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,8 +113,13 @@ impl Writer {
             }
             _ => {
                 let write = self.draw(rng);
-                let fate = Fate::of(&client.run(&write.sql).await);
-                (vec![write], fate)
+                let told = client.run(&write.sql).await;
+                if let Err(error) = &told
+                    && !EXCUSES.iter().any(|class| error.code.starts_with(class))
+                {
+                    world.cluster.fail(format!("{}: {error:?}", write.sql));
+                }
+                (vec![write], Fate::of(&told))
             }
         };
 
