@@ -230,6 +230,11 @@ pub async fn one(
                 Some(_) => return Ok(()),
                 None => {}
             }
+            if table.all_indexes().any(|index| index.constraint && index.name == *name) {
+                let what = format!("constraint \"{name}\" of relation \"{}\"", table.name);
+                let text = format!("{what} is not a foreign key or check constraint");
+                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));
+            }
             let Some(check) = table.checks.iter_mut().find(|c| c.name == *name) else {
                 return Err(no_constraint(&table, name));
             };

@@ -17,6 +17,7 @@ enum Phase {
     Drop,
     ChangeType,
     AddColumn,
+    SetNotNull,
     AddKey,
     Rest,
 }
@@ -184,6 +185,7 @@ fn phase(action: &AlterTable) -> Phase {
         | AlterTable::DropExpression { .. } => Phase::Drop,
         AlterTable::AlterColumnType { .. } => Phase::ChangeType,
         AlterTable::AddColumn { .. } => Phase::AddColumn,
+        AlterTable::SetNotNull { .. } => Phase::SetNotNull,
         AlterTable::AddConstraint(
             TableConstraint::PrimaryKey { .. }
             | TableConstraint::Unique { .. }
