@@ -43,9 +43,10 @@ impl Drop for Guard {
 
 /// Libraries speak of their own insides: only what is wrong there is of use. It is no fault that a replica that has stopped takes no
 /// messages, nor that a log ends in the middle of an entry after a crash.
-const LIBRARIES: [&str; 9] = [
+const LIBRARIES: [&str; 10] = [
     "openraft=error",
     "openraft::raft::raft_inner=off",
+    "openraft::core::heartbeat::worker=off",
     "fjall=warn",
     "lsm_tree=warn",
     "raft_engine=warn",
