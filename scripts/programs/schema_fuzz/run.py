@@ -6,6 +6,7 @@ must find nothing. A script that differs is shrunk and printed. Both databases g
 """
 import argparse
 import random
+import re
 import sys
 import time
 from collections import Counter
@@ -18,6 +19,7 @@ from statements import Statements, first_tables, read_tables
 
 # Most statements that PostgreSQL refuses are left out, so that transactions get long.
 SHARE_OF_FAILURES_KEPT = 0.1
+SEVERAL_ACTIONS = re.compile(", (ADD|ALTER|DROP|VALIDATE) ")
 OURS = "JOIN pg_namespace n ON n.oid = c.relnamespace WHERE nspname = 'fuzz'"
 CATALOG = [
     f"SELECT relname, relkind FROM pg_class c {OURS}",
@@ -37,6 +39,9 @@ class Answer:
 
     def is_about_a_row(self):
         return self.state[:2] in ("22", "23")
+
+    def blames_the_statement(self):
+        return self.state[:2] in ("0A", "22", "23", "2B", "42", "55")
 
 
 @dataclass
@@ -124,8 +129,12 @@ class Pair:
 
     def compare(self, sql):
         wanted, got = ask(self.postgres, sql), ask(self.meridian, sql)
-        # Which of several bad rows is met first is not defined.
-        if (wanted.state, wanted.rows) == (got.state, got.rows) or (wanted.is_about_a_row() and got.is_about_a_row()):
+        if (wanted.state, wanted.rows) == (got.state, got.rows):
+            return None
+        # Which of several bad rows or actions is met first is not defined.
+        if wanted.is_about_a_row() and got.is_about_a_row():
+            return None
+        if SEVERAL_ACTIONS.search(sql) and wanted.blames_the_statement() and got.blames_the_statement():
             return None
 
         def told(own, other):
