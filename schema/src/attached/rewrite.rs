@@ -114,7 +114,9 @@ async fn detach(edit: &mut Editor<'_>, draft: &TableRef) -> SqlResult<()> {
 
     table.job_ids.push(job_id);
     table.rewrite.iter_mut().for_each(|rewrite| rewrite.job_id = job_id);
-    edit.put_table(draft.id, table).await
+    edit.put_table(draft.id, table).await?;
+    edit.schema.only_begins_job = true;
+    Ok(())
 }
 
 /// Converts the rows within the transaction. It does not check foreign keys.

@@ -216,7 +216,10 @@ async fn needs_rewrite(
         }
         AlterTable::DropConstraint { name, .. } => keys().any(|key| key.name == *name),
         AlterTable::DropColumn { name, .. } => {
-            position(table, name).is_ok_and(|at| keys().any(|key| key.holds_column(table.columns[at].id)))
+            let is_in_key = |name: &String| {
+                position(table, name).is_ok_and(|at| keys().any(|key| key.holds_column(table.columns[at].id)))
+            };
+            is_in_key(name) || alter::generated_from(table, name)?.iter().any(is_in_key)
         }
         AlterTable::AddConstraint(TableConstraint::UsingIndex { primary, .. }) => *primary,
         AlterTable::AddConstraint(TableConstraint::PrimaryKey { .. }) if attached::is_allowed(edit) => {
