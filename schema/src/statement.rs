@@ -4,10 +4,11 @@ use crate::ddl;
 use crate::editor::{Desk, Editor, Run};
 use crate::rows::locks::Lock;
 use crate::seam::{DdlOutcome, DdlSession};
-use crate::transaction::SchemaTransaction;
+use crate::transaction::{SchemaTransaction, without_scaffolding};
 use planner::parse::ddl::Ddl;
 use tables::error::{Retry, SqlResult};
 use tables::policy::Reader;
+use tables::snapshot::{Entry, Object};
 use txn::{Savepoint, Transaction};
 
 /// Runs of one statement. Each further one has found more to lock.
@@ -79,9 +80,16 @@ impl Statement<'_> {
                 return Ok(outcome);
             }
 
+            let has_attached = edit.schema.attached.live.len() > schema.attached.live.len();
             run = edit.run;
             self.txn.rollback_to(writes)?;
             self.txn.release(writes);
+
+            // The next run keeps the locks, and must not meet the scaffolds of this one.
+            if has_attached {
+                schema.take_back_abandoned(self.desk.db).await?;
+                run.committed = self.desk.store.refresh().await?;
+            }
 
             let must_bind_again = self.must_bind_again(&run);
             if !run.jobs_ahead.is_empty() {
@@ -120,9 +128,20 @@ impl Statement<'_> {
         let has_changed = |id: u32| {
             bound
                 .loaded(id)
-                .is_some_and(|old| run.committed.loaded(id).is_none_or(|new| new.version > old.version))
+                .is_some_and(|old| run.committed.loaded(id).is_none_or(|new| !binds_alike(old, new)))
         };
         let is_bound = matches!(self.ddl, Ddl::CreateTable(_) | Ddl::AlterTable { .. } | Ddl::CreateIndex(_));
         is_bound && run.locks.iter().map(Lock::object).any(has_changed)
+    }
+}
+
+/// Whether an object is unchanged, but for the traces of scaffolds that are gone.
+fn binds_alike(old: &Entry, new: &Entry) -> bool {
+    match (&old.object, &new.object) {
+        _ if new.version <= old.version => true,
+        (Object::Table(old), Object::Table(new)) => {
+            new.scaffolds.is_empty() && without_scaffolding(old) == without_scaffolding(new)
+        }
+        _ => false,
     }
 }

@@ -234,7 +234,7 @@ fn table_in(descriptor: &Descriptor) -> Option<&TableDescriptor> {
     }
 }
 
-fn without_scaffolding(table: &TableDescriptor) -> TableDescriptor {
+pub(crate) fn without_scaffolding(table: &TableDescriptor) -> TableDescriptor {
     let mut bare = TableDescriptor { next_column_id: 0, next_index_id: 0, ..table.clone() };
     bare.remove_scaffolds(|_| true);
     (bare.referenced_by, bare.job_ids) = Default::default();

@@ -23,6 +23,14 @@ enum Converter {
 /// # Errors
 /// A row does not fit the new shape; as `attach::run`.
 pub async fn convert(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conversion) -> SqlResult<()> {
+    // A lock that is taken after a job would make the statement run again.
+    let endangered = endangered(edit.snapshot(), draft);
+    for (child, key) in &endangered {
+        edit.put_table(child.id, edit.table_to_edit(child.id)?).await?;
+        edit.put_table(key.parent_id, edit.table_to_edit(key.parent_id)?).await?;
+        edit.lock(&[child.id, key.parent_id]).await?;
+    }
+
     edit.txn.see_own_writes();
     match choose(edit, draft, conversion).await? {
         Converter::Transaction => convert_in_place(edit, conversion).await?,
@@ -34,7 +42,7 @@ pub async fn convert(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conve
     }
 
     // Other writers compare the old values of a key, so they wait from its check until the commit.
-    for (child, key) in endangered(edit.snapshot(), draft) {
+    for (child, key) in endangered {
         hold(edit, &[child.id]).await?;
         hold(edit, &[key.parent_id]).await?;
         declare(edit, child.id, edit.table_to_edit(child.id)?, Need::ForeignKey(key.oid)).await?;
@@ -54,12 +62,12 @@ async fn choose(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conversion
         if !is_readable(edit, old)? {
             return Err(volatile_key(column));
         }
-        hold(edit, &[id]).await?;
+        hold_for(edit, conversion).await?;
         return Ok(Converter::Transaction);
     }
 
     if !mirror::can_follow(edit, id, old.descriptor.primary.id)? {
-        hold(edit, &[id]).await?;
+        hold_for(edit, conversion).await?;
     }
     if tries_in_place(edit, old)? {
         if few_rows(edit.txn, readable_spans(edit, old)?, edit.desk.small_table_rows_max).await?.is_some() {
@@ -76,6 +84,12 @@ async fn choose(edit: &mut Editor<'_>, draft: &TableRef, conversion: &Conversion
     } else {
         Converter::AttachedJob
     })
+}
+
+/// Holds the table. Its new shape comes first, so that the locks which that needs are taken before the job.
+async fn hold_for(edit: &mut Editor<'_>, conversion: &Conversion) -> SqlResult<()> {
+    take_new_shape(edit, conversion).await?;
+    hold(edit, &[conversion.new.codec.table.id]).await
 }
 
 /// Whether the transaction converts the table itself if that is small. A lone statement holds nobody for it: a writer that
@@ -128,7 +142,7 @@ pub async fn convert_in_place(edit: &mut Editor<'_>, conversion: &Conversion) ->
     take_new_shape(edit, conversion).await
 }
 
-/// Ends the draft, and lets the sequences follow their columns.
+/// Ends the draft, and lets the sequences follow their columns. A second call changes nothing.
 async fn take_new_shape(edit: &mut Editor<'_>, conversion: &Conversion) -> SqlResult<()> {
     let (old, new) = (conversion.old.codec.descriptor(), conversion.new.codec.descriptor());
     edit.put_table(conversion.new.codec.table.id, new.clone()).await?;
