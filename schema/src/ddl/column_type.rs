@@ -86,9 +86,11 @@ pub async fn change(
     for change in changes {
         let at = position(&table, change.column)?;
         let old = table.columns[at].clone();
-        if assignments.iter().any(|assignment| assignment.column.id == old.id) {
+        if before.iter().any(|column| column.id == old.id && column.sql_type() != old.sql_type()) {
             return Err(SqlError::unsupported(format!("cannot alter type of column \"{}\" twice", old.name)));
         }
+        assignments.retain(|earlier| earlier.column.id != old.id);
+
         let rewrites = change.rewrites(edit, &table);
         if !rewrites && old.sql_type() == change.ty {
             continue;
