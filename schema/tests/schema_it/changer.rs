@@ -6,6 +6,8 @@ use crate::world::{World, think};
 use crate::writer::{Fate, Write, Writer};
 use rand::{RngExt, rngs::StdRng, seq::SliceRandom};
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::sync::Notify;
 
 /// With so many changes in place, the next one removes one.
 const STANDING_MAX: u32 = 5;
@@ -39,6 +41,8 @@ struct Block {
 
 pub struct Changer {
     pub writer: Writer,
+    /// Wakes its waiters just before a COMMIT or a lone statement.
+    pub committing: Arc<Notify>,
     script: Script,
     /// The lines that are still to come. Each comes once before any comes again.
     deck: Script,
@@ -55,6 +59,7 @@ impl Changer {
             writer,
             script,
             deck: Script::default(),
+            committing: Arc::default(),
             last_number,
             undos: Vec::new(),
             transactions: Vec::new(),
@@ -120,6 +125,7 @@ impl Changer {
 
     async fn run_lone(&mut self, client: &Client, rng: &mut StdRng) -> Fate {
         let change = self.draw(Setting::Lone, rng);
+        self.committing.notify_waiters();
         let fate = match client.run(&change.sql).await {
             // A detached job goes on when its client stops waiting for it.
             Err(error)
@@ -136,6 +142,7 @@ impl Changer {
     async fn run_block(&mut self, client: &Client, rng: &mut StdRng) -> Fate {
         let mut block = Block::default();
         let fate = if self.fill_block(client, &mut block, rng).await.is_ok() && rng.random_ratio(4, 5) {
+            self.committing.notify_waiters();
             Fate::of(&client.run("COMMIT").await)
         } else {
             Fate::Failed

@@ -74,13 +74,14 @@ impl Plot {
         let mut changers: Vec<Changer> =
             (1..=CHANGERS).map(|n| Changer::new(n, self.script.clone())).collect();
         let mut writers: Vec<Writer> = (1..=ROUTERS as u32).map(|n| Writer::new(CHANGERS + n)).collect();
+        let committing = changers[0].committing.clone();
         let mut roles: Vec<Role<'_>> = writers.iter_mut().map(Role::Writer).collect();
         roles.extend(changers.iter_mut().map(Role::Changer).chain([Role::Operator, Role::Checker]));
         let mut actors: Vec<LocalBoxFuture<'_, ()>> = (self.seed..)
             .zip(roles)
             .map(|(n, role)| role.play(world, n % ROUTERS, fork()).boxed_local())
             .collect();
-        actors.push(self.do_harm(world, fork()).boxed_local());
+        actors.push(self.do_harm(world, &committing, fork()).boxed_local());
         if self.theme == "upgrade" {
             actors.push(finish_upgrade(world, fork()).boxed_local());
         }
@@ -126,15 +127,20 @@ impl Plot {
         }
     }
 
-    async fn do_harm(&self, world: &World, mut rng: StdRng) {
+    /// Races are in the few milliseconds of a commit, so most harm to routers is aimed at those of the first changer.
+    async fn do_harm(&self, world: &World, committing: &tokio::sync::Notify, mut rng: StdRng) {
         let until = Instant::now() + FAULTS_FOR;
         while Instant::now() < until && world.cluster.failure().is_none() {
-            think(&mut rng, 8_000).await;
+            think(&mut rng, 4_000).await;
             if matches!(self.victims, Victims::Cells | Victims::All) {
                 world.act.set(Phase::Faults);
             }
             if matches!(self.victims, Victims::Routers | Victims::All) {
-                world.harm_a_router(&mut rng).await;
+                let _ = timeout(2 * LOOK_EVERY, committing.notified()).await;
+                let ms_max = if rng.random() { 20 } else { 200 };
+                think(&mut rng, ms_max).await;
+                let victim = if rng.random() { self.seed % ROUTERS } else { rng.random_range(0..ROUTERS) };
+                world.harm_router(victim, &mut rng).await;
             }
         }
         world.act.set(Phase::Peace);

@@ -173,9 +173,8 @@ impl World {
     }
 
     /// Does one harm, and returns when it is over. Some last longer than a lease or the claim of a job.
-    pub async fn harm_a_router(&self, rng: &mut StdRng) {
+    pub async fn harm_router(&self, number: u64, rng: &mut StdRng) {
         let Cluster { trace, tally, clocks, losses, .. } = &*self.cluster;
-        let number = rng.random_range(0..ROUTERS);
         let (node, life) = (FIRST_CLIENT + number, self.routers.lock()[&number].1.clone());
         let ms_max = [500, 4_000, 20_000][rng.random_range(0..3)];
         let time = Duration::from_millis(rng.random_range(ms_max / 4..ms_max));
