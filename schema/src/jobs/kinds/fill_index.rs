@@ -42,7 +42,8 @@ const SETTLED_TOGETHER: usize = 500;
 /// 23505 and 23502 for the rows that forbid the index; others for the store.
 pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
     let source = fill.source.clone();
-    pass::run_in(cx, part, &source, Arc::new(Fill { client: part.client.clone(), ..fill })).await
+    let fill = Fill { client: part.client.clone(), domicile: Some(part.domicile), ..fill };
+    pass::run_in(cx, part, &source, Arc::new(fill)).await
 }
 
 /// Checks the keys that must differ between regions, once all of these are filled.
@@ -100,6 +101,8 @@ pub struct Fill {
     targets: Vec<Target>,
     /// The open transaction whose rows count, too.
     client: Option<kv::Txn>,
+    /// Where the rows of this pass lie.
+    domicile: Option<DomicileId>,
     /// Blocks that are not written yet, by target and domicile.
     gathered: Mutex<BTreeMap<(usize, Option<DomicileId>), Vec<Ingest>>>,
 }
@@ -183,7 +186,7 @@ impl Fill {
         let source = IndexCodec::new(table_id, &table, &table.primary)?;
         let wanted = table.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
         let targets = wanted.map(|index| Target::new(build, &table, index)).collect::<SqlResult<Vec<_>>>()?;
-        Ok(Some(Fill { table, source, targets, client: None, gathered: Mutex::default() }))
+        Ok(Some(Fill { table, source, targets, client: None, domicile: None, gathered: Mutex::default() }))
     }
 
     /// For secondary indexes in whatever state.
@@ -193,7 +196,7 @@ impl Fill {
         let source = IndexCodec::new(build.table_id, &table, &table.primary)?;
         let wanted = table.indexes.iter().filter(|index| ids.contains(&index.id));
         let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
-        Ok(Fill { table, source, targets, client: None, gathered: Mutex::default() })
+        Ok(Fill { table, source, targets, client: None, domicile: None, gathered: Mutex::default() })
     }
 
     /// Writes blocks in the order of their keys, several at a time unless the brake is on.
@@ -266,9 +269,18 @@ impl Fill {
         let mut row = vec![Datum::Null; self.table.columns.len()];
         let mut wanted = vec![false; row.len()];
         self.source.row_key().for_each(|p| wanted[p] = true);
-        self.targets[target].codec.decode(key, value, &wanted, &mut row)?;
-        Ok(self.source.encode_key(&row)?)
+        let codec = &self.targets[target].codec;
+        codec.decode(key, value, &wanted, &mut row)?;
+        let owner = self.source.encode_key(&row)?;
+        if self.source.row_key().all(|position| codec.covers(position)) {
+            return Ok(owner);
+        }
+
+        // A table that leaves REGIONAL BY ROW gets entries that name no region. This pass answers only for the rows of its own.
+        let here = self.source.elsewhere(&owner).find(|key| kv::key::domicile_of(key).ok() == self.domicile);
+        Ok(here.unwrap_or(owner))
     }
+
     /// Looks for keys that rows of two regions have. Whoever has written since all regions are filled has looked there himself.
     ///
     /// # Errors
