@@ -13,12 +13,12 @@ use crate::lease::ask::{self, Round};
 use crate::lease::{Lease, Question, Use, Wait, roster};
 use crate::rows;
 use catalog::ClusterVersion;
-use futures::future::try_join3;
-use kv::request::WaitPolicy;
+use futures::future::try_join;
+use kv::{mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
 use tables::error::SqlResult;
 use tokio::time::{Duration, Instant, timeout};
-use txn::Transaction;
+use txn::{Transaction, Values};
 
 /// How long newcomers wait at first for the answer of a silent router.
 const ROUND_PATIENCE: Duration = Duration::from_millis(400);
@@ -84,6 +84,19 @@ impl Switch<'_> {
         }
     }
 
+    /// Buffers the descriptors and reads the roster, in one round trip. A router that joins now waits for the commit; other switches do not.
+    async fn write(&self) -> SqlResult<Vec<roster::Member>> {
+        let mut keys = rows::replaced_keys(self.changes);
+        keys.push(roster::key());
+        self.txn.allow_weak_locks();
+        let mut found =
+            self.txn.lock_many(&keys, Values::All, LockStrength::Share, WaitPolicy::Block).await?;
+
+        let members = roster::members(found.pop().and_then(|row| row.value))?;
+        rows::write_over(self.txn, self.changes, found, self.version).await?;
+        Ok(members)
+    }
+
     /// Writes beside `asking`, and then fences the routers that have just joined. `None`: all of it is undone.
     async fn write_under(
         &self,
@@ -95,16 +108,7 @@ impl Switch<'_> {
         txn.begin_statement();
         let savepoint = txn.savepoint();
 
-        // The lock is shared, and makes a router that joins wait for the commit.
-        txn.allow_weak_locks();
-        let locking = async {
-            let (keys, share) = ([roster::key()], kv::mvcc::LockStrength::Share);
-            let mut rows = txn.lock_many(&keys, txn::Values::All, share, WaitPolicy::Block).await?;
-            roster::members(rows.pop().and_then(|row| row.value))
-        };
-        let writing = rows::write(txn, self.changes, self.version);
-        let (round, members, ()) = try_join3(asking, locking, writing).await?;
-
+        let (round, members) = try_join(asking, self.write()).await?;
         if let Some(mut round) = round {
             let completing =
                 async move { round.complete(self.lease, question, members).await.map(|()| round) };

@@ -9,4 +9,4 @@ mod verify;
 
 pub use read::{counter_value, locked_version, read, read_all, read_named, stored_cluster_version};
 pub use verify::check_catalog;
-pub use write::write;
+pub use write::{replaced_keys, write, write_over};

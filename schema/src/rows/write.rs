@@ -4,7 +4,7 @@ use super::read::stored_cluster_version;
 use crate::change::DescriptorChange;
 use catalog::names::{self, Name};
 use catalog::{ClusterVersion, Descriptor, Feature, reserved};
-use kv::{Key, request::WaitPolicy};
+use kv::{Key, reply::GetReply, request::WaitPolicy};
 use prost::Message;
 use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -15,7 +15,27 @@ use txn::Transaction;
 /// # Errors
 /// 40001: a stored descriptor is not the one that its change began with. The commit fails likewise if a new name is taken.
 pub async fn write(txn: &Transaction, changes: &[DescriptorChange], known: ClusterVersion) -> SqlResult<()> {
-    require_unchanged(txn, changes).await?;
+    let found = txn.get_many_for_update(&replaced_keys(changes), WaitPolicy::Block).await?;
+    write_over(txn, changes, found, known).await
+}
+
+/// The keys of the stored descriptors that `changes` replace.
+pub fn replaced_keys(changes: &[DescriptorChange]) -> Vec<Key> {
+    changes
+        .iter()
+        .filter(|change| change.before.is_some())
+        .map(|change| reserved::descriptor_key(change.id))
+        .collect()
+}
+
+/// As `write`, for a caller that has locked `replaced_keys` and `found` these rows there.
+pub async fn write_over(
+    txn: &Transaction,
+    changes: &[DescriptorChange],
+    found: Vec<GetReply>,
+    known: ClusterVersion,
+) -> SqlResult<()> {
+    require_unchanged(txn, changes, found)?;
 
     for change in changes {
         let key = reserved::descriptor_key(change.id);
@@ -34,12 +54,8 @@ pub async fn write(txn: &Transaction, changes: &[DescriptorChange], known: Clust
     Ok(())
 }
 
-async fn require_unchanged(txn: &Transaction, changes: &[DescriptorChange]) -> SqlResult<()> {
-    let expected: Vec<&Descriptor> = changes.iter().filter_map(|change| change.before.as_ref()).collect();
-    let keys: Vec<Key> = expected.iter().map(|before| reserved::descriptor_key(before.id)).collect();
-    let found = txn.get_many_for_update(&keys, WaitPolicy::Block).await?;
-
-    for (before, row) in expected.into_iter().zip(found) {
+fn require_unchanged(txn: &Transaction, changes: &[DescriptorChange], found: Vec<GetReply>) -> SqlResult<()> {
+    for (before, row) in changes.iter().filter_map(|change| change.before.as_ref()).zip(found) {
         let stored = row.value.map(|bytes| Descriptor::decode_checked(before.id, &bytes)).transpose()?;
         if stored.is_none_or(|stored| stored.version != before.version) {
             return Err(txn.retry(format!("another schema change has changed object {}", before.id)).into());
