@@ -76,7 +76,7 @@ fn holders(descriptors: &[Descriptor]) -> BTreeMap<Name, u32> {
     of_indexes
 }
 
-/// Numbers the relations whose name means another one. Earlier releases did not compare the names that one statement gave.
+/// Numbers the relations whose name means another one. In earlier releases a sequence could get the name of its table.
 fn rename_duplicates(descriptors: &[Descriptor], holders: &BTreeMap<Name, u32>) -> Vec<DescriptorChange> {
     let (mut changes, mut given) = (Vec::new(), BTreeSet::new());
     for before in descriptors {
