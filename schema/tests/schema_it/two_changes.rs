@@ -170,10 +170,10 @@ fn a_wait_ends_by_lock_timeout_by_a_savepoint_or_as_a_deadlock() {
     in_peace(ONE_REGION, async |world| {
         let [first, second] = sessions(world).await;
         first.lines("begin; create table a (); savepoint s; create table b ()").await;
-        assert_eq!(outcome(&second, "set local lock_timeout = 50; create table b ()").await, "55P03");
+        assert_eq!(outcome(&second, "begin; set lock_timeout = 50; create table b ()").await, "55P03");
 
         first.lines("rollback to s; release s").await;
-        second.lines("begin; create table b ()").await;
+        second.lines("rollback; begin; create table b ()").await;
 
         let mut outcomes: [String; 2] =
             tokio::join!(outcome(&first, "create table b ()"), outcome(&second, "create table a ()")).into();
