@@ -4,7 +4,7 @@ set role rt_owner;
 create policy module m from builtin 'by-country' with ('eu-west' = 'DE');
 create table s.people (country text);
 insert into s.people values ('DE');
-create index rt_job on s.people (country);
+create index concurrently rt_job on s.people (country);
 grant select on s.people to rt_reader;
 reset role;
 revoke create on database rt from rt_owner;
