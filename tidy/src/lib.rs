@@ -2,4 +2,5 @@
 //! No dependencies, no cargo run: it takes milliseconds.
 
 pub mod workspace;
+pub mod modules;
 pub mod rules;

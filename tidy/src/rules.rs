@@ -64,7 +64,8 @@ pub const EDGES: &[(&str, &[&str])] = &[
 ];
 
 /// The tests of a crate may also name these.
-pub const TEST_EDGES: &[(&str, &[&str])] = &[("schema", &["cell", "control", "sim", "virtual-catalog", "router"])];
+pub const TEST_EDGES: &[(&str, &[&str])] =
+    &[("schema", &["cell", "control", "sim", "virtual-catalog", "router"])];
 
 /// These build without what is heavy, so that an edit there is checked in seconds.
 pub const LIGHT: &[&str] = &["kv", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
