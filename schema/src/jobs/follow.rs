@@ -2,8 +2,10 @@
 
 use super::context::Context;
 use super::kinds::kind_of_job;
+use super::worker::LOCK_HOLDER;
 use super::{record, run};
 use crate::lease::Waiter;
+use crate::rows::locks::TABLE_LOCKS;
 use catalog::job::JobState;
 use std::pin::pin;
 use std::sync::Arc;
@@ -13,6 +15,8 @@ use tokio::time::timeout;
 
 /// How long a client whose `lock_timeout` has passed waits for its job to be taken back.
 const TAKE_BACK_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How often a client reads what its job waits for.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// See `Jobs::finish`.
 pub async fn finish(cx: &Arc<Context>, jobs: &[u64], waiter: &Waiter) -> SqlResult<()> {
@@ -70,5 +74,27 @@ async fn behind<T>(cx: &Context, id: u64, waiter: &Waiter, wait: impl Future<Out
         done = &mut wait => return done,
         objects = objects => objects.unwrap_or_default(),
     };
-    cx.publisher.behind_jobs(&objects, waiter, wait).await
+
+    // The locks of all objects lie in one table, so their holders count only while this job waits for a lock.
+    let mut locks = None;
+    loop {
+        let tables: Vec<u32> = objects.iter().copied().chain(locks).collect();
+        locks = tokio::select! {
+            biased;
+            done = cx.publisher.behind_jobs(&tables, waiter, &mut wait) => return done,
+            locks = awaited_locks(cx, id, locks) => locks,
+        };
+    }
+}
+
+/// The table of locks if the job waits there. Returns when that differs from what is `known`.
+async fn awaited_locks(cx: &Context, id: u64, known: Option<u32>) -> Option<u32> {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let Ok(Some(job)) = record::read(&cx.db, id).await else { continue };
+        let awaited = (job.waiting_for == LOCK_HOLDER).then_some(TABLE_LOCKS);
+        if awaited != known {
+            return awaited;
+        }
+    }
 }

@@ -71,7 +71,7 @@ pub async fn run<'a, T, F: Future<Output = SqlResult<T>>>(
     let mut attempts = 0;
     loop {
         let txn = cx.db.begin(options.clone());
-        let attempted = async { attempt(Step::begin(cx, job, txn.clone(), ids, attempts).await?).await };
+        let attempted = async { attempt(Step::begin(cx, job, txn.clone(), ids).await?).await };
         let error = match Box::pin(attempted).await {
             Ok(done) => return Ok(done),
             Err(error) => error,
@@ -90,13 +90,7 @@ pub async fn run<'a, T, F: Future<Output = SqlResult<T>>>(
 }
 
 impl<'a> Step<'a> {
-    async fn begin(
-        cx: &'a Context,
-        job: &'a Job,
-        txn: Transaction,
-        ids: &[u32],
-        attempts: u32,
-    ) -> SqlResult<Step<'a>> {
+    async fn begin(cx: &'a Context, job: &'a Job, txn: Transaction, ids: &[u32]) -> SqlResult<Step<'a>> {
         let locking = match job.client {
             Some(_) => Locking::ByClient,
             None if cx.is_upgraded().await? => Locking::Objects,
@@ -104,9 +98,6 @@ impl<'a> Step<'a> {
         };
         if locking == Locking::Counter {
             rows::locked_version(&txn).await?;
-        } else if locking == Locking::Objects && attempts > 0 {
-            // The first attempt saves this round trip, and locks after it has read.
-            locks::take(&txn, ids).await?;
         }
 
         let (stored, descriptors) = Default::default();

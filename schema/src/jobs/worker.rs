@@ -17,6 +17,7 @@ use std::sync::Arc;
 use tables::error::SqlResult;
 
 const NAMED_PIDS_MAX: usize = 10;
+pub const LOCK_HOLDER: &str = "a transaction that changes the same objects";
 const OLD_USERS: &str = "transactions that use an older version of what it changes";
 
 /// Works on a job, or watches its worker, until it has ended or is paused.
@@ -97,7 +98,7 @@ impl Worker {
     /// Locks what the step has changed so far. Returns those changes and the row of the job.
     pub async fn secure(&self, step: &Step<'_>) -> SqlResult<(Vec<DescriptorChange>, Job)> {
         let changes = step.changes();
-        let row = self.waiting("a transaction that changes the same objects", step.secure(&changes)).await?;
+        let row = self.waiting(LOCK_HOLDER, step.secure(&changes)).await?;
         Ok((changes, row))
     }
 

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use tables::error::SqlResult;
 use txn::{LockRequest, Transaction};
 
-const TABLE_LOCKS: u32 = 66;
+pub const TABLE_LOCKS: u32 = 66;
 const INDEX_CHANGES: u32 = 1;
 const INDEX_FACTS: u32 = 2;
 const INDEX_DEPENDENTS: u32 = 3;
@@ -186,11 +186,6 @@ pub async fn mark(txn: &Transaction, lock: &Lock) -> SqlResult<()> {
         Lock::Rely(fact) => [&fact.key(INDEX_DEPENDENTS)[..], &txn.id().0[..]].concat().into(),
     };
     Ok(txn.delete(key).await?)
-}
-
-/// Locks and marks objects for a transaction without a client, before it reads their descriptors.
-pub async fn take(txn: &Transaction, ids: &[u32]) -> SqlResult<()> {
-    take_all(txn, &ids.iter().copied().map(Lock::Change).collect()).await
 }
 
 /// Locks and marks what changes need, for a transaction that has itself read all that they follow from. It needs
