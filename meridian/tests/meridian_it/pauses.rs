@@ -10,8 +10,8 @@ use workload::postgres::connect;
 /// Of each country.
 const PEOPLE: u32 = 300;
 const HOMES: &str = "select land, meridian_region, count(*) from people group by 1, 2 order by 1, 2";
-/// Each pause comes so much later than the last one.
-const LATER: Duration = Duration::from_millis(40);
+/// A pause comes after this time, multiplied by the square of its number.
+const LATER: Duration = Duration::from_millis(15);
 
 struct Change {
     sql: &'static str,
@@ -54,7 +54,8 @@ const CHANGES: [Change; 5] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn jobs_go_on_whenever_they_are_paused() {
-    let demo = Demo::start();
+    // Without a distance between the routers, a job on few rows ends before anybody can pause it.
+    let demo = Demo::start_with(&["--wan-ms", "60"]);
     let root = connect(&demo.url).await.expect("a connection");
     run(&root, r#"create database shop primary region "eu-west" regions "us-east" placement restricted"#)
         .await;
@@ -111,7 +112,7 @@ async fn pause(client: &Client, url: &str, change: &str, turn: usize) -> bool {
         }
         assert!(!has_ended, "{change} makes a job");
     };
-    tokio::time::sleep(LATER * turn as u32).await;
+    tokio::time::sleep(LATER * turn.pow(2) as u32).await;
     let was_paused = match client.batch_execute(&format!("pause job {id}")).await {
         Ok(()) => true,
         Err(error) if is_not_in_state(&error) => false,

@@ -170,11 +170,18 @@ fn what_is_dropped_is_erased_and_old_jobs_are_collected() {
         world.db.put(reserved::job_key(old.id), old.encode_to_vec()).await.unwrap();
         until(async || world.scan(reserved::jobs_span()).await.is_empty()).await;
 
+        // Earlier releases have dropped tables without queueing them.
         let descriptors = world.descriptors().await.len();
+        let queue = key::table_span(DomicileId::SYSTEM, reserved::TABLE_GARBAGE);
+        client.lines("CREATE TABLE unqueued (v int)").await;
+        client.lines("DROP TABLE unqueued").await;
+        clear(world, queue.clone()).await;
+        clear(world, JobIndex::Eraser.span()).await;
+        until(async || !world.scan(queue.clone()).await.is_empty()).await;
+
         client.lines("CREATE TABLE gone (id serial PRIMARY KEY); INSERT INTO gone DEFAULT VALUES").await;
         let rows = key::table_span(DomicileId(kept.domicile_id), table(world, "gone").await.0);
         client.lines("DROP TABLE gone; DROP INDEX by_v").await;
-        let queue = key::table_span(DomicileId::SYSTEM, reserved::TABLE_GARBAGE);
         for span in [entries, rows, queue] {
             until(async || world.scan(span.clone()).await.is_empty()).await;
         }
@@ -244,13 +251,8 @@ fn what_earlier_releases_left_in_any_state_is_finished_or_taken_back() {
                 cases.push((name, reached, state));
             }
         }
-        client.lines("CREATE TABLE gone (v int)").await;
-        let dropped = reserved::descriptor_key(table(world, "gone").await.0);
-        client.lines("DROP TABLE gone").await;
 
         (0..ROUTERS).for_each(|number| world.router(number).1.end());
-        clear(world, key::table_span(DomicileId::SYSTEM, reserved::TABLE_GARBAGE)).await;
-        clear(world, JobIndex::Eraser.span()).await;
         let mut paused = Vec::new();
         for (name, reached, state) in &cases {
             let id = leave_unfinished(world, name, *reached, *state).await;
@@ -270,7 +272,6 @@ fn what_earlier_releases_left_in_any_state_is_finished_or_taken_back() {
             let stays = *reached == ElementState::Public || ![CancelRequested, Reverting].contains(state);
             assert_indexes(world, &client, name, usize::from(stays)).await;
         }
-        until(async || world.db.get(dropped.clone()).await.unwrap().is_none()).await;
         assert_eq!(world.scan(reserved::all_errands_span()).await, []);
     });
 }
