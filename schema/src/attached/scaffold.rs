@@ -92,9 +92,10 @@ impl Versions<'_> {
     }
 }
 
-/// Puts a scaffold into a stored descriptor. The ids that the transaction has taken so far are never given out again.
+/// Puts a scaffold into a stored descriptor. The ids that stored rows and entries may get are never given out again.
 pub fn erect(stored: &mut TableDescriptor, own: &TableDescriptor, scaffold: Scaffold) {
     for column in scaffold.column_ids.iter().filter_map(|id| own.column(*id)) {
+        stored.next_column_id = stored.next_column_id.max(column.id + 1);
         if stored.column(column.id).is_none() {
             stored.columns.push(ColumnDescriptor {
                 id: column.id,
@@ -107,7 +108,6 @@ pub fn erect(stored: &mut TableDescriptor, own: &TableDescriptor, scaffold: Scaf
         }
     }
 
-    stored.next_column_id = stored.next_column_id.max(own.next_column_id);
     stored.next_index_id = stored.next_index_id.max(own.next_index_id);
     stored.scaffolds.push(scaffold);
 }
