@@ -106,6 +106,7 @@ impl Statement<'_> {
     async fn let_jobs_pass(&self, run: &mut Run, start: Savepoint) -> SqlResult<()> {
         self.txn.rollback_to(start)?;
         run.locks.clear();
+        run.unconfirmed.clear();
         run.current_at = kv::Timestamp::ZERO;
 
         self.desk.jobs.wait_for(&run.jobs_ahead, &self.session.waiter).await?;

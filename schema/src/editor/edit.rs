@@ -41,6 +41,8 @@ pub struct Run {
     pub current_at: Timestamp,
     /// The locks that the statement has taken.
     pub locks: BTreeSet<Lock>,
+    /// Those of objects that were read beside their lock, and not after it.
+    pub unconfirmed: BTreeSet<Lock>,
     /// Jobs of others that must end before the next run, and those that have.
     pub jobs_ahead: Vec<u64>,
     pub jobs_ended: Vec<u64>,
@@ -60,6 +62,7 @@ impl Run {
             committed,
             current_at: Timestamp::ZERO,
             locks: BTreeSet::new(),
+            unconfirmed: BTreeSet::new(),
             jobs_ahead: Vec::new(),
             jobs_ended: Vec::new(),
             has_failed: false,

@@ -67,6 +67,17 @@ impl Editor<'_> {
     /// As `lock`, before a job moves the catalog: that is no reason to run the statement again.
     pub async fn lock_for_good(&mut self, ids: &[u32]) -> SqlResult<()> {
         self.lock(ids).await?;
+
+        // The job uses the ids that the statement has chosen, before any commit compares versions.
+        let unconfirmed = std::mem::take(&mut self.run.unconfirmed);
+        if !unconfirmed.is_empty() {
+            self.catch_up().await?;
+            self.run.jobs_ahead = self.jobs_ahead(&unconfirmed, ids);
+            if self.is_stale() {
+                return Err(self.txn.retry("the schema has changed meanwhile").into());
+            }
+        }
+
         if self.run.current_at.is_zero() {
             self.run.current_at = self.txn.start_ts();
         }
@@ -84,9 +95,14 @@ impl Editor<'_> {
         let what = self.describe(&wanted);
         tokio::try_join!(biased; waiter.behind_lock(&what, locks::acquire(txn, &wanted)), self.catch_up_once())?;
 
-        // The read timestamp lies above the commits of all earlier holders.
-        if txn.read_ts() > self.run.current_at {
+        // The read timestamp lies above the commits of all earlier holders. But one that has rolled back leaves no mark, although
+        // its attached jobs have changed the descriptor. A lone statement finds that out at its commit, and runs again.
+        let of_objects: Vec<Lock> =
+            wanted.iter().filter(|lock| matches!(lock, Lock::Change(_))).cloned().collect();
+        if txn.read_ts() > self.run.current_at || self.session.in_block && !of_objects.is_empty() {
             self.catch_up().await?;
+        } else {
+            self.run.unconfirmed.extend(of_objects);
         }
         self.run.jobs_ahead = self.jobs_ahead(&wanted, ids);
         self.run.locks.extend(wanted);
