@@ -74,6 +74,10 @@ impl Statement<'_> {
 
             if !(has_lacked || edit.is_stale()) || edit.run.has_failed {
                 self.txn.release(writes);
+                if edit.run.has_failed && matches!(&ran, Err(error) if error.retry() != Retry::Never) {
+                    // A request that must restart has taken its locks, and the next attempt may have to wait for a job.
+                    self.txn.rollback_to(start)?;
+                }
                 ran?;
                 let (edited, outcome) = edit.close();
                 *schema = edited;
@@ -96,6 +100,10 @@ impl Statement<'_> {
                 self.let_jobs_pass(&mut run, start).await?;
             }
             if must_bind_again {
+                // The next attempt keeps its turn at the locks, but cannot give them up for a job that needs them.
+                if is_in_way_of_jobs(&run) {
+                    self.txn.rollback_to(start)?;
+                }
                 break;
             }
         }
@@ -134,6 +142,13 @@ impl Statement<'_> {
         let is_bound = matches!(self.ddl, Ddl::CreateTable(_) | Ddl::AlterTable { .. } | Ddl::CreateIndex(_));
         is_bound && run.locks.iter().map(Lock::object).any(has_changed)
     }
+}
+
+/// Whether a job works on a table that the statement has locked.
+fn is_in_way_of_jobs(run: &Run) -> bool {
+    let mut locked = run.locks.iter().filter_map(|lock| run.committed.loaded(lock.object()));
+    locked
+        .any(|entry| matches!(&entry.object, Object::Table(table) if !crate::jobs::jobs_of(table).is_empty()))
 }
 
 /// Whether an object is unchanged, but for the traces of scaffolds that are gone.

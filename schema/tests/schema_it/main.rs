@@ -25,3 +25,4 @@ mod in_transaction;
 mod jobs;
 mod cache;
 mod explain;
+mod races;

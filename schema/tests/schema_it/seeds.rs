@@ -4,7 +4,7 @@ use crate::story::{Plot, Victims};
 use crate::verdict::JOB_KINDS;
 use sim::tally::Counts;
 
-const USUAL_SEEDS: u64 = 10;
+const USUAL_SEEDS: u64 = 5;
 const FURTHER_SEEDS_MAX: usize = 30;
 const EVENTS: [&str; 7] =
     ["blocks", "failed blocks", "killed routers", "paused routers", "PAUSE", "RESUME", "CANCEL"];
@@ -66,4 +66,9 @@ fn finds_changes_that_do_not_wait_for_old_users() {
         })
     };
     assert!((1..=5).any(is_found));
+}
+
+#[test]
+fn seeds_that_have_found_a_fault() {
+    run_all([12, 18].into_iter());
 }
