@@ -166,7 +166,7 @@ async fn a_policy_gives_way_if_its_job_is_cancelled(cluster: &Arc<LocalCluster>,
         let altering = spawn(url, change);
         let moved = async || (homes(client).await[0] == "DE us-east 2").then_some(());
         until("rows of eu-west have moved", moved).await;
-        let impatient = format!("set local lock_timeout = 100; {set}");
+        let impatient = format!("set lock_timeout = 100; {set}");
         assert_eq!(refused(&impatient).await, Some(Code::LOCK_NOT_AVAILABLE), "during {change}");
         let [id, ..] = newest_job(client).await;
         client.batch_execute(&format!("cancel job {id}")).await.unwrap();
