@@ -59,3 +59,16 @@ async fn a_distant_session_gets_its_turn() {
     }
     assert_eq!(answer(&near, "select max(runs) from jobs").await, "1");
 }
+
+/// Its commit takes longer than the pause between two looks of the routers at the catalog.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_distant_migration_commits() {
+    let demo = Demo::start_with(&["--wan-ms", "150"]);
+    let (near, far) = (connect(&demo.urls[0]).await, connect(&demo.urls[1]).await);
+    run(&near, "create table t (id int primary key); insert into t values (1)").await;
+    run(&connect(&demo.urls[2]).await, "select * from t").await;
+
+    run(&far, "begin; alter table t add b int; update t set b = id; commit").await;
+    let filled = near.query_one("select b from t", &[]).await.expect("the new column");
+    assert_eq!(filled.get::<_, i32>(0), 1);
+}

@@ -7,11 +7,12 @@
 use crate::change::DescriptorChange;
 use crate::rows;
 use catalog::{ClusterVersion, Descriptor, Feature, reserved};
-use kv::{Bytes, Key, Span, Timestamp, reply::Row};
+use kv::{Bytes, Key, Span, Timestamp, mvcc::LockStrength, reply::Row, request::WaitPolicy};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult};
-use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions, Values};
+use tokio::time::{Duration, Instant, sleep};
+use txn::{Db, ScanOptions, Transaction, TxnError, TxnErrorKind, TxnOptions, Values};
 
 /// Bytes of descriptors in an entry or an announcement. A larger change lists only its ids.
 const CARRIED_BYTES_MAX: usize = 64 << 10;
@@ -23,6 +24,9 @@ const KEPT_NS: u64 = 600_000_000_000;
 /// How far a reader looks back for commits that were under way, one try after the other.
 const LOOK_BACK_NS: [u64; 4] = [50_000_000, 500_000_000, 5_000_000_000, KEPT_NS];
 const TRIMMED_AT_ONCE: u64 = 1_000;
+/// How long a look at the counter waits for commits before it pushes one. The renewal of a lease has a second more.
+const COMMIT_PATIENCE: Duration = Duration::from_secs(3);
+const COMMIT_PAUSE_MIN: Duration = Duration::from_millis(1);
 
 /// What one version has changed, as the log keeps it and as routers announce it.
 #[derive(Clone, PartialEq, Message)]
@@ -101,6 +105,25 @@ pub(super) fn reader(db: &Db, at: Timestamp) -> Transaction {
 
 pub(super) fn version_in(counter: Option<Bytes>) -> SqlResult<u64> {
     counter.map_or(Ok(0), |bytes| rows::counter_value(&bytes))
+}
+
+/// The newest version. It lets a commit end that holds the counter: a push makes that one refresh all its reads, and the polls of
+/// all routers would push it again before it has done so. Under the old protocol an open transaction may hold the counter instead.
+pub(super) async fn newest_version(db: &Db, cluster: Option<ClusterVersion>) -> SqlResult<u64> {
+    let (keys, started) = ([reserved::catalog_version_key()], Instant::now());
+    let is_patient = cluster.is_some_and(|cluster| cluster.allows(Feature::IndependentChanges));
+    while is_patient && started.elapsed() < COMMIT_PATIENCE {
+        let txn = db.begin(TxnOptions { name: "catalog".to_owned(), ..Default::default() });
+        let found = match txn.lock_many(&keys, Values::All, LockStrength::None, WaitPolicy::Skip).await {
+            Err(error) if error.kind() == TxnErrorKind::Restart => break,
+            found => found?.pop(),
+        };
+        if let Some(counter) = found.filter(|counter| !counter.skipped) {
+            return version_in(counter.value);
+        }
+        sleep((started.elapsed() / 4).max(COMMIT_PAUSE_MIN)).await;
+    }
+    version_in(db.get(reserved::catalog_version_key()).await?)
 }
 
 /// The version of now, and what has changed since `known` if the log can tell. Usually it takes one round trip.

@@ -109,7 +109,8 @@ impl CatalogCache {
 
         // Changes come in bursts. During one the log is read beside the counter, which saves a round trip.
         let known = self.current().map(|current| current.version);
-        let counter = async { log::version_in(self.db.get(reserved::catalog_version_key()).await?) };
+        let counter =
+            Box::pin(log::newest_version(&self.db, self.current().map(|current| current.cluster_version)));
         let ahead = async { if was_behind { Box::pin(self.catch_up()).await } else { Ok(()) } };
         let (version, ()) = tokio::try_join!(biased; counter, ahead)?;
         let newest = self.reach(version).await?;

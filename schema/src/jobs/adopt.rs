@@ -33,7 +33,7 @@ pub async fn adopt_jobs(cx: &Arc<Context>) {
 
 async fn look_at_jobs(cx: &Arc<Context>, adopted: &mut JoinSet<Option<SqlResult<()>>>) -> SqlResult<()> {
     let now = cx.now();
-    let mut jobs = record::recent(&cx.db).await?;
+    let mut jobs = record::recent_at_rest(&cx.db).await?;
     let orphans = jobs.extract_if(.., |job| run::needs_worker(job) && job.is_free(now));
     for job in orphans.take(AT_ONCE_MAX.saturating_sub(adopted.len())) {
         adopted.spawn(run::work(cx.clone(), job));

@@ -147,6 +147,24 @@ pub async fn recent(db: &Db) -> SqlResult<Vec<Job>> {
     scan(db, reserved::jobs_span()).await
 }
 
+/// As `recent`, without the jobs whose rows a commit is writing. A plain read would push that commit.
+pub async fn recent_at_rest(db: &Db) -> SqlResult<Vec<Job>> {
+    let now = db.clock().now().to_timestamp();
+    let reader = db.begin(txn::TxnOptions { start: Some(now), ..Default::default() });
+    let options =
+        ScanOptions { keys_max: PAGE_JOBS, wait: kv::request::WaitPolicy::Skip, ..Default::default() };
+
+    let (mut unread, mut jobs) = (Some(reserved::jobs_span()), Vec::new());
+    while let Some(span) = unread {
+        let page = reader.scan(span, options.clone()).await?;
+        for row in &page.rows {
+            jobs.push(claim::decode(&row.value)?);
+        }
+        unread = page.resume;
+    }
+    Ok(jobs)
+}
+
 pub async fn all(db: &Db) -> SqlResult<Vec<Job>> {
     // Jobs move into the archive, so this order misses none.
     let (recent, archived) = (recent(db).await?, scan(db, JobIndex::Ended.span()).await?);

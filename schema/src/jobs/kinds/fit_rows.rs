@@ -16,7 +16,7 @@ use crate::publish::Users;
 use async_trait::async_trait;
 use catalog::descriptor::ElementState;
 use catalog::job::{FitRows, ValidateForeignKey};
-use catalog::{DescriptorKind, LocalityKind, TableDescriptor};
+use catalog::{DescriptorKind, TableDescriptor};
 use futures::future::BoxFuture;
 use kv::{Timestamp, reply::Row};
 use planner::TableRef;
@@ -70,12 +70,7 @@ impl JobKind for FitRows {
             return pass::run_in(cx, part, fitting.codec.primary(), fitting.clone()).await;
         }
 
-        fill_index::fill_in(cx, part, Fill::of_indexes(&table, &self.index_ids)?).await?;
-        if table.descriptor.locality.kind() == LocalityKind::Global {
-            // Replicas that lack the entries may still serve the present. A write there returns when that time has passed.
-            pass::forget_position(&cx.db, part).await?;
-        }
-        Ok(())
+        fill_index::fill_in(cx, part, Fill::of_indexes(&table, &self.index_ids)?).await
     }
 
     /// The transaction's own descriptors replace the stored ones.
