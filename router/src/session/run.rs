@@ -337,6 +337,11 @@ impl Session {
         }
         self.read_past(time, &compiled.plan, &catalog).await?;
         self.shared.read_only.store(self.txn.read_only, std::sync::atomic::Ordering::Relaxed);
+        if self.txn.schema.has_changes() && !matches!(compiled.kind, CompiledKind::Other) {
+            // Notices of this wait can reach the client only before the statement's output.
+            Box::pin(self.reporter().beside(wire, self.hold_altered(&compiled.plan, &catalog.snapshot)))
+                .await?;
+        }
         match (&compiled.plan.kind, &compiled.kind) {
             (PlanKind::Empty, _) => {
                 backend::empty_query(&mut wire.out);

@@ -106,3 +106,18 @@ fn a_publisher_that_dies_at_any_moment_leaves_no_fence_and_no_stale_router() {
         }
     });
 }
+
+#[test]
+fn a_deadlock_with_a_statement_that_holds_its_altered_table_is_broken() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, user) = changer_and_user(world).await;
+        user.lines("BEGIN; INSERT INTO t VALUES (2); DROP TABLE other").await;
+        changer.lines("BEGIN; INSERT INTO other VALUES (1); ALTER TABLE t ADD COLUMN v int").await;
+
+        let second = async {
+            sleep(SHORT).await;
+            assert_eq!(user.refusal("COMMIT").await, "40P01");
+        };
+        tokio::join!(changer.lines("UPDATE t SET v = 1 WHERE id = 1; COMMIT"), second);
+    });
+}
