@@ -140,7 +140,7 @@ fn conversion_sql(old: &ColumnDescriptor, change: &TypeChange<'_>) -> SqlResult<
     match change.using_sql {
         Some(_) if old.generated_sql.is_some() => {
             let text = "cannot specify USING when altering type of generated column";
-            Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
+            Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, text)
                 .with_detail(format!("Column \"{}\" is a generated column.", old.name)))
         }
         Some(sql) => Ok(sql.to_owned()),
