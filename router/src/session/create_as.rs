@@ -28,6 +28,13 @@ impl Session {
         bound: &Bound,
         types: &[SqlType],
     ) -> SqlResult<String> {
+        // A hold moves the catalog and so asks for another attempt, which must find the tables still held.
+        if self.txn.schema.has_changes() && create.with_data {
+            let (source, declared) = self.source_of_rows(catalog, create, bound, types)?;
+            let plan = planning::plan(&source.prepared.statement, &declared, &**catalog)?;
+            Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
+        }
+
         let before = (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone());
         let result = self.create_and_fill(wire, catalog, create, bound, types).await;
         let mut unused = Some(before.0);
