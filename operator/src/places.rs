@@ -15,6 +15,8 @@ use tokio_postgres::Client;
 const REFUSED_AGAIN: Duration = Duration::from_secs(120);
 /// For one statement. What takes longer goes on as a job, which the next look finds, and other databases have their turn.
 const STATEMENT: Duration = Duration::from_secs(30);
+/// The router ends a statement this much later. Otherwise each look would leave one more session behind an open transaction.
+const ENDED_LATER: Duration = Duration::from_secs(5);
 /// The region column that needs no name in `REGIONAL BY ROW`, and what others call it.
 const HIDDEN_COLUMNS: [&str; 2] = ["meridian_region", "crdb_region"];
 
@@ -168,7 +170,13 @@ pub async fn attempt(
         return Ok(Some(why.clone()));
     }
     refusals.remove(&key);
-    match tokio::time::timeout(STATEMENT, client.batch_execute(sql)).await {
+
+    let limit = format!("set statement_timeout = {}", (STATEMENT + ENDED_LATER).as_millis());
+    let run = async {
+        client.batch_execute(&limit).await?;
+        client.batch_execute(sql).await
+    };
+    match tokio::time::timeout(STATEMENT, run).await {
         Ok(Ok(())) => tracing::info!(database, sql, "rows have another place"),
         Ok(Err(e)) if passes(&e) => return Err(SqlProblem::Busy(explain(&e))),
         Ok(Err(e)) => {
@@ -176,7 +184,7 @@ pub async fn attempt(
             refusals.insert(key, (Instant::now(), why.clone()));
             return Ok(Some(why));
         }
-        Err(_) => return Err(SqlProblem::Busy(format!("{sql} goes on as a job"))),
+        Err(_) => return Err(SqlProblem::Busy(format!("{sql} waits, or goes on as a job"))),
     }
     Ok(None)
 }
