@@ -8,7 +8,6 @@ use catalog::{
     RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
 };
 use datum::{Datum, DatumError, TypeId};
-use kv::Timestamp;
 use parking_lot::Mutex;
 use planner::plan::{Plan, Rel};
 use planner::view::VirtualTable;
