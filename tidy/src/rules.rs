@@ -65,7 +65,7 @@ pub const EDGES: &[(&str, &[&str])] = &[
 
 /// The tests of a crate may also name these.
 pub const TEST_EDGES: &[(&str, &[&str])] =
-    &[("schema", &["cell", "control", "sim", "virtual-catalog", "router"])];
+    &[("txn", &["cell"]), ("schema", &["cell", "control", "sim", "virtual-catalog", "router"])];
 
 /// These build without what is heavy, so that an edit there is checked in seconds.
 pub const LIGHT: &[&str] = &["kv", "txn", "cell", "control", "sim", "planner", "datum", "catalog"];
@@ -82,6 +82,8 @@ const ROLE_KEEPERS: &[&str] = &[
     "catalog/src/rights",
     "planner/src/parse",
     "planner/src/needs.rs",
+    "schema/src/rows/references.rs",
+    "schema/src/rows/verify.rs",
     "schema/src/ddl/role.rs",
     "schema/src/ddl/membership.rs",
     "virtual-catalog/src/roles.rs",

@@ -4,6 +4,7 @@
 
 use crate::change::DescriptorChange;
 use crate::lease::Use;
+use catalog::rights::{self, Acl};
 use catalog::{DatabaseDescriptor, DescriptorKind as Kind, ForeignKey, SequenceDescriptor, TableDescriptor};
 use std::collections::BTreeSet;
 use tables::snapshot::{CatalogSnapshot, Object};
@@ -72,7 +73,9 @@ pub fn impact(changes: &[DescriptorChange], catalog: &CatalogSnapshot) -> Impact
 /// Whether every statement that the change concerns meets its fence. Rights are asked earlier, and `nextval` may compute its argument.
 fn is_fence_enough(before: &Kind, after: Option<&Kind>) -> bool {
     match (before, after) {
-        (Kind::Table(old), Some(Kind::Table(new))) => (old.owner, &old.grants) == (new.owner, &new.grants),
+        (Kind::Table(old), Some(Kind::Table(new))) => {
+            Acl::of(rights::Object::table(old)) == Acl::of(rights::Object::table(new))
+        }
         (Kind::Sequence(_), Some(Kind::Sequence(new))) => new.dropped,
         _ => false,
     }
@@ -108,9 +111,8 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
 }
 
 fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
-    let mut both = [old.clone(), new.clone()];
+    let mut both = [old, new].map(|table| TableDescriptor { owner: 0, grants: Vec::new(), ..table.clone() });
     for table in &mut both {
-        (table.owner, table.grants) = Default::default();
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.clear();
