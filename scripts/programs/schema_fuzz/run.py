@@ -19,7 +19,7 @@ from statements import Statements, first_tables, read_tables
 
 # Most statements that PostgreSQL refuses are left out, so that transactions get long.
 SHARE_OF_FAILURES_KEPT = 0.1
-SEVERAL_ACTIONS = re.compile(", (ADD|ALTER|DROP|VALIDATE) ")
+SEVERAL_PARTS = re.compile(", (ADD|ALTER|DROP|VALIDATE) | GENERATED ")
 OURS = "JOIN pg_namespace n ON n.oid = c.relnamespace WHERE nspname = 'fuzz'"
 CATALOG = [
     f"SELECT relname, relkind FROM pg_class c {OURS}",
@@ -131,10 +131,10 @@ class Pair:
         wanted, got = ask(self.postgres, sql), ask(self.meridian, sql)
         if (wanted.state, wanted.rows) == (got.state, got.rows):
             return None
-        # Which of several bad rows or actions is met first is not defined.
+        # Which of several bad rows, actions or clauses is met first is not defined.
         if wanted.is_about_a_row() and got.is_about_a_row():
             return None
-        if SEVERAL_ACTIONS.search(sql) and wanted.blames_the_statement() and got.blames_the_statement():
+        if SEVERAL_PARTS.search(sql) and wanted.blames_the_statement() and got.blames_the_statement():
             return None
 
         def told(own, other):
