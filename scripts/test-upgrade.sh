@@ -147,7 +147,9 @@ until_true "the upgrade is finished" 120 admin upgrade finish
 kill -CONT "$(pid router)"
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
 shut_out="$from.0 does not fit a cluster of version $to"
-refused "an old router that slept through the finish serves nobody" "$shut_out" on router "select * from parents"
+# Its client may give up before the router does, so the reason is in the log or in the answer.
+ask_old_router() { timeout 40 psql "$(url router)" -X -c "select * from parents" || ! cat "$dir/router.log"; }
+refused "an old router that slept through the finish serves nobody" "$shut_out" ask_old_router
 stop router
 refused "an old router does not start" "$shut_out" \
   timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
