@@ -168,6 +168,7 @@ async fn a_policy_gives_way_if_its_job_is_cancelled(cluster: &Arc<LocalCluster>,
         until("rows of eu-west have moved", moved).await;
         let impatient = format!("set lock_timeout = 100; {set}");
         assert_eq!(refused(&impatient).await, Some(Code::LOCK_NOT_AVAILABLE), "during {change}");
+        client.batch_execute("reset lock_timeout").await.unwrap();
         let [id, ..] = newest_job(client).await;
         client.batch_execute(&format!("cancel job {id}")).await.unwrap();
         let error = altering.await.unwrap().unwrap_err();
