@@ -123,6 +123,7 @@ impl SchemaTransaction {
     /// # Errors
     /// As writes of the transaction.
     pub async fn prepare_commit(&mut self, txn: &Transaction) -> SqlResult<Vec<DescriptorChange>> {
+        txn.forget_reads(self.exclusive_spans());
         self.commit_attached(txn).await?;
         for job in self.jobs() {
             txn.put(reserved::job_key(job.id), job.encode_to_vec()).await?;
@@ -131,6 +132,21 @@ impl SchemaTransaction {
             locks::mark(txn, &lock).await?;
         }
         Ok(self.changes())
+    }
+
+    /// The tables that the transaction has made or holds. Proving them unchanged would be needless, and could outlast the fence.
+    /// A hold begins with a refresh, and the commit fails if its job has been taken back.
+    fn exclusive_spans(&self) -> Vec<kv::Span> {
+        let mut spans = Vec::new();
+        for DescriptorChange { id, before, after } in self.changes() {
+            if before.is_none() || self.attached.held.contains(&id) {
+                let tables = before.iter().chain(&after).filter_map(table_in);
+                spans.extend(
+                    tables.flat_map(TableDescriptor::domiciles).map(|home| kv::key::table_span(home, id)),
+                );
+            }
+        }
+        spans
     }
 }
 

@@ -81,6 +81,14 @@ impl SpanSet {
         gaps
     }
 
+    /// Takes out what `other` covers.
+    pub fn subtract(&mut self, other: &SpanSet) {
+        let rest: Vec<Span> = self.iter().flat_map(|span| other.gaps(span)).collect();
+        self.spans.clear();
+        self.bytes = 0;
+        rest.into_iter().for_each(|span| self.put(span.start, span.end));
+    }
+
     fn at_or_before(&self, start: &[u8]) -> Option<Span> {
         let (s, e) = self
             .spans
@@ -179,6 +187,18 @@ mod tests {
         let mut out = index_prefix(DomicileId(domicile), table, 1);
         out.extend_from_slice(&n.to_be_bytes());
         out.into()
+    }
+
+    #[test]
+    fn subtracting_keeps_all_that_lies_outside() {
+        let (mut set, mut other) = (SpanSet::new(usize::MAX), SpanSet::new(usize::MAX));
+        [Span::new("a", "d"), Span::point("e"), Span::point("g")]
+            .into_iter()
+            .for_each(|span| set.insert(span));
+        other.insert(Span::new("c", "g"));
+
+        set.subtract(&other);
+        assert_eq!(set.to_vec(), [Span::new("a", "c"), Span::point("g")]);
     }
 
     #[test]

@@ -402,6 +402,23 @@ impl Transaction {
         }
     }
 
+    /// Spares later refreshes what has been read in these spans. The caller guarantees that nobody else writes there between the read
+    /// timestamp and the commit.
+    pub fn forget_reads(&self, spans: Vec<Span>) {
+        let mut exclusive = crate::spans::SpanSet::new(usize::MAX);
+        spans.into_iter().for_each(|span| exclusive.insert(span));
+
+        let state = &mut *self.inner.state.lock();
+        for set in [
+            &mut state.reads,
+            &mut state.statement_reads,
+            &mut state.presences,
+            &mut state.statement_presences,
+        ] {
+            set.subtract(&exclusive);
+        }
+    }
+
     /// The commit must lie at `at` or above, and what was read must be unchanged there.
     pub fn set_commit_from(&self, at: Timestamp) {
         self.inner.state.lock().write_ts.forward(at);
