@@ -147,8 +147,14 @@ until_true "the upgrade is finished" 120 admin upgrade finish
 kill -CONT "$(pid router)"
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
 shut_out="$from.0 does not fit a cluster of version $to"
-# Its client may give up before the router does, so the reason is in the log or in the answer.
-ask_old_router() { timeout 40 psql "$(url router)" -X -c "select * from parents" || ! cat "$dir/router.log"; }
+ask_old_router() {
+  if [ "$from" = 0.3 ]; then
+    # Its log-in can time out before the reason reaches the client.
+    timeout 40 psql "$(url router)" -X -c "select * from parents" || ! cat "$dir/router.log"
+  else
+    on router "select * from parents"
+  fi
+}
 refused "an old router that slept through the finish serves nobody" "$shut_out" ask_old_router
 stop router
 refused "an old router does not start" "$shut_out" \

@@ -82,6 +82,14 @@ const ROLE_KEEPERS: &[&str] = &[
     "catalog/src/rights",
     "planner/src/parse",
     "planner/src/needs.rs",
+    "schema/src/ddl/role.rs",
+    "schema/src/ddl/membership.rs",
+    "virtual-catalog/src/roles.rs",
+];
+
+/// Memberships are also references between descriptors, which `schema::rows` locks and verifies.
+const MEMBERSHIP_KEEPERS: &[&str] = &[
+    "catalog/src/rights",
     "schema/src/rows/references.rs",
     "schema/src/rows/verify.rs",
     "schema/src/ddl/role.rs",
@@ -97,7 +105,7 @@ pub const RIGHTS: &[(&str, &[&str])] = &[
     (".create_role", ROLE_KEEPERS),
     (".create_database", ROLE_KEEPERS),
     (".no_inherit", ROLE_KEEPERS),
-    (".member_of", ROLE_KEEPERS),
+    (".member_of", MEMBERSHIP_KEEPERS),
     (".admin_of", ROLE_KEEPERS),
 ];
 

@@ -12,8 +12,6 @@ const PEOPLE: u32 = 300;
 const HOMES: &str = "select land, meridian_region, count(*) from people group by 1, 2 order by 1, 2";
 /// A pause comes after this time, multiplied by the square of its number.
 const LATER: Duration = Duration::from_millis(15);
-/// On a busy machine even an early pause can come too late. It is tried again so often.
-const MISSES_MAX: u32 = 5;
 
 struct Change {
     sql: &'static str,
@@ -77,7 +75,7 @@ async fn jobs_go_on_whenever_they_are_paused() {
     }
     let before = rows(&client, HOMES).await;
     for Change { sql, is_done, undo } in CHANGES {
-        let (mut pauses, mut misses) = (0, 0);
+        let mut pauses = 0;
         loop {
             // From each region in turn: the worker is the router there, and whoever pauses the job speaks with the first one.
             let was_paused = pause(&client, &urls[pauses % 2], sql, pauses).await;
@@ -86,12 +84,10 @@ async fn jobs_go_on_whenever_they_are_paused() {
                 run(&client, undo).await;
             }
             assert_eq!(rows(&client, HOMES).await, before, "after {undo:?}");
-
-            match was_paused {
-                true => pauses += 1,
-                false if pauses > 2 || misses == MISSES_MAX => break,
-                false => misses += 1,
+            if !was_paused {
+                break;
             }
+            pauses += 1;
         }
         assert!(pauses > 2, "{sql} was paused {pauses} times only");
     }
