@@ -40,6 +40,7 @@ test-upgrade: bin/meridian ## rolls three cells and a router from each earlier r
 	@scripts/test-upgrade.sh e9ab9c8
 	@scripts/test-upgrade.sh 939b409
 	@scripts/test-upgrade.sh 9803600
+	@scripts/test-upgrade.sh 3df7efb
 
 test-apps: bin/meridian ## five real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)

@@ -42,6 +42,8 @@ pub enum Feature {
     IdleRanges,
     /// Locks and waits by object, rows for names, and jobs that work for an open transaction.
     IndependentChanges,
+    /// Requests, commands and transaction records that make commits and bulk writes cheaper.
+    FastWrites,
 }
 
 impl Feature {
@@ -67,6 +69,7 @@ impl Feature {
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
             Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),
+            Feature::FastWrites => (ClusterVersion::V0_5, "parallel commits and bulk writes"),
         }
     }
 }
@@ -126,8 +129,9 @@ impl ClusterVersion {
     pub const V0_2: ClusterVersion = ClusterVersion { major: 0, minor: 2 };
     pub const V0_3: ClusterVersion = ClusterVersion { major: 0, minor: 3 };
     pub const V0_4: ClusterVersion = ClusterVersion { major: 0, minor: 4 };
+    pub const V0_5: ClusterVersion = ClusterVersion { major: 0, minor: 5 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_4;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_5;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {

@@ -21,6 +21,8 @@ pub(crate) struct Services {
     pub gateway_region: String,
     /// Its clones count the transactions that keep locks alive.
     pub lock_holders: Arc<()>,
+    /// See `Db::allow_fast_writes`.
+    pub fast_writes: std::sync::atomic::AtomicBool,
 }
 
 /// How often one request may move the read timestamp before the transaction must restart.

@@ -13,6 +13,7 @@ use kv::{
     reply::Contested,
     request::{ConditionalPut, Get, Increment, Ingest, Put, RangeInfo, Scan},
 };
+use std::sync::atomic::Ordering;
 use std::{future::Future, sync::Arc};
 use tokio::time::{Duration, sleep};
 
@@ -56,9 +57,21 @@ impl Db {
                 resolver,
                 gateway_region,
                 lock_holders: Arc::default(),
+                fast_writes: Default::default(),
             }),
         }
     }
+
+    /// Says that every process of the cluster understands the requests and records of release 0.5. There is no way back.
+    pub fn allow_fast_writes(&self) {
+        self.services.fast_writes.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether `allow_fast_writes` has been called.
+    pub fn allows_fast_writes(&self) -> bool {
+        self.services.fast_writes.load(Ordering::Relaxed)
+    }
+
     pub fn clock(&self) -> &Arc<Clock> {
         &self.services.clock
     }

@@ -110,21 +110,22 @@ impl Node {
         futures::future::join_all(all).await;
     }
 
-    /// Cells of 0.1 admit no binary beyond 0.2. This one keeps to the same gate as 0.2 does, so it asks them again under that version.
-    /// Its heartbeats in the registry carry the true one.
+    /// Older cells admit fewer later releases than this one can work with. This one keeps to the gate of their version, so it asks
+    /// them again under that version. Its heartbeats in the registry carry the true one.
     async fn ask_to_join(
         &self,
         address: &str,
         request: wire::JoinRequest,
     ) -> Result<wire::JoinReply, AdminError> {
-        match self.network.join(address, request.clone()).await {
-            Err(AdminError::Refused(why)) if why.contains("does not fit a cluster of version 0.1;") => {
-                let own = CellDescriptor::decode(request.cell).expect("the caller has encoded it");
-                let cell = CellDescriptor { version: "0.2.0".to_owned(), ..own }.encode_to_vec().into();
-                self.network.join(address, wire::JoinRequest { cell, ..request }).await
-            }
-            answer => answer,
-        }
+        let answer = self.network.join(address, request.clone()).await;
+        let Err(AdminError::Refused(why)) = &answer else { return answer };
+
+        let own = CellDescriptor::decode(request.cell).expect("the caller has encoded it");
+        let fits = |cluster: &&str| registry::compatible(&own.version, cluster).is_ok();
+        let Some(cluster) = registry::version_in_refusal(why).filter(fits) else { return answer };
+
+        let cell = CellDescriptor { version: format!("{cluster}.0"), ..own }.encode_to_vec().into();
+        self.network.join(address, wire::JoinRequest { cell, ..request }).await
     }
 
     /// Answers a cell that joins or is back.

@@ -245,6 +245,10 @@ impl CatalogCache {
             self.policies.retain(&next);
         }
 
+        if next.cluster_version.allows(catalog::Feature::FastWrites) {
+            self.db.allow_fast_writes();
+        }
+
         let version = next.version;
         let _dropped_outside_the_lock = self.current.lock().replace(Arc::new(next));
         self.versions.send_if_modified(|told| std::mem::replace(told, version) != version);
