@@ -72,6 +72,8 @@ pub struct Cluster {
     pub cell_policies: std::sync::OnceLock<Arc<dyn control::seam::CellPolicies>>,
     /// Clocks are off, and jump.
     pub skewed: bool,
+    /// Otherwise most clients have not heard yet that they may use the requests of this release.
+    is_upgraded: bool,
     time: Time,
     machines: Mutex<BTreeMap<Host, Machine>>,
     rng: Mutex<StdRng>,
@@ -109,6 +111,7 @@ impl Cluster {
             tally: Tally::default(),
             cell_policies: Default::default(),
             skewed,
+            is_upgraded: !seed.is_multiple_of(7),
             time,
             machines,
             rng: Mutex::new(rng),
@@ -349,6 +352,9 @@ impl Cluster {
         let distributor = Distributor::new(transport, clock.clone(), entropy.clone(), routing);
         let options = DbOptions { gateway_region: region.to_owned() };
         let db = Db::new(distributor.clone(), clock, entropy, options);
+        if self.is_upgraded || number.is_multiple_of(3) {
+            db.allow_fast_writes();
+        }
         Process { db, distributor, network, life, region }
     }
 }

@@ -77,6 +77,11 @@ impl Coordinator {
             cost: OnceLock::new(),
         })
     }
+
+    pub fn allows_fast_writes(&self) -> bool {
+        self.services.fast_writes.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     pub fn is_read_only(&self) -> bool {
         self.options.read_only || self.options.start.is_some()
     }

@@ -74,6 +74,11 @@ impl Transaction {
         self.inner.id
     }
 
+    /// See `Db::allows_fast_writes`.
+    pub fn allows_fast_writes(&self) -> bool {
+        self.inner.allows_fast_writes()
+    }
+
     pub fn observer(&self) -> crate::Observer {
         crate::Observer(Arc::downgrade(&self.inner))
     }

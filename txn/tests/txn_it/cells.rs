@@ -133,6 +133,13 @@ impl Cells {
         self.db_in("", transport)
     }
     pub fn db_in(&self, region: &str, transport: Arc<dyn CellTransport>) -> Db {
+        let db = self.db_before_upgrade(region, transport);
+        db.allow_fast_writes();
+        db
+    }
+
+    /// A process that sends only what release 0.4 understands.
+    pub fn db_before_upgrade(&self, region: &str, transport: Arc<dyn CellTransport>) -> Db {
         let physical = Skewed { base: self.base, skew_ns: AtomicU64::new(self.max_offset_ns / 2) };
         let clock = Clock::new(Arc::new(physical), self.max_offset_ns);
         let entropy = Arc::new(SeededEntropy::new(self.seeds.fetch_add(1, Ordering::Relaxed)));
