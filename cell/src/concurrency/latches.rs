@@ -8,9 +8,10 @@
 //! A set of latches takes its place among all others at once, so there is no deadlock: waiting goes to earlier ones only.
 //! It is held from before evaluation until the fate of the proposal is known.
 
-use kv::{Key, Span};
+use foldhash::fast::FixedState;
+use kv::Span;
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, hash::BuildHasher, sync::Arc};
 use tokio::sync::Notify;
 
 /// What a request does to a span.
@@ -20,54 +21,86 @@ pub enum Access {
     Write,
 }
 
-/// One latched interval, `[start, end)`.
-#[derive(Clone, Debug)]
-struct Latch {
-    start: Key,
-    /// Empty: the single key `start`.
-    end: Key,
-    access: Access,
+/// The spans that one request reads, or those that it writes.
+#[derive(Default)]
+struct Spans {
+    /// Ascending and disjoint after `merge`.
+    spans: Vec<Span>,
+    /// A bit for the hash of each key, and all bits for an interval: sets without a common bit do not meet.
+    signature: u128,
 }
 
-impl Latch {
-    fn overlaps(&self, other: &Latch) -> bool {
-        match (self.end.is_empty(), other.end.is_empty()) {
-            (true, true) => self.start == other.start,
-            (true, false) => other.start <= self.start && self.start < other.end,
-            (false, true) => self.start <= other.start && other.start < self.end,
-            (false, false) => self.start < other.end && other.start < self.end,
+impl Spans {
+    fn push(&mut self, span: Span) {
+        if span.is_point() {
+            self.signature |= 1 << (FixedState::default().hash_one(&span.start) % u64::from(u128::BITS));
+        } else if span.start < span.end {
+            self.signature = u128::MAX;
+        } else {
+            return;
         }
+        self.spans.push(span);
     }
-    /// Whether this one ends at or before `key` begins.
-    fn ends_before(&self, key: &Key) -> bool {
-        if self.end.is_empty() { self.start < *key } else { self.end <= *key }
+
+    fn merge(&mut self) {
+        self.spans.sort_unstable();
+        self.spans.dedup_by(|next, kept| {
+            let overlaps = kept.contains(&next.start);
+            if overlaps && next.end > kept.end {
+                kept.end = std::mem::take(&mut next.end);
+            }
+            overlaps
+        });
+    }
+
+    /// Each side in turn skips what ends before the other begins, so sets that lie apart cost one search.
+    fn meets(&self, other: &Spans) -> bool {
+        if self.signature & other.signature == 0 {
+            return false;
+        }
+
+        let (mut ahead, mut behind) = (&self.spans[..], &other.spans[..]);
+        while let Some(next) = ahead.first() {
+            let is_before = |span: &Span| span.start < next.start && span.end <= next.start;
+            behind = &behind[behind.partition_point(is_before)..];
+            if behind.first().is_some_and(|span| span.overlaps(next)) {
+                return true;
+            }
+            (ahead, behind) = (behind, &ahead[1..]);
+        }
+        false
     }
 }
 
-/// The latches of one request, by start.
-#[derive(Clone)]
+/// The latches of one request.
+#[derive(Default)]
 struct Set {
-    latches: Arc<[Latch]>,
-    /// All lie below it.
-    end: Key,
-    points_only: bool,
+    reads: Spans,
+    writes: Spans,
 }
 
 impl Set {
-    fn new(mut latches: Vec<Latch>) -> Set {
-        if !latches.is_sorted_by(|a, b| a.start <= b.start) {
-            latches.sort_unstable_by(|a, b| a.start.cmp(&b.start));
+    fn new(spans: impl IntoIterator<Item = (Span, Access)>) -> Set {
+        let mut set = Set::default();
+        for (span, access) in spans {
+            match access {
+                Access::Read => set.reads.push(span),
+                Access::Write => set.writes.push(span),
+            }
         }
-        let spans = latches.iter().map(|l| &l.end).max().cloned().unwrap_or_default();
-        let points_only = spans.is_empty();
-        let last = latches.last().map(|l| kv::key::next(&l.start)).unwrap_or_default();
-        Set { end: spans.max(last), latches: latches.into(), points_only }
+
+        set.reads.merge();
+        set.writes.merge();
+        set
+    }
+
+    fn conflicts_with(&self, other: &Set) -> bool {
+        self.writes.meets(&other.writes) || self.writes.meets(&other.reads) || self.reads.meets(&other.writes)
     }
 }
 
 struct Held {
     set: Set,
-    writes: bool,
     /// Conflicting sets before this one that are still there.
     waits_for: usize,
     /// Later sets that wait for this one.
@@ -93,77 +126,57 @@ pub struct LatchGuard {
     id: u64,
 }
 
-fn conflicts(a: &Set, b: &Set) -> bool {
-    let (Some(a_first), Some(b_first)) = (a.latches.first(), b.latches.first()) else { return false };
-    if a.end <= b_first.start || b.end <= a_first.start {
-        return false;
-    }
-    let conflict = |one: &Latch, other: &Latch| {
-        (one.access == Access::Write || other.access == Access::Write) && one.overlaps(other)
-    };
-    if a.points_only && b.points_only {
-        return points_conflict(&a.latches, &b.latches, conflict);
-    }
-    // Walk the shorter against the part of the longer where it can overlap.
-    let (few, many) =
-        if a.latches.len() <= b.latches.len() { (&a.latches, &b.latches) } else { (&b.latches, &a.latches) };
-    // Spans of one set may nest, so only the starts are in order: stop at the first that starts behind `one`.
-    few.iter().any(|one| {
-        many.iter().take_while(|other| !one.ends_before(&other.start)).any(|other| conflict(one, other))
-    })
+/// A set of latches that waits for earlier ones; dropping it gives its place back.
+pub struct Queued {
+    guard: LatchGuard,
+    wake: Arc<Notify>,
 }
 
-/// Two sorted sets of single keys, in one pass over both.
-fn points_conflict(mut a: &[Latch], mut b: &[Latch], conflict: impl Fn(&Latch, &Latch) -> bool) -> bool {
-    while let (Some(x), Some(y)) = (a.first(), b.first()) {
-        match x.start.cmp(&y.start) {
-            std::cmp::Ordering::Less => a = &a[1..],
-            std::cmp::Ordering::Greater => b = &b[1..],
-            std::cmp::Ordering::Equal => {
-                // A key may come several times in a set, read and written.
-                let same = |l: &&Latch| l.start == x.start;
-                if a.iter().take_while(same).any(|x| b.iter().take_while(same).any(|y| conflict(x, y))) {
-                    return true;
-                }
-                a = &a[a.iter().take_while(same).count()..];
-            }
-        }
+impl Queued {
+    pub async fn granted(self) -> LatchGuard {
+        // One permit is stored, so a wake-up before this await is not lost.
+        self.wake.notified().await;
+        self.guard
     }
-    false
 }
 
 impl Latches {
     /// Takes a place for `spans` and waits for the conflicting ones before. Cancelling gives the place back.
     pub async fn acquire(self: &Arc<Self>, spans: impl IntoIterator<Item = (Span, Access)>) -> LatchGuard {
-        let (guard, wake) = self.enter(spans);
-        if let Some(wake) = wake {
-            // One permit is stored, so a wake-up before this await is not lost.
-            wake.notified().await;
+        match self.enter(spans) {
+            Ok(guard) => guard,
+            Err(queued) => queued.granted().await,
         }
-        guard
     }
-    fn enter(
+
+    /// Takes a place for `spans`.
+    ///
+    /// # Errors
+    /// Earlier sets conflict with them: wait.
+    pub fn enter(
         self: &Arc<Self>,
         spans: impl IntoIterator<Item = (Span, Access)>,
-    ) -> (LatchGuard, Option<Arc<Notify>>) {
-        let latches: Vec<Latch> =
-            spans.into_iter().map(|(s, access)| Latch { start: s.start, end: s.end, access }).collect();
-        let writes = latches.iter().any(|l| l.access == Access::Write);
-        let set = Set::new(latches);
+    ) -> Result<LatchGuard, Queued> {
+        let set = Set::new(spans);
         let mut state = self.state.lock();
         let id = state.next_id;
         state.next_id += 1;
+
         let mut waits_for = 0;
-        for held in state.held.values_mut() {
-            if (writes || held.writes) && conflicts(&set, &held.set) {
-                held.dependents.push(id);
-                waits_for += 1;
-            }
+        for held in state.held.values_mut().filter(|held| set.conflicts_with(&held.set)) {
+            held.dependents.push(id);
+            waits_for += 1;
         }
         let wake = (waits_for > 0).then(|| Arc::new(Notify::new()));
-        state.held.insert(id, Held { set, writes, waits_for, dependents: Vec::new(), wake: wake.clone() });
-        (LatchGuard { latches: self.clone(), id }, wake)
+        state.held.insert(id, Held { set, waits_for, dependents: Vec::new(), wake: wake.clone() });
+
+        let guard = LatchGuard { latches: self.clone(), id };
+        match wake {
+            None => Ok(guard),
+            Some(wake) => Err(Queued { guard, wake }),
+        }
     }
+
     /// Sets held or waited for.
     pub fn len(&self) -> usize {
         self.state.lock().held.len()
@@ -187,6 +200,9 @@ impl Drop for LatchGuard {
                 }
             }
         }
+
+        // A large set is freed outside the mutex.
+        drop(state);
     }
 }
 
@@ -194,6 +210,25 @@ impl Drop for LatchGuard {
 mod tests {
     use super::*;
     use futures::FutureExt;
+    use proptest::prelude::*;
+
+    fn latches() -> impl Strategy<Value = Vec<(Span, Access)>> {
+        let latch = (0u8..40, 0u8..12, any::<bool>()).prop_map(|(start, len, writes)| {
+            let end = if (1..6).contains(&len) { vec![start + len] } else { Vec::new() };
+            (Span::new(vec![start], end), if writes { Access::Write } else { Access::Read })
+        });
+        prop::collection::vec(latch, 0..9)
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(4_000))]
+        #[test]
+        fn sets_conflict_exactly_if_two_of_their_latches_do(first in latches(), second in latches()) {
+            let conflict = |a: &(Span, Access), b: &(Span, Access)| a.1.max(b.1) == Access::Write && a.0.overlaps(&b.0);
+            let expected = first.iter().any(|a| second.iter().any(|b| conflict(a, b)));
+            prop_assert_eq!(Set::new(first).conflicts_with(&Set::new(second)), expected);
+        }
+    }
 
     fn point(k: &'static str, access: Access) -> Vec<(Span, Access)> {
         vec![(Span::point(k), access)]

@@ -16,7 +16,10 @@ use crate::mvcc::{Conflict, Holder};
 use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
 use parking_lot::Mutex;
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{
+        BTreeMap, HashMap, VecDeque,
+        btree_map::{Entry as Slot, OccupiedEntry},
+    },
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -34,16 +37,39 @@ const FINISHED_MAX: usize = 1_024;
 #[derive(Default)]
 struct State {
     entries: BTreeMap<Key, Entry>,
-    unreplicated: usize,
-    waiters: usize,
-    finished: BTreeMap<TxnId, TxnReply>,
+    counts: Counts,
+    finished: HashMap<TxnId, TxnReply, foldhash::fast::RandomState>,
     finished_order: VecDeque<TxnId>,
 }
 
 impl State {
     /// Changes the entry of `key` if there is one, keeps the counts right, and forgets what nobody needs.
     fn change(&mut self, key: &Key, change: impl FnOnce(&mut Entry)) {
-        let Some(entry) = self.entries.get_mut(key) else { return };
+        if let Slot::Occupied(slot) = self.entries.entry(key.clone()) {
+            self.counts.change(slot, change);
+        }
+    }
+
+    fn change_or_add(&mut self, key: &Key, change: impl FnOnce(&mut Entry)) {
+        // The key may be a slice of a whole page of rows, which must not stay in memory.
+        let slot = match self.entries.entry(Key::copy_from_slice(key)) {
+            Slot::Occupied(slot) => slot,
+            Slot::Vacant(slot) => slot.insert_entry(Entry::default()),
+        };
+        self.counts.change(slot, change);
+    }
+}
+
+/// Sums over all entries.
+#[derive(Default)]
+struct Counts {
+    unreplicated: usize,
+    waiters: usize,
+}
+
+impl Counts {
+    fn change(&mut self, mut slot: OccupiedEntry<'_, Key, Entry>, change: impl FnOnce(&mut Entry)) {
+        let entry = slot.get_mut();
         let (locks, waiters) = (entry.locks.len(), entry.queue.len());
         change(entry);
         self.unreplicated = self.unreplicated + entry.locks.len() - locks;
@@ -52,14 +78,9 @@ impl State {
         if entry.queue.is_empty() {
             entry.intent = None;
             if entry.locks.is_empty() {
-                self.entries.remove(key);
+                slot.remove();
             }
         }
-    }
-
-    fn change_or_add(&mut self, key: &Key, change: impl FnOnce(&mut Entry)) {
-        self.entries.entry(key.clone()).or_default();
-        self.change(key, change);
     }
 }
 
@@ -110,7 +131,7 @@ impl LockTable {
     ) -> Result<Place, KvError> {
         let wake = Arc::new(Notify::new());
         self.with(|state| {
-            if state.waiters >= WAITERS_MAX {
+            if state.counts.waiters >= WAITERS_MAX {
                 let text = format!("{WAITERS_MAX} requests wait for locks of this range");
                 return Err(KvError::Overloaded(Message::new(text)));
             }
@@ -140,7 +161,7 @@ impl LockTable {
             // A request may get its turn after its transaction has ended; nobody would release that lock.
             let has_ended = state.finished.contains_key(&holder.txn_id);
             let is_upgrade = || state.entries.get(key).is_some_and(|entry| entry.is_held_by(holder.txn_id));
-            if !has_ended && (state.unreplicated < UNREPLICATED_MAX || is_upgrade()) {
+            if !has_ended && (state.counts.unreplicated < UNREPLICATED_MAX || is_upgrade()) {
                 state.change_or_add(key, |entry| entry.lock(holder));
             }
         });
@@ -235,8 +256,8 @@ impl LockTable {
         let moved = self.with(|state| {
             let moved = state.entries.split_off(key);
             for entry in moved.values() {
-                state.waiters -= entry.queue.len();
-                state.unreplicated -= entry.locks.len();
+                state.counts.waiters -= entry.queue.len();
+                state.counts.unreplicated -= entry.locks.len();
             }
             moved
         });
@@ -256,7 +277,7 @@ impl LockTable {
     }
     /// Requests that wait, or run and keep their place.
     pub fn waiters(&self) -> usize {
-        self.state.lock().waiters
+        self.state.lock().counts.waiters
     }
 }
 

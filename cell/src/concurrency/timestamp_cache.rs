@@ -7,8 +7,12 @@
 //! Bounded: when the current generation is full it becomes the previous one, whose maximum becomes the low-water mark.
 //! An entry remembers the one transaction that read at its timestamp, so that this transaction is not moved by itself.
 
+use foldhash::{fast::RandomState, quality::FixedState};
 use kv::{Key, Span, Timestamp, TxnId};
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    hash::BuildHasher,
+};
 
 /// Entries of one generation at most.
 const GENERATION_ENTRIES_MAX: usize = 16_384;
@@ -32,9 +36,14 @@ impl ReadMark {
     }
 }
 
+fn hash(key: &[u8]) -> u64 {
+    FixedState::default().hash_one(key)
+}
+
 #[derive(Default)]
 struct Generation {
-    points: HashMap<Key, ReadMark>,
+    /// By the hash of the key. Keys with one hash share the higher mark, which moves a write further than it must.
+    points: HashMap<u64, ReadMark, RandomState>,
     /// Disjoint segments by start: end (exclusive) and mark.
     spans: BTreeMap<Key, (Key, ReadMark)>,
     max: Timestamp,
@@ -45,7 +54,7 @@ impl Generation {
         self.points.len() + self.spans.len()
     }
     fn lookup(&self, key: &[u8]) -> ReadMark {
-        let mut mark = self.points.get(key).copied().unwrap_or_default();
+        let mut mark = self.points.get(&hash(key)).copied().unwrap_or_default();
         if !self.spans.is_empty()
             && let Some((_, (end, span_mark))) = self
                 .spans
@@ -58,12 +67,7 @@ impl Generation {
         mark
     }
     fn add_point(&mut self, key: &Key, mark: ReadMark) {
-        match self.points.get_mut(key) {
-            Some(old) => *old = old.merge(mark),
-            None => {
-                self.points.insert(key.clone(), mark);
-            }
-        }
+        self.points.entry(hash(key)).and_modify(|old| *old = old.merge(mark)).or_insert(mark);
     }
     fn add_span(&mut self, start: &Key, end: &Key, mark: ReadMark) {
         // The segments that overlap: at most one begins before `start`.
@@ -126,16 +130,18 @@ impl TimestampCache {
             return;
         }
         if self.current.len() >= GENERATION_ENTRIES_MAX {
-            let full = std::mem::take(&mut self.current);
-            let old = std::mem::replace(&mut self.previous, full);
-            self.low_water.forward(old.max);
+            std::mem::swap(&mut self.previous, &mut self.current);
+            self.low_water.forward(std::mem::take(&mut self.current.max));
+            self.current.points.clear();
+            self.current.spans.clear();
         }
         self.current.max.forward(at);
         let mark = ReadMark { at, txn };
         if span.is_point() {
             self.current.add_point(&span.start, mark);
         } else if span.start < span.end {
-            self.current.add_span(&span.start, &span.end, mark);
+            // A bound may be a slice of a whole page of rows, which must not stay in memory.
+            self.current.add_span(&Key::copy_from_slice(&span.start), &Key::copy_from_slice(&span.end), mark);
         }
     }
     /// Up to when `key` has been read, and by whom if by one only.
