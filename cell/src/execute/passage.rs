@@ -1,0 +1,132 @@
+//! A batch on its way through the executor: its timestamps, its deadline and its reply.
+
+use super::Executor;
+use crate::{
+    concurrency::lock_table::{Asker, Place},
+    evaluate::{Mode, end_txn::commit_of},
+    mvcc::TxnView,
+};
+use kv::{
+    BatchReply, BatchRequest, KvError, Lease, Request, Timestamp, mvcc::LockStrength, reply::ReplyUnion,
+};
+use std::{sync::atomic::Ordering, time::Duration};
+use tokio::time::Instant;
+
+/// A batch on its way: what changes from one attempt to the next.
+pub(super) struct Passage {
+    pub batch: BatchRequest,
+    pub txn: Option<TxnView>,
+    pub asker: Asker,
+    pub read_ts: Timestamp,
+    pub write_ts: Timestamp,
+    pub uncertainty_limit: Timestamp,
+    pub mode: Mode,
+    pub can_forward: bool,
+    pub is_write: bool,
+    pub deadline: Option<Instant>,
+    /// Places in the queues of locks, kept until the batch is done.
+    pub places: Vec<Place>,
+    /// The key at which a locking read has met a newer version. It takes its locks all the same, and fails afterwards: it would
+    /// otherwise lose its turn while its sender refreshes, and a distant sender would lose it every time.
+    pub too_old: Option<kv::Key>,
+    /// Whether the holders of the intents that it skips have been asked for their fate.
+    pub has_asked_skipped: bool,
+    /// How often newer rows have moved a locking read.
+    pub moves: usize,
+}
+
+impl Passage {
+    /// Whether the batch only reads, and asks for new locks.
+    pub(super) fn is_locking_read(&self) -> bool {
+        self.txn.is_some() && !self.batch.header.locks_again && self.batch.iter().all(takes_lock)
+    }
+
+    /// The greatest timestamp that the lease must cover.
+    pub(super) fn covers(&self) -> Timestamp {
+        self.read_ts.max(self.uncertainty_limit)
+    }
+
+    pub(super) fn forward(&mut self, at: Timestamp) {
+        self.read_ts.forward(at);
+        self.write_ts.forward(at);
+    }
+}
+
+impl Executor {
+    pub(super) fn passage(&self, batch: BatchRequest) -> Result<Passage, KvError> {
+        let header = &batch.header;
+        let txn =
+            header.txn.as_ref().map(TxnView::new).transpose().map_err(|e| KvError::invalid(e.to_string()))?;
+        let deadline =
+            (header.timeout_ms > 0).then(|| Instant::now() + Duration::from_millis(header.timeout_ms));
+        let asker = Asker {
+            sequence: self.arrivals.fetch_add(1, Ordering::Relaxed),
+            txn: txn.as_ref().map(|t| t.id),
+        };
+        let (read_ts, write_ts, uncertainty_limit, can_forward) = match &header.txn {
+            Some(t) => (t.read_ts, t.write_ts, t.uncertainty_limit, header.can_forward_read_ts),
+            // The timestamp is this leaseholder's to choose. A clock that ran ahead may have written above it.
+            None if header.timestamp.is_zero() => {
+                let now = self.clock.now();
+                (now.to_timestamp(), now.to_timestamp(), self.clock.uncertainty_limit(now), true)
+            }
+            None => (header.timestamp, header.timestamp, header.uncertainty_limit, batch.is_write()),
+        };
+        let mode = if txn.is_none() || commit_of(&batch).is_some() { Mode::Version } else { Mode::Intent };
+        let is_write = batch.is_write();
+        let mut passage = Passage {
+            txn,
+            asker,
+            read_ts,
+            write_ts,
+            uncertainty_limit,
+            mode,
+            can_forward,
+            is_write,
+            deadline,
+            places: Vec::new(),
+            too_old: None,
+            moves: 0,
+            has_asked_skipped: batch.header.locks_again,
+            batch,
+        };
+        if mode == Mode::Version && can_forward {
+            passage.read_ts = passage.write_ts;
+        }
+        Ok(passage)
+    }
+
+    pub(super) fn reply(
+        &self,
+        passage: &Passage,
+        replies: Vec<ReplyUnion>,
+        write_ts: Timestamp,
+        lease: Option<&Lease>,
+    ) -> BatchReply {
+        let range = self.replica.descriptor();
+        let stale = passage.batch.header.range_generation < range.generation;
+        BatchReply {
+            replies,
+            txn: passage.batch.header.txn.clone().map(|mut t| {
+                t.read_ts.forward(passage.read_ts);
+                t.write_ts.forward(write_ts.max(passage.read_ts));
+                t
+            }),
+            now: self.clock.now(),
+            range: stale.then(|| (*range).clone()),
+            lease: lease.filter(|_| stale).cloned(),
+            timestamp: passage.read_ts,
+        }
+    }
+}
+
+/// Whether a request takes an unreplicated lock, or must wait for those of others.
+pub(super) fn takes_lock(request: &Request) -> bool {
+    match request {
+        Request::Get(r) => r.lock != LockStrength::None as i32,
+        Request::Scan(r) => r.lock != LockStrength::None as i32,
+        Request::Presence(_) => request.is_write(),
+        Request::Ingest(_) => true,
+        _ => false,
+    }
+}

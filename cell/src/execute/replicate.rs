@@ -1,0 +1,102 @@
+//! Proposes the effect of an evaluation, and holds its latches until the fate of the proposal is known.
+
+use super::{Executor, Passage, Proposal, invariants};
+use crate::{
+    concurrency::{latches::LatchGuard, lock_table::LockTable, tracker::Tracked},
+    evaluate::{Evaluation, LockChange},
+    mvcc::{Holder, TxnView},
+};
+use kv::{BatchReply, KvError, Lease, Timestamp, error::Message};
+use std::sync::Arc;
+
+/// An evaluation that has written something, and what it must hold until that is applied.
+pub(super) struct Effect {
+    pub evaluation: Evaluation,
+    pub lease: Arc<Lease>,
+    pub guard: LatchGuard,
+    pub tracked: Option<Tracked>,
+}
+
+impl Executor {
+    /// Replicates the effect, and answers.
+    pub(super) async fn replicate(&self, passage: &Passage, effect: Effect) -> Result<BatchReply, KvError> {
+        let Effect { evaluation, lease, guard, tracked } = effect;
+        let Evaluation { writes, bytes_delta, replies, write_ts, locks, adds_data, collect_below, .. } =
+            evaluation;
+        match self.replica.admit_write() {
+            Err(KvError::StoreFull(_)) if !adds_data => {}
+            other => other?,
+        }
+        if adds_data {
+            self.replica.admit_rows()?;
+        }
+
+        let rows_at =
+            (Self::writes_rows(&passage.batch) && !self.faults.write_below_closed()).then_some(write_ts);
+        invariants::above_closed(&*self.replica, &lease, rows_at)
+            .map_err(|why| self.replica.assertion_failed(why))?;
+
+        // A task of its own: the latches are held until the fate is known, whatever becomes of the caller.
+        let (replica, concurrency) = (self.replica.clone(), self.concurrency.clone());
+        let txn = passage.txn.clone();
+        let under = lease.clone();
+        let proposing = tokio::spawn(async move {
+            let fate = replica.propose(&under, Proposal { writes, bytes_delta, collect_below }).await;
+            if fate.is_ok() {
+                apply_locks(concurrency.locks(), &locks, txn.as_ref());
+                if let Err(why) = invariants::above_closed(&*replica, &under, rows_at) {
+                    replica.assertion_failed(why);
+                }
+            }
+            drop(tracked);
+            drop(guard);
+            fate
+        });
+        let fate = match passage.deadline {
+            None => proposing.await,
+            Some(at) => match tokio::time::timeout_at(at, proposing).await {
+                Ok(fate) => fate,
+                Err(_) => {
+                    return Err(KvError::Ambiguous(Message::new(
+                        "the deadline passed before the write was applied",
+                    )));
+                }
+            },
+        };
+        match fate {
+            Ok(Ok(_)) => Ok(self.reply(passage, replies, write_ts, Some(&lease))),
+            Ok(Err(e)) => Err(e.into()),
+            Err(e) => {
+                if e.is_panic() {
+                    self.replica.assertion_failed(e.to_string());
+                }
+                Err(KvError::Ambiguous(Message::new(format!("the proposal's task ended: {e}"))))
+            }
+        }
+    }
+}
+
+/// Tells the lock table what the batch of `txn` has done.
+pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option<&TxnView>) {
+    let holder = |timestamp, strength, replicated| {
+        txn.map(|t| Holder { txn_id: t.id, start_ts: t.start_ts, timestamp, strength, replicated })
+    };
+    for change in changes {
+        match change {
+            LockChange::Locked(key, strength) => {
+                if let Some(holder) = holder(Timestamp::ZERO, *strength, false) {
+                    locks.acquired(key, holder);
+                }
+            }
+            LockChange::Intent(key, at, strength) => {
+                if let Some(holder) = holder(*at, *strength, true) {
+                    locks.acquired(key, holder);
+                }
+            }
+            LockChange::Released(span, id) => locks.release_span(span, *id),
+            LockChange::Unlocked(span, id) => locks.unlock_span(span, *id),
+            LockChange::Moved(key, id, at) => locks.moved(key, *id, *at),
+            LockChange::Finished(id, record) => locks.note_finished(*id, record),
+        }
+    }
+}

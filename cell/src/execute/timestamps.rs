@@ -1,0 +1,124 @@
+//! The rules on timestamps: a write goes above served reads and the closed timestamp, a read stays above collected versions.
+
+use super::{Executor, Passage};
+use crate::{
+    concurrency::tracker::Tracked,
+    evaluate::{Evaluation, Mode},
+};
+use kv::{BatchRequest, KvError, Request, Timestamp, error::BelowCollection};
+
+impl Executor {
+    /// Nothing may look at versions of a time from which some are gone.
+    pub(super) fn check_collected(&self, passage: &Passage) -> Result<(), KvError> {
+        let looks = |request: &Request| match request {
+            // What a transaction has read must be compared with all that came after.
+            Request::Refresh(r) => Some(r.from.min(passage.read_ts)),
+            // A transaction that is too old must be able to end, and what it has left to be resolved.
+            Request::EndTxn(_)
+            | Request::HeartbeatTxn(_)
+            | Request::PushTxn(_)
+            | Request::ResolveIntent(_)
+            | Request::RemoveTxnRecord(_)
+            | Request::RegisterWait(_)
+            | Request::RangeInfo(_)
+            | Request::LookupRange(_)
+            | Request::Collect(_) => None,
+            _ => Some(passage.read_ts),
+        };
+        let Some(read_ts) = passage.batch.iter().filter_map(looks).min() else { return Ok(()) };
+        let threshold = self.replica.collected_below();
+        if read_ts < threshold {
+            return Err(KvError::BelowCollection(BelowCollection { read_ts, threshold }));
+        }
+        Ok(())
+    }
+
+    /// Moves the write timestamp above what has been read and what is closed. `Err`: where a one-phase commit would have
+    /// to lie, which must not move.
+    pub(super) fn begin_writes(&self, passage: &mut Passage) -> Result<Option<Tracked>, Timestamp> {
+        if !passage.is_write {
+            return Ok(None);
+        }
+        let mut at = self.above_presences(passage);
+        if !self.faults.write_below_timestamp_cache() {
+            let timestamps = self.concurrency.timestamps().lock();
+            for request in passage.batch.iter() {
+                let key = match request {
+                    Request::Put(r) => &r.key,
+                    Request::Delete(r) => &r.key,
+                    Request::ConditionalPut(r) => &r.key,
+                    Request::Increment(r) => &r.key,
+                    _ => continue,
+                };
+                if self.faults.write_below_own_read()
+                    && passage.asker.txn.is_some_and(|id| timestamps.lookup(key).txn == Some(id))
+                {
+                    continue;
+                }
+                at = timestamps.forward_write(key, at, passage.asker.txn);
+            }
+        }
+        let tracked = self.concurrency.tracker().begin(at, self.replica.closes_soon());
+        // Records and resolved intents lie where they lie; only writes of rows are moved above the closed timestamp.
+        if !self.faults.write_below_closed() {
+            at = tracked.timestamp();
+        }
+        if at > passage.write_ts && Self::writes_rows(&passage.batch) {
+            match passage.mode {
+                Mode::Version if !passage.can_forward => return Err(at),
+                Mode::Version => passage.forward(at),
+                Mode::Intent => passage.write_ts = at,
+            }
+        } else if passage.mode == Mode::Version && passage.write_ts > passage.read_ts && !passage.can_forward
+        {
+            return Err(passage.write_ts);
+        }
+        Ok(Some(tracked))
+    }
+
+    /// The write timestamp, moved above the presence reads of the keys that the batch deletes.
+    fn above_presences(&self, passage: &Passage) -> Timestamp {
+        if self.faults.delete_below_presence() {
+            return passage.write_ts;
+        }
+        let presences = self.concurrency.presences().lock();
+        passage.batch.iter().fold(passage.write_ts, |at, request| match request {
+            Request::Delete(r) => presences.forward_write(&r.key, at, passage.asker.txn),
+            _ => at,
+        })
+    }
+
+    pub(super) fn may_follow_writes(passage: &Passage, evaluation: &Evaluation) -> bool {
+        passage.can_forward
+            && passage.mode == Mode::Intent
+            && evaluation.write_ts > passage.read_ts
+            && Self::writes_rows(&passage.batch)
+    }
+
+    pub(super) fn writes_rows(batch: &BatchRequest) -> bool {
+        batch.iter().any(|r| {
+            matches!(
+                r,
+                Request::Put(_) | Request::Delete(_) | Request::ConditionalPut(_) | Request::Increment(_)
+            )
+        })
+    }
+
+    pub(super) fn note_reads(&self, reads: &[kv::Span], passage: &Passage) {
+        if !reads.is_empty() {
+            let mut timestamps = self.concurrency.timestamps().lock();
+            for span in reads {
+                timestamps.add(span, passage.read_ts, passage.asker.txn);
+            }
+        }
+    }
+
+    pub(super) fn note_presences(&self, spans: &[kv::Span], passage: &Passage) {
+        if !spans.is_empty() {
+            let mut presences = self.concurrency.presences().lock();
+            for span in spans {
+                presences.add(span, passage.read_ts, passage.asker.txn);
+            }
+        }
+    }
+}
