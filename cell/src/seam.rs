@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use kv::{
     RangeId,
+    block::Block,
     command::{Keyspace, WriteBatch},
 };
 
@@ -58,6 +59,14 @@ pub trait StateStore: StateReader {
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError>;
     /// Makes all earlier writes durable.
     fn persist(&self) -> Result<(), StoreError>;
+    /// Adds a checked block, none of whose versions this store has ever deleted. It may be durable before earlier writes are.
+    fn ingest(&self, block: &Block) -> Result<(), StoreError> {
+        self.write(&[&block.to_batch()])
+    }
+    /// The size from which `ingest` is cheaper than `write`.
+    fn table_bytes_min(&self) -> usize {
+        0
+    }
     /// Bytes on the disk.
     fn used_bytes(&self) -> u64;
     /// What the file system has left; the log store writes to the same one.

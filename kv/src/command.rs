@@ -178,6 +178,9 @@ pub struct Command {
     /// Reads below it are refused from here on: versions that only they could see are gone.
     #[prost(message, optional, tag = "11")]
     pub collect_below: Option<Timestamp>,
+    /// Stored before `writes`, and not atomically with them. Since 0.5.
+    #[prost(message, repeated, tag = "260")]
+    pub blocks: Vec<crate::block::Block>,
 }
 
 /// What a command changes besides keys.

@@ -8,6 +8,7 @@
 //! Requests, replies and commands derive `prost::Message`: one spelling for wire, log and memory.
 //! Golden bytes of every encoding are in `kv/tests/kv_it`.
 
+pub mod block;
 pub mod command;
 pub mod descriptor;
 pub mod encoding;

@@ -12,8 +12,8 @@
 use crate::{Bytes, DecodeError, Timestamp, TxnId, transaction::SequenceRange};
 use prost::Message;
 
-const TAG_TOMBSTONE: u8 = 0;
-const TAG_VALUE: u8 = 1;
+pub(crate) const TAG_TOMBSTONE: u8 = 0;
+pub(crate) const TAG_VALUE: u8 = 1;
 const TAG_ONE_PHASE_TOMBSTONE: u8 = 2;
 const TAG_ONE_PHASE_VALUE: u8 = 3;
 const TXN_ID_LEN: usize = 16;

@@ -108,6 +108,7 @@ impl Role {
 pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
+    txn::background::use_threads();
     proto::tls::install_provider();
     let cli = Cli::parse();
     let runtime =

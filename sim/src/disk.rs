@@ -235,6 +235,12 @@ impl StateStore for StateOfLife {
         self.0.disk.state.persist()?;
         self.0.pass((Step::Persist, Moment::Synced))
     }
+    fn ingest(&self, block: &kv::block::Block) -> Result<(), StoreError> {
+        let step = Step::of_write(&[&block.to_batch()]);
+        self.0.pass((step, Moment::Before))?;
+        self.0.disk.state.ingest(block)?;
+        self.0.pass((step, Moment::Written))
+    }
     fn used_bytes(&self) -> u64 {
         self.0.disk.state.used_bytes()
     }

@@ -19,12 +19,14 @@
 //! route                from spans to ranges and leaseholders, over a CellTransport
 //! recover, deadlock    what whoever meets a lock does
 //! remote               the CellTransport over streams and function calls
+//! background           bulk work beside the threads that serve statements
 //! watch                tasks that died and waits that last, for the whole process
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
 //! Time is `tokio::time` and the [`Clock`]; randomness is [`Entropy`]; the network is [`CellTransport`].
 
 mod alive;
+pub mod background;
 mod buffer;
 pub mod clock;
 mod commit;

@@ -93,6 +93,7 @@ pub enum LockChange {
 #[derive(Debug, Default)]
 pub struct Evaluation {
     pub writes: WriteBatch,
+    pub blocks: Vec<kv::block::Block>,
     pub bytes_delta: i64,
     pub replies: Vec<ReplyUnion>,
     /// What was read at the batch's read timestamp.
@@ -221,11 +222,12 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         let reply = evaluator.request(index, request)?;
         evaluator.out.replies.push(reply.into());
     }
-    let Evaluator { workspace, write_ts, mut out, .. } = evaluator;
+    let Evaluator { mut workspace, write_ts, mut out, .. } = evaluator;
+    out.blocks = workspace.take_blocks();
     (out.writes, out.bytes_delta) = workspace.into_writes();
     out.write_ts = write_ts;
 
-    let bytes = out.writes.as_bytes().len();
+    let bytes = out.writes.as_bytes().len() + out.blocks.iter().map(|b| b.entries.len()).sum::<usize>();
     if bytes > COMMAND_BYTES_MAX {
         let text = format!(
             "write of {bytes} bytes to one range exceeds {COMMAND_BYTES_MAX}: a transaction keeps a row's value for each \

@@ -19,6 +19,7 @@ use std::sync::Arc;
 #[derive(Debug, Default)]
 pub struct Proposal {
     pub writes: WriteBatch,
+    pub blocks: Vec<kv::block::Block>,
     /// Bytes that the range gains (negative: loses), an estimate.
     pub bytes_delta: i64,
     /// Reads below it are refused once this is applied.

@@ -21,8 +21,17 @@ impl Executor {
     /// Replicates the effect, and answers.
     pub(super) async fn replicate(&self, passage: &Passage, effect: Effect) -> Result<BatchReply, KvError> {
         let Effect { evaluation, lease, guard, tracked } = effect;
-        let Evaluation { writes, bytes_delta, replies, write_ts, locks, adds_data, collect_below, .. } =
-            evaluation;
+        let Evaluation {
+            writes,
+            blocks,
+            bytes_delta,
+            replies,
+            write_ts,
+            locks,
+            adds_data,
+            collect_below,
+            ..
+        } = evaluation;
         match self.replica.admit_write() {
             Err(KvError::StoreFull(_)) if !adds_data => {}
             other => other?,
@@ -41,7 +50,7 @@ impl Executor {
         let txn = passage.txn.clone();
         let under = lease.clone();
         let proposing = tokio::spawn(async move {
-            let fate = replica.propose(&under, Proposal { writes, bytes_delta, collect_below }).await;
+            let fate = replica.propose(&under, Proposal { writes, blocks, bytes_delta, collect_below }).await;
             if fate.is_ok() {
                 apply_locks(concurrency.locks(), &locks, txn.as_ref());
                 if let Err(why) = invariants::above_closed(&*replica, &under, rows_at) {

@@ -27,6 +27,8 @@ struct State {
     pins: BTreeMap<u64, usize>,
     /// Keys with versions that nobody may need any more.
     untidy: BTreeSet<(Keyspace, Bytes)>,
+    /// Blocks since the last `persist`. A crash keeps them, as it keeps the tables of the product's store.
+    tables: Vec<kv::block::Block>,
     skip_sync: bool,
     /// What `room` says is left; `None`: no end.
     free_bytes: Option<u64>,
@@ -56,6 +58,13 @@ impl MemoryStore {
                 }
                 !versions.is_empty()
             });
+        }
+        for block in std::mem::take(&mut state.tables) {
+            for (key, version) in block.iter() {
+                let key = kv::mvcc::version_key(key, block.at).into();
+                let kept = vec![(keep, Some(Bytes::copy_from_slice(version)))];
+                state.keyspaces[Keyspace::Versions as usize].entry(key).or_insert(kept);
+            }
         }
         state.written = keep;
         state.durable = keep;
@@ -178,8 +187,14 @@ impl StateStore for MemoryStore {
         state.check()?;
         if !state.skip_sync {
             state.durable = state.written;
+            state.tables.clear();
             state.tidy();
         }
+        Ok(())
+    }
+    fn ingest(&self, block: &kv::block::Block) -> Result<(), StoreError> {
+        self.write(&[&block.to_batch()])?;
+        self.state.lock().tables.push(block.clone());
         Ok(())
     }
     fn used_bytes(&self) -> u64 {

@@ -5,6 +5,7 @@ use crate::{
     seam::{Pair, Pairs, StateReader, StoreError},
 };
 use bytes::Bytes;
+use kv::block::Block;
 use kv::command::{Keyspace, WriteBatch};
 use std::{collections::BTreeMap, iter::Peekable, ops::Bound};
 
@@ -14,6 +15,7 @@ pub struct Workspace<'a> {
     /// Own writes by keyspace, kept only if later requests of the batch may read them.
     overlay: Option<[BTreeMap<Bytes, Option<Bytes>>; Keyspace::ALL.len()]>,
     batch: WriteBatch,
+    blocks: Vec<Block>,
     bytes_delta: i64,
     faults: Option<&'a Faults>,
 }
@@ -25,6 +27,7 @@ impl<'a> Workspace<'a> {
             base,
             overlay: read_own.then(Default::default),
             batch: WriteBatch::default(),
+            blocks: Vec::new(),
             bytes_delta: 0,
             faults: None,
         }
@@ -50,6 +53,19 @@ impl<'a> Workspace<'a> {
         self.batch.append_flat(flat, len);
         self.bytes_delta += flat.len() as i64;
     }
+
+    /// Adds a checked block, which later requests of the batch do not read. Only for requests that came with 0.5.
+    pub fn put_block(&mut self, block: Block) {
+        if !block.entries.is_empty() {
+            self.bytes_delta += block.stored_bytes() as i64;
+            self.blocks.push(block);
+        }
+    }
+
+    pub fn take_blocks(&mut self) -> Vec<Block> {
+        std::mem::take(&mut self.blocks)
+    }
+
     /// `old_len`: length of the value that goes, for the count of bytes.
     pub fn delete(&mut self, keyspace: Keyspace, key: &[u8], old_len: usize) {
         if !self.defers(keyspace) {
@@ -70,7 +86,7 @@ impl<'a> Workspace<'a> {
         self.bytes_delta -= i64::try_from(bytes).unwrap_or(i64::MAX);
     }
     pub fn is_unchanged(&self) -> bool {
-        self.batch.is_empty() && self.own(Keyspace::Locks).is_none()
+        self.batch.is_empty() && self.blocks.is_empty() && self.own(Keyspace::Locks).is_none()
     }
     /// The writes, and the bytes that the range gains by them.
     pub fn into_writes(mut self) -> (WriteBatch, i64) {

@@ -79,6 +79,8 @@ pub struct Applying {
 #[derive(Default, Debug)]
 pub struct Run {
     pub batches: Vec<WriteBatch>,
+    /// Each with the span that its keys must lie in; see `blocks`.
+    pub blocks: Vec<(kv::block::Block, kv::Span)>,
     pub effects: Vec<Effect>,
     /// Local rows besides the applied state.
     local: WriteBatch,
@@ -146,6 +148,7 @@ impl Applying {
         if !batch.is_empty() {
             run.batches.push(batch);
         }
+        run.blocks.extend(c.blocks.into_iter().map(|block| (block, self.descriptor.span.clone())));
         match c.change {
             Some(Change::Split(split)) => self.split(split, run),
             Some(Change::Descriptor(d)) if d.generation > self.descriptor.generation => self.describe(d, run),

@@ -85,6 +85,9 @@ pub fn install(
     let install = Install { parts, before };
     let mut batch = WriteBatch::default();
     batch.put(Keyspace::Local, &row(range, TAG_INSTALL), &install.encode_to_vec());
+    if let Some(before) = &install.before {
+        super::blocks::note_replaced(store, range, before, &mut batch)?;
+    }
     store.write(&[&batch])?;
     finish_install(store, range, &install)
 }

@@ -9,6 +9,7 @@
 //! never uses one from before.
 
 pub mod apply;
+mod blocks;
 mod closed;
 pub mod control;
 mod fault;
@@ -492,7 +493,11 @@ impl Replica {
     async fn apply_run(&self, entries: Vec<Entry>) -> io::Result<()> {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
-        let (next, run) = self.judge(&entries).map_err(|e| self.apply_failed(e))?;
+        let (next, mut run) = self.judge(&entries).map_err(|e| self.apply_failed(e))?;
+        if !run.blocks.is_empty() {
+            let small = self.store_blocks(std::mem::take(&mut run.blocks)).await?;
+            run.batches.splice(..0, small);
+        }
 
         // Before anything is gone: who reads without latches looks at it after taking a snapshot.
         self.shown.write().applied.collected_below.forward(next.applied.collected_below);

@@ -86,7 +86,7 @@ impl Replica {
         proposal: Proposal,
         change: Option<Change>,
     ) -> Result<Applied, ProposeError> {
-        let Proposal { writes, bytes_delta, collect_below } = proposal;
+        let Proposal { writes, blocks, bytes_delta, collect_below } = proposal;
         let mut command = Command {
             version: COMMAND_VERSION,
             range_id: self.range_id.0,
@@ -97,9 +97,11 @@ impl Replica {
             change,
             bytes_delta,
             collect_below,
+            blocks,
         };
         let _wait = watch::begin(Kind::Proposal, self.range_id);
-        let _in_flight = self.proposals.begin(command.writes.len());
+        let block_bytes: usize = command.blocks.iter().map(|block| block.entries.len()).sum();
+        let _in_flight = self.proposals.begin(command.writes.len() + block_bytes);
         self.shared.counters.proposals.fetch_add(1, Ordering::Relaxed);
         let until = Instant::now() + LEADERSHIP_WAIT;
         loop {

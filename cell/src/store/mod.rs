@@ -9,6 +9,7 @@
 pub(crate) mod directory;
 mod journal;
 mod backlog;
+mod tables;
 
 pub use directory::{make_private_directory, room_at};
 
@@ -94,6 +95,8 @@ pub struct FjallStore {
     keyspaces: [fjall::Keyspace; 5],
     database: Option<Database>,
     poisoned: Mutex<Option<String>>,
+    /// Keeps batches out while a table enters a tree.
+    registering: parking_lot::RwLock<()>,
     directory: Directory,
     torn_bytes: u64,
     journal_bytes_max: u64,
@@ -193,6 +196,7 @@ impl FjallStore {
             keyspaces,
             database: Some(database),
             poisoned: Mutex::new(None),
+            registering: Default::default(),
             directory,
             torn_bytes,
             journal_bytes_max: options.journal_bytes_max,
@@ -290,6 +294,7 @@ impl StateStore for FjallStore {
                 None => batch.remove(keyspace, write.key),
             }
         }
+        let _no_table = self.registering.read_recursive();
         batch.commit().map_err(|e| self.poison(store_error(e)))
     }
     fn persist(&self) -> Result<(), StoreError> {
@@ -298,6 +303,12 @@ impl StateStore for FjallStore {
     }
     fn backlog(&self) -> Option<String> {
         self.find_backlog()
+    }
+    fn ingest(&self, block: &kv::block::Block) -> Result<(), StoreError> {
+        self.write_block(block)
+    }
+    fn table_bytes_min(&self) -> usize {
+        tables::TABLE_BYTES_MIN
     }
     fn used_bytes(&self) -> u64 {
         self.database().disk_space().unwrap_or(0)

@@ -150,6 +150,7 @@ impl RangeReplica for TestReplica {
         if self.lease.read().as_ref().map(|l| l.sequence) != Some(lease.sequence) {
             return Err(ProposeError::NotApplied(KvError::NotLeaseholder(NotLeaseholder::default())));
         }
+        proposal.blocks.iter().for_each(|block| self.store.apply(&block.to_batch()));
         self.store.apply(&proposal.writes);
         Ok(Applied { lease_index: self.proposals.fetch_add(1, Ordering::Relaxed) + 1 })
     }

@@ -1,0 +1,100 @@
+//! Applies the blocks of a run of entries, before its other writes and on a thread of their own.
+//!
+//! A table is durable at once, and the applied index is not. After a crash the store may therefore hold versions of committed entries
+//! that it applies again, which is harmless unless a snapshot from before these entries has deleted them meanwhile: a table cannot
+//! bring a deleted version back. So a snapshot notes the newest version that it replaces, and no block up to there becomes a table.
+
+use super::Replica;
+use crate::seam::{StateStore, StoreError};
+use kv::{
+    DecodeError, RangeId, Span, Timestamp,
+    block::Block,
+    command::{Keyspace, WriteBatch},
+    key, mvcc,
+};
+use std::io;
+
+/// By range: the timestamp of the newest version that a snapshot has replaced. It counts for all ranges, because ranges split.
+const REPLACED: &[u8] = b"replaced/";
+
+impl Replica {
+    /// Each block comes with the span of the range at its entry. Returns the writes of those that do not become tables.
+    pub(super) async fn store_blocks(&self, blocks: Vec<(Block, Span)>) -> io::Result<Vec<WriteBatch>> {
+        let state = self.shared.state.clone();
+        let work = move || txn::background::paced(|| store(&*state, &blocks));
+        self.shared.blocking.run(work).await.map_err(io::Error::other)
+    }
+}
+
+fn store(state: &dyn StateStore, blocks: &[(Block, Span)]) -> Result<Vec<WriteBatch>, StoreError> {
+    let mut batches = Vec::new();
+    for (block, span) in blocks {
+        block.check(span).map_err(corrupt)?;
+        if block.entries.len() >= state.table_bytes_min() && block.at > newest_replaced(state)? {
+            state.ingest(block)?;
+        } else {
+            batches.push(block.to_batch());
+        }
+    }
+    Ok(batches)
+}
+
+/// Adds to `batch` that a snapshot is about to delete the versions of `span`.
+pub(super) fn note_replaced(
+    state: &dyn StateStore,
+    range: RangeId,
+    span: &Span,
+    batch: &mut WriteBatch,
+) -> Result<(), StoreError> {
+    let mut newest = Timestamp::ZERO;
+    for pair in state.range(Keyspace::Versions, &span.start, &span.end, false) {
+        newest.forward(mvcc::split_version_key(&pair?.0).map_or(Timestamp::ZERO, |(_, at)| at));
+    }
+
+    if newest > newest_replaced(state)? {
+        batch.put(Keyspace::Store, &[REPLACED, &range.0.to_be_bytes()].concat(), &newest.encode());
+    }
+    Ok(())
+}
+
+fn newest_replaced(state: &dyn StateStore) -> Result<Timestamp, StoreError> {
+    let mut rows = state.range(Keyspace::Store, REPLACED, &key::prefix_end(REPLACED), false);
+    rows.try_fold(Timestamp::ZERO, |newest, row| Ok(newest.max(Timestamp::decode(&row?.1).map_err(corrupt)?)))
+}
+
+fn corrupt(error: DecodeError) -> StoreError {
+    StoreError::Corrupt(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        replica::{install, state::LocalState},
+        seam::StateReader,
+        store::{FjallStore, StoreOptions},
+    };
+    use kv::{RangeDescriptor, ReplicaDescriptor, ReplicaId, block::BlockBuilder};
+
+    #[test]
+    fn a_block_comes_back_after_an_older_snapshot_has_deleted_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        let versions = || state.range(Keyspace::Versions, &[], &[], false).count();
+        let (mut builder, span) = (BlockBuilder::default(), Span::new("a", "z"));
+        builder.push(b"k", Some(&vec![1; state.table_bytes_min()]));
+        let blocks = [(builder.finish(Timestamp::new(5, 0)), span.clone())];
+        assert!(store(&state, &blocks).unwrap().is_empty(), "it is a table");
+        assert_eq!(versions(), 1);
+
+        let replicas = vec![ReplicaDescriptor { replica_id: 4, store_id: 1, kind: 0 }];
+        let range = RangeDescriptor { range_id: 7, span: span.clone(), replicas, ..Default::default() };
+        let head = LocalState::new(range, ReplicaId(4), Default::default(), Timestamp::ZERO, 0);
+        install::stage(&state, RangeId(7), 0, &head.encode_head()).unwrap();
+        install::install(&state, RangeId(7), 1, Some(span)).unwrap();
+        assert_eq!(versions(), 0);
+
+        state.write(&store(&state, &blocks).unwrap().iter().collect::<Vec<_>>()).unwrap();
+        assert_eq!(versions(), 1);
+    }
+}

@@ -1,0 +1,123 @@
+//! Writes a block as a table of level 0, past journal and memtable.
+//!
+//! fjall's own ingestion gives a table the newest sequence number. For that it flushes the memtable under the journal's lock, and
+//! then starts a compaction, which rewrites all that this flush overlaps. A version never changes, so its table can take the oldest
+//! number instead and needs neither: replay and removal of journals go by the highest number in the tables, which stays as it is.
+//! The compaction after the next flush takes all such tables at once.
+
+use super::{FjallStore, store_error};
+use crate::seam::{StateStore, StoreError};
+use fjall::AbstractTree;
+use kv::{block::Block, command::Keyspace, mvcc};
+use lsm_tree::{InternalValue, KeyRange, SeqNo, Slice, ValueType};
+use txn::{
+    background,
+    watch::{self, Kind},
+};
+
+/// A table costs seven syncs, so a smaller block is cheaper in the memtable.
+pub(super) const TABLE_BYTES_MIN: usize = 256 << 10;
+const OLDEST: SeqNo = 0;
+/// Beyond these bounds of level 0 a block goes into the memtable, whose flush starts a compaction. A read asks every table that
+/// overlaps its key, and `backlog` refuses writers at 16 runs.
+const OVERLAPPING_RUNS_MAX: usize = 8;
+const RUNS_MAX: usize = 12;
+const TABLES_MAX: usize = 512;
+
+impl FjallStore {
+    /// See `StateStore::ingest`.
+    pub(super) fn write_block(&self, block: &Block) -> Result<(), StoreError> {
+        self.check()?;
+        let Some(((first, _), (last, _))) = block.iter().next().zip(block.iter().last()) else {
+            return Ok(());
+        };
+        let suffix = mvcc::version_key(&[], block.at);
+        let mut buffer = Vec::new();
+        let mut stored_key = |key: &[u8]| {
+            buffer.clear();
+            buffer.extend_from_slice(key);
+            buffer.extend_from_slice(&suffix);
+            Slice::new(&buffer)
+        };
+        if !self.has_room_for_table(&KeyRange::new((stored_key(first), stored_key(last)))) {
+            return self.write(&[&block.to_batch()]);
+        }
+
+        let _wait = watch::begin(Kind::StoreWrite, "state store");
+        let failed = |e: lsm_tree::Error| self.poison(store_error(e.into()));
+        let tree = &self.keyspace(Keyspace::Versions).tree;
+        let versions = block.iter().map(|(key, version)| {
+            background::step();
+            Ok(InternalValue::from_components(stored_key(key), version, OLDEST, ValueType::Value))
+        });
+        let Some((tables, _)) = tree.flush_to_tables(versions).map_err(failed)? else { return Ok(()) };
+
+        // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
+        let _alone = self.registering.write();
+        let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
+        tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
+    }
+
+    fn has_room_for_table(&self, keys: &KeyRange) -> bool {
+        let version = self.keyspace(Keyspace::Versions).tree.current_version();
+        let level = version.l0();
+        let overlapping = level.iter().filter(|run| !run.get_overlapping(keys).is_empty()).count();
+        overlapping < OVERLAPPING_RUNS_MAX && level.run_count() < RUNS_MAX && level.table_count() < TABLES_MAX
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        seam::StateReader,
+        store::{StoreOptions, tests::copy_as_on_disk},
+    };
+    use kv::{Timestamp, block::BlockBuilder, command::WriteBatch};
+
+    fn block(keys: &str, at: u64) -> Block {
+        let mut builder = BlockBuilder::default();
+        keys.bytes().for_each(|key| builder.push(&[key], Some(b"value")));
+        builder.finish(Timestamp::new(at, 0))
+    }
+
+    fn keys(reader: &dyn StateReader) -> String {
+        reader.range(Keyspace::Versions, &[], &[], false).map(|pair| char::from(pair.unwrap().0[0])).collect()
+    }
+
+    #[test]
+    fn a_table_survives_a_crash_beside_the_journal_and_may_come_again() {
+        let (dir, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        store.write(&[&block("az", 1).to_batch()]).unwrap();
+        store.persist().unwrap();
+        let before = store.snapshot();
+        store.ingest(&block("bcd", 2)).unwrap();
+        assert_eq!([keys(&*before), keys(&*store.snapshot()), keys(&store)], ["az", "abcdz", "abcdz"]);
+        assert_eq!(store.keyspace(Keyspace::Versions).table_count(), 1, "the memtable was not flushed");
+
+        copy_as_on_disk(dir.path(), copy.path());
+        let store = FjallStore::open(copy.path(), &StoreOptions::small()).unwrap();
+        assert_eq!(keys(&store), "abcdz");
+
+        let mut collected = WriteBatch::default();
+        collected.delete(Keyspace::Versions, &mvcc::version_key(b"c", Timestamp::new(2, 0)));
+        store.ingest(&block("bcd", 2)).unwrap();
+        store.write(&[&collected]).unwrap();
+        assert_eq!(keys(&store), "abdz");
+
+        store.keyspace(Keyspace::Versions).rotate_memtable_and_wait().unwrap();
+        store.keyspace(Keyspace::Versions).major_compact().unwrap();
+        assert_eq!(keys(&store), "abdz");
+    }
+
+    #[test]
+    fn overlapping_blocks_do_not_pile_up_in_level_0() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(dir.path(), &StoreOptions::small()).unwrap();
+        (1..=40).for_each(|at| store.ingest(&block("az", at)).unwrap());
+
+        assert_eq!(keys(&store).len(), 80);
+        assert!(store.keyspace(Keyspace::Versions).tree.l0_run_count() <= OVERLAPPING_RUNS_MAX);
+    }
+}
