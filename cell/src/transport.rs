@@ -108,6 +108,8 @@ struct LocalCell {
     raft: Arc<dyn RaftHandler>,
     kv: Arc<dyn KvHandler>,
     descriptor: CellDescriptor,
+    /// Counts the calls from the cell's own region.
+    own_link: Arc<Link>,
 }
 
 #[derive(Default)]
@@ -143,7 +145,8 @@ impl LocalPeers {
     /// Adds or replaces the cell of `descriptor.store_id`.
     pub fn register(&self, descriptor: CellDescriptor, raft: Arc<dyn RaftHandler>, kv: Arc<dyn KvHandler>) {
         let store = StoreId(descriptor.store_id);
-        self.state.write().cells.insert(store, Arc::new(LocalCell { raft, kv, descriptor }));
+        let own_link = self.traffic.link(&descriptor.region, &descriptor.region);
+        self.state.write().cells.insert(store, Arc::new(LocalCell { raft, kv, descriptor, own_link }));
     }
     /// Takes a cell out; calls to it become `Unreachable`.
     pub fn remove(&self, store: StoreId) {
@@ -286,9 +289,15 @@ impl txn::LocalCells for LocalPeers {
         store: StoreId,
         batch: BatchRequest,
     ) -> Result<BoxFuture<'static, Result<BatchReply, KvError>>, BatchRequest> {
-        if !self.contains(store) {
-            return Err(batch);
+        let state = self.state.read();
+        let Some(cell) = state.cells.get(&store) else { return Err(batch) };
+        if state.hook.is_none() && cell.descriptor.region == *self.region {
+            let handler = cell.kv.clone();
+            cell.own_link.note_local_call(TrafficClass::of_batch(&batch));
+            drop(state);
+            return Ok(Box::pin(txn::driven(handler.handle(batch))));
         }
+
         let local = self.clone();
         Ok(Box::pin(async move { txn::CellTransport::send(&local, store, batch).await }))
     }

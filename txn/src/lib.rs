@@ -4,6 +4,7 @@
 //! ```text
 //! Db / Transaction     what SQL sessions and background jobs call
 //!   read, write        requests of a statement; buffer: its writes, sent together with the commit
+//!   sole_read          a transaction that reads one key and nothing else
 //!   presence           reads that ask only whether a key has a value: the parents of foreign keys
 //!   sequence           savepoints: sequence numbers that were undone
 //!   view               what a cursor sees
@@ -53,6 +54,7 @@ pub mod route;
 pub mod sender;
 mod sequence;
 mod settle;
+mod sole_read;
 pub mod spans;
 mod state;
 mod task;
@@ -66,7 +68,7 @@ pub use clock::{Clock, PhysicalClock, SystemClock};
 pub use commit::CommitInfo;
 pub use cost::{Cost, Measure, RegionCost};
 pub use db::{Db, DbOptions};
-pub use driven::driven;
+pub use driven::{attended, driven};
 pub use entropy::{Entropy, SeededEntropy, SystemEntropy};
 pub use error::{TxnError, TxnErrorKind};
 pub use lock::LockRequest;

@@ -279,7 +279,7 @@ impl Coordinator {
                     Err(error) => error,
                 }
             };
-            self.react(error).await?;
+            Box::pin(self.react(error)).await?;
         }
         Err(self.too_many_refreshes())
     }

@@ -126,6 +126,20 @@ impl Transaction {
             .await?;
         Ok(got.pop().and_then(|g| g.value))
     }
+
+    /// A cheaper `get` for a transaction that reads, locks and writes nothing else.
+    ///
+    /// # Panics
+    /// If it has read or written before.
+    pub async fn get_sole(&self, key: &Key) -> Result<Option<Bytes>, TxnError> {
+        self.inner.get_sole(key).await
+    }
+
+    /// A cheaper `commit` after `get_sole`. It sends nothing, and may be dropped.
+    pub async fn commit_sole(&self) -> Result<(), TxnError> {
+        self.inner.commit_sole().await
+    }
+
     /// Locks the key (also if it is absent), then reads it.
     pub async fn get_for_update(&self, key: impl Into<Key>, wait: WaitPolicy) -> Result<GetReply, TxnError> {
         let mut got =

@@ -126,6 +126,10 @@ impl Clock {
     /// The reading is too far ahead: refuse the message and log it; this clock has not moved.
     pub fn update(&self, remote: ClockTimestamp) -> Result<(), ClockOffsetExceeded> {
         let state = &mut *self.state.lock();
+        if remote <= state.last {
+            return Ok(());
+        }
+
         let ahead_ns = remote.wall_ns.saturating_sub(self.wall_ns(state));
         // With a configured offset of 0 (one kernel clock) readings can still race by scheduling; allow a little.
         let bound_ns = self.max_offset_ns.max(1_000_000);
@@ -138,6 +142,10 @@ impl Clock {
     }
     /// Waits until this clock has reached `at`, which lies in the near future.
     pub async fn reach(&self, at: Timestamp) {
+        if self.state.lock().last.to_timestamp() >= at {
+            return;
+        }
+
         let until = Instant::now() + FUTURE_MAX;
         loop {
             let now = self.now().to_timestamp();

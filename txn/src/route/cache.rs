@@ -4,12 +4,12 @@
 
 use kv::{Key, Lease, RangeDescriptor, RangeId};
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, ops::Bound};
+use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 /// A range as it was last heard of.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CachedRange {
-    pub range: RangeDescriptor,
+    pub range: Arc<RangeDescriptor>,
     pub lease: Option<Lease>,
 }
 
@@ -92,7 +92,7 @@ impl RangeCache {
         };
         for start in &overlapping {
             let old = &inner.by_start[start];
-            if old.cached.range == range {
+            if *old.cached.range == range {
                 return true;
             }
             if !stale(old) {
@@ -117,7 +117,7 @@ impl RangeCache {
         }
         let lease = lease.filter(|l| range.replica_on(l.store()).is_some());
         inner.starts.insert(range.id(), range.span.start.clone());
-        let used = inner.tick;
+        let (range, used) = (Arc::new(range), inner.tick);
         inner.by_start.insert(range.span.start.clone(), Entry { cached: CachedRange { range, lease }, used });
         if inner.by_start.len() > self.ranges_max {
             inner.evict_one();

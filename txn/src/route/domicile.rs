@@ -2,7 +2,7 @@
 
 use kv::{DomicileDescriptor, DomicileId};
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 use tokio::time::{Duration, Instant};
 
 /// How long a domicile's row is believed.
@@ -12,17 +12,27 @@ const ABSENT_TTL_MS: u64 = 1_000;
 /// Entries kept; all are dropped when there are more.
 const DOMICILES_MAX: usize = 10_000;
 
+/// `None`: there is no row.
+type Row = Option<Arc<DomicileDescriptor>>;
+
 #[derive(Default)]
 pub(super) struct DomicileCache {
-    known: Mutex<BTreeMap<DomicileId, (Option<DomicileDescriptor>, Instant)>>,
+    known: Mutex<BTreeMap<DomicileId, (Row, Instant)>>,
 }
 
 impl DomicileCache {
-    /// `None`: not known, or known for too long. `Some(None)`: there is no row.
-    pub fn get(&self, id: DomicileId) -> Option<Option<DomicileDescriptor>> {
+    /// `None`: not known, or known for too long.
+    pub fn get(&self, id: DomicileId) -> Option<Row> {
         let known = self.known.lock();
         known.get(&id).filter(|(_, until)| *until > Instant::now()).map(|(d, _)| d.clone())
     }
+
+    /// Whether the domicile is known to show its ranges to `region`.
+    pub fn is_open_to(&self, id: DomicileId, region: &str) -> bool {
+        id == DomicileId::SYSTEM
+            || self.get(id).is_some_and(|row| row.is_none_or(|d| !d.is_hidden_from(region)))
+    }
+
     /// Whether every replica can serve reads of the present, as far as is known.
     pub fn is_global(&self, id: DomicileId) -> bool {
         self.known.lock().get(&id).is_some_and(|(d, _)| d.as_ref().is_some_and(|d| d.global))
@@ -37,7 +47,7 @@ impl DomicileCache {
         }
     }
 
-    pub fn learn(&self, id: DomicileId, row: Option<DomicileDescriptor>) {
+    pub fn learn(&self, id: DomicileId, row: Row) {
         let ttl = if row.is_some() { DOMICILE_TTL_MS } else { ABSENT_TTL_MS };
         let mut known = self.known.lock();
         if known.len() >= DOMICILES_MAX {

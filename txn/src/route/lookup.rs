@@ -20,7 +20,7 @@ use kv::{
     request::{Get, LookupRange},
 };
 use prost::Message;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// Ranges that one look-up brings: neighbours are often asked for next.
 const LOOKUP_RANGES_MAX: u32 = 8;
@@ -37,7 +37,10 @@ impl Distributor {
         {
             return Ok(Target::Gateway(d));
         }
-        self.locate(call, key).await.map(Target::Range)
+        match self.cache.find(key) {
+            Some(found) => Ok(Target::Range(found)),
+            None => self.locate(call, key).await.map(Target::Range),
+        }
     }
     /// The range that holds the keys just before `end`, within `span`.
     pub(super) async fn target_before(&self, call: &Call, span: &Span) -> Result<Target, KvError> {
@@ -121,21 +124,21 @@ impl Distributor {
     /// A first range by hearsay: it may be older than what the cache knows of a part of it, and still be who to ask.
     fn learn_first(&self, head: &Key, range: RangeDescriptor) -> CachedRange {
         self.cache.learn(range.clone());
-        self.cache.find(head).unwrap_or(CachedRange { range, lease: None })
+        self.cache.find(head).unwrap_or(CachedRange { range: Arc::new(range), lease: None })
     }
     /// A domicile's descriptor, if it has one.
     pub(super) async fn domicile(
         &self,
         call: &Call,
         id: DomicileId,
-    ) -> Result<Option<DomicileDescriptor>, KvError> {
+    ) -> Result<Option<Arc<DomicileDescriptor>>, KvError> {
         loop {
             if let Some(known) = self.domiciles.get(id) {
                 return Ok(known);
             }
-            if let Some(row) = self.system_row(call, key::domicile_row(id)).await? {
+            if let Some(row) = Box::pin(self.system_row(call, key::domicile_row(id))).await? {
                 let row = row.map(DomicileDescriptor::decode).transpose();
-                let row = row.map_err(|e| KvError::bug(format!("row of domicile {id}: {e}")))?;
+                let row = row.map_err(|e| KvError::bug(format!("row of domicile {id}: {e}")))?.map(Arc::new);
                 self.domiciles.learn(id, row.clone());
                 return Ok(row);
             }

@@ -10,6 +10,7 @@
 
 mod cache;
 mod commit;
+mod deliver;
 mod distributor;
 mod domicile;
 mod lookup;

@@ -1,18 +1,113 @@
-//! Many forward scans under one limit: one message for each range, one range after the other, until the limit is met.
+//! Scans under one limit: one message for each range, one range after the other, until the limit is met.
 //! Scans are served in their own order, so a range gets several messages if they are not sorted.
 
 use super::{
-    distributor::{Distributor, Limits, Sent, Target},
+    distributor::{Distributor, Sent, Target, pieces_of},
     retry::Call,
     split::{self, Gathered, Piece},
 };
 use kv::{
-    Header, KvError, Reply, Request,
+    BatchReply, Header, KvError, Reply, Request,
     reply::{ReplyUnion, ScanReply},
 };
 
+/// What is left of a batch's limits.
+struct Limits {
+    keys: u64,
+    bytes: u64,
+    met: bool,
+}
+
+impl Limits {
+    fn header(&self, header: &Header) -> Header {
+        Header { keys_max: self.keys, bytes_max: self.bytes, ..header.clone() }
+    }
+
+    fn take(&mut self, rows: &[kv::reply::Row]) {
+        let bytes: usize = rows.iter().map(|r| r.key.len() + r.value.len()).sum();
+        for (left, used) in [(&mut self.keys, rows.len() as u64), (&mut self.bytes, bytes as u64)] {
+            if *left != 0 {
+                *left = left.saturating_sub(used);
+                self.met |= *left == 0;
+            }
+        }
+    }
+}
+
 impl Distributor {
-    pub(super) async fn send_scans(
+    /// Requests whose rows together are limited: one range after the other, in the scan's direction.
+    pub(super) async fn send_limited(
+        &self,
+        call: &Call,
+        header: &Header,
+        requests: &[Request],
+        gathered: &mut Gathered,
+    ) -> Result<(), KvError> {
+        let pieces: Vec<Piece> = pieces_of(requests);
+        if let [(target, whole)] = &self.group(call, pieces).await?[..]
+            && let Sent::Reply(reply) = self.send_to(call, target, header, whole).await?
+        {
+            return gathered.add(whole, reply);
+        }
+        let header = &Header { can_forward_read_ts: false, ..header.clone() };
+        let mut left = Limits { keys: header.keys_max, bytes: header.bytes_max, met: false };
+        if requests.len() > 1 && requests.iter().all(|r| matches!(r, Request::Scan(s) if !s.reverse)) {
+            return self.send_scans(call, header, requests, left, gathered).await;
+        }
+        for (index, request) in requests.iter().enumerate() {
+            if !split::is_divisible(request) {
+                if !left.met {
+                    let piece = Piece { index, request: request.clone() };
+                    self.send_pieces(call, &left.header(header), vec![piece], gathered).await?;
+                } else {
+                    return Err(KvError::invalid("a limit was met before a request that cannot be resumed"));
+                }
+                continue;
+            }
+            let whole = request.span();
+            let reverse = matches!(request, Request::Scan(s) if s.reverse);
+            let (mut rest, mut rows) = (Some(whole.clone()), Vec::new());
+            while let Some(span) = rest.clone().filter(|_| !left.met) {
+                let target = if reverse && !span.is_point() {
+                    self.target_before(call, &span).await?
+                } else {
+                    self.target(call, &span.start).await?
+                };
+                let part = match &target {
+                    Target::Range(r) => span.intersect(&r.range.span),
+                    Target::Gateway(d) => span.intersect(&d.span()),
+                };
+                let Some(part) = part else { continue }; // the cache changed below us
+                let piece = [Piece { index, request: split::with_span(request, part.clone()) }];
+                let Sent::Reply(mut reply) =
+                    self.send_to(call, &target, &left.header(header), &piece).await?
+                else {
+                    continue;
+                };
+                call.reset();
+                let resume = match reply.replies.first_mut().and_then(|r| r.reply.as_mut()) {
+                    Some(Reply::Scan(scan)) => {
+                        left.take(&scan.rows);
+                        rows.append(&mut scan.rows);
+                        scan.resume.take()
+                    }
+                    Some(_) => None,
+                    None => return Err(KvError::bug("no reply to a request")),
+                };
+                left.met |= resume.is_some();
+                rest = split::resume_of(&span, reverse, resume.as_ref(), &part);
+                gathered.add(&[], BatchReply { replies: Vec::new(), ..reply })?;
+            }
+            let reply = match request {
+                Request::Scan(_) => Reply::Scan(ScanReply { rows, resume: rest }),
+                _ => Reply::Done(kv::reply::DoneReply { count: 0, resume: rest }),
+            };
+            gathered.add_reply(index, reply);
+        }
+        Ok(())
+    }
+
+    async fn send_scans(
         &self,
         call: &Call,
         header: &Header,

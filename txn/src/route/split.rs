@@ -28,6 +28,22 @@ pub fn is_divisible(request: &Request) -> bool {
         _ => false,
     }
 }
+
+/// Start and end (empty for a single key) of a request that needs no care beyond reaching its range.
+pub fn plain_bounds(request: &Request) -> Option<(&[u8], &[u8])> {
+    match request {
+        Request::Get(r) => Some((&r.key, &[])),
+        Request::Presence(r) => Some((&r.key, &[])),
+        Request::Put(r) => Some((&r.key, &[])),
+        Request::Delete(r) => Some((&r.key, &[])),
+        Request::ConditionalPut(r) => Some((&r.key, &[])),
+        Request::Scan(r) => Some((&r.span.start, &r.span.end)),
+        Request::Refresh(r) => Some((&r.span.start, &r.span.end)),
+        Request::ResolveIntent(r) => Some((&r.span.start, &r.span.end)),
+        _ => None,
+    }
+}
+
 /// The key by which a request, or the front of what it spans, is routed.
 pub fn routing_key(request: &Request) -> Key {
     match request {
@@ -53,10 +69,8 @@ pub fn with_span(request: &Request, span: Span) -> Request {
 }
 /// Cuts what lies in `range` off the front of `piece`: (inside, what is left).
 pub fn cut(piece: Piece, range: &Span) -> (Piece, Option<Piece>) {
-    let span = piece.request.span();
-    if !is_divisible(&piece.request) || span.end <= range.end {
-        return (piece, None);
-    }
+    let divisible = is_divisible(&piece.request).then(|| piece.request.span());
+    let Some(span) = divisible.filter(|span| span.end > range.end) else { return (piece, None) };
     let inside = with_span(&piece.request, Span::new(span.start, range.end.clone()));
     let rest = with_span(&piece.request, Span::new(range.end.clone(), span.end));
     (Piece { index: piece.index, request: inside }, Some(Piece { index: piece.index, request: rest }))
@@ -119,6 +133,15 @@ pub fn commit_refused() -> Reply {
     Reply::Txn(TxnReply { status: TxnStatus::Pending as i32, one_phase: false, ..Default::default() })
 }
 
+/// # Errors
+/// The reply has more or fewer parts than were asked for: a bug of the server.
+pub fn check_count(sent: &[Piece], reply: &BatchReply) -> Result<(), KvError> {
+    if sent.len() != reply.replies.len() {
+        return Err(KvError::bug(format!("{} replies to {} requests", reply.replies.len(), sent.len())));
+    }
+    Ok(())
+}
+
 /// Gathers the replies of pieces.
 #[derive(Default)]
 pub struct Gathered {
@@ -132,9 +155,7 @@ impl Gathered {
     /// # Errors
     /// The reply has more or fewer parts than were asked for: a bug of the server.
     pub fn add(&mut self, sent: &[Piece], reply: BatchReply) -> Result<(), KvError> {
-        if sent.len() != reply.replies.len() {
-            return Err(KvError::bug(format!("{} replies to {} requests", reply.replies.len(), sent.len())));
-        }
+        check_count(sent, &reply)?;
         for (piece, union) in sent.iter().zip(reply.replies) {
             self.parts.push((piece.index, piece.request.span().start, union.reply));
         }

@@ -1,0 +1,340 @@
+//! Delivers the pieces for one range or gateway: chooses a replica, sends, and follows refusals.
+//!
+//! What may be sent again when an answer was lost, and why (see `split::resend_is_safe`):
+//!
+//! ```text
+//! write of a transaction    yes   intents are laid by (transaction id, sequence)
+//! EndTxn                    yes   a record ends once, and one that committed stays until its coordinator knows
+//! one-phase commit          yes   its version names the transaction; see `commit`
+//! read, refresh, resolve    yes
+//! write without transaction no    -> Ambiguous
+//! remote task               no    -> Ambiguous
+//! ```
+
+use super::{
+    cache::CachedRange,
+    distributor::{Distributor, Sent, Target},
+    outage,
+    retry::Call,
+    split::{self, Piece},
+};
+use kv::{
+    BatchReply, BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, KvError, Lease,
+    RangeDescriptor, RangeId, Request, StoreId, WIRE_VERSION,
+    error::{ErrorKind, Message},
+};
+use tokio::time::{Duration, Instant};
+
+/// How long reads go past a replica near by that did not answer.
+const AVOIDED_FOR: Duration = Duration::from_secs(5);
+
+/// What to do after an attempt.
+enum Next {
+    Done(BatchReply),
+    /// Who was asked cannot help now; somebody else may.
+    Elsewhere(KvError),
+    /// Who was asked will help later.
+    Later(KvError),
+    Failed(KvError),
+}
+
+/// What the search for a range's leaseholder has found so far.
+struct Search {
+    tried: Vec<StoreId>,
+    lease: Option<Lease>,
+}
+
+impl Distributor {
+    pub(super) async fn send_to(
+        &self,
+        call: &Call,
+        target: &Target,
+        header: &Header,
+        pieces: &[Piece],
+    ) -> Result<Sent, KvError> {
+        match target {
+            Target::Range(range) => self.send_to_range(call, range, header, pieces).await,
+            Target::Gateway(domicile) => {
+                self.send_to_gateway(call, domicile, header, pieces).await.map(Sent::Reply)
+            }
+        }
+    }
+
+    /// Asks the leaseholder, or whoever may know it, until one answers or the range must be looked up anew.
+    pub(super) async fn send_to_range(
+        &self,
+        call: &Call,
+        cached: &CachedRange,
+        header: &Header,
+        pieces: &[Piece],
+    ) -> Result<Sent, KvError> {
+        let range = &cached.range;
+        let present = !header.follower_read
+            && self.domiciles.is_global(range.domicile())
+            && reads_as_others_do(header, pieces);
+        // Addressing rows are hints, so any replica may tell them where no leaseholder can.
+        let is_hint = pieces.iter().all(|p| matches!(p.request, Request::LookupRange(_)))
+            && self.outages.disabling(range).is_some();
+        let follower_read = header.follower_read || present || is_hint;
+
+        let (mut search, mut last) = (Search { tried: Vec::new(), lease: cached.lease.clone() }, None);
+        // The nearest replica is asked once. If it is not up to date, it names the leaseholder.
+        let mut near = if follower_read { self.nearest(range) } else { None };
+        while let Some(store) = near.or_else(|| self.choose(cached, search.lease.as_ref(), &search.tried)) {
+            let was_near = near.take().is_some();
+            if self.outages.missing_region(store).is_some() {
+                search.tried.push(store);
+                continue;
+            }
+
+            let mut batch = batch_of(header, range.range_id, range.generation, pieces);
+            batch.header.follower_read = follower_read;
+            match self.attempt(call, store, batch, pieces).await {
+                Next::Done(reply) => {
+                    self.learn(range.id(), &reply);
+                    if search.lease.as_ref().is_none_or(|l| l.store() != store) && !follower_read {
+                        // A guess: whoever served it holds the lease. Any real lease has a higher sequence.
+                        let guess = Lease { store_id: store.0, ..Default::default() };
+                        self.cache.learn_lease(range.id(), search.lease.as_ref().unwrap_or(&guess));
+                    }
+                    return Ok(Sent::Reply(reply));
+                }
+                Next::Later(e) => {
+                    call.waits_for(range.id().into());
+                    call.backoff(&*self.entropy, &e).await?;
+                }
+                Next::Failed(e) => return Err(e),
+                Next::Elsewhere(KvError::RangeMismatch(m)) => {
+                    self.cache.forget(range.id(), range.generation);
+                    let helps = m.ranges.iter().fold(false, |any, r| self.cache.learn(r.clone()) | any);
+                    if !helps {
+                        call.backoff(&*self.entropy, &KvError::RangeMismatch(m)).await?;
+                    }
+                    return Ok(Sent::Reroute);
+                }
+                Next::Elsewhere(e) => {
+                    if was_near && !matches!(e, KvError::NotLeaseholder(_)) {
+                        self.avoid(store);
+                    }
+                    self.follow_refusal(call, range, store, &e, &mut search).await?;
+                    last = Some(Box::new(e));
+                }
+            }
+        }
+
+        call.waits_for(range.id().into());
+        self.cache.forget(range.id(), range.generation);
+        self.check_majority(call, range)?;
+        let last =
+            last.map_or_else(|| KvError::unavailable("the range has no replica that can be asked"), |e| *e);
+        call.backoff(&*self.entropy, &last).await?;
+        Ok(Sent::Reroute)
+    }
+
+    /// Learns from the refusal of `store` whom to ask next.
+    async fn follow_refusal(
+        &self,
+        call: &Call,
+        range: &RangeDescriptor,
+        store: StoreId,
+        refusal: &KvError,
+        search: &mut Search,
+    ) -> Result<(), KvError> {
+        search.tried.push(store);
+        let (descriptor, lease) = match refusal {
+            KvError::NotLeaseholder(hint) => (hint.range.as_ref(), hint.lease.as_ref()),
+            _ => (None, None),
+        };
+        if let Some(newer) = descriptor.filter(|r| r.generation > range.generation) {
+            self.cache.learn(newer.clone());
+        }
+
+        let Some(named) = lease.filter(|lease| lease.store() != store) else {
+            self.cache.forget_lease(range.id(), store);
+            search.lease.take_if(|lease| lease.store() == store);
+            return Ok(());
+        };
+        self.cache.learn_lease(range.id(), named);
+        if search.tried.contains(&named.store()) {
+            // The named store has just refused, so the lease is still on its way.
+            call.waits_for(range.id().into());
+            call.backoff(&*self.entropy, refusal).await?;
+            search.tried.retain(|s| *s != named.store());
+        }
+        search.lease = Some(named.clone());
+        Ok(())
+    }
+
+    /// Ends a call whose range has lost its majority with a region, once a look-up has brought the same descriptor again.
+    fn check_majority(&self, call: &Call, range: &RangeDescriptor) -> Result<(), KvError> {
+        let Some(regions) = self.outages.disabling(range).filter(|_| call.confirms_disabled(range)) else {
+            return Ok(());
+        };
+        let name = self.domiciles.name(range.domicile());
+        let consequence = format!(
+            "range {} of {name} has no majority elsewhere; start those cells again, or read AS OF SYSTEM TIME before they failed",
+            range.id()
+        );
+        Err(call.give_up(outage::missing(&regions, &consequence)))
+    }
+
+    /// Gives a batch whole to a cell inside a domicile that hides its keys; that cell routes it.
+    async fn send_to_gateway(
+        &self,
+        call: &Call,
+        domicile: &DomicileDescriptor,
+        header: &Header,
+        pieces: &[Piece],
+    ) -> Result<BatchReply, KvError> {
+        let mut last =
+            KvError::unavailable(format!("no gateway cell of domicile {} is known", domicile.id()));
+        loop {
+            let mut gateways: Vec<_> =
+                self.transport.cells().into_iter().filter(|c| domicile.regions.contains(&c.region)).collect();
+            gateways.sort_by_key(|c| (c.region != domicile.home_region, c.store_id));
+
+            let missing = |cell: &CellDescriptor| self.outages.missing_region(StoreId(cell.store_id));
+            if !gateways.is_empty()
+                && let Some(regions) = gateways.iter().map(missing).collect()
+            {
+                let consequence =
+                    format!("{} is served nowhere else; start those cells again", domicile.name);
+                return Err(call.give_up(outage::missing(&regions, &consequence)));
+            }
+            gateways.retain(|cell| missing(cell).is_none());
+
+            for cell in gateways {
+                match self.attempt(call, StoreId(cell.store_id), batch_of(header, 0, 0, pieces), pieces).await
+                {
+                    Next::Done(reply) => return Ok(reply),
+                    Next::Failed(e) => return Err(e),
+                    Next::Elsewhere(e) | Next::Later(e) => last = e,
+                }
+            }
+            call.waits_for(crate::watch::Subject::Domicile(domicile.id()));
+            call.backoff(&*self.entropy, &last).await?;
+        }
+    }
+
+    /// Gives a remote task to a cell at the home of a domicile, or else to one of another region that may hold its rows.
+    pub(super) async fn send_task(
+        &self,
+        call: &Call,
+        header: &Header,
+        domicile: DomicileId,
+        task: &[Piece],
+    ) -> Result<BatchReply, KvError> {
+        let row = self.domicile(call, domicile).await?;
+        let row = row.ok_or_else(|| KvError::unavailable(format!("domicile {domicile} is not known")))?;
+        self.send_to_gateway(call, &row, header, task).await
+    }
+
+    /// Sends once, and reads the answer as what to do next.
+    async fn attempt(&self, call: &Call, store: StoreId, mut batch: BatchRequest, pieces: &[Piece]) -> Next {
+        batch.header.now = self.clock.now();
+        batch.header.timeout_ms = call.timeout_ms();
+        let in_txn = batch.header.txn.is_some();
+        let prompt = split::is_prompt(pieces);
+        let measured = call.cost.as_ref().map(|cost| (cost, Box::new(batch.clone())));
+        let sent = self.transport.send(store, batch);
+        let result = match call.attempt_timeout(prompt) {
+            None => sent.await,
+            Some(limit) => tokio::time::timeout(limit, sent).await.unwrap_or_else(|_| {
+                let text = format!("no answer from store {store} within {} ms", limit.as_millis());
+                Err(KvError::Ambiguous(Message::new(text)))
+            }),
+        };
+        if let Some((cost, batch)) = measured {
+            let cells = self.transport.cells();
+            let region = cells.iter().find(|c| c.store_id == store.0).map_or("", |c| c.region.as_str());
+            cost.note(region, &batch, result.as_ref().ok());
+        }
+        let error = match result {
+            Ok(reply) => {
+                if let Err(e) = self.clock.update(reply.now) {
+                    tracing::warn!(%store, error = %e, "a cell's clock is out of bounds; this clock was not moved");
+                    // If this clock is the wrong one, the read has missed commits. A write has happened either way.
+                    if pieces.iter().all(|piece| !piece.request.is_write() && !piece.request.is_admin())
+                        && split::resend_is_safe(in_txn, pieces)
+                    {
+                        return Next::Elsewhere(KvError::unavailable(format!("{store}: {e}")));
+                    }
+                }
+                return Next::Done(reply);
+            }
+            Err(e) => e,
+        };
+        self.outages.note_failure(store, &error);
+        match error.kind() {
+            ErrorKind::Reroute => Next::Elsewhere(error),
+            ErrorKind::Retry if matches!(error, KvError::Overloaded(_)) => Next::Later(error),
+            ErrorKind::Retry => Next::Elsewhere(error),
+            ErrorKind::Ambiguous if split::resend_is_safe(in_txn, pieces) => {
+                if split::fate_matters(in_txn, pieces) {
+                    call.doubt_commit();
+                }
+                Next::Elsewhere(error)
+            }
+            _ if call.in_doubt() && matches!(error, KvError::DeadlineExceeded(_)) => Next::Failed(
+                KvError::Ambiguous(Message::new(format!("the answer to a commit was lost; then: {error}"))),
+            ),
+            _ => Next::Failed(error),
+        }
+    }
+
+    /// The next replica to ask: the leaseholder, then the near ones, then the others.
+    fn choose(&self, cached: &CachedRange, lease: Option<&Lease>, tried: &[StoreId]) -> Option<StoreId> {
+        let holder =
+            lease.map(Lease::store).filter(|s| cached.range.replica_on(*s).is_some() && !tried.contains(s));
+        if holder.is_some() {
+            return holder;
+        }
+        let cells = self.transport.cells();
+        let near = |s: StoreId| cells.iter().any(|c| c.store_id == s.0 && c.region == self.options.region);
+        cached
+            .range
+            .replicas
+            .iter()
+            .filter(|r| !tried.contains(&r.store()))
+            .min_by_key(|r| (!near(r.store()), r.kind, r.replica_id))
+            .map(|r| r.store())
+    }
+
+    /// A replica in this region that has all of the log and can be reached, as far as is known. Each process has its own
+    /// favourite, so that they spread.
+    fn nearest(&self, range: &RangeDescriptor) -> Option<StoreId> {
+        let cells = self.transport.cells();
+        let near = |s: StoreId| cells.iter().any(|c| c.store_id == s.0 && c.region == self.options.region);
+        let avoided = self.avoided.lock();
+        let is_avoided = |s: StoreId| avoided.get(&s).is_some_and(|until| Instant::now() < *until);
+        let able = range.replicas.iter().filter(|r| !r.is_coming() && !is_avoided(r.store()));
+        let able: Vec<StoreId> = able.map(|r| r.store()).filter(|s| near(*s)).collect();
+        able.get(self.favourite % able.len().max(1)).copied()
+    }
+
+    /// Reads that any replica may serve go past `store` for a while: it did not answer, and each would wait for it anew.
+    fn avoid(&self, store: StoreId) {
+        self.avoided.lock().insert(store, Instant::now() + AVOIDED_FOR);
+    }
+
+    fn learn(&self, id: RangeId, reply: &BatchReply) {
+        if let Some(range) = &reply.range {
+            self.cache.learn(range.clone());
+        }
+        if let Some(lease) = &reply.lease {
+            let of = reply.range.as_ref().map_or(id, |r| r.id());
+            self.cache.learn_lease(of, lease);
+        }
+    }
+}
+
+/// The copy of the pieces that one attempt sends.
+fn batch_of(header: &Header, range_id: u64, range_generation: u64, pieces: &[Piece]) -> BatchRequest {
+    let header = Header { version: WIRE_VERSION, range_id, range_generation, ..header.clone() };
+    BatchRequest::new(header, pieces.iter().map(|p| p.request.clone()))
+}
+
+/// Whether a transaction reads without locks, and nothing that it has written itself.
+fn reads_as_others_do(header: &Header, pieces: &[Piece]) -> bool {
+    header.txn.as_ref().is_some_and(|t| t.sequence == 0) && pieces.iter().all(|p| p.request.suits_followers())
+}
