@@ -253,6 +253,7 @@ impl Inner {
         let mut queue = self.queue.lock();
         self.queued_bytes.fetch_add(item.bytes, Ordering::Relaxed);
         queue.items.push_back(item);
+        drop(queue);
         self.filled.notify_one();
     }
 }

@@ -17,9 +17,15 @@ use openraft::{
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
-use prost::Message;
+use prost::{
+    Message,
+    encoding::{WireType, encode_key, encode_varint},
+};
 use proto::TrafficClass;
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 /// Version of an entry's form that this build writes.
 const ENTRY_VERSION: u8 = 1;
@@ -141,26 +147,44 @@ fn decode_shared<M: Message + Default>(what: &'static str, bytes: Bytes) -> Resu
     M::decode(bytes).map_err(|e| CodecError::Message { what, why: e.to_string() })
 }
 
+/// About what an entry takes in memory, and no less than a command takes in a message.
+pub(super) fn entry_bytes(e: &Entry) -> usize {
+    64 + match &e.payload {
+        EntryPayload::Normal(d) => d.0.len(),
+        _ => 0,
+    }
+}
+
 /// The bytes of an entry, in the log and on the wire.
 pub fn encode_entry(entry: &Entry) -> Bytes {
-    let (kind, payload) = match &entry.payload {
-        EntryPayload::Blank => (BLANK, Bytes::new()),
-        EntryPayload::Normal(d) => (COMMAND, d.0.clone()),
+    let (kind, payload) = payload_of(entry);
+    let mut out = Vec::with_capacity(ENTRY_HEAD + payload.len());
+    put_entry(&mut out, &entry.log_id, kind, &payload);
+    out.into()
+}
+
+fn payload_of(entry: &Entry) -> (u8, Cow<'_, [u8]>) {
+    match &entry.payload {
+        EntryPayload::Blank => (BLANK, Cow::default()),
+        EntryPayload::Normal(data) => (COMMAND, Cow::Borrowed(&data.0[..])),
         EntryPayload::Membership(m) => (MEMBERSHIP, membership_proto(None, m).encode_to_vec().into()),
-    };
-    let leader = entry.log_id.committed_leader_id();
-    let mut out = BytesMut::with_capacity(ENTRY_HEAD + payload.len());
+    }
+}
+
+fn put_entry(out: &mut Vec<u8>, log_id: &LogId, kind: u8, payload: &[u8]) {
+    let (start, leader) = (out.len(), log_id.committed_leader_id());
     out.put_u32_le(0);
     out.put_u8(ENTRY_VERSION);
     out.put_u8(kind);
     out.put_u64_le(leader.term);
     out.put_u64_le(leader.node_id);
-    out.put_u64_le(entry.log_id.index);
-    out.put_slice(&payload);
-    let crc = crc32fast::hash(&out[4..]);
-    out[..4].copy_from_slice(&crc.to_le_bytes());
-    out.freeze()
+    out.put_u64_le(log_id.index);
+    out.put_slice(payload);
+
+    let (crc, rest) = out[start..].split_at_mut(4);
+    crc.copy_from_slice(&crc32fast::hash(rest).to_le_bytes());
 }
+
 /// # Errors
 /// `CodecError`: the log or the wire is corrupt.
 pub fn decode_entry(bytes: &Bytes) -> Result<Entry, CodecError> {
@@ -386,16 +410,24 @@ fn proto(l: &Option<LogId>) -> Option<LogIdProto> {
     l.as_ref().map(LogIdProto::from)
 }
 
+/// Writes an `AppendProto`, and copies each command only once.
 pub fn encode_append(r: &AppendEntriesRequest<Types>) -> Bytes {
-    AppendProto {
-        vote: (&r.vote).into(),
-        prev: proto(&r.prev_log_id),
-        commit: proto(&r.leader_commit),
-        entries: r.entries.iter().map(encode_entry).collect(),
+    const ENTRIES_TAG: u32 = 4;
+
+    let (prev, commit) = (proto(&r.prev_log_id), proto(&r.leader_commit));
+    let head = AppendProto { vote: (&r.vote).into(), prev, commit, entries: Vec::new() };
+    let mut out = Vec::with_capacity(head.encoded_len() + r.entries.iter().map(entry_bytes).sum::<usize>());
+    head.encode(&mut out).expect("a vector grows");
+
+    for entry in &r.entries {
+        let (kind, payload) = payload_of(entry);
+        encode_key(ENTRIES_TAG, WireType::LengthDelimited, &mut out);
+        encode_varint((ENTRY_HEAD + payload.len()) as u64, &mut out);
+        put_entry(&mut out, &entry.log_id, kind, &payload);
     }
-    .encode_to_vec()
-    .into()
+    out.into()
 }
+
 /// # Errors
 /// `CodecError`: refuse the message.
 pub fn decode_append(bytes: Bytes) -> Result<AppendEntriesRequest<Types>, CodecError> {
@@ -567,7 +599,7 @@ mod tests {
         let r = AppendEntriesRequest::<Types> {
             vote: Vote::new_committed(3, 11),
             prev_log_id: Some(log_id(3, 11, 41)),
-            entries: vec![entry(EntryPayload::Blank)],
+            entries: vec![entry(EntryPayload::Blank), entry(EntryPayload::Normal(Data(vec![7; 300].into())))],
             leader_commit: None,
         };
         let back = decode_append(encode_append(&r)).unwrap();

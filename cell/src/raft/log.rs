@@ -5,7 +5,10 @@
 //! vote, truncation and purge return when they are synced.
 //! Invariant: nothing is purged above the durable index of the state, for the log is what a lost state is rebuilt from.
 
-use super::{Entry, LogId, Types, Vote, codec};
+use super::{
+    Entry, LogId, Types, Vote,
+    codec::{self, entry_bytes},
+};
 use crate::{
     blocking::Blocking,
     seam::{LogChange, LogEntry, LogStore, StateStore, StoreError},
@@ -53,13 +56,6 @@ pub fn io_error(e: StoreError) -> io::Error {
 }
 fn corrupt(e: codec::CodecError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, e)
-}
-
-pub(super) fn entry_bytes(e: &Entry) -> usize {
-    64 + match &e.payload {
-        openraft::EntryPayload::Normal(d) => d.0.len(),
-        _ => 0,
-    }
 }
 
 /// The newest entries, without a gap.

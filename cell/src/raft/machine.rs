@@ -1,6 +1,6 @@
 //! The state machine that openraft drives: hands runs of committed entries to the replica.
 
-use super::{Entry, LogId, StoredMembership, Types, log::entry_bytes};
+use super::{Entry, LogId, StoredMembership, Types, codec::entry_bytes};
 use futures::{Stream, StreamExt, future::BoxFuture};
 use openraft::{
     OptionalSend, RaftSnapshotBuilder, Snapshot, SnapshotMeta,

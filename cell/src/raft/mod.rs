@@ -1,18 +1,24 @@
 //! The only home of openraft: one group's types, its log over the cell's log store, its state machine, its network.
 //!
 //! ```text
-//! replica --propose--> openraft --append--> log.rs ----> LogStore (one sync for many groups)
-//!                         |  \---network.rs --> PeerTransport --> the peer's network::receive --> openraft
-//!                         \------machine.rs --> replica's Apply (one store write for a run of entries)
+//! replica --proposer.rs--> openraft --log.rs--> LogStore (one sync for many groups)
+//!                             |  \---appends.rs, network.rs --> PeerTransport --> the peer's network::receive --> openraft
+//!                             \------machine.rs --> replica's Apply (one store write for a run of entries)
 //! ```
 //! Facts that lose data if ignored (DEPENDENCIES 1.5): a restarted leader never leads by the memory of its last vote
 //! (`enable_leader_restore` is off); votes and appends of a group go through one queue; `shutdown` does not wait for
 //! the state machine, so whoever starts a group again waits for [`machine::Alive`] first.
 
+mod runtime;
 pub mod codec;
 pub mod log;
 pub mod machine;
+pub mod pace;
+mod proposer;
+mod appends;
 pub mod network;
+
+pub(crate) use proposer::Proposer;
 
 // What replicas need of openraft: its types are named in this module only.
 pub(crate) use openraft::{
@@ -21,20 +27,43 @@ pub(crate) use openraft::{
 };
 
 use bytes::Bytes;
-use openraft::{SnapshotPolicy, alias, impls::leader_id_adv, vote::RaftLeaderId};
+use openraft::{
+    AnyError, SnapshotPolicy, alias,
+    error::{RPCError, Unreachable},
+    impls::leader_id_adv,
+    vote::RaftLeaderId,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     sync::Arc,
 };
 
-/// The runtime of all groups: tokio, with randomness from a seed in a task-local. Every `Raft::new` runs within
-/// [`scope`].
-pub type Runtime = openraft_rt::deterministic_rng::DeterministicRng<openraft::TokioRuntime>;
+/// The runtime of all groups: tokio, with randomness from a seed in a task-local.
+pub type Runtime = openraft_rt::deterministic_rng::DeterministicRng<runtime::GroupRuntime>;
 
 /// Runs `future`, and the tasks that openraft spawns in it, with randomness from `seed`.
 pub async fn scope<F: Future>(seed: u64, future: F) -> F::Output {
     Runtime::scope(seed, future).await
+}
+
+/// Starts a group. It must run within [`scope`].
+pub(crate) async fn start(
+    config: Arc<Config>,
+    network: network::Network,
+    log: log::GroupLog,
+    machine: machine::Machine,
+) -> Result<(Raft, Proposer), Fatal> {
+    runtime::in_one_task(Box::pin(async {
+        let pace = network.pace.clone();
+        let raft = Raft::new(network.from_replica.0, config, network, log, machine).await?;
+        Ok((raft.clone(), proposer::start(raft, pace)))
+    }))
+    .await
+}
+
+fn unreachable(why: impl std::fmt::Display) -> RPCError<Types> {
+    RPCError::Unreachable(Unreachable::new(&AnyError::error(why)))
 }
 
 /// What a log entry carries: an encoded `kv::command::Command`.

@@ -3,7 +3,14 @@
 //! Appends are pipelined: each is queued in call order and answers are awaited in order. The receiver polls its group
 //! once before it returns, so that the order of the connection is the order of the group.
 
-use super::{LogId, Member, Raft, Types, Vote, codec, codec::kind};
+use super::{
+    Member, Raft, Types, Vote,
+    appends::{Answer, Appends},
+    codec,
+    codec::kind,
+    pace::Pace,
+    unreachable,
+};
 use crate::transport::{PeerTransport, RaftRequest, TransportError};
 use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt, future::BoxFuture};
@@ -15,8 +22,8 @@ use openraft::{
     error::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 use proto::TrafficClass;
@@ -27,11 +34,6 @@ use std::{
     },
     time::Duration,
 };
-
-/// Appends of one group to one follower that wait for their answer.
-const APPENDS_IN_FLIGHT_MAX: usize = 32;
-/// How long an append waits for its answer: longer than a slow sync, shorter than an election.
-const APPEND_TIMEOUT: Duration = Duration::from_millis(2_000);
 
 /// Counts what the simulator and the metrics want to see.
 #[derive(Debug, Default)]
@@ -59,6 +61,7 @@ pub struct Network {
     pub from_replica: ReplicaId,
     pub transport: Arc<dyn PeerTransport>,
     pub counters: Arc<NetworkCounters>,
+    pub pace: Arc<Pace>,
     /// The replica, once it has started.
     pub snapshots: Arc<OnceLock<Weak<dyn SnapshotSource>>>,
 }
@@ -75,10 +78,6 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, target: u64, node: &Member) -> Peer {
         Peer { network: self.clone(), to_store: StoreId(node.store_id), to_replica: ReplicaId(target) }
     }
-}
-
-fn unreachable(why: impl std::fmt::Display) -> RPCError<Types> {
-    RPCError::Unreachable(Unreachable::new(&AnyError::error(why)))
 }
 
 impl Network {
@@ -123,13 +122,10 @@ impl Peer {
     ) -> impl Future<Output = Result<Bytes, RPCError<Types>>> + Send + use<> {
         within(ttl, self.network.call(self.to_store, self.to_replica, kind, payload))
     }
-    fn append(
-        &self,
-        r: &AppendEntriesRequest<Types>,
-        ttl: Duration,
-    ) -> impl Future<Output = Result<Bytes, RPCError<Types>>> + Send + use<> {
+
+    fn append(&self, r: &AppendEntriesRequest<Types>) -> BoxFuture<'static, Result<Bytes, TransportError>> {
         let (traffic, payload) = (codec::traffic_of_append(r), codec::encode_append(r));
-        within(ttl, self.network.send(traffic, self.to_store, self.to_replica, kind::APPEND, payload))
+        self.network.send(traffic, self.to_store, self.to_replica, kind::APPEND, payload)
     }
 }
 
@@ -143,8 +139,6 @@ async fn within(
     }
 }
 
-type AppendAnswer = Result<StreamAppendResult<Types>, RPCError<Types>>;
-
 impl RaftNetworkV2<Types> for Peer {
     type SnapshotData = ();
 
@@ -153,35 +147,22 @@ impl RaftNetworkV2<Types> for Peer {
         r: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let answer = self.append(&r, option.hard_ttl()).await?;
+        let answer = within(option.hard_ttl(), self.append(&r)).await?;
         codec::decode_append_reply(answer).map_err(unreachable)
     }
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         _: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendAnswer>, RPCError<Types>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Answer>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         // Errors are items of the stream, never of this call: openraft backs off only in the request stream, so an
         // `Err` from here would be retried in a hot loop (DEPENDENCIES 1.5).
         let me = &*self;
-        let answers = input
-            .map(move |r| {
-                let prev: Option<LogId> = r.prev_log_id;
-                let last = r.entries.last().map(|e| e.log_id).or(prev);
-                let answer = me.append(&r, APPEND_TIMEOUT);
-                async move {
-                    let reply = codec::decode_append_reply(answer.await?).map_err(unreachable)?;
-                    if prev.is_none() && reply.is_conflict() {
-                        return Err(unreachable("a follower conflicts with the empty log"));
-                    }
-                    Ok(reply.into_stream_result(prev, last))
-                }
-            })
-            .buffered(APPENDS_IN_FLIGHT_MAX)
-            .boxed();
+        let call = move |request: &AppendEntriesRequest<Types>| me.append(request);
+        let answers = Appends::new(input, me.to_store, me.network.pace.clone(), call).boxed();
         async move { Ok(answers) }.boxed()
     }
     async fn vote(
@@ -209,12 +190,14 @@ impl RaftNetworkV2<Types> for Peer {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         // What is sent is newer than what openraft has in mind: the state as it is now.
         let source = self.network.snapshots.get().and_then(Weak::upgrade);
-        let sent = async {
-            match source {
-                Some(source) => source.send_snapshot(self.to_store, self.to_replica, vote).await,
-                None => Err(TransportError::Refused("the replica stops".to_owned())),
-            }
+        let (store, replica) = (self.to_store, self.to_replica);
+        let send = async move {
+            source.ok_or_else(|| refused("the replica stops"))?.send_snapshot(store, replica, vote).await
         };
+
+        // Reading the whole range must not hold up the group's task. Dropping the handle cancels it.
+        let (send, sent) = send.remote_handle();
+        tokio::spawn(send);
         tokio::select! {
             biased;
             closed = closed => Err(StreamingError::Closed(closed)),

@@ -203,7 +203,13 @@ impl Replica {
     pub(super) fn is_close(&self, metrics: &Metrics, replica: &ReplicaDescriptor) -> bool {
         let matched =
             metrics.replication.as_ref().and_then(|r| r.get(&replica.replica_id).copied().flatten());
-        matched.is_some_and(|m| m.index + BEHIND_ENTRIES >= metrics.last_log_index.unwrap_or(0))
+        let is_close =
+            matched.is_some_and(|m| m.index + BEHIND_ENTRIES >= metrics.last_log_index.unwrap_or(0));
+        if !is_close {
+            // It may lag only because it is spare. The next look tells.
+            self.network.pace.hurry();
+        }
+        is_close
     }
     /// Sends a snapshot to members that answer nothing because their store has no replica: one that is new, or whose birth by
     /// a split was passed over by a snapshot of the left half.

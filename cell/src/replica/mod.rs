@@ -38,6 +38,7 @@ use crate::{
         log::{GroupLog, io_error},
         machine::{Alive, Apply},
         network::{Network, NetworkCounters, SnapshotSource},
+        pace::{CellPace, Pace},
     },
     seam::{LogStore, StateStore, StoreError},
     transport::PeerTransport,
@@ -97,6 +98,7 @@ pub struct Shared {
     /// A replica has fallen asleep since the last roll call.
     pub(crate) has_new_sleepers: AtomicBool,
     seeds: AtomicU64,
+    pace: Arc<CellPace>,
     blocking: Blocking,
     /// Writes runs of entries that change rows.
     row_writer: StateWriter,
@@ -190,6 +192,7 @@ impl Shared {
             faults: OnceLock::new(),
             has_new_sleepers: AtomicBool::new(false),
             seeds: AtomicU64::new(seed),
+            pace: Arc::default(),
         })
     }
     /// The next number of the cell's seed: randomness for one group.
@@ -256,6 +259,7 @@ pub struct Replica {
     log: GroupLog,
     network: Network,
     raft: RwLock<Option<Raft>>,
+    proposer: RwLock<Option<raft::Proposer>>,
     alive: Alive,
     sleep: sleep::Sleep,
     /// The addressing rows are known to have this generation of the descriptor.
@@ -299,6 +303,7 @@ impl Replica {
             from_replica: replica_id,
             transport: shared.transport.clone(),
             counters: shared.network_counters.clone(),
+            pace: Arc::new(Pace::new(shared.pace.clone())),
             snapshots: Arc::default(),
         };
         let applying = Applying::of(&local);
@@ -336,6 +341,7 @@ impl Replica {
             log,
             network,
             raft: RwLock::default(),
+            proposer: RwLock::default(),
             alive: Alive::default(),
             sleep: sleep::Sleep::default(),
             published: Mutex::default(),
@@ -361,14 +367,11 @@ impl Replica {
         let machine = raft::machine::Machine::new(self.clone(), self.alive.clone());
         let source: Weak<dyn SnapshotSource> = Arc::downgrade(&(self.clone() as Arc<dyn SnapshotSource>));
         drop(self.network.snapshots.set(source));
-        let new = Raft::new(
-            self.replica_id.0,
-            self.shared.raft_config.clone(),
-            self.network.clone(),
-            self.log.clone(),
-            machine,
-        );
-        let raft = raft::scope(self.shared.next_seed(), new).await.map_err(io::Error::other)?;
+
+        let new =
+            raft::start(self.shared.raft_config.clone(), self.network.clone(), self.log.clone(), machine);
+        let (raft, proposer) = raft::scope(self.shared.next_seed(), new).await.map_err(io::Error::other)?;
+        *self.proposer.write() = Some(proposer);
         *self.raft.write() = Some(raft);
         Ok(())
     }
@@ -388,6 +391,7 @@ impl Replica {
 
     async fn shut_group_down(&self) {
         let _turning = self.sleep.turning.lock().await;
+        *self.proposer.write() = None;
         if let Some(raft) = self.raft() {
             drop(raft.shutdown().await);
         }

@@ -46,21 +46,33 @@ pub(super) enum Taken {
     Forgotten,
 }
 
+/// Whether the next step waits until followers have applied the command.
+fn is_urgent_for_followers(command: &Command) -> bool {
+    match &command.change {
+        Some(Change::Lease(change)) => change.transfer,
+        Some(Change::Split(_) | Change::Descriptor(_)) => true,
+        None => false,
+    }
+}
+
 impl Replica {
     /// Hands one command to the group.
     pub(super) async fn hand_over(
         &self,
         command: &Command,
     ) -> Result<impl Future<Output = Taken> + Send + use<>, Refused> {
-        let raft = self.raft().ok_or(Refused::Stopped)?;
-        if !raft.is_leader() {
+        let proposer = self.proposer.read().clone().ok_or(Refused::Stopped)?;
+        if !self.is_raft_leader() {
             return Err(Refused::NotLeader);
         }
         self.check_proposal(command).map_err(Refused::Broken)?;
+        if is_urgent_for_followers(command) {
+            self.network.pace.hurry();
+        }
 
         let bytes = command.encode_to_vec().into();
         let (responder, done) = ProgressResponder::<Types, ClientWriteResult<Types>>::complete_only();
-        raft.write(Data(bytes)).responder(responder).await.map_err(|_| Refused::Stopped)?;
+        proposer.send((Data(bytes), responder)).await.map_err(|_| Refused::Stopped)?;
         Ok(async move {
             match done.await {
                 Ok(Ok(_)) => Taken::Applied,

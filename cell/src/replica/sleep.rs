@@ -181,6 +181,7 @@ impl Replica {
 
     /// Stops a group that nobody can find any more, and says whether the replica sleeps. The caller holds `turning`.
     async fn fall_asleep(self: &Arc<Self>, raft: Raft, at: LogId) -> bool {
+        *self.proposer.write() = None;
         drop(raft.shutdown().await);
         drop(raft);
         machine::wait_until_gone(&self.alive).await;

@@ -1,0 +1,255 @@
+//! The stream of a leader's appends to one follower: merged, paced, pipelined, and answered in order.
+//!
+//! ```text
+//! openraft's requests --> held (merged into one) --when due--> in flight --> answers
+//! ```
+//! A follower learns a new commit index once in a slot, so it applies in batches and no commit costs a message of its own. A spare
+//! follower also gets entries only once in a slot (`pace`). The first of each in a slot goes at once: a quiet range never waits.
+
+use super::{
+    LogId, Types,
+    codec::{self, entry_bytes},
+    pace::{Pace, ROUND_TRIP_MAX, RoundTrip, SLOT, Urgent},
+    unreachable,
+};
+use crate::transport::TransportError;
+use bytes::Bytes;
+use futures::{
+    FutureExt, Stream, StreamExt,
+    future::{BoxFuture, MaybeDone},
+    stream::Fuse,
+};
+use kv::StoreId;
+use openraft::{
+    error::RPCError,
+    raft::{AppendEntriesRequest, StreamAppendResult},
+};
+use parking_lot::Mutex;
+use std::{
+    collections::VecDeque,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+use tokio::time::{Instant, Sleep};
+
+/// Appends that wait for their answer.
+const IN_FLIGHT_MAX: usize = 32;
+/// How long an append waits for its answer: longer than a slow sync, shorter than an election.
+const ANSWER_WAIT: Duration = Duration::from_millis(2_000);
+/// An append with so many entries or bytes is worth a sync of its own.
+const HELD_ENTRIES_MAX: usize = 48;
+const HELD_BYTES_MAX: usize = 128 << 10;
+/// For so long a spare follower is served at once after a commit has waited for it.
+const STANDS_IN: Duration = Duration::from_millis(100);
+
+type Request = AppendEntriesRequest<Types>;
+type Reply = BoxFuture<'static, Result<Bytes, TransportError>>;
+pub(super) type Answer = Result<StreamAppendResult<Types>, RPCError<Types>>;
+
+fn last_of(request: &Request) -> Option<LogId> {
+    request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
+}
+
+struct Held {
+    request: Request,
+    bytes: usize,
+    /// When its first entry came.
+    since: Instant,
+}
+
+impl Held {
+    fn is_full(&self) -> bool {
+        self.request.entries.len() >= HELD_ENTRIES_MAX || self.bytes >= HELD_BYTES_MAX
+    }
+
+    /// Whether the other replicas have had time to commit its first entry, and have not.
+    fn delays_commit(&self, now: Instant) -> bool {
+        let first = self.request.entries.first().map(|entry| entry.log_id);
+        first > self.request.leader_commit && now >= self.since + SLOT / 2
+    }
+}
+
+struct InFlight {
+    reply: MaybeDone<Reply>,
+    prev: Option<LogId>,
+    last: Option<LogId>,
+    sent: Instant,
+}
+
+pub(super) struct Appends<S, F> {
+    requests: Fuse<S>,
+    /// Queues a message.
+    call: F,
+    to: StoreId,
+    pace: Arc<Pace>,
+    round_trip: Arc<Mutex<RoundTrip>>,
+    held: Option<Held>,
+    in_flight: VecDeque<InFlight>,
+    /// The commit index of the last message.
+    told_commit: Option<LogId>,
+    /// The ends of the slots in which a new commit index, and entries, were last sent.
+    commit_due: Instant,
+    entries_due: Instant,
+    stands_in_until: Instant,
+    /// Rings no later than anything is due. It is not moved for each message.
+    timer: Pin<Box<Sleep>>,
+}
+
+impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply> Appends<S, F> {
+    pub(super) fn new(requests: S, to: StoreId, pace: Arc<Pace>, call: F) -> Self {
+        let now = Instant::now();
+        Appends {
+            requests: requests.fuse(),
+            call,
+            to,
+            round_trip: pace.round_trip(to),
+            pace,
+            held: None,
+            in_flight: VecDeque::new(),
+            told_commit: None,
+            commit_due: now,
+            entries_due: now,
+            stands_in_until: now,
+            timer: Box::pin(tokio::time::sleep_until(now + ANSWER_WAIT)),
+        }
+    }
+
+    fn hold(&mut self, mut request: Request, now: Instant) {
+        let bytes = request.entries.iter().map(entry_bytes).sum();
+        let Some(held) = self.held.as_mut().filter(|held| !held.request.entries.is_empty()) else {
+            self.held = Some(Held { request, bytes, since: now });
+            return;
+        };
+
+        assert_eq!(
+            (held.request.vote, last_of(&held.request)),
+            (request.vote, request.prev_log_id),
+            "the appends of one stream follow each other"
+        );
+        held.request.entries.append(&mut request.entries);
+        held.request.leader_commit = request.leader_commit;
+        held.bytes += bytes;
+    }
+
+    /// Sends what is due, and says when the rest is.
+    fn send_due(&mut self, cx: &mut Context<'_>, now: Instant) -> Option<Instant> {
+        if self.in_flight.len() >= IN_FLIGHT_MAX {
+            return None;
+        }
+        while !self.held.as_ref().is_some_and(Held::is_full)
+            && let Poll::Ready(Some(request)) = self.requests.poll_next_unpin(cx)
+        {
+            self.hold(request, now);
+        }
+
+        let held = self.held.take()?;
+        let urgent = self.pace.urgent_for(self.to, now);
+        if urgent == Urgent::EntriesAndCommits || self.requests.is_done() {
+            (self.commit_due, self.entries_due) = (now, now);
+        }
+        if held.is_full() {
+            // More may be ready. The group's other tasks run first, because a follower that catches up reads the disk.
+            cx.waker().wake_by_ref();
+        }
+
+        let due = if held.request.entries.is_empty() {
+            self.commit_due
+        } else if urgent == Urgent::Nothing && now >= self.stands_in_until && !held.is_full() {
+            self.entries_due
+        } else {
+            now
+        };
+        if now < due {
+            self.held = Some(held);
+            return Some(due);
+        }
+
+        if held.delays_commit(now) {
+            self.stands_in_until = now + STANDS_IN;
+        }
+        self.send(held.request, now);
+        self.held.as_ref().map(|_| self.commit_due)
+    }
+
+    fn send(&mut self, mut request: Request, now: Instant) {
+        let (prev, last) = (request.prev_log_id, last_of(&request));
+        if prev != last && now >= self.entries_due {
+            self.entries_due = self.pace.end_of_slot(now);
+        }
+
+        if request.leader_commit > self.told_commit {
+            if now >= self.commit_due {
+                (self.told_commit, self.commit_due) = (request.leader_commit, self.pace.end_of_slot(now));
+            } else {
+                // openraft takes this index for delivered, so it is kept for a later message.
+                let leader_commit = std::mem::replace(&mut request.leader_commit, self.told_commit);
+                let vote = request.vote;
+                self.hold(Request { vote, prev_log_id: last, entries: Vec::new(), leader_commit }, now);
+            }
+        }
+
+        let reply = MaybeDone::Future((self.call)(&request));
+        self.in_flight.push_back(InFlight { reply, prev, last, sent: now });
+    }
+
+    /// The answer to the oldest append, if it has come or is overdue.
+    fn take_answer(&mut self, cx: &mut Context<'_>, now: Instant) -> Option<Answer> {
+        // A transport may carry a message only while its reply is polled.
+        for append in &mut self.in_flight {
+            let _ = append.reply.poll_unpin(cx);
+        }
+
+        let oldest = self.in_flight.front_mut()?;
+        let reply = match Pin::new(&mut oldest.reply).take_output() {
+            Some(reply) => reply.map_err(unreachable),
+            None if now < oldest.sent + ANSWER_WAIT => return None,
+            None => Err(unreachable(format_args!("no answer within {} ms", ANSWER_WAIT.as_millis()))),
+        };
+        let InFlight { prev, last, sent, .. } = self.in_flight.pop_front()?;
+        if prev != last {
+            self.round_trip.lock().note(if reply.is_ok() { now - sent } else { ROUND_TRIP_MAX });
+        }
+
+        Some(reply.and_then(|reply| {
+            let reply = codec::decode_append_reply(reply).map_err(unreachable)?;
+            if prev.is_none() && reply.is_conflict() {
+                return Err(unreachable("a follower conflicts with the empty log"));
+            }
+            Ok(reply.into_stream_result(prev, last))
+        }))
+    }
+
+    fn wake_at(&mut self, cx: &mut Context<'_>, due: Instant, now: Instant) {
+        if !(now..=due).contains(&self.timer.deadline()) || self.timer.is_elapsed() {
+            self.timer.as_mut().reset(due);
+        }
+        if self.timer.poll_unpin(cx).is_ready() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}
+
+impl<S: Stream<Item = Request> + Unpin, F: FnMut(&Request) -> Reply + Unpin> Stream for Appends<S, F> {
+    type Item = Answer;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Answer>> {
+        let now = Instant::now();
+        let send_at = self.send_due(cx, now);
+        if let Some(answer) = self.take_answer(cx, now) {
+            return Poll::Ready(Some(answer));
+        }
+
+        let give_up_at = self.in_flight.front().map(|oldest| oldest.sent + ANSWER_WAIT);
+        match send_at.into_iter().chain(give_up_at).min() {
+            Some(due) => self.wake_at(cx, due, now),
+            None if self.requests.is_done() => return Poll::Ready(None),
+            None => {}
+        }
+        Poll::Pending
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,150 @@
+//! Whatever the pace, a follower gets every entry once and in order, and the leader hears only what the follower has said.
+
+use super::*;
+use crate::raft::{Entry, EntryPayload, Member, Membership, Vote, log_id};
+use openraft::raft::AppendEntriesResponse;
+use rand::{RngExt, SeedableRng, rngs::SmallRng};
+use std::collections::BTreeMap;
+use tokio::{sync::mpsc, time::sleep};
+
+const NEEDED: StoreId = StoreId(2);
+const SPARE: StoreId = StoreId(3);
+const MS: Duration = Duration::from_millis(1);
+
+/// Indexes as the follower and the leader know them.
+#[derive(Clone, Copy, Default)]
+struct Seen {
+    messages: usize,
+    received: u64,
+    commit: u64,
+    answered: u64,
+    matched: u64,
+    has_failed: bool,
+}
+
+struct Leader {
+    requests: mpsc::UnboundedSender<Request>,
+    pace: Arc<Pace>,
+    last: u64,
+    seen: Arc<Mutex<Seen>>,
+}
+
+impl Leader {
+    fn of(follower: StoreId, answers_after: Duration) -> Leader {
+        let pace = Arc::new(Pace::new(Arc::default()));
+        let members: BTreeMap<_, _> = (1..=3).map(|id| (id, Member { store_id: id })).collect();
+        pace.choose(1, &Membership::from(members));
+
+        let seen = Arc::<Mutex<Seen>>::default();
+        let (at_follower, at_leader) = (seen.clone(), seen.clone());
+        let (requests, mut queue) = mpsc::unbounded_channel();
+        let input = futures::stream::poll_fn(move |cx| queue.poll_recv(cx));
+        let call = move |request: &Request| follow(at_follower.clone(), request, answers_after);
+        let mut answers = Appends::new(input, follower, pace.clone(), call);
+
+        tokio::spawn(async move {
+            while let Some(Ok(matched)) = answers.next().await {
+                let mut seen = at_leader.lock();
+                seen.matched = matched.unwrap().unwrap().index;
+                assert!(seen.matched <= seen.answered);
+            }
+            at_leader.lock().has_failed = true;
+        });
+        Leader { requests, pace, last: 0, seen }
+    }
+
+    async fn append(&mut self, count: u64, commit: u64) -> Seen {
+        let entry = |n| Entry { log_id: log_id(1, 1, self.last + n), payload: EntryPayload::Blank };
+        let request = Request {
+            vote: Vote::new_committed(1, 1),
+            prev_log_id: Some(log_id(1, 1, self.last)),
+            entries: (1..=count).map(entry).collect(),
+            leader_commit: Some(log_id(1, 1, commit)),
+        };
+        self.requests.send(request).unwrap();
+        self.last += count;
+
+        tokio::task::yield_now().await;
+        *self.seen.lock()
+    }
+}
+
+fn follow(shared: Arc<Mutex<Seen>>, request: &Request, answers_after: Duration) -> Reply {
+    let last = last_of(request).unwrap().index;
+    {
+        let mut seen = shared.lock();
+        assert_eq!(request.prev_log_id.unwrap().index, seen.received);
+        assert!(request.entries.iter().map(|entry| entry.log_id.index).eq(seen.received + 1..=last));
+        (seen.received, seen.commit) = (last, request.leader_commit.unwrap().index);
+        seen.messages += 1;
+    }
+
+    Box::pin(async move {
+        sleep(answers_after).await;
+        let mut seen = shared.lock();
+        seen.answered = seen.answered.max(last);
+        Ok(codec::encode_append_reply(&AppendEntriesResponse::Success))
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_is_lost_reordered_or_acknowledged_early() {
+    for seed in 0..200 {
+        let mut rng = SmallRng::seed_from_u64(seed);
+        let mut leader =
+            Leader::of([NEEDED, SPARE][rng.random_range(0..2usize)], MS * rng.random_range(0..90u32));
+        let mut commit = 0;
+        for _ in 0..100 {
+            commit = rng.random_range(commit..=leader.last);
+            let count = [0, 1, 1, 3, 128][rng.random_range(0..5usize)];
+            assert!(leader.append(count, commit).await.commit <= commit, "seed {seed}");
+            sleep(MS * rng.random_range(0..4u32)).await;
+        }
+
+        sleep(ANSWER_WAIT).await;
+        let seen = *leader.seen.lock();
+        assert_eq!((seen.matched, seen.commit), (leader.last, commit), "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn commits_ride_along_and_a_spare_follower_gets_batches() {
+    for (follower, messages_max) in [(NEEDED, 92), (SPARE, 22)] {
+        let mut leader = Leader::of(follower, MS);
+        for index in 1..=80 {
+            let seen = leader.append(1, index - 1).await;
+            assert!(follower == SPARE || seen.received == index);
+            leader.append(0, index).await;
+            sleep(MS).await;
+        }
+        assert!(leader.seen.lock().messages <= messages_max);
+
+        leader.pace.hurry();
+        assert_eq!(leader.append(1, 80).await.received, 81);
+        assert_eq!(leader.append(0, 81).await.commit, 81);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spare_follower_is_served_at_once_after_a_commit_has_waited_for_it() {
+    let mut leader = Leader::of(SPARE, MS);
+    assert_eq!(leader.append(1, 0).await.received, 1);
+    assert_eq!(leader.append(1, 1).await.received, 1);
+
+    sleep(SLOT + MS).await;
+    for index in 3..10 {
+        assert_eq!(leader.append(1, index - 1).await.received, index);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_append_without_an_answer_fails() {
+    let mut leader = Leader::of(NEEDED, ANSWER_WAIT * 10);
+    sleep(ANSWER_WAIT / 2).await;
+    leader.append(1, 0).await;
+
+    sleep(ANSWER_WAIT - SLOT).await;
+    assert!(!leader.seen.lock().has_failed);
+    sleep(SLOT * 2).await;
+    assert!(leader.seen.lock().has_failed);
+}
