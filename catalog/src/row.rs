@@ -296,32 +296,44 @@ impl IndexCodec {
     /// # Errors
     /// `ValueTooLong`, `UnknownRegion`: for the client.
     pub fn encode_key(&self, row: &[Datum]) -> Result<Key, CatalogError> {
-        let prefix = &self.part_of(row)?.prefix;
-        let mut out = Vec::with_capacity(prefix.len() + 16 * (self.key_columns.len() + self.suffix.len()));
-        out.extend_from_slice(prefix);
+        let mut out = Vec::with_capacity(16 * (1 + self.key_columns.len() + self.suffix.len()));
+        self.encode_key_into(row, &mut out)?;
+        Ok(out.into())
+    }
+
+    /// Appends what [`IndexCodec::encode_key`] returns.
+    pub fn encode_key_into(&self, row: &[Datum], out: &mut Vec<u8>) -> Result<(), CatalogError> {
+        let start = out.len();
+        out.extend_from_slice(&self.part_of(row)?.prefix);
         let mut has_null = false;
         for column in &self.key_columns {
             has_null |= row[column.position].is_null();
-            column.encode(&mut out, &row[column.position]);
+            column.encode(out, &row[column.position]);
         }
         if !self.is_primary && (!self.unique || has_null) {
             for column in &self.suffix {
-                column.encode(&mut out, &row[column.position]);
+                column.encode(out, &row[column.position]);
             }
         }
-        if out.len() > INDEX_KEY_BYTES_MAX {
+        if out.len() - start > INDEX_KEY_BYTES_MAX {
             return Err(CatalogError::ValueTooLong {
                 index: self.index_name.clone(),
-                bytes: out.len(),
+                bytes: out.len() - start,
                 limit: INDEX_KEY_BYTES_MAX,
             });
         }
-        Ok(out.into())
+        Ok(())
     }
 
     /// The value of a row's entry.
     pub fn encode_value(&self, row: &[Datum]) -> Bytes {
         let mut out = Vec::with_capacity(16 * self.value_columns.len() + 1);
+        self.encode_value_into(row, &mut out);
+        out.into()
+    }
+
+    /// Appends what [`IndexCodec::encode_value`] returns.
+    pub fn encode_value_into(&self, row: &[Datum], out: &mut Vec<u8>) {
         out.push(ROW_FORMAT);
         let mut last = 0;
         for &(id, position, keeps_null) in &self.value_columns {
@@ -329,11 +341,10 @@ impl IndexCodec {
             if datum.is_null() && !keeps_null {
                 continue;
             }
-            put_varint(&mut out, id - last);
+            put_varint(out, id - last);
             last = id;
-            value_format::encode(&mut out, datum);
+            value_format::encode(out, datum);
         }
-        out.into()
     }
 
     /// Reads the columns for which `wanted` says so into `out` (both by position); what the entry does not give becomes
