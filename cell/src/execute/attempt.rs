@@ -219,7 +219,7 @@ impl Executor {
         tracked: Option<Tracked>,
         evaluation: Evaluation,
     ) -> Result<Outcome, KvError> {
-        if !evaluation.writes.is_empty() {
+        if !evaluation.writes.is_empty() || !evaluation.blocks.is_empty() {
             let lease = lease.ok_or_else(|| KvError::bug("a write without a lease"))?;
             return Ok(Outcome::Replicate(Effect { evaluation, lease, guard, tracked }));
         }
