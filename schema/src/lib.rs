@@ -47,7 +47,7 @@ pub use explain::is_explainable;
 pub use inspect::{CellTasks, Inspector, check_tables};
 pub use lease::{Entered, Lease, Routers, StatementWaits, Use, User, Uses, Waiter};
 pub use options::{CatalogOptions, DomicileMaker, Premises};
-pub use publish::{Committed, Manner, Prepared, Publisher};
+pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
 pub use rows::check_catalog;
 pub use seam::{CatalogStore, DdlOutcome, DdlSession, Forecast, Obstacle};
 pub use seed::{SeedOptions, seed, set_password};

@@ -26,6 +26,8 @@ pub struct DdlSession {
     pub in_block: bool,
     /// An earlier attempt at the statement has met a conflict.
     pub is_repeated: bool,
+    /// The session can still run the whole transaction again, as `DeferredLocks` needs.
+    pub may_defer_locks: bool,
     pub catalog: Arc<SessionCatalog>,
     pub eval: EvalContext,
     pub waiter: Waiter,

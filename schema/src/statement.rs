@@ -2,6 +2,7 @@
 
 use crate::ddl;
 use crate::editor::{Desk, Editor, Run};
+use crate::publish::DeferredLocks;
 use crate::rows::locks::Lock;
 use crate::seam::{DdlOutcome, DdlSession};
 use crate::transaction::{SchemaTransaction, without_scaffolding};
@@ -57,6 +58,10 @@ impl Statement<'_> {
         let mut run = Run::on(schema.committed_below(&self.session.catalog.snapshot));
         schema.attached.share();
         for _ in 0..RUNS_MAX {
+            if schema.deferred.as_ref().is_some_and(|deferred| deferred.version != run.committed.version) {
+                return Err(DeferredLocks::refusal());
+            }
+
             schema.take_back_abandoned(self.desk.db).await?;
             let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
             let writes = self.txn.savepoint_keeping_locks();
@@ -68,7 +73,7 @@ impl Statement<'_> {
                 Ok(()) => !edit.outcome.catalog_changed || !edit.outcome.notices.is_empty(),
                 Err(error) => error.retry() == Retry::Never && !edit.run.has_failed,
             };
-            if is_in_doubt && !has_lacked {
+            if is_in_doubt && !has_lacked && (ran.is_err() || edit.schema.deferred.is_none()) {
                 edit.catch_up_once().await?;
             }
 
@@ -97,6 +102,9 @@ impl Statement<'_> {
 
             let must_bind_again = self.must_bind_again(&run);
             if !run.jobs_ahead.is_empty() {
+                if schema.deferred.is_some() {
+                    return Err(DeferredLocks::refusal());
+                }
                 self.let_jobs_pass(&mut run, start).await?;
             }
             if must_bind_again {
@@ -127,7 +135,7 @@ impl Statement<'_> {
         edit.allow(self.ddl)?;
         ddl::execute(edit, self.desk.domiciles, self.desk.policies, self.ddl).await?;
         edit.check_distinct_names()?;
-        edit.lock(&[]).await?;
+        edit.lock_or_defer().await?;
         self.desk.policies.provide(edit.snapshot(), Reader::Transaction(self.txn)).await
     }
 

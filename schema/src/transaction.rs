@@ -4,7 +4,7 @@
 
 use crate::attachments::Attachments;
 use crate::change::DescriptorChange;
-use crate::publish::Manner;
+use crate::publish::{DeferredLocks, Manner};
 use crate::rows::locks::{self, Lock};
 use catalog::job::Job;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
@@ -31,6 +31,7 @@ pub struct SchemaTransaction {
     /// The objects that it has made: nobody else can see them yet.
     pub(crate) created: OrdSet<u32>,
     pub(crate) held: OrdSet<Lock>,
+    pub(crate) deferred: Option<DeferredLocks>,
     pub(crate) attached: Attachments,
     /// Databases whose rows must not have copies in other regions any more when the client hears that it is done.
     pub come_home: OrdSet<u32>,
@@ -46,6 +47,10 @@ struct View {
 impl SchemaTransaction {
     pub fn has_changes(&self) -> bool {
         !self.edits.is_empty() || !self.jobs.is_empty()
+    }
+
+    pub fn deferred_locks(&self) -> Option<&DeferredLocks> {
+        self.deferred.as_ref()
     }
 
     pub fn has_made(&self, id: u32) -> bool {

@@ -211,6 +211,8 @@ pub enum Retry {
     Restart(kv::Timestamp),
     /// The descriptors it used ran out: load the catalog, then restart.
     NewCatalog,
+    /// Schema changes have deferred their locks in vain: run the whole transaction again, and lock at each statement.
+    WithLocks,
     /// The session's block of this sequence's values is used up: fetch one, then run the statement again.
     Sequence(u32),
     /// The statement sleeps for so many microseconds, then runs again.

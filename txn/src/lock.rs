@@ -1,14 +1,15 @@
-//! Locks of different strengths in one request, for callers that want no values.
+//! Locks of different strengths in one request.
 
 use crate::{
     TxnError,
     coordinator::Coordinator,
-    read::{BatchLimits, READS_MAX, Values},
+    read::{BatchLimits, READS_MAX},
     view::View,
 };
 use kv::{
-    Request, Span,
+    Reply, Request, Span,
     mvcc::LockStrength,
+    reply::GetReply,
     request::{Get, Scan, WaitPolicy},
 };
 use std::sync::Arc;
@@ -24,15 +25,27 @@ pub struct LockRequest {
 }
 
 impl Coordinator {
-    pub async fn lock_all(self: &Arc<Self>, mut locks: Vec<LockRequest>, view: View) -> Result<(), TxnError> {
+    pub async fn lock_all(
+        self: &Arc<Self>,
+        mut locks: Vec<LockRequest>,
+        wait: WaitPolicy,
+        view: View,
+    ) -> Result<Vec<GetReply>, TxnError> {
         locks.sort_by_key(|lock| !lock.is_read);
+
+        let mut found = Vec::new();
         for lot in locks.chunks(READS_MAX) {
             let requests = lot.iter().map(|lock| self.request_for(lock)).collect();
             let untracked = lot.iter().filter(|lock| !lock.is_read).count();
-            let limits = BatchLimits { values: Values::None, untracked, ..BatchLimits::default() };
-            self.read(requests, limits, true, WaitPolicy::Block, view).await?;
+            let limits = BatchLimits { untracked, ..BatchLimits::default() };
+            let replies = self.read(requests, limits, true, wait, view).await?.replies;
+
+            found.extend(replies.into_iter().take(lot.len() - untracked).filter_map(|r| match r.reply {
+                Some(Reply::Get(got)) => Some(got),
+                _ => None,
+            }));
         }
-        Ok(())
+        Ok(found)
     }
 
     fn request_for(&self, wanted: &LockRequest) -> Request {

@@ -183,8 +183,13 @@ impl Transaction {
     }
 
     /// Takes locks in one round trip for each range. Afterwards the read timestamp lies above all versions in their spans.
-    pub async fn lock_all(&self, locks: Vec<crate::LockRequest>) -> Result<(), TxnError> {
-        self.inner.lock_all(locks, self.view).await
+    /// Returns the stored values of the single keys that count as read, in their order.
+    pub async fn lock_all(
+        &self,
+        locks: Vec<crate::LockRequest>,
+        wait: WaitPolicy,
+    ) -> Result<Vec<GetReply>, TxnError> {
+        self.inner.lock_all(locks, wait, self.view).await
     }
 
     /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
@@ -419,6 +424,18 @@ impl Transaction {
         if let (Some(layers), Some(layer)) = (&mut state.footprint.layers, savepoint.layer) {
             layers.release(layer);
         }
+    }
+
+    /// Whether a refresh would look into one of these spans.
+    pub fn has_read_in(&self, spans: &[Span]) -> bool {
+        let mut asked = crate::spans::SpanSet::new(usize::MAX);
+        spans.iter().for_each(|span| asked.insert(span.clone()));
+
+        let reads = self.inner.state.lock().refreshes();
+        reads.into_iter().any(|read| match &asked.gaps(read.span.clone())[..] {
+            [gap] => gap.start != read.span.start || gap.end_key() != read.span.end_key(),
+            _ => true,
+        })
     }
 
     /// Spares later refreshes what has been read in these spans. The caller guarantees that nobody else writes there between the read

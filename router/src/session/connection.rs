@@ -281,11 +281,16 @@ impl Session {
         let changes_session = |p: &Arc<Prepared>| matches!(p.statement.kind, StatementKind::Session(_));
         let may_repeat =
             prepared.len() > 1 && self.txn.block == Block::None && !prepared.iter().any(changes_session);
+        if may_repeat {
+            self.consider_deferring(&prepared);
+        }
+
         let begun = wire.mark();
         let mut attempt = 1;
         loop {
             let Err(error) = self.run_all(wire, &prepared).await else { return Ok(()) };
-            let wants_repeat = matches!(error.retry(), Retry::Restart(_) | Retry::NewCatalog);
+            let wants_repeat =
+                matches!(error.retry(), Retry::Restart(_) | Retry::NewCatalog | Retry::WithLocks);
             if !(may_repeat && wants_repeat && attempt < REPEATS_MAX && wire.take_back(begun)) {
                 return Err(error);
             }

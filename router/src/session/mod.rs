@@ -19,6 +19,7 @@
 //! loading      the parts of the catalog that a statement lacks
 //! dependencies when a cached plan still holds
 //! long_read    the snapshot of pg_dump, LOCK TABLE
+//! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! uses         the objects that a transaction uses
@@ -37,6 +38,7 @@ mod control;
 mod copy;
 mod create_as;
 mod cursor;
+mod deferring;
 mod dependencies;
 mod held;
 pub mod identity;
@@ -83,6 +85,8 @@ pub struct Session {
     shared: Arc<SessionShared>,
     /// The number of the present attempt at the statement.
     attempt: u32,
+    /// So many transactions will not defer the locks of their schema changes.
+    cautious_txns: u8,
     /// As whom statements run. `load_catalog` takes it from the settings.
     user_id: u32,
     user: Arc<str>,
@@ -167,6 +171,7 @@ impl Session {
             handle,
             shared,
             attempt: 1,
+            cautious_txns: 0,
 
             user_id,
             user,
@@ -315,6 +320,7 @@ impl Session {
             statement: text.clone(),
             in_block: self.in_block(),
             is_repeated: self.attempt > 1,
+            may_defer_locks: self.txn.may_defer_locks && self.attempt == 1,
             catalog: catalog.clone(),
             eval: self.eval_context(),
             waiter: self.waiter(),

@@ -117,6 +117,7 @@ impl Session {
                 Ok(suspended)
             }
             Err(e) => {
+                let e = if mode.autocommit { e } else { self.doubt_if_deferred(e) };
                 self.fail().await;
                 Err(e)
             }
@@ -204,6 +205,7 @@ impl Session {
                     tokio::time::sleep(Duration::from_micros(micros)).await;
                     continue;
                 }
+                Retry::WithLocks => {}
                 _ if self.attempt >= ATTEMPTS_MAX => return Err(error),
                 _ => self.attempt += 1,
             }
@@ -354,6 +356,9 @@ impl Session {
             (PlanKind::Ddl(ddl), _) => {
                 for warning in &bound.prepared.statement.warnings {
                     self.notice(SqlError::warning(SqlState::WARNING, warning.clone()));
+                }
+                if mode.autocommit {
+                    self.consider_deferring(std::slice::from_ref(&bound.prepared));
                 }
                 self.use_ddl(ddl, &catalog).await?;
                 let tag = match ddl.as_ref() {
@@ -603,6 +608,8 @@ impl Session {
         txn.begin_statement();
         let session = self.ddl_session(catalog, text);
         let outcome = self.services.catalog.execute_ddl(&txn, &mut self.txn.schema, &session, ddl).await?;
+        // A statement that has not deferred may have waited, and sent notices.
+        self.txn.may_defer_locks &= self.txn.schema.deferred_locks().is_some();
         for notice in outcome.notices {
             self.notice(notice);
         }

@@ -47,6 +47,7 @@ pub struct TxnContext {
     /// Of the portal that the statement opens.
     pub opening: Option<PortalView>,
     pub schema: SchemaTransaction,
+    pub may_defer_locks: bool,
     /// Ids and versions of the drafts whose rows it has copied.
     pub copied_drafts: Vec<(u32, u64)>,
     /// Temporary tables that go when it commits.
@@ -222,7 +223,7 @@ impl Session {
         };
         let waiter = self.waiter().at_most(self.txn.change_lock_timeout);
         Publisher::new(lease.clone())
-            .prepare(&txn, &changes, self.txn.schema.manner(), &waiter)
+            .prepare(&txn, &changes, self.txn.schema.deferred_locks(), self.txn.schema.manner(), &waiter)
             .await
             .map(Some)
     }
@@ -359,6 +360,11 @@ impl Session {
                     return Err(error);
                 }
                 self.begin_anew(at).await;
+                Ok(())
+            }
+            Retry::WithLocks if self.txn.has_begun() => Err(error),
+            Retry::WithLocks => {
+                self.stop_deferring();
                 Ok(())
             }
             Retry::NewCatalog => {

@@ -7,7 +7,7 @@ use catalog::job::{FitRows, Job, JobDetails};
 use catalog::scaffold::Scaffold;
 use catalog::{Feature, TableDescriptor};
 use futures::FutureExt;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether all routers know scaffolds, and a commit switches descriptors at once.
 pub fn is_allowed(edit: &Editor<'_>) -> bool {
@@ -58,9 +58,23 @@ pub async fn run(
     }
     edit.lock_for_good(ids).await?;
 
+    // The job writes under ids that the transaction has chosen, before any commit compares versions.
+    let next_ids = |table: &TableDescriptor| (table.next_index_id, table.next_column_id);
+    let known: Vec<_> =
+        ids.iter().filter_map(|id| Some((*id, next_ids(edit.schema.stored_table(*id)?)))).collect();
+    let checked = |stored: &mut Descriptors| {
+        for (id, known) in &known {
+            if stored.table(*id).is_some_and(|table| next_ids(table) != *known) {
+                let text = format!("another schema change has changed object {id}");
+                return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+            }
+        }
+        scaffold(stored)
+    };
+
     let job = Job { client: Some(edit.txn.share_writes().await?), ..job };
     edit.schema.attached.begin(job_id, ids);
-    let ready = edit.desk.jobs.attach(job, ids, scaffold, &session.waiter).boxed().await?;
+    let ready = edit.desk.jobs.attach(job, ids, &checked, &session.waiter).boxed().await?;
     edit.schema.attached.keep(job_id, ready);
     edit.schema.follow_stored(edit.db, ids).await?;
 

@@ -154,10 +154,18 @@ fn may_be_small(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
     Ok(!edit.is_dry_run() && edit.desk.small_table_rows_max > 0 && in_place::reads_all_rows(edit, id)?)
 }
 
-/// Reads a small table, and takes the statement's locks beside that.
+/// Reads a small table, and takes the statement's locks beside that. Those of an empty table may still be deferred.
 async fn few_rows(edit: &mut Editor<'_>, id: u32) -> SqlResult<Option<Vec<Row>>> {
     let spans = readable_spans(edit, &own_table(edit, id)?)?;
     let read = in_place::few_rows(edit.txn, spans, edit.desk.small_table_rows_max);
+    if edit.may_defer_locks() {
+        let rows = read.await?;
+        if rows.as_ref().is_some_and(|rows| !rows.is_empty()) {
+            edit.lock(&[]).await?;
+        }
+        return Ok(rows);
+    }
+
     let (rows, locked) = tokio::join!(biased; read, edit.lock(&[]));
     locked.and(rows)
 }

@@ -31,7 +31,11 @@ pub async fn wait_for_holder(lease: &Lease, txn: &Transaction, table_id: u32, jo
     let queued = async {
         let span = Span::point(Lock::Change(table_id).key());
         txn.allow_weak_locks();
-        txn.lock_all(vec![LockRequest { span, strength: LockStrength::Share, is_read: false }]).await?;
+        txn.lock_all(
+            vec![LockRequest { span, strength: LockStrength::Share, is_read: false }],
+            kv::request::WaitPolicy::Block,
+        )
+        .await?;
         txn.rollback_to(start)
     };
     let waited = tokio::select! {

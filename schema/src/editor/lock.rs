@@ -1,6 +1,7 @@
 //! Takes the locks of a statement, and proves that it has run on the newest catalog.
 
 use super::edit::Editor;
+use crate::publish::DeferredLocks;
 use crate::rows::locks::{self, Lock};
 use crate::{jobs, rows};
 use catalog::Feature;
@@ -35,6 +36,35 @@ impl Editor<'_> {
             return Err(self.txn.retry("the schema has changed meanwhile").into());
         }
         Ok(())
+    }
+
+    /// Ends a statement: takes the locks that it still needs, or leaves them to the commit.
+    ///
+    /// # Errors
+    /// As `lock`.
+    pub async fn lock_or_defer(&mut self) -> SqlResult<()> {
+        if !(self.may_defer_locks() && self.outcome.catalog_changed) {
+            return self.lock(&[]).await;
+        }
+        self.check_answered()?;
+
+        self.wanted.retain(|lock| !self.schema.has_made(lock.object()));
+        let none = DeferredLocks { version: self.run.committed.version, locks: Default::default() };
+        self.schema.deferred.get_or_insert(none).locks.extend(std::mem::take(&mut self.wanted));
+        Ok(())
+    }
+
+    /// Whether the statement has met nobody so far, and begins no job.
+    pub fn may_defer_locks(&self) -> bool {
+        let run = &self.run;
+        self.session.may_defer_locks
+            && run.committed.cluster_version.allows(Feature::IndependentChanges)
+            && run.committed.version == self.session.catalog.snapshot.version
+            && !run.is_dry
+            && run.locks.is_empty()
+            && run.jobs_ended.is_empty()
+            && self.schema.jobs.is_empty()
+            && self.jobs_ahead(&self.wanted, &[]).is_empty()
     }
 
     /// Makes the statement wait for the jobs of others on a table, before it looks at what they have left half done.
@@ -85,6 +115,10 @@ impl Editor<'_> {
     }
 
     async fn acquire(&mut self, wanted: BTreeSet<Lock>, ids: &[u32]) -> SqlResult<()> {
+        if self.schema.deferred.is_some() {
+            return Err(DeferredLocks::refusal());
+        }
+
         let (txn, waiter) = (self.txn, &self.session.waiter);
         if !self.snapshot().cluster_version.allows(Feature::IndependentChanges) {
             // Routers of earlier releases know this lock only.
@@ -92,14 +126,21 @@ impl Editor<'_> {
             return self.catch_up().await;
         }
 
-        let what = self.describe(&wanted);
-        tokio::try_join!(biased; waiter.behind_lock(&what, locks::acquire(txn, &wanted)), self.catch_up_once())?;
-
-        // The read timestamp lies above the commits of all earlier holders. But one that has rolled back leaves no mark, although
-        // its attached jobs have changed the descriptor. A lone statement finds that out at its commit, and runs again.
         let of_objects: Vec<Lock> =
             wanted.iter().filter(|lock| matches!(lock, Lock::Change(_))).cloned().collect();
-        if txn.read_ts() > self.run.current_at || self.session.in_block && !of_objects.is_empty() {
+        let (what, is_careful) = (self.describe(&wanted), self.session.in_block && !of_objects.is_empty());
+        let is_read_beside = self.run.current_at.is_zero();
+        let locking = async {
+            if is_careful && is_read_beside && locks::try_acquire(txn, &wanted, &[]).await?.is_some() {
+                return Ok(false);
+            }
+            waiter.behind_lock(&what, locks::acquire(txn, &wanted)).await.map(|()| true)
+        };
+        let (may_have_waited, ()) = tokio::try_join!(biased; locking, self.catch_up_once())?;
+
+        // The read timestamp lies above the commits of all earlier holders. But one that has rolled back leaves no mark, although
+        // its attached jobs have changed the descriptor. The commit would find that out, which is too late for a block.
+        if txn.read_ts() > self.run.current_at || is_careful && may_have_waited {
             self.catch_up().await?;
         } else {
             self.run.unconfirmed.extend(of_objects);

@@ -5,6 +5,7 @@
 //! lock     all of them in one request, and catch up with the catalog beside it
 //! again    if the catalog had moved; the locks stay, so the second run needs no request
 //! ```
+//! A transaction that its session can repeat leaves the second step to its commit (`publish::deferred`).
 
 mod ids;
 mod edit;

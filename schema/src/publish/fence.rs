@@ -1,14 +1,15 @@
 //! Keeps new users from objects at all routers while a switch commits.
 
-use crate::lease::{self, Lease, Question, Use, ask};
+use crate::lease::{self, Lease, Question, Use, ask, roster::Member};
 use kv::Timestamp;
 use std::sync::Arc;
-use std::time::Duration;
+use tokio::time::{Duration, sleep, timeout};
 
 /// How long a fence stands after its last question, if its router dies.
 const FENCE_NS: u64 = 5_000_000_000;
 /// A commit is not begun with less time left: it may be moved into the future by a GLOBAL table.
 const COMMIT_NS: u64 = 2_500_000_000;
+const RENEW_EVERY: Duration = Duration::from_secs(1);
 
 /// Dropping it lifts it.
 pub struct Fence {
@@ -47,8 +48,32 @@ impl Fence {
     /// Raises it with a new deadline, and asks for the users.
     pub fn question(&mut self) -> Question {
         self.deadline = self.lease.now().add_ns(FENCE_NS);
-        let fence = lease::Fence { id: self.id, deadline: self.deadline, only_if_unused: false };
+        self.question_until(self.deadline)
+    }
+
+    fn question_until(&self, deadline: Timestamp) -> Question {
+        let fence = lease::Fence { id: self.id, deadline, only_if_unused: false };
         Question { uses: self.uses.clone(), fence: Some(fence), ..Default::default() }
+    }
+
+    /// Keeps it standing at all `members`. Returns only when one of them may have dropped it.
+    pub async fn keep(&mut self, members: &[Member], own: u64) {
+        loop {
+            sleep(RENEW_EVERY).await;
+            let deadline = self.lease.now().add_ns(FENCE_NS);
+            let question = self.question_until(deadline);
+            let asking = async {
+                let mut round = ask::known(&self.lease, &question, own).await?;
+                round.complete(&self.lease, &question, members.to_vec()).await
+            };
+
+            // The answers move this clock, and a router drops a fence only when its own clock has passed the deadline.
+            let answered = timeout(Duration::from_nanos(FENCE_NS), asking).await;
+            if !matches!(answered, Ok(Ok(()))) || self.lease.now() >= self.deadline {
+                return;
+            }
+            self.deadline = deadline;
+        }
     }
 
     /// As `question`, but only routers without users raise it.
@@ -74,6 +99,6 @@ impl Drop for Fence {
 pub fn lift(lease: &Arc<Lease>, question: Question) {
     let (Ok(runtime), lease) = (tokio::runtime::Handle::try_current(), lease.clone()) else { return };
     runtime.spawn(async move {
-        let _ = tokio::time::timeout(Duration::from_nanos(FENCE_NS), ask::known(&lease, &question, 0)).await;
+        let _ = timeout(Duration::from_nanos(FENCE_NS), ask::known(&lease, &question, 0)).await;
     });
 }

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! classify   whom a change concerns
+//! deferred   locks that are taken at the commit
 //! fence      keeps new users out
 //! drain      waits for the users that there are
 //! switch     drains, fences and writes
@@ -10,6 +11,7 @@
 //! ```
 
 mod classify;
+mod deferred;
 mod fence;
 mod drain;
 mod switch;
@@ -17,4 +19,5 @@ mod commit;
 mod publisher;
 
 pub use commit::{Committed, Prepared};
+pub use deferred::DeferredLocks;
 pub use publisher::{Manner, Publisher, Users};

@@ -1,6 +1,7 @@
 //! What sessions and jobs call to commit descriptors, and to wait for their users.
 
 use super::commit::{Afterwards, Prepared};
+use super::deferred::DeferredLocks;
 use super::switch::Switch;
 use super::{classify, drain};
 use crate::cache::{self, CatalogCache};
@@ -8,6 +9,7 @@ use crate::change::DescriptorChange;
 use crate::lease::{Lease, Question, Use, User, Wait, Waiter, ask, promise};
 use crate::rows;
 use catalog::Feature;
+use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,7 +76,7 @@ impl Publisher {
             return Ok(txn.commit().await.map(drop)?);
         }
 
-        let prepared = Box::pin(self.prepare(txn, changes, manner, waiter)).await;
+        let prepared = Box::pin(self.prepare(txn, changes, None, manner, waiter)).await;
         if prepared.is_err() {
             txn.rollback().await;
         }
@@ -90,6 +92,7 @@ impl Publisher {
         &self,
         txn: &Transaction,
         changes: &[DescriptorChange],
+        deferred: Option<&DeferredLocks>,
         manner: Manner,
         waiter: &Waiter,
     ) -> SqlResult<Prepared> {
@@ -103,7 +106,16 @@ impl Publisher {
 
         let fence = if is_pushed && manner == Manner::Switch && !impact.uses.is_empty() {
             let wait = Wait::for_routers(lease, waiter);
-            Some(Box::pin(Switch { lease, txn, changes, version, uses: &impact.uses, wait }.prepare()).await?)
+            Some(
+                Box::pin(
+                    Switch { lease, txn, changes, deferred, version, uses: &impact.uses, wait }.prepare(),
+                )
+                .await?,
+            )
+        } else if let Some(deferred) = deferred {
+            let found = deferred.take(lease, txn, &rows::replaced_keys(changes)).boxed().await?;
+            rows::write_over(txn, changes, found, version).await?;
+            None
         } else {
             rows::write(txn, changes, version).await?;
             None

@@ -6,15 +6,16 @@
 //!             fence, and let those end who have come meanwhile; if they take too long, lift and begin again with a longer hold
 //! ```
 
+use super::deferred::DeferredLocks;
 use super::drain;
 use super::fence::Fence;
 use crate::change::DescriptorChange;
 use crate::lease::ask::{self, Round};
 use crate::lease::{Lease, Question, Use, Wait, roster};
 use crate::rows;
-use catalog::ClusterVersion;
-use futures::future::try_join;
-use kv::{mvcc::LockStrength, request::WaitPolicy};
+use catalog::{ClusterVersion, DescriptorKind};
+use futures::{FutureExt, future::try_join};
+use kv::{Span, mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
 use tables::error::SqlResult;
 use tokio::time::{Duration, Instant, timeout};
@@ -31,6 +32,7 @@ pub struct Switch<'a> {
     pub lease: &'a Arc<Lease>,
     pub txn: &'a Transaction,
     pub changes: &'a [DescriptorChange],
+    pub deferred: Option<&'a DeferredLocks>,
     pub version: ClusterVersion,
     pub uses: &'a [Use],
     pub wait: Wait<'a>,
@@ -41,6 +43,7 @@ impl Switch<'_> {
     pub async fn prepare(&self) -> SqlResult<Fence> {
         match self.try_at_once().await? {
             Some(fence) => Ok(fence),
+            None if self.deferred.is_some() => Err(DeferredLocks::refusal()),
             None => self.wait.waiter.within_lock_timeout(Box::pin(self.wait_and_try())).await,
         }
     }
@@ -89,8 +92,10 @@ impl Switch<'_> {
         let mut keys = rows::replaced_keys(self.changes);
         keys.push(roster::key());
         self.txn.allow_weak_locks();
-        let mut found =
-            self.txn.lock_many(&keys, Values::All, LockStrength::Share, WaitPolicy::Block).await?;
+        let mut found = match self.deferred {
+            Some(deferred) => deferred.take(self.lease, self.txn, &keys).boxed().await?,
+            None => self.txn.lock_many(&keys, Values::All, LockStrength::Share, WaitPolicy::Block).await?,
+        };
 
         let members = roster::members(found.pop().and_then(|row| row.value))?;
         rows::write_over(self.txn, self.changes, found, self.version).await?;
@@ -100,7 +105,7 @@ impl Switch<'_> {
     /// Writes beside `asking`, and then fences the routers that have just joined. `None`: all of it is undone.
     async fn write_under(
         &self,
-        fence: Fence,
+        mut fence: Fence,
         question: &Question,
         asking: impl Future<Output = SqlResult<Option<Round>>>,
     ) -> SqlResult<Option<Fence>> {
@@ -110,9 +115,10 @@ impl Switch<'_> {
 
         let (round, members) = try_join(asking, self.write()).await?;
         if let Some(mut round) = round {
+            let roster = members.clone();
             let completing =
-                async move { round.complete(self.lease, question, members).await.map(|()| round) };
-            if unused(completing).await?.is_some() && fence.leaves_time_to_commit() {
+                async move { round.complete(self.lease, question, roster).await.map(|()| round) };
+            if unused(completing).await?.is_some() && self.prove_reads(&mut fence, &members).boxed().await? {
                 txn.set_commit_from(self.lease.now());
                 txn.set_commit_below(fence.deadline());
                 return Ok(Some(fence));
@@ -125,6 +131,48 @@ impl Switch<'_> {
         txn.release(savepoint);
         txn.restart_statement(txn.retry("the objects of a schema change are in use")).await?;
         Ok(None)
+    }
+
+    /// Proves what the transaction has read in the fenced tables, however long that takes. The commit then need not do so while it
+    /// holds the catalog's counter. Says whether the fence has stood, and leaves time to commit.
+    async fn prove_reads(&self, fence: &mut Fence, members: &[roster::Member]) -> SqlResult<bool> {
+        let spans = self.unwritten_spans();
+        if !self.txn.has_read_in(&spans) {
+            return Ok(fence.leaves_time_to_commit());
+        }
+
+        tokio::select! {
+            biased;
+            proved = self.txn.refresh("another transaction has written what this one read before its schema change") => proved?,
+            () = fence.keep(members, self.wait.waiter.own) => return Ok(false),
+        }
+
+        let may_commit = fence.leaves_time_to_commit();
+        if may_commit {
+            self.txn.forget_reads(spans);
+        }
+        Ok(may_commit)
+    }
+
+    /// The tables that nobody writes between the fence and the commit. Their later users move above the new descriptors.
+    fn unwritten_spans(&self) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for stored in self.changes.iter().filter_map(|change| change.before.as_ref()) {
+            let (id, Some(DescriptorKind::Table(table))) = (stored.id, &stored.kind) else { continue };
+            let is_fenced =
+                [Use::read(id), Use::write(id)].iter().any(|used| self.uses.binary_search(used).is_ok());
+
+            // No fence stops a job, but the attached ones have done their work.
+            let is_attached = |job: &u64| table.scaffolds.iter().any(|scaffold| scaffold.job_id == *job);
+            if is_fenced
+                && table.job_ids.iter().all(is_attached)
+                && table.rewrite.is_none()
+                && table.residency_change.is_none()
+            {
+                spans.extend(table.domiciles().into_iter().map(|home| kv::key::table_span(home, id)));
+            }
+        }
+        spans
     }
 }
 

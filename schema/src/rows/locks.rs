@@ -14,10 +14,10 @@ use super::references::{living, needed_by};
 use crate::change::DescriptorChange;
 use catalog::names::{self, Name, NameKind};
 use catalog::{DescriptorKind, TableDescriptor};
-use kv::{DomicileId, Key, Span, encoding, key, mvcc::LockStrength};
+use kv::{DomicileId, Key, Span, encoding, key, mvcc::LockStrength, reply::GetReply, request::WaitPolicy};
 use std::collections::BTreeSet;
 use tables::error::SqlResult;
-use txn::{LockRequest, Transaction};
+use txn::{LockRequest, Transaction, TxnError};
 
 pub const TABLE_LOCKS: u32 = 66;
 const INDEX_CHANGES: u32 = 1;
@@ -160,7 +160,33 @@ fn code_of(object: Option<&DescriptorKind>) -> BTreeSet<Fact> {
 /// # Errors
 /// 55P03, 40P01; 40001 if an earlier holder has changed what `txn` has read.
 pub async fn acquire(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()> {
-    let mut requests = Vec::new();
+    Ok(request(txn, locks, &[], WaitPolicy::Block).await.map(drop)?)
+}
+
+/// As `acquire`, but it waits for nobody, and also reads `rows` under shared locks. `None`: a lock is taken.
+pub async fn try_acquire(
+    txn: &Transaction,
+    locks: &BTreeSet<Lock>,
+    rows: &[Key],
+) -> SqlResult<Option<Vec<GetReply>>> {
+    match request(txn, locks, rows, WaitPolicy::Error).await {
+        Err(TxnError::LockNotAvailable { .. }) => Ok(None),
+        found => Ok(Some(found?)),
+    }
+}
+
+async fn request(
+    txn: &Transaction,
+    locks: &BTreeSet<Lock>,
+    rows: &[Key],
+    wait: WaitPolicy,
+) -> Result<Vec<GetReply>, TxnError> {
+    let shared = |key: &Key| LockRequest {
+        span: Span::point(key.clone()),
+        strength: LockStrength::Share,
+        is_read: true,
+    };
+    let mut requests: Vec<_> = rows.iter().map(shared).collect();
     for lock in locks {
         let (strength, is_read) = (lock.strength(), matches!(lock, Lock::Rely(_)));
         requests.push(LockRequest { span: Span::point(lock.key()), strength, is_read });
@@ -174,7 +200,9 @@ pub async fn acquire(txn: &Transaction, locks: &BTreeSet<Lock>) -> SqlResult<()>
     }
 
     txn.allow_weak_locks();
-    Ok(txn.lock_all(requests).await?)
+    let mut found = txn.lock_all(requests, wait).await?;
+    found.truncate(rows.len());
+    Ok(found)
 }
 
 /// Buffers the mark of a lock.

@@ -44,3 +44,33 @@ fn a_change_gives_its_lock_back_to_a_job_that_was_declared_while_it_waited() {
         assert_eq!(second.problems("t").await.unwrap(), [""; 0]);
     });
 }
+
+#[test]
+fn an_index_on_a_small_table_has_the_row_that_was_written_beside_it() {
+    in_peace(ONE_REGION, async |world| {
+        let writer = world.connect(1, "writer").await;
+        for ms in 0..24 {
+            let changer = world.connect(0, "changer").await;
+            changer.lines("DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, v int)").await;
+            writer.lines("BEGIN; INSERT INTO t VALUES (1, 1)").await;
+
+            tokio::join!(changer.lines("CREATE INDEX ON t (v)"), async {
+                sleep(Duration::from_millis(ms)).await;
+                writer.lines("COMMIT; INSERT INTO t VALUES (2, 2)").await;
+            });
+            assert_eq!(writer.problems("t").await.unwrap(), [""; 0], "after {ms} ms");
+        }
+    });
+}
+
+#[test]
+fn a_switch_fails_if_rows_that_it_has_read_changed_before_its_fence() {
+    in_peace(ONE_REGION, async |world| {
+        let (changer, writer) = (world.connect(0, "changer").await, world.connect(1, "writer").await);
+        changer.lines(TABLE).await;
+
+        changer.lines("BEGIN; SELECT v FROM t WHERE id = 1; ALTER TABLE t DROP v").await;
+        writer.lines("UPDATE t SET v = 7 WHERE id = 1").await;
+        assert_eq!(changer.refusal("COMMIT").await, "40001");
+    });
+}

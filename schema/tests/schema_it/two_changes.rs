@@ -101,6 +101,55 @@ fn a_change_waits_for_a_related_one_and_goes_on_with_its_result() {
 }
 
 #[test]
+fn a_change_that_defers_its_locks_waits_for_a_related_one_too() {
+    for before in ["", "create temp table passing ();"] {
+        in_peace(ONE_REGION, async move |world| {
+            for [setup, earlier, later, expected] in races() {
+                // A session that was refused would not defer again.
+                let [first, second] = sessions(world).await;
+                first.lines(&setup).await;
+                sleep(PATIENCE).await;
+                first.lines(&format!("begin; {earlier}")).await;
+
+                let later = format!("{before} {later}");
+                let mut waiting = std::pin::pin!(outcome(&second, &later));
+                timeout(PATIENCE, &mut waiting).await.expect_err(&later);
+                assert_eq!(
+                    tokio::join!(first.lines("commit"), waiting).1,
+                    expected,
+                    "{later} after {earlier}"
+                );
+            }
+            assert_consistent(world).await;
+        });
+    }
+}
+
+#[test]
+fn a_change_that_defers_its_locks_sees_one_that_commits_beside_it() {
+    for delay_ms in [0, 1, 2, 3, 5, 8, 13] {
+        in_peace(ONE_REGION, async move |world| {
+            for [setup, earlier, later, expected] in races() {
+                let [first, second] = sessions(world).await;
+                first.lines(&setup).await;
+                first.lines(&format!("begin; {earlier}")).await;
+
+                let delayed = async {
+                    sleep(Duration::from_millis(delay_ms)).await;
+                    outcome(&second, &later).await
+                };
+                assert_eq!(
+                    tokio::join!(first.lines("commit"), delayed).1,
+                    expected,
+                    "{later}, {delay_ms} ms after {earlier}"
+                );
+            }
+            assert_consistent(world).await;
+        });
+    }
+}
+
+#[test]
 fn a_table_and_a_region_that_come_at_once_know_each_other() {
     in_peace(THREE_REGIONS, async |world| {
         let sessions = sessions(world).await;
