@@ -42,7 +42,7 @@ pub use attached::wait_for_holder;
 pub use change::DescriptorChange;
 pub use ddl::check_by_row;
 pub use domiciles::used_domiciles;
-pub use editor::needs_whole_database;
+pub use editor::look_ahead;
 pub use explain::is_explainable;
 pub use inspect::{CellTasks, Inspector, check_tables};
 pub use lease::{Entered, Lease, Routers, StatementWaits, Use, User, Uses, Waiter};

@@ -27,9 +27,10 @@ fn is_relation(ty: SqlType) -> bool {
     matches!(ty.id, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY)
 }
 
-/// A `regclass` is printed by its name.
-pub(super) fn of_result(columns: &[Column]) -> Lookups {
-    Lookups { by_rows: columns.iter().any(|column| is_relation(column.ty)), ..Default::default() }
+/// A `regclass` is printed by its name. No expression need mention one that a scan brings.
+pub(super) fn add_result(lookups: &mut Lookups, columns: &[Column], scans: usize) {
+    let is_constant = scans == 0 && lookups.views.is_empty() && !lookups.names.is_empty();
+    lookups.by_rows |= !is_constant && columns.iter().any(|column| is_relation(column.ty));
 }
 
 /// Looks at this operator only, not at its inputs.

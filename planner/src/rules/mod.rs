@@ -355,7 +355,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     let mut volatile = false;
     let mut locks = false;
     let mut needs_backends = false;
-    let mut lookups = lookups::of_result(&columns);
+    let (mut lookups, mut scans) = (crate::plan::Lookups::default(), 0);
     for rel in trees {
         for_each_rel_mut(rel, &mut |x| {
             if let RelKind::CteScan { cte, .. } = &mut x.kind {
@@ -363,6 +363,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
             }
             if let RelKind::Scan(s) = &x.kind {
                 locks |= s.lock.is_some();
+                scans += 1;
             }
             needs_backends |= backends::are_needed_by(x);
             lookups::add(&mut lookups, x);

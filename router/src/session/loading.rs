@@ -147,7 +147,7 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
         }
         PlanKind::CopyTo(copy) => needs_all |= copy.source.columns.iter().any(|c| names_relation(c.ty.id)),
         PlanKind::Explain(explain) => look_ahead(&explain.statement, catalog),
-        PlanKind::Ddl(ddl) => needs_all |= schema::needs_whole_database(ddl),
+        PlanKind::Ddl(ddl) => schema::look_ahead(ddl, catalog),
         PlanKind::Session(_) | PlanKind::Query(_) | PlanKind::Empty => {}
     }
     if needs_all {

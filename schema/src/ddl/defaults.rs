@@ -1,6 +1,7 @@
 //! Keeps defaults from naming a sequence that does not exist.
 
 use crate::editor::Editor;
+use catalog::ColumnDescriptor;
 use catalog::rights::Dependents;
 use datum::TypeId;
 use planner::parse::ddl::{AlterTable, Ddl};
@@ -78,7 +79,15 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
         Dropped::Relations(ids) => *ids,
         Dropped::Column { table, .. } => std::slice::from_ref(table),
     };
-    let owned = relations.iter().flat_map(|id| catalog.snapshot.sequences_of(*id));
+    // Only the whole database tells which defaults name a sequence.
+    let loses_sequence = |id: &&u32| {
+        let goes =
+            |column: &ColumnDescriptor| column.owned_sequence != 0 && dropped.includes(**id, column.id);
+        catalog.snapshot.table(**id).is_some_and(|table| {
+            table.descriptor.rewrite.is_some() || table.descriptor.columns.iter().any(goes)
+        })
+    };
+    let owned = relations.iter().filter(loses_sequence).flat_map(|id| catalog.snapshot.sequences_of(*id));
     let sequences: Vec<u32> = owned.chain(relations.iter().copied()).collect();
 
     for (id, old) in catalog.snapshot.tables_naming_sequences(&sequences) {

@@ -1,22 +1,34 @@
 //! Loads the parts of the catalog that a schema change lacks. A run that has lacked something counts for nothing.
 
 use super::edit::Editor;
-use planner::parse::ddl::Ddl;
+use planner::parse::ddl::{AlterTable, Ddl};
+use tables::SessionCatalog;
 use tables::error::SqlResult;
 use tables::snapshot::Lack;
 
-/// Whether a statement loads its database before it begins. Only descriptors tell what depends on a table, and these statements
-/// ask that after work on rows which should not be repeated. The others load what they turn out to lack.
-pub fn needs_whole_database(ddl: &Ddl) -> bool {
-    matches!(
-        ddl,
-        Ddl::AlterTable { .. }
-            | Ddl::CreateIndex(_)
-            | Ddl::DropIndex { .. }
-            | Ddl::Truncate { .. }
-            | Ddl::AlterSequence { .. }
-            | Ddl::ReplacePolicyModule { .. }
-    )
+/// Asks for the parts that a statement might otherwise lack after work on rows, which should not be repeated.
+pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
+    let places_rows = |action: &AlterTable| {
+        matches!(
+            action,
+            AlterTable::SetLocality(_) | AlterTable::SetResidency { .. } | AlterTable::DropResidency(_)
+        )
+    };
+    let (snapshot, database) = (&catalog.snapshot, Lack::Database(catalog.database_id));
+
+    let name = match ddl {
+        Ddl::AlterTable { actions, .. } if actions.iter().any(places_rows) => return snapshot.need(database),
+        Ddl::Truncate { .. } | Ddl::AlterSequence { .. } | Ddl::ReplacePolicyModule { .. } => {
+            return snapshot.need(database);
+        }
+        Ddl::AlterTable { name, .. } => name,
+        Ddl::CreateIndex(create) => &create.table,
+        _ => return,
+    };
+    // The statement itself says what is wrong with the name.
+    if let Ok(Some((_, id))) = catalog.find_relation(name) {
+        snapshot.need_neighbours([id]);
+    }
 }
 
 impl Editor<'_> {
@@ -26,7 +38,8 @@ impl Editor<'_> {
     /// As `check_answered`.
     pub fn need_parts(&self, ddl: &Ddl) -> SqlResult<()> {
         let (snapshot, own) = (self.snapshot(), self.session.database_id);
-        snapshot.need(if needs_whole_database(ddl) { Lack::Database(own) } else { Lack::Outline(own) });
+        snapshot.need(Lack::Outline(own));
+        look_ahead(ddl, &self.catalog);
         if let Ddl::AlterRegions { database, .. } = ddl
             && let Some((id, _)) = snapshot.database(database)
         {

@@ -16,6 +16,6 @@ mod lock;
 
 pub use edit::{Desk, Editor, Run};
 pub use ids::IdAllocator;
-pub use load::needs_whole_database;
+pub use load::look_ahead;
 pub use names::undefined_table;
 pub use table::rewrite_must_rest;
