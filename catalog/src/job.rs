@@ -78,6 +78,9 @@ pub struct Job {
     /// Domiciles whose rows its worker has done in that pass.
     #[prost(uint32, repeated, tag = "20")]
     pub done_domiciles: Vec<u32>,
+    /// Those of the last recorded pass, which may have left a position in each.
+    #[prost(uint32, repeated, tag = "190")]
+    pub pass_domiciles: Vec<u32>,
     /// The open transaction that takes the last step of an attached job; `None`: the job is detached.
     #[prost(message, optional, tag = "130")]
     pub client: Option<kv::Txn>,

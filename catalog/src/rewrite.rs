@@ -7,7 +7,6 @@ use crate::descriptor::{
     ColumnDescriptor, Descriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor, TableDescriptor,
 };
 use datum::TypeId;
-use kv::TxnId;
 use prost::Message;
 use std::mem::swap;
 
@@ -36,9 +35,7 @@ pub struct Rewrite {
     /// 0: the statement converts the rows itself, or has not decided yet.
     #[prost(uint64, tag = "1")]
     pub job_id: u64,
-    /// The transaction that declared it.
-    #[prost(bytes = "vec", tag = "2")]
-    pub txn_id: Vec<u8>,
+    // Tag 2 named the declaring transaction until release 0.4.
     #[prost(enumeration = "RewriteStage", tag = "3")]
     pub stage: i32,
     /// The new shape, or in a draft the old one. Only the fields of a shape are set.
@@ -212,17 +209,7 @@ impl SequenceDescriptor {
 }
 
 impl Descriptor {
-    /// A stored descriptor as a transaction sees it: a table whose rewrite it has declared is a draft.
-    pub fn seen_by(mut self, txn: TxnId) -> Descriptor {
-        if let Some(DescriptorKind::Table(table)) = &mut self.kind
-            && table.rewrite.as_ref().is_some_and(|rewrite| rewrite.txn_id == txn.0)
-        {
-            table.flip(RewriteStage::Draft);
-        }
-        self
-    }
-
-    /// The reverse of `seen_by`.
+    /// A draft is stored in its old shape, with the rewrite declared.
     pub fn into_stored(mut self) -> Descriptor {
         if let Some(DescriptorKind::Table(table)) = &mut self.kind
             && table.is_draft()

@@ -7,7 +7,7 @@ use crate::change::DescriptorChange;
 use crate::rows;
 use crate::unattended;
 use catalog::names::{self, Name};
-use catalog::{ClusterVersion, Descriptor, DescriptorKind, reserved};
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlResult, came_of};
 use txn::{Db, Transaction};
@@ -36,24 +36,27 @@ pub async fn raise_cluster_version(db: &Db) -> SqlResult<()> {
     Ok(())
 }
 
-/// Makes names unique if they are not. Otherwise writes their rows and raises the version.
+/// Makes names unique if they are not. Otherwise writes their rows, unless they have some, and raises the version.
 async fn next_step(txn: Transaction) -> SqlResult<Vec<DescriptorChange>> {
-    if rows::stored_cluster_version(&txn).await? >= ClusterVersion::CURRENT {
+    let stored = rows::stored_cluster_version(&txn).await?;
+    if stored >= ClusterVersion::CURRENT {
         return Ok(Vec::new());
     }
 
-    let descriptors = rows::read_all(&txn).await?;
-    let holders = holders(&descriptors);
-    let renamed = rename_duplicates(&descriptors, &holders);
-    if !renamed.is_empty() {
-        return Ok(renamed);
+    if !stored.allows(Feature::IndependentChanges) {
+        let descriptors = rows::read_all(&txn).await?;
+        let holders = holders(&descriptors);
+        let renamed = rename_duplicates(&descriptors, &holders);
+        if !renamed.is_empty() {
+            return Ok(renamed);
+        }
+
+        for (name, id) in &holders {
+            txn.put(name.key(), names::encode_id(*id)).await?;
+        }
     }
 
-    for (name, id) in &holders {
-        txn.put(name.key(), names::encode_id(*id)).await?;
-    }
-
-    let before = descriptors.into_iter().find(|descriptor| descriptor.id == reserved::CLUSTER_ID);
+    let before = rows::read(&txn, &[reserved::CLUSTER_ID]).await?.pop().flatten();
     let version = before.as_ref().map_or(1, |before| before.version + 1);
     let after = Some(Descriptor { version, ..ClusterVersion::CURRENT.descriptor() });
     Ok(vec![DescriptorChange { id: reserved::CLUSTER_ID, before, after }])

@@ -44,7 +44,6 @@ pub async fn begin(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
 
     draft.rewrite = Some(Box::new(Rewrite {
         job_id,
-        txn_id: edit.txn.id().0.to_vec(),
         stage: RewriteStage::Draft as i32,
         other: old.shape(),
         steps: Vec::new(),

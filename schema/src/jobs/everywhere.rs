@@ -44,6 +44,7 @@ pub async fn everywhere(
     let (cx, job) = (&*worker.cx, worker.claim.seen());
     let is_resumed = can_resume(worker, &job).await?;
     let read_at = if is_resumed { job.read_at } else { cx.now() };
+    let all: Vec<u32> = domiciles.iter().map(|domicile| domicile.0).collect();
     domiciles.retain(|domicile| !is_resumed || !job.done_domiciles.contains(&domicile.0));
 
     let rows = try_join_all(domiciles.iter().map(|domicile| cx.domicile(*domicile))).await?;
@@ -72,7 +73,11 @@ pub async fn everywhere(
 
     let recorded = async {
         if !is_resumed {
-            worker.update(|job| (job.read_at, job.done_domiciles) = (read_at, Vec::new())).await?;
+            worker
+                .update(|job| {
+                    (job.read_at, job.done_domiciles, job.pass_domiciles) = (read_at, Vec::new(), all.clone())
+                })
+                .await?;
         }
         await_errands(worker, &elsewhere, read_at).await
     };

@@ -10,13 +10,14 @@ use super::claim::{CLAIM_NS, Claimable};
 use super::context::Context;
 use super::kind::TakenBack;
 use super::kinds::kind_of_job;
+use super::pass::{self, Part};
 use super::worker::Worker;
 use super::{errand, failure, record};
 use crate::lease::Waiter;
 use catalog::job::{Job, JobState};
 use catalog::reserved;
 use futures::future::BoxFuture;
-use kv::Timestamp;
+use kv::{DomicileId, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -257,6 +258,7 @@ async fn take_back(worker: &Worker) -> SqlResult<()> {
     }
 
     errand::recall(&worker.cx, job.id).await?;
+    forget_positions(&worker.cx, &job);
     let taken_back = match kind_of_job(&job) {
         Ok(kind) => kind.take_back(worker).await?,
         Err(_) => TakenBack::Yes,
@@ -267,6 +269,23 @@ async fn take_back(worker: &Worker) -> SqlResult<()> {
         (_, TakenBack::TooLate) => JobState::Succeeded,
     };
     end(worker, state).await
+}
+
+/// Deletes the positions of a pass that was cut off. The job does not wait for that, since a region may be missing.
+fn forget_positions(cx: &Arc<Context>, job: &Job) {
+    for domicile in &job.pass_domiciles {
+        let (db, part) =
+            (cx.db.clone(), Part::new(job, DomicileId(*domicile), job.read_at, Default::default()));
+        cx.spawn(async move {
+            if let Err(error) = pass::forget_position(&db, &part).await {
+                tracing::warn!(
+                    job = part.job,
+                    code = error.code().0,
+                    "the position of a pass is left behind"
+                );
+            }
+        });
+    }
 }
 
 async fn end(worker: &Worker, state: JobState) -> SqlResult<()> {

@@ -3,8 +3,8 @@
 use super::claim::Claim;
 use super::context::Context;
 use super::progress::Progress;
-use super::record;
 use super::step::{self, Descriptors, Step};
+use super::{failure, record};
 use crate::change::DescriptorChange;
 use crate::lease::Waiter;
 use crate::publish::{Manner, Users};
@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::error::SqlResult;
+use tables::error::{SqlResult, SqlState};
 
 const NAMED_PIDS_MAX: usize = 10;
 pub const LOCK_HOLDER: &str = "a transaction that changes the same objects";
@@ -137,6 +137,19 @@ impl Worker {
     /// It has failed, was cancelled or is paused.
     pub async fn finish_other(&self, id: u64) -> SqlResult<()> {
         self.waiting(&format!("job {id}"), (self.finish)(self.cx.clone(), id)).await
+    }
+
+    /// As `finish_other`, for a job that may end in any way.
+    ///
+    /// # Errors
+    /// Only transient ones.
+    pub async fn outwait_other(&self, id: u64) -> SqlResult<()> {
+        match self.finish_other(id).await {
+            Err(error) if failure::is_transient(&error) && error.code() != SqlState::QUERY_CANCELED => {
+                Err(error)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Changes the job's row.

@@ -139,7 +139,7 @@ async fn finish_rewrite(worker: &Worker, table_id: u32) -> SqlResult<()> {
     };
 
     // Its own client hears how it has ended, and the next attempt sees whether it has.
-    worker.finish_other(rewrite.job_id).await.ok();
+    worker.outwait_other(rewrite.job_id).await?;
     Err(failure::try_again(format!("job {} has to end first", rewrite.job_id)))
 }
 

@@ -113,7 +113,7 @@ async fn by_row(worker: &Worker, table_id: u32) -> SqlResult<Option<TableDescrip
         let earlier = table.job_ids.iter().position(|id| *id == worker.job.id).unwrap_or(0);
         for id in &table.job_ids[..earlier] {
             // The next attempt sees how it has ended.
-            worker.finish_other(*id).await.ok();
+            worker.outwait_other(*id).await?;
         }
         return Err(failure::try_again(format!("table \"{}\" is becoming REGIONAL BY ROW", table.name)));
     }
