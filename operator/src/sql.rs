@@ -323,7 +323,11 @@ pub async fn run_scripts(
         let whole = format!("begin;\n{}\n;{record};\ncommit", text.sql);
         match tokio::time::timeout(SCRIPT, owner.batch_execute(&whole)).await {
             Ok(Ok(())) => tracing::info!(name = text.name, hash, "script"),
-            Ok(Err(e)) if e.code() == Some(&SqlState::T_R_SERIALIZATION_FAILURE) => {
+            Ok(Err(e))
+                if [SqlState::T_R_SERIALIZATION_FAILURE, SqlState::T_R_DEADLOCK_DETECTED]
+                    .iter()
+                    .any(|code| e.code() == Some(code)) =>
+            {
                 return Err(SqlProblem::Busy(explain(&e)));
             }
             Ok(Err(e)) => return failed(explain(&e)),
