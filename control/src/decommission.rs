@@ -12,11 +12,12 @@ use crate::error::{ControlError, ControlResult};
 use crate::registry::{self, Order};
 use crate::seam::Catalog;
 use crate::view::{NEVER, View};
+use catalog::reserved::removed_domicile_key;
 use cell::placement::{Advice, Standing};
-use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId};
+use kv::{DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, request::WaitPolicy};
 use proto::wire::DecommissionReply;
 use std::collections::BTreeMap;
-use txn::Db;
+use txn::{Db, Transaction};
 
 /// Takes the next step towards an empty cell. Once no replica is left, its store is never used again.
 ///
@@ -90,7 +91,8 @@ async fn abandon_dead_domiciles(
         dead.iter().map(|(range, _)| (range.domicile(), view.domicile(range))).collect();
     // An ADD REGION that was still open holds the row's lock, and may have committed since.
     let abandon = move |row: DomicileDescriptor| async move {
-        let is_unused = !catalog.domicile_users().used_domiciles(db).await?.contains(&row.id());
+        let is_unused = !is_claimed(db, row.id()).await?
+            && !catalog.domicile_users().used_domiciles(db).await?.contains(&row.id());
         Ok::<_, ControlError>(is_unused.then_some(DomicileDescriptor { abandoned: true, ..row }))
     };
     for (id, domicile) in domiciles {
@@ -102,6 +104,14 @@ async fn abandon_dead_domiciles(
         }
     }
     Ok(true)
+}
+
+/// Whether an open transaction is giving the domicile to a database.
+async fn is_claimed(db: &Db, id: DomicileId) -> ControlResult<bool> {
+    let look = |txn: Transaction| async move {
+        txn.get_for_update(removed_domicile_key(id), WaitPolicy::Skip).await
+    };
+    Ok(db.run(Default::default(), look).await?.skipped)
 }
 
 /// Changes the view as if the store had its order, and checks that other cells can take its voters.
