@@ -64,7 +64,7 @@ impl Binder<'_> {
             let bound =
                 crate::parse::parse_expr(sql).and_then(|e| self.stored_expr(&e, "DEFAULT expressions"));
             self.scopes = scopes;
-            return self.coerce(bound?, ty, CastContext::Assignment, 0);
+            return self.fit_default(bound?, &c.name, ty);
         }
 
         // A row that is written before the column is public gets the value of the older rows.

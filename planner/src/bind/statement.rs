@@ -138,7 +138,7 @@ impl Binder<'_> {
                         self.require_types(statement, types)?;
                     }
                     // A name that fails here is looked up again in the newest catalog.
-                    Session::LockTable { tables, .. } | Session::CheckTable { tables } => {
+                    Session::LockTable { tables, .. } => {
                         tables.iter().try_for_each(|name| self.relation(name).map(drop))?;
                     }
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,
@@ -266,15 +266,19 @@ impl Binder<'_> {
     }
     /// Casts the value that a definition gives a column.
     pub(super) fn fit_column(&mut self, bound: Scalar, c: &ColumnDef) -> Result<Scalar> {
+        self.fit_default(bound, &c.name, c.ty)
+    }
+
+    pub(super) fn fit_default(&mut self, bound: Scalar, column: &str, ty: SqlType) -> Result<Scalar> {
         let from = bound.ty().id;
-        if !super::resolve::can_coerce(from, c.ty.id, CastContext::Assignment) {
+        if !super::resolve::can_coerce(from, ty.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
                 "column \"{}\" is of type {} but default expression is of type {from}",
-                c.name, c.ty.id
+                column, ty.id
             )))
             .with_hint("You will need to rewrite or cast the expression."));
         }
-        self.coerce(bound, c.ty, CastContext::Assignment, 0).map_err(|mut e| {
+        self.coerce(bound, ty, CastContext::Assignment, 0).map_err(|mut e| {
             e.0.position = None;
             e
         })

@@ -120,8 +120,13 @@ impl Binder<'_> {
         // The router says what is wrong with the name.
         let Some(NamedColumn { ty, .. }) = columns.iter().rfind(|c| c.name == column) else { return Ok(()) };
         let default_sql = Some(sql.to_owned());
-        let new =
-            ColumnDescriptor { type_oid: ty.id.0, typmod: ty.typmod, default_sql, ..Default::default() };
+        let new = ColumnDescriptor {
+            name: column.to_owned(),
+            type_oid: ty.id.0,
+            typmod: ty.typmod,
+            default_sql,
+            ..Default::default()
+        };
         match self.default_value(&new) {
             Ok(_) => Ok(()),
             Err(mut e) => {

@@ -9,7 +9,7 @@ use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
 
 impl Session {
     /// # Errors
-    /// 25001 after a write, whose intents the check would wait for. 42809.
+    /// 25001 after a write, whose intents the check would wait for. 42P01, 42809.
     pub(super) async fn check_tables(
         &mut self,
         catalog: &SessionCatalog,
@@ -26,6 +26,10 @@ impl Session {
 
         let id_of = |name: &ObjectName| match catalog.relation(name.schema.as_deref(), &name.name) {
             Some(Relation::Table(table)) => Ok(table.id),
+            None if catalog.find_index(name)?.is_none() => {
+                let text = format!("relation \"{name}\" does not exist");
+                Err(SqlError::new(SqlState::UNDEFINED_TABLE, text).with_position(name.at))
+            }
             _ => Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", name.name))),
         };
         let ids = names.iter().map(id_of).collect::<SqlResult<Vec<u32>>>()?;

@@ -307,7 +307,7 @@ impl Session {
         for prepared in prepared {
             has_no_parameters(&prepared.statement)?;
             let autocommit = alone && self.txn.block == Block::None;
-            if !alone && self.txn.block == Block::None && !is_control(prepared) {
+            if !alone && self.txn.block == Block::None && (is_set(prepared) || !is_control(prepared)) {
                 self.begin_block(Block::Implicit);
             }
             if autocommit {
@@ -630,6 +630,10 @@ fn has_no_parameters(statement: &planner::parse::Statement) -> SqlResult<()> {
         StatementKind::Session(s) if matches!(s.as_ref(), Prepare { .. }) => Ok(()),
         _ => planning::refuse_parameters(statement.parameters),
     }
+}
+
+fn is_set(prepared: &Prepared) -> bool {
+    matches!(&prepared.statement.kind, StatementKind::Session(s) if matches!(**s, planner::parse::ddl::Session::Set { .. }))
 }
 
 /// Transaction control: it makes or ends blocks, and is not itself in an implicit one.

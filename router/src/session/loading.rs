@@ -120,7 +120,7 @@ fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
         || matches!(&plan.kind, PlanKind::Explain(explain) if matches!(explain.statement.kind, PlanKind::Ddl(_)))
         || plan.lookups.by_rows && plan.read_only && plan.versions.is_empty()
         || plan.lookups.names.iter().any(|name| relation_named(catalog, name).is_none())
-        || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::ShowCreateTable { .. }))
+        || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::ShowCreateTable { .. } | Command::CheckTable { .. }))
 }
 
 /// Looks up what the plan will look up when it runs.

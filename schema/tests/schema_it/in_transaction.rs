@@ -172,3 +172,24 @@ fn own_rows_count_in_every_region() {
         }
     });
 }
+
+#[test]
+fn a_leading_set_belongs_to_the_transaction_of_its_query() {
+    in_peace(ONE_REGION, async |world| {
+        let client = world.connect(0, "client").await;
+        assert_eq!(client.lines("SET LOCAL lock_timeout = '5s'; SHOW lock_timeout").await, ["5s"]);
+        assert_eq!(client.refusal("SET lock_timeout = '5s'; DROP TABLE missing").await, "42P01");
+        assert_eq!(client.lines("SHOW lock_timeout").await, ["0"]);
+    });
+}
+
+#[test]
+fn objects_and_defaults_of_the_wrong_kind_are_refused_as_such() {
+    in_peace(ONE_REGION, async |world| {
+        let client = world.connect(0, "client").await;
+        client.lines("CREATE TABLE t (id int PRIMARY KEY)").await;
+        assert_eq!(client.refusal("ALTER TABLE t ALTER id SET DEFAULT true").await, "42804");
+        assert_eq!(client.refusal("CHECK TABLE t_pkey").await, "42809");
+        assert_eq!(client.refusal("CHECK TABLE missing").await, "42P01");
+    });
+}
