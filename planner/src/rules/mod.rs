@@ -371,6 +371,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         for_each_scalar_mut(rel, &mut |s| volatile |= is_volatile(s));
         number_columns::number_rel(rel, &mut Vec::new())?;
     }
+    lookups::add_result(&mut lookups, &columns, scans);
     let reads = matches!(kind, PlanKind::Query(_) | PlanKind::CopyTo(_));
     let mut plan = Plan {
         kind,

@@ -18,7 +18,7 @@ const SCHEMA: &str = "
     insert into parents (mood) values ('sad'), ('glad'); insert into children values (1, 1); insert into toys values (1)";
 
 /// Statements with their last value or their SQLSTATE. They load only what they use.
-const NARROW: [(&str, &str); 18] = [
+const NARROW: [(&str, &str); 26] = [
     ("select mood from parents where id = 2", "glad"),
     ("select * from missing", "42P01"),
     ("insert into parents (mood) values ('sad') returning n > 2", "t"),
@@ -37,6 +37,14 @@ const NARROW: [(&str, &str); 18] = [
     ("create table fresh (id serial primary key); insert into fresh default values returning id", "1"),
     ("create temp table copied as select * from idle4; drop table copied", ""),
     ("grant select on idle5 to reader", ""),
+    ("select 'idle7'::regclass", "idle7"),
+    ("alter table idle6 rename to idle7", "42P07"),
+    ("alter table idle10 add a int default 1, add b int check (b > 0)", ""),
+    ("begin; create index on idle10 (a); commit", ""),
+    ("drop index idle10_a_idx; alter table idle10 drop b", ""),
+    ("alter table idle10 add constraint known foreign key (a) references idle11", ""),
+    ("drop table idle11", "2BP01"),
+    ("begin; drop table idle11 cascade; rollback", ""),
 ];
 
 /// These need the whole database.
@@ -48,7 +56,7 @@ const WIDE: [(&str, &str); 9] = [
     ("drop sequence free", "2BP01"),
     ("drop type mood", "2BP01"),
     ("drop role reader", "2BP01"),
-    ("alter table idle6 rename to idle7", "42P07"),
+    ("begin; alter table parents drop id cascade; rollback", ""),
     ("alter sequence free rename to moved; insert into parents (mood) values ('sad') returning n > 5", "t"),
 ];
 
