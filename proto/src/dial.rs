@@ -2,7 +2,8 @@
 
 use crate::{
     CONNECTION_WINDOW_BYTES, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, STREAM_WINDOW_BYTES,
-    tls::TlsFiles,
+    frames::{BufferedSocket, buffered},
+    tls::{FRAMES_PROTOCOL, TlsFiles},
     traffic::{Link, Traffic},
 };
 use futures::future::BoxFuture;
@@ -10,7 +11,7 @@ use hyper_util::rt::TokioIo;
 use parking_lot::RwLock;
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_rustls::TlsConnector;
+use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::{Channel, Endpoint};
 
 /// A connected byte stream.
@@ -79,14 +80,20 @@ impl Dialer {
         let socket = self.dial.dial(&address).await?;
         match &self.tls {
             None => Ok(socket),
-            Some(tls) => {
-                let connector = TlsConnector::from(tls.client());
-                let stream = connector.connect(TlsFiles::cell_name(), socket).await?;
-                tls.admit(stream.get_ref().1.peer_certificates()).map_err(io::Error::other)?;
-                Ok(Box::new(stream))
-            }
+            Some(tls) => Ok(Box::new(handshake(tls, tls.client().into(), socket).await?)),
         }
     }
+
+    /// `None`: the peer speaks only gRPC. Without TLS the peer is the same binary.
+    pub(crate) async fn socket_for_frames(&self, address: &str) -> io::Result<Option<BufferedSocket>> {
+        let socket = buffered(self.dial.dial(address).await?);
+        let Some(tls) = &self.tls else { return Ok(Some(Box::new(socket))) };
+
+        let stream = handshake(tls, tls.frames_client().into(), socket).await?;
+        let knows_frames = stream.get_ref().1.alpn_protocol() == Some(FRAMES_PROTOCOL);
+        Ok(knows_frames.then(|| Box::new(stream) as BufferedSocket))
+    }
+
     /// An HTTP/2 connection that notices within seconds that its peer is gone.
     ///
     /// # Errors
@@ -109,6 +116,12 @@ impl Dialer {
             Err(_) => Err(format!("{address}: no connection within {CONNECT_TIMEOUT:?}")),
         }
     }
+}
+
+async fn handshake<S: Io>(tls: &TlsFiles, connector: TlsConnector, socket: S) -> io::Result<TlsStream<S>> {
+    let stream = connector.connect(TlsFiles::cell_name(), socket).await?;
+    tls.admit(stream.get_ref().1.peer_certificates()).map_err(io::Error::other)?;
+    Ok(stream)
 }
 
 /// An error with its causes; tonic's own text says only "transport error".

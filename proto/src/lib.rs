@@ -1,13 +1,14 @@
 //! How processes speak to each other: envelopes and streams, TLS, certificates. Contents are `kv`'s.
 //!
 //! ```text
-//! wire     generated: frames, envelopes, services
+//! wire     generated: envelopes, services
 //! certs    makes a CA and certificates
 //! identity what a certificate says, and which calls that allows
 //! tls      mutual TLS from a directory, read again when its files change; a peer is its certificate's name
+//! frames   what calls travel in: straight on TLS, or in a gRPC stream for older releases
 //! dial     sockets: TCP in the product, simulated in the simulator
 //! traffic  what goes from region to region: counted, delayed, recorded
-//! stream   one connection to a peer for a class of traffic: many calls, one stream, batched frames
+//! stream   one connection to a peer for a class of traffic: many calls, few writes
 //! peers    the address book, and a connection for each peer and class
 //! admin    clients of the Admin service
 //! ```
@@ -21,6 +22,7 @@ pub mod wire {
 pub mod admin;
 pub mod certs;
 pub mod dial;
+pub mod frames;
 pub mod identity;
 pub mod peers;
 pub mod stream;
@@ -45,8 +47,7 @@ pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// HTTP/2 windows: large enough that a big frame does not wait for window updates on a local network.
 pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 pub const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
-/// Envelopes and bytes that one frame gathers from a queue (it may pass the bytes by one envelope).
-pub const GATHER_ENVELOPES_MAX: usize = 256;
+/// Bytes that one write gathers from a queue; it may pass them by one frame.
 pub const GATHER_BYTES_MAX: usize = 1 << 20;
 /// How long a cell's relay waits for a question to a router, or for its answer.
 pub const RELAY_WAIT: Duration = Duration::from_secs(2);

@@ -13,6 +13,7 @@ use kv::{CellDescriptor, RangeDescriptor, StoreId};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::runtime::Handle;
 
 /// For one cell to say who is there.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,7 +24,9 @@ pub struct Peers {
     me: Arc<RwLock<Hello>>,
     cells: RwLock<BTreeMap<StoreId, CellDescriptor>>,
     root_range: RwLock<Option<RangeDescriptor>>,
-    streams: Mutex<BTreeMap<(StoreId, Class), StreamClient>>,
+    streams: Mutex<BTreeMap<(StoreId, Class), Arc<StreamClient>>>,
+    /// Runs the connections. Their first caller may be on the threads for long queries.
+    runtime: Option<Handle>,
 }
 
 impl Peers {
@@ -41,6 +44,7 @@ impl Peers {
             cells: RwLock::default(),
             root_range: RwLock::default(),
             streams: Mutex::default(),
+            runtime: Handle::try_current().ok(),
         })
     }
     /// What the next connections say of this process.
@@ -161,7 +165,8 @@ impl Peers {
             }
         }
     }
-    fn stream(&self, store: StoreId, class: Class) -> Option<StreamClient> {
+
+    fn stream(&self, store: StoreId, class: Class) -> Option<Arc<StreamClient>> {
         let cells = self.cells.read();
         let address = &cells.get(&store)?.address;
         let mut streams = self.streams.lock();
@@ -173,7 +178,8 @@ impl Peers {
         }
         let me = self.me.clone();
         let hello: MakeHello = Arc::new(move || me.read().clone());
-        let stream = StreamClient::new(self.dialer.clone(), address, class, hello);
+        let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
+        let stream = StreamClient::new(self.dialer.clone(), address, class, hello, &runtime);
         streams.insert((store, class), stream.clone());
         Some(stream)
     }

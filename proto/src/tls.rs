@@ -19,6 +19,9 @@ use std::{
 
 /// PostgreSQL 17's direct TLS demands this name.
 const SQL_PROTOCOL: &[u8] = b"postgresql";
+/// Both ends of a connection agree on this name if they know `frames`.
+pub const FRAMES_PROTOCOL: &[u8] = b"meridian/1";
+const GRPC_PROTOCOL: &[u8] = b"h2";
 
 /// Why TLS cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +42,7 @@ pub fn install_provider() -> Arc<CryptoProvider> {
 struct Configs {
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
+    frames_client: Arc<ClientConfig>,
     sql: SqlServer,
     claims: Claims,
 }
@@ -116,6 +120,20 @@ impl TlsFiles {
     pub fn client(&self) -> Arc<ClientConfig> {
         self.current().client
     }
+
+    /// As `client`, and offers frames before gRPC.
+    pub fn frames_client(&self) -> Arc<ClientConfig> {
+        self.current().frames_client
+    }
+
+    /// The same certificates for a process that speaks only gRPC, as releases before 0.5 do. For tests.
+    pub fn without_frames(&self) -> Arc<TlsFiles> {
+        let mut configs = self.current();
+        configs.frames_client = configs.client.clone();
+        Arc::make_mut(&mut configs.server).alpn_protocols = vec![GRPC_PROTOCOL.to_vec()];
+        Arc::new(TlsFiles { dir: None, loaded: Mutex::new(Loaded { changed: [None; 3], configs }) })
+    }
+
     fn current(&self) -> Configs {
         let mut loaded = self.loaded.lock();
         let Some(dir) = &self.dir else { return loaded.configs.clone() };
@@ -172,29 +190,31 @@ fn configs(ca: &str, cert: &str, key: &str) -> Result<Configs, String> {
     let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
     let optional = verifier.clone().allow_unauthenticated().build().map_err(|e| e.to_string())?;
     let required = verifier.build().map_err(|e| e.to_string())?;
-    let server = |verifier, protocol: &[u8]| {
+    let server = |verifier, protocols: &[&[u8]]| {
         let mut config = ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .and_then(|b| {
                 b.with_client_cert_verifier(verifier).with_single_cert(chain.clone(), key.clone_key())
             })
             .map_err(text)?;
-        config.alpn_protocols = vec![protocol.to_vec()];
+        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
         Ok::<_, String>(Arc::new(config))
     };
     let sql = SqlServer {
-        anonymous: server(WebPkiClientVerifier::no_client_auth(), SQL_PROTOCOL)?,
-        asking: server(optional, SQL_PROTOCOL)?,
+        anonymous: server(WebPkiClientVerifier::no_client_auth(), &[SQL_PROTOCOL])?,
+        asking: server(optional, &[SQL_PROTOCOL])?,
         certificate: cert.into(),
     };
-    let server = server(required, b"h2")?;
+    let server = server(required, &[FRAMES_PROTOCOL, GRPC_PROTOCOL])?;
 
     let mut client = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .and_then(|b| b.with_root_certificates(roots).with_client_auth_cert(chain, key))
         .map_err(text)?;
-    client.alpn_protocols = vec![b"h2".to_vec()];
-    Ok(Configs { server, client: Arc::new(client), sql, claims })
+    client.alpn_protocols = vec![GRPC_PROTOCOL.to_vec()];
+    let mut frames_client = client.clone();
+    frames_client.alpn_protocols.insert(0, FRAMES_PROTOCOL.to_vec());
+    Ok(Configs { server, client: Arc::new(client), frames_client: Arc::new(frames_client), sql, claims })
 }
 
 fn roots(ca: &str) -> Result<RootCertStore, String> {

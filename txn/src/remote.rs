@@ -4,12 +4,17 @@ use crate::{CellTransport, Clock};
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
-    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId,
+    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Request, StoreId,
     error::{ErrorReply, Message as Text},
 };
 use prost::Message;
 use proto::{CallError, Class, Peers, Reply, TrafficClass};
 use std::sync::Arc;
+
+/// A longer batch travels apart from the short ones.
+const SHORT_BYTES_MAX: usize = 32 << 10;
+/// So does a scan that may return more rows.
+const SHORT_ROWS_MAX: u64 = 128;
 
 /// Stores of this process.
 pub trait LocalCells: Send + Sync {
@@ -54,7 +59,8 @@ impl CellTransport for RemoteCells {
         };
         let asks_for_time = crate::clock::asks_for_time(&batch);
         let traffic = TrafficClass::of_batch(&batch);
-        match self.peers.call(store, Class::Kv, traffic, batch.encode_to_vec().into()).await {
+        let payload = batch.encode_to_vec();
+        match self.peers.call(store, class_of(&batch, payload.len()), traffic, payload.into()).await {
             Ok(Reply::Ok(payload)) => BatchReply::decode(payload).map_err(corrupt),
             Ok(Reply::Error(payload)) => {
                 let reply = ErrorReply::decode(payload).map_err(corrupt)?;
@@ -86,4 +92,10 @@ impl CellTransport for RemoteCells {
     fn root_range(&self) -> Option<RangeDescriptor> {
         self.peers.root_range()
     }
+}
+
+fn class_of(batch: &BatchRequest, bytes: usize) -> Class {
+    let may_return_much = !(1..=SHORT_ROWS_MAX).contains(&batch.header.keys_max)
+        && batch.iter().any(|request| matches!(request, Request::Scan(_)));
+    if bytes > SHORT_BYTES_MAX || may_return_much { Class::Bulk } else { Class::Kv }
 }

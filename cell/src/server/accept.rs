@@ -2,7 +2,11 @@
 
 use super::peer::PeerInfo;
 use futures::future::BoxFuture;
-use proto::{Socket, TlsFiles};
+use proto::{
+    Socket, TlsFiles,
+    frames::{BufferedSocket, Kind, buffered},
+    tls::FRAMES_PROTOCOL,
+};
 use std::{
     collections::VecDeque,
     io,
@@ -12,7 +16,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
+    io::{AsyncBufReadExt, AsyncRead, AsyncWrite, ReadBuf},
     sync::mpsc,
     task::JoinHandle,
 };
@@ -28,8 +32,10 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// An accepted connection.
 pub struct ServerSocket {
-    socket: Socket,
-    info: PeerInfo,
+    pub(super) socket: BufferedSocket,
+    pub(super) info: PeerInfo,
+    /// The peer speaks gRPC otherwise.
+    pub(super) speaks_frames: bool,
 }
 
 impl Connected for ServerSocket {
@@ -115,11 +121,15 @@ pub fn accept(
 }
 
 async fn handshake(socket: Socket, tls: Option<Arc<TlsFiles>>) -> io::Result<ServerSocket> {
+    let mut socket = buffered(socket);
     let Some(tls) = tls else {
-        return Ok(ServerSocket { socket, info: PeerInfo::Plain });
+        let speaks_frames = socket.fill_buf().await?.starts_with(&[Kind::Hello as u8]);
+        return Ok(ServerSocket { socket: Box::new(socket), info: PeerInfo::Plain, speaks_frames });
     };
+
     let stream = TlsAcceptor::from(tls.server()).accept(socket).await?;
     let info =
         tls.admit(stream.get_ref().1.peer_certificates()).map_or_else(PeerInfo::Stranger, PeerInfo::Member);
-    Ok(ServerSocket { socket: Box::new(stream), info })
+    let speaks_frames = stream.get_ref().1.alpn_protocol() == Some(FRAMES_PROTOCOL);
+    Ok(ServerSocket { socket: Box::new(stream), info, speaks_frames })
 }

@@ -3,7 +3,9 @@
 //! ```text
 //! peer        who calls, and what its certificate allows
 //! accept      sockets, handshakes (bounded)
-//! dispatch    one stream: frames in, calls in order, answers in batches
+//! running     futures that share the task of their connection
+//! dispatch    one connection: frames in, calls in order, answers in few writes
+//! calls       how payloads become batches and Raft messages
 //! callers     the versions of those who have a stream open, and which are admitted
 //! relay       questions from one router to others
 //! service     which stream is for whom: wire version, cluster, the certificate's name
@@ -15,7 +17,9 @@ mod peer;
 mod accept;
 mod admin;
 mod callers;
+mod running;
 mod dispatch;
+mod calls;
 mod peers;
 mod relay;
 mod service;

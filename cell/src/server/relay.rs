@@ -128,17 +128,12 @@ impl Relay {
 }
 
 impl Handle for Relay {
-    fn handle(&self, payload: Bytes) -> BoxFuture<'static, Answer> {
-        let relay = self.clone();
+    fn handle(self: Arc<Self>, payload: Bytes) -> BoxFuture<'static, Answer> {
         Box::pin(async move {
             match RelayRequest::decode(payload) {
-                Ok(request) => Answer::ok(relay.call(request).await.encode_to_vec().into()),
+                Ok(request) => Answer::ok(self.call(request).await.encode_to_vec().into()),
                 Err(e) => Answer::refused(format!("request does not decode: {e}")),
             }
         })
-    }
-
-    fn not_handled(&self, overloaded: bool) -> Answer {
-        Answer::refused(if overloaded { "overloaded".into() } else { "the handler panicked".into() })
     }
 }

@@ -1,32 +1,28 @@
-//! The streams of a cell: who may open which, and how payloads become calls.
+//! The streams of a cell: who may open which, in frames or in gRPC.
 
 use super::{
     accept::ServerSocket,
     admin::{AdminHandler, AdminService},
-    callers::Callers,
-    dispatch::{self, Answer, Handle, OUTBOUND_FRAMES_MAX},
+    callers::{Admitted, Callers},
+    calls::{KvCalls, RaftCalls},
+    dispatch::{self, Answer, Handle},
     peer::PeerInfo,
     relay::Relay,
 };
-use crate::raft::codec;
-use crate::transport::{KvHandler, RaftHandler, RaftRequest, TransportError};
+use crate::transport::{KvHandler, RaftHandler};
 use bytes::Bytes;
-use futures::{Stream, future::BoxFuture};
-use kv::{
-    BatchRequest, KvError, RangeId, ReplicaId, StoreId,
-    error::{ErrorReply, Message as Text},
-};
+use futures::Stream;
 use prost::Message;
 use proto::{
     CONNECTION_WINDOW_BYTES, Class, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, Peers,
     STREAM_WINDOW_BYTES,
+    frames::{self, Connection, GrpcConnection, Kind, SocketConnection},
     identity::Call,
-    wire::{Frame, Hello, RaftMessage, admin_server::AdminServer, cell_server},
+    wire::{Frame, Hello, admin_server::AdminServer, cell_server},
 };
 use std::{io, pin::Pin, sync::Arc, time::Duration};
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tokio_util::sync::CancellationToken;
+use tokio_stream::StreamExt;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tonic::{Request, Response, Status, Streaming, transport::Server};
 
 /// From the opening of a stream to its first frame.
@@ -55,7 +51,7 @@ impl CellServer {
         sockets: impl Stream<Item = io::Result<ServerSocket>> + Send + 'static,
         closing: CancellationToken,
     ) -> Result<(), String> {
-        let streams = Streams {
+        let streams = Arc::new(Streams {
             kv: self.kv,
             clock: self.clock,
             raft: Arc::new(RaftCalls(self.raft)),
@@ -63,8 +59,19 @@ impl CellServer {
             callers: self.callers,
             closing: closing.clone(),
             relay: Arc::default(),
-        };
-        let streams = cell_server::CellServer::new(streams)
+        });
+
+        let connections = TaskTracker::new();
+        let (framed, tracker) = (streams.clone(), connections.clone());
+        let sockets = sockets.filter_map(move |socket| match socket {
+            Ok(socket) if socket.speaks_frames => {
+                tracker.spawn(framed.clone().serve_frames(socket));
+                None
+            }
+            for_grpc => Some(for_grpc),
+        });
+
+        let streams = cell_server::CellServer::from_arc(streams)
             .max_decoding_message_size(FRAME_BYTES_MAX)
             .max_encoding_message_size(FRAME_BYTES_MAX);
         Server::builder()
@@ -76,7 +83,11 @@ impl CellServer {
             .add_service(AdminServer::new(AdminService(self.admin, self.peers)))
             .serve_with_incoming_shutdown(sockets, closing.cancelled_owned())
             .await
-            .map_err(|e| e.to_string())
+            .map_err(|e| e.to_string())?;
+
+        connections.close();
+        connections.wait().await;
+        Ok(())
     }
 }
 
@@ -88,6 +99,28 @@ struct Streams {
     callers: Callers,
     closing: CancellationToken,
     relay: Arc<Relay>,
+}
+
+/// A stream whose hello was accepted.
+struct Accepted {
+    handler: Arc<dyn Handle>,
+    closing: CancellationToken,
+    listed: Admitted,
+}
+
+impl Accepted {
+    async fn serve(self, connection: Box<dyn Connection>) {
+        dispatch::run(self.handler, connection, self.closing).await;
+        drop(self.listed);
+    }
+}
+
+/// What a certificate must allow for a class.
+fn call_of(class: Class) -> Call {
+    match class {
+        Class::Raft | Class::Snapshot => Call::Raft,
+        Class::Kv | Class::Bulk | Class::Relay => Call::Kv,
+    }
 }
 
 fn hex(id: &[u8]) -> String {
@@ -119,36 +152,65 @@ impl Streams {
         Ok(())
     }
 
+    /// The caller has checked that the peer's certificate allows the class.
+    fn accept(&self, class: Class, peer: PeerInfo, hello: Hello) -> Result<Accepted, Status> {
+        self.check(&hello)?;
+        let closing = self.closing.child_token();
+        let listed = self.callers.admit(hello, closing.clone()).map_err(Status::failed_precondition)?;
+
+        let handler = match class {
+            Class::Raft | Class::Snapshot => self.raft.clone(),
+            Class::Kv | Class::Bulk => {
+                Arc::new(KvCalls { handler: self.kv.clone(), clock: self.clock.clone(), peer })
+            }
+            Class::Relay => self.relay.clone(),
+        };
+        Ok(Accepted { handler, closing, listed })
+    }
+
+    fn accept_frames(&self, peer: PeerInfo, first: frames::Frame) -> Result<Accepted, Status> {
+        let no_hello = || Status::failed_precondition("no hello");
+        let class =
+            Class::from_number(first.sequence).filter(|_| first.kind == Kind::Hello).ok_or_else(no_hello)?;
+        peer.check(|claims| claims.may_call(call_of(class)))?;
+
+        self.accept(class, peer, Hello::decode(first.payload).map_err(|_| no_hello())?)
+    }
+
+    async fn serve_frames(self: Arc<Self>, socket: ServerSocket) {
+        let mut connection = SocketConnection::new(socket.socket);
+        let greeted = tokio::time::timeout(HELLO_TIMEOUT, async {
+            let accepted = self.accept_frames(socket.info, connection.first_frame().await.ok()?);
+            let answer = match &accepted {
+                Ok(_) => Answer::ok(Bytes::new()),
+                Err(refusal) => Answer::refused(refusal.message().to_owned()),
+            };
+            connection.send(answer.frame(0)).await.ok()?;
+            accepted.ok()
+        });
+
+        let greeted = self.closing.run_until_cancelled(greeted).await;
+        if let Some(Ok(Some(accepted))) = greeted {
+            accepted.serve(Box::new(connection)).await;
+        }
+    }
+
     async fn open(
         &self,
         class: Class,
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Frames>, Status> {
-        let call = match class {
-            Class::Raft | Class::Snapshot => Call::Raft,
-            Class::Kv | Class::Relay => Call::Kv,
-        };
-        let peer = PeerInfo::allowed(&request, call)?;
+        let peer = PeerInfo::allowed(&request, call_of(class))?;
 
         let mut inbound = request.into_inner();
         let first = tokio::time::timeout(HELLO_TIMEOUT, inbound.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame"))??;
         let hello = first.and_then(|f| f.hello).ok_or_else(|| Status::failed_precondition("no hello"))?;
-        self.check(&hello)?;
-        let closing = self.closing.child_token();
-        let admitted = self.callers.admit(hello, closing.clone()).map_err(Status::failed_precondition)?;
+        let accepted = self.accept(class, peer, hello)?;
 
-        let (outbound, frames) = mpsc::channel(OUTBOUND_FRAMES_MAX);
-        let handler = match class {
-            Class::Raft | Class::Snapshot => self.raft.clone(),
-            Class::Kv => Arc::new(KvCalls { handler: self.kv.clone(), clock: self.clock.clone(), peer }),
-            Class::Relay => self.relay.clone(),
-        };
-        tokio::spawn(async move {
-            dispatch::run(handler, inbound, outbound, closing).await;
-            drop(admitted);
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(frames))))
+        let (outbound, messages) = GrpcConnection::outbound();
+        tokio::spawn(accepted.serve(Box::new(GrpcConnection::new(inbound, outbound))));
+        Ok(Response::new(Box::pin(messages.map(Ok))))
     }
 }
 
@@ -172,95 +234,5 @@ impl cell_server::Cell for Streams {
     }
     async fn kv(&self, request: Request<Streaming<Frame>>) -> Result<Response<Frames>, Status> {
         self.open(Class::Kv, request).await
-    }
-}
-
-struct KvCalls {
-    handler: Arc<dyn KvHandler>,
-    peer: PeerInfo,
-    clock: Arc<txn::Clock>,
-}
-
-fn kv_answer(error: KvError, clock: &txn::Clock) -> Answer {
-    Answer::error(ErrorReply { error: Some(error), now: clock.now() }.encode_to_vec().into())
-}
-
-impl Handle for KvCalls {
-    fn handle(&self, payload: Bytes) -> BoxFuture<'static, Answer> {
-        let clock = self.clock.clone();
-        match BatchRequest::decode(payload) {
-            Ok(mut batch) => {
-                if let Err(error) = self.peer.certify_region(&mut batch.header) {
-                    return Box::pin(async move { kv_answer(error, &clock) });
-                }
-
-                let is_admin = batch.iter().any(kv::Request::is_admin);
-                let mut answer = self.handler.handle(batch);
-                if is_admin {
-                    // A change of the range goes on under its latch, also if the caller abandons it.
-                    let task = tokio::spawn(answer);
-                    answer = Box::pin(async {
-                        task.await.unwrap_or_else(|e| Err(KvError::Ambiguous(Text::new(e.to_string()))))
-                    });
-                }
-                Box::pin(async move {
-                    match answer.await {
-                        Ok(reply) => Answer::ok(reply.encode_to_vec().into()),
-                        Err(e) => kv_answer(e, &clock),
-                    }
-                })
-            }
-            Err(e) => {
-                let error = KvError::InvalidRequest(Text { text: format!("batch does not decode: {e}") });
-                Box::pin(async move { kv_answer(error, &clock) })
-            }
-        }
-    }
-    fn not_handled(&self, overloaded: bool) -> Answer {
-        let error = if overloaded {
-            KvError::Overloaded(Text {
-                text: format!("{} calls of this stream are running", dispatch::CALLS_MAX),
-            })
-        } else {
-            KvError::Ambiguous(Text { text: "the handler panicked".into() })
-        };
-        kv_answer(error, &self.clock)
-    }
-}
-
-struct RaftCalls(Arc<dyn RaftHandler>);
-
-impl Handle for RaftCalls {
-    fn handle(&self, payload: Bytes) -> BoxFuture<'static, Answer> {
-        let message = match RaftMessage::decode(payload) {
-            Ok(message) => message,
-            Err(e) => {
-                return Box::pin(async move { Answer::refused(format!("message does not decode: {e}")) });
-            }
-        };
-        let Ok(kind) = u8::try_from(message.kind) else {
-            return Box::pin(
-                async move { Answer::refused(format!("message of unknown kind {}", message.kind)) },
-            );
-        };
-        let answer = self.0.handle(RaftRequest {
-            range_id: RangeId(message.range_id),
-            from_store: StoreId(message.from_store),
-            from_replica: ReplicaId(message.from_replica),
-            to_replica: ReplicaId(message.to_replica),
-            kind,
-            payload: message.payload,
-            traffic: codec::traffic_of(kind),
-        });
-        Box::pin(async move {
-            match answer.await {
-                Ok(payload) => Answer::ok(payload),
-                Err(TransportError::Refused(text)) => Answer::refused(text),
-                Err(e) => Answer::refused(e.to_string()),
-            }
-        })
-    }
-    fn not_handled(&self, overloaded: bool) -> Answer {
-        Answer::refused(if overloaded { "overloaded".into() } else { "the handler panicked".into() })
     }
 }

@@ -1,5 +1,6 @@
 //! Streams over real loopback sockets with mutual TLS.
 
+mod frames;
 mod scopes;
 
 use super::*;
