@@ -25,6 +25,10 @@ pub fn version_key(key: &[u8], at: Timestamp) -> Vec<u8> {
     out.extend(at.encode().iter().map(|b| !b));
     out
 }
+/// The first key of the versions keyspace after all versions of `key`: the complement of timestamp zero, and one byte more.
+pub fn after_versions(key: &[u8]) -> Vec<u8> {
+    [key, &[0xFF; Timestamp::ENCODED_LEN], &[0]].concat()
+}
 /// Whether a version says that the key was deleted.
 ///
 /// # Errors
@@ -74,13 +78,22 @@ pub fn encode_one_phase_version(value: Option<&[u8]>, id: TxnId) -> Vec<u8> {
 /// # Errors
 /// `DecodeError` if the tag is unknown: the store is corrupt or newer than this build.
 pub fn decode_version(bytes: &Bytes) -> Result<Option<Bytes>, DecodeError> {
-    match bytes.first() {
-        Some(&TAG_TOMBSTONE) if bytes.len() == 1 => Ok(None),
-        Some(&TAG_VALUE) => Ok(Some(bytes.slice(1..))),
-        Some(&TAG_ONE_PHASE_TOMBSTONE) if bytes.len() == 1 + TXN_ID_LEN => Ok(None),
-        Some(&TAG_ONE_PHASE_VALUE) if bytes.len() > TXN_ID_LEN => Ok(Some(bytes.slice(1 + TXN_ID_LEN..))),
-        _ => Err(DecodeError::Form { what: "version value" }),
-    }
+    into_value(bytes.clone())
+}
+/// As `decode_version`, without a second reference to the bytes.
+///
+/// # Errors
+/// As `decode_version`.
+pub fn into_value(mut version: Bytes) -> Result<Option<Bytes>, DecodeError> {
+    let head = match version.first() {
+        Some(&TAG_TOMBSTONE) if version.len() == 1 => return Ok(None),
+        Some(&TAG_VALUE) => 1,
+        Some(&TAG_ONE_PHASE_TOMBSTONE) if version.len() == 1 + TXN_ID_LEN => return Ok(None),
+        Some(&TAG_ONE_PHASE_VALUE) if version.len() > TXN_ID_LEN => 1 + TXN_ID_LEN,
+        _ => return Err(DecodeError::Form { what: "version value" }),
+    };
+    bytes::Buf::advance(&mut version, head);
+    Ok(Some(version))
 }
 /// The transaction that committed with this version in one phase, if it names one.
 pub fn one_phase_txn(version: &[u8]) -> Option<TxnId> {

@@ -1,7 +1,8 @@
-//! Rows in the order of a scan, of which some are read ahead: it is known up to which key the scan will soon come.
+//! Versions in the order of a scan, of which some are read ahead: it is known up to which key the scan will soon come.
 
 use super::MvccError;
-use crate::seam::{Pair, Pairs};
+use crate::seam::Pairs;
+use kv::{Bytes, Key, Timestamp, mvcc};
 use std::collections::VecDeque;
 
 /// Rows that are read ahead at first, because most scans are short; then twice as many each time.
@@ -10,10 +11,17 @@ const ROWS_MAX: usize = 512;
 /// Bytes of values after which no more are read ahead.
 const BYTES_MAX: usize = 64 << 10;
 
+/// A row of the keyspace of versions.
+pub(super) struct Stored {
+    pub key: Key,
+    pub at: Timestamp,
+    pub version: Bytes,
+}
+
 pub(super) struct Ahead<'a> {
     /// `None`: all are read.
     rows: Option<Pairs<'a>>,
-    read: VecDeque<Pair>,
+    read: VecDeque<Stored>,
     wanted: usize,
 }
 
@@ -23,7 +31,7 @@ impl<'a> Ahead<'a> {
     }
     /// # Errors
     /// The store's.
-    pub fn peek(&mut self) -> Result<Option<&Pair>, MvccError> {
+    pub fn peek(&mut self) -> Result<Option<&Stored>, MvccError> {
         if self.read.is_empty() {
             self.read(self.wanted)?;
             self.wanted = (2 * self.wanted).min(ROWS_MAX);
@@ -31,11 +39,16 @@ impl<'a> Ahead<'a> {
         Ok(self.read.front())
     }
     /// The row that was peeked at.
-    pub fn next(&mut self) -> Option<Pair> {
+    pub fn next(&mut self) -> Option<Stored> {
         self.read.pop_front()
     }
+    /// Takes the next row if it has been read, is the only one left of its key, and is `wanted`.
+    pub fn next_single(&mut self, wanted: impl FnOnce(&Stored) -> bool) -> Option<Stored> {
+        let (next, after) = (self.read.front()?, self.read.get(1)?);
+        if next.key != after.key && wanted(next) { self.read.pop_front() } else { None }
+    }
     /// The last row that has been read, if others may follow.
-    pub fn last(&self) -> Option<&Pair> {
+    pub fn last(&self) -> Option<&Stored> {
         self.rows.as_ref().and_then(|_| self.read.back())
     }
     /// Reads ahead until there are `wanted` rows, or enough bytes.
@@ -49,9 +62,11 @@ impl<'a> Ahead<'a> {
                 self.rows = None;
                 break;
             };
-            let row = row?;
-            bytes += row.1.len();
-            self.read.push_back(row);
+            let (mut key, version) = row?;
+            let (_, at) = mvcc::split_version_key(&key)?;
+            key.truncate(key.len() - Timestamp::ENCODED_LEN);
+            bytes += version.len();
+            self.read.push_back(Stored { key, at, version });
         }
         Ok(())
     }

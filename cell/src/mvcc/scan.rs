@@ -4,8 +4,12 @@
 //! for only where versions have been read ahead: the store steps over those that are gone one by one, and a page that looked for the next
 //! one would pass all that a large write has left.
 
-use super::{Conflict, Holder, MvccError, ReadAt, ahead::Ahead, read};
-use crate::seam::{Pair, Pairs, StateReader};
+use super::{
+    Conflict, Holder, MvccError, ReadAt,
+    ahead::{Ahead, Stored},
+    read,
+};
+use crate::seam::{Pairs, StateReader};
 use bytes::Bytes;
 use kv::{
     Key, Span, Timestamp, TxnId, TxnStatus,
@@ -112,15 +116,6 @@ pub(super) fn versions_end(end: &Key) -> Vec<u8> {
     }
 }
 
-/// The key of the next version, without its timestamp.
-fn peek_version(rows: &mut Ahead<'_>) -> Result<Option<(Key, Timestamp)>, MvccError> {
-    rows.peek()?.map(version_key).transpose()
-}
-fn version_key((bytes, _): &Pair) -> Result<(Key, Timestamp), MvccError> {
-    let (key, ts) = mvcc::split_version_key(bytes)?;
-    Ok((bytes.slice(..key.len()), ts))
-}
-
 struct Scan<'a, 'b> {
     reader: &'a dyn StateReader,
     span: &'b Span,
@@ -142,8 +137,7 @@ impl<'a, 'b> Scan<'a, 'b> {
     /// Parts what is left of the span behind the last version that was read ahead.
     fn part(&self, left: Span) -> Result<(Span, Option<Span>), MvccError> {
         let Some(last) = self.versions.last() else { return Ok((left, None)) };
-        let (last, _) = version_key(last)?;
-        let at = if self.reverse { last } else { key::next(&last) };
+        let at = if self.reverse { last.key.clone() } else { key::next(&last.key) };
         if at <= left.start || at >= left.end {
             return Ok((left, None));
         }
@@ -165,15 +159,35 @@ impl<'a, 'b> Scan<'a, 'b> {
             self.locks = self.reader.range(Keyspace::Locks, &soon.start, &soon.end, self.reverse).peekable();
         }
     }
+    /// The next key, its lock, and its newest version at or below `limit`.
+    fn next(
+        &mut self,
+        limit: Timestamp,
+    ) -> Result<Option<(Key, Option<LockRecord>, Option<read::Version>)>, MvccError> {
+        // Most keys have one version, and lie where no lock was found.
+        let is_plain = |next: &Stored| {
+            self.locks.peek().is_none()
+                && next.at <= limit
+                && self.span.contains(&next.key)
+                && self.unlooked.as_ref().is_none_or(|left| !left.contains(&next.key))
+        };
+        if let Some(Stored { key, at, version }) = self.versions.next_single(is_plain) {
+            return Ok(Some((key, None, Some((at, mvcc::into_value(version)?)))));
+        }
+
+        let Some((key, lock)) = self.next_key()? else { return Ok(None) };
+        let version = self.version(&key, limit)?;
+        Ok(Some((key, lock, version)))
+    }
     /// The next key of either keyspace, and its lock if it has one.
     fn next_key(&mut self) -> Result<Option<(Key, Option<LockRecord>)>, MvccError> {
         let version = loop {
-            match peek_version(&mut self.versions)? {
+            match self.versions.peek()? {
                 // A bound may lie between a key and its versions.
-                Some((key, _)) if !self.span.contains(&key) => {
+                Some(next) if !self.span.contains(&next.key) => {
                     self.versions.next();
                 }
-                other => break other.map(|(key, _)| key),
+                other => break other.map(|next| next.key.clone()),
             }
         };
         let lock = self.peek_lock(version.as_ref())?;
@@ -189,7 +203,7 @@ impl<'a, 'b> Scan<'a, 'b> {
             }
         };
         let lock = match lock.filter(|l| *l == key).and_then(|_| self.locks.next()) {
-            Some(row) => Some(LockRecord::decode_from(&row?.1)?),
+            Some(row) => Some(LockRecord::decode_shared(row?.1)?),
             None => None,
         };
         Ok(Some((key, lock)))
@@ -198,11 +212,8 @@ impl<'a, 'b> Scan<'a, 'b> {
     fn version(&mut self, key: &Key, limit: Timestamp) -> Result<Option<read::Version>, MvccError> {
         let mut found: Option<(Timestamp, Bytes)> = None;
         let mut steps = 0;
-        while let Some((at, ts)) = peek_version(&mut self.versions)? {
-            if at != *key {
-                break;
-            }
-            let Some((_, value)) = self.versions.next() else { break };
+        while self.versions.peek()?.is_some_and(|next| next.key == *key) {
+            let Some(Stored { at: ts, version: value, .. }) = self.versions.next() else { break };
             // In reverse the last one that fits is the newest, forward the first.
             if ts <= limit && (self.reverse || found.is_none()) {
                 found = Some((ts, value));
@@ -218,7 +229,7 @@ impl<'a, 'b> Scan<'a, 'b> {
         }
         match found {
             None => Ok(None),
-            Some((ts, value)) => Ok(Some((ts, mvcc::decode_version(&value)?))),
+            Some((ts, value)) => Ok(Some((ts, mvcc::into_value(value)?))),
         }
     }
     /// The conflict with the lock of a key, and those that soon follow, up to the bound.
@@ -269,7 +280,7 @@ pub fn scan(
     let mut scan = Scan::new(reader, span, reverse);
     // Intents of one transaction lie together: it is asked about once.
     let mut asked: Option<(Bytes, Option<TxnReply>)> = None;
-    while let Some((key, lock)) = scan.next_key()? {
+    while let Some((key, lock, version)) = scan.next(at.limit())? {
         let mut own = None;
         let mut conflict = None;
         if let Some(lock) = &lock {
@@ -292,7 +303,6 @@ pub fn scan(
                 None => {}
             }
         }
-        let version = scan.version(&key, at.limit())?;
         let mut too_old = None;
         let value = match (own, version) {
             (Some(own), _) => own,
@@ -331,8 +341,9 @@ pub fn scan(
             });
             break;
         }
-        out.rows.push(Row { key: key.clone(), value });
-        if limits.is_spent() {
+        let last = limits.is_spent().then(|| key.clone());
+        out.rows.push(Row { key, value });
+        if let Some(key) = last {
             let rest = if reverse {
                 Span::new(span.start.clone(), key)
             } else {

@@ -83,7 +83,7 @@ impl<'a> Walk<'a> {
     /// The store's.
     pub fn find(&mut self, key: &[u8]) -> Result<Found, MvccError> {
         let lock = self.reader.get(Keyspace::Locks, key)?;
-        let newest = match self.versions.at(&mvcc::version_key(key, Timestamp::MAX))? {
+        let newest = match self.versions.at(key)? {
             None => None,
             Some((found, value)) => {
                 let (at, ts) = mvcc::split_version_key(found)?;
