@@ -35,14 +35,14 @@ struct Pace {
     yielded: Duration,
 }
 
-/// Marks a thread of the pool for as long as it lives.
-struct Paced;
+/// Marks the work of its thread as background work, for as long as it lives.
+pub struct Paced(());
 
 impl Paced {
-    fn begin() -> Paced {
+    pub fn begin() -> Paced {
         let began = Instant::now();
         PACE.set(Some(Pace { began, slice_began: began, yielded: Duration::ZERO }));
-        Paced
+        Paced(())
     }
 }
 

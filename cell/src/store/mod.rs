@@ -9,6 +9,8 @@
 pub(crate) mod directory;
 mod journal;
 mod backlog;
+mod brake;
+mod rows;
 mod tables;
 
 pub use directory::{make_private_directory, room_at};
@@ -16,10 +18,17 @@ pub use directory::{make_private_directory, room_at};
 use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use bytes::Bytes;
 use directory::Directory;
-use fjall::{Database, KeyspaceCreateOptions, PersistMode, Readable, Slice, config::FilterPolicy};
+use fjall::{
+    AbstractTree, Database, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable, SeqNo, Slice,
+    config::FilterPolicy,
+};
 use kv::command::{Keyspace, WriteBatch};
-use parking_lot::Mutex;
-use std::{ops::Bound, path::Path, time::Duration};
+use std::{
+    ops::Bound,
+    path::Path,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 use txn::watch::{self, Kind};
 
 /// Format of the directory and of what is in the keyspaces.
@@ -29,14 +38,17 @@ const COPY_BYTES_MAX: usize = 1024;
 /// How long `open` waits for the threads of an earlier instance in this process to let go of fjall's own lock.
 const OPEN_RETRIES: u32 = 50;
 
-/// Sizes. Memory is about the cache plus twice `memtable_bytes` under load.
+/// Sizes. Memory is about the caches plus twice `memtable_bytes` under load.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
     /// Block cache.
     pub cache_bytes: u64,
+    /// For the `CachedStore` in front of this store.
+    pub row_cache_bytes: u64,
     /// Memtable of the keyspace of versions; the others get a quarter.
     pub memtable_bytes: u64,
-    /// Threads that flush and compact; at least 1.
+    /// Threads that flush and compact; at least 1. The first of several only flushes, and spins while a compaction waits for
+    /// one of the others. So there must be one thread, or more than compactions run at a time.
     pub worker_threads: usize,
     /// Journals may take this much before cold keyspaces are flushed; at least 64 MiB.
     pub journal_bytes_max: u64,
@@ -47,9 +59,10 @@ pub struct StoreOptions {
 impl Default for StoreOptions {
     fn default() -> Self {
         StoreOptions {
-            cache_bytes: 256 << 20,
+            cache_bytes: 128 << 20,
+            row_cache_bytes: 256 << 20,
             memtable_bytes: 64 << 20,
-            worker_threads: 2,
+            worker_threads: 6,
             journal_bytes_max: 512 << 20,
             open_files_max: 900,
         }
@@ -64,8 +77,8 @@ impl StoreOptions {
             return Self::default();
         }
         let memtable_bytes = (bytes / 8).clamp(LEAST, 256 << 20);
-        let cache_bytes = bytes.saturating_sub(3 * memtable_bytes).max(LEAST);
-        StoreOptions { cache_bytes, memtable_bytes, ..Self::default() }
+        let cache_bytes = (bytes.saturating_sub(3 * memtable_bytes) / 2).max(LEAST);
+        StoreOptions { cache_bytes, row_cache_bytes: cache_bytes, memtable_bytes, ..Self::default() }
     }
 
     /// These sizes, lowered so that journals and flushes fit a disk of `total_bytes`.
@@ -81,6 +94,7 @@ impl StoreOptions {
     pub fn small() -> Self {
         StoreOptions {
             cache_bytes: 8 << 20,
+            row_cache_bytes: 4 << 20,
             memtable_bytes: 8 << 20,
             worker_threads: 1,
             journal_bytes_max: 64 << 20,
@@ -94,7 +108,7 @@ pub struct FjallStore {
     // Dropped in this order: keyspaces and database before the directory's lock.
     keyspaces: [fjall::Keyspace; 5],
     database: Option<Database>,
-    poisoned: Mutex<Option<String>>,
+    poisoned: OnceLock<String>,
     /// Keeps batches out while a table enters a tree.
     registering: parking_lot::RwLock<()>,
     directory: Directory,
@@ -142,17 +156,8 @@ fn is_empty_range(start: &[u8], end: &[u8]) -> bool {
     !end.is_empty() && start >= end
 }
 
-fn pair(keyspace: Keyspace, guard: fjall::Guard) -> Result<Pair, StoreError> {
-    let (key, value) = guard.into_inner().map_err(|e| read_error(keyspace, e))?;
-    Ok((bytes(key), bytes(value)))
-}
-
 fn boxed<'a>(keyspace: Keyspace, iter: fjall::Iter, reverse: bool) -> Pairs<'a> {
-    if reverse {
-        Box::new(iter.rev().map(move |g| pair(keyspace, g)))
-    } else {
-        Box::new(iter.map(move |g| pair(keyspace, g)))
-    }
+    if reverse { rows::pairs(keyspace, iter.rev()) } else { rows::pairs(keyspace, iter) }
 }
 
 impl FjallStore {
@@ -195,7 +200,7 @@ impl FjallStore {
         Ok(FjallStore {
             keyspaces,
             database: Some(database),
-            poisoned: Mutex::new(None),
+            poisoned: OnceLock::new(),
             registering: Default::default(),
             directory,
             torn_bytes,
@@ -212,6 +217,7 @@ impl FjallStore {
                 .max_cached_files(Some(options.open_files_max))
                 .max_journaling_size(options.journal_bytes_max.max(64 << 20))
                 .manual_journal_persist(true)
+                .with_compaction_filter_factories(Arc::new(|_| Some(Arc::new(brake::Brake))))
                 .open();
             match opened {
                 // The directory's own lock is ours, so this can only be an earlier instance of this process, going.
@@ -242,10 +248,10 @@ impl FjallStore {
         &self.keyspaces[keyspace as usize]
     }
     fn check(&self) -> Result<(), StoreError> {
-        self.poisoned.lock().as_ref().map_or(Ok(()), |why| Err(StoreError::Poisoned(why.clone())))
+        self.poisoned.get().map_or(Ok(()), |why| Err(StoreError::Poisoned(why.clone())))
     }
     fn poison(&self, e: StoreError) -> StoreError {
-        self.poisoned.lock().get_or_insert_with(|| {
+        self.poisoned.get_or_init(|| {
             watch::died("state-store", &e);
             e.to_string()
         });
@@ -273,8 +279,13 @@ impl StateReader for FjallStore {
         if is_empty_range(start, end) {
             return Ok(None);
         }
-        let guard = self.keyspace(keyspace).range::<&[u8], _>(bounds(start, end)).next();
-        guard.map(|g| pair(keyspace, g)).transpose()
+
+        // One row needs no snapshot: the iterator holds its tables.
+        let found =
+            self.keyspace(keyspace).tree.range::<&[u8], _>(bounds(start, end), SeqNo::MAX, None).next();
+        let found =
+            found.map(lsm_tree::Guard::into_inner).transpose().map_err(|e| read_error(keyspace, e.into()))?;
+        Ok(found.map(|(key, value)| (bytes(key), bytes(value))))
     }
 }
 
@@ -285,7 +296,8 @@ impl StateStore for FjallStore {
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         self.check()?;
         let _wait = watch::begin(Kind::StoreWrite, "state store");
-        let mut batch = self.database().batch().durability(None);
+        let len = batches.iter().map(|batch| batch.len()).sum();
+        let mut batch = OwnedWriteBatch::with_capacity(self.database().clone(), len).durability(None);
         for write in batches.iter().flat_map(|b| b.iter()) {
             let write = write.map_err(|e| self.poison(StoreError::Corrupt(format!("write batch: {e}"))))?;
             let keyspace = self.keyspace(write.keyspace);

@@ -227,7 +227,6 @@ fn an_emptied_keyspace_does_not_keep_journals_for_ever() {
 
 #[test]
 fn the_store_tells_its_backlog_before_it_halts_writers() {
-    use fjall::AbstractTree;
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
 
