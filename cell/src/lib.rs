@@ -7,6 +7,7 @@ pub mod transport;
 pub mod store;
 pub mod log;
 pub mod memory;
+pub mod cache;
 pub mod faults;
 pub mod mvcc;
 pub mod concurrency;

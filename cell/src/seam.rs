@@ -4,9 +4,10 @@
 
 use bytes::Bytes;
 use kv::{
-    RangeId,
+    DecodeError, RangeId, Timestamp,
     block::Block,
     command::{Keyspace, WriteBatch},
+    mvcc,
 };
 
 /// Why a store failed. Any of these stops the replica or the cell by name; none is retried.
@@ -25,6 +26,12 @@ pub enum StoreError {
     Refused(String),
 }
 
+impl From<DecodeError> for StoreError {
+    fn from(error: DecodeError) -> StoreError {
+        StoreError::Corrupt(error.to_string())
+    }
+}
+
 /// Room of the file system that a store writes to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
@@ -34,6 +41,8 @@ pub struct Room {
 
 /// A row of the state store.
 pub type Pair = (Bytes, Bytes);
+/// The timestamp of a version, and its value as `kv::mvcc` encodes it.
+pub type StoredVersion = (Timestamp, Bytes);
 /// Rows of a keyspace, one after the other.
 pub type Pairs<'a> = Box<dyn Iterator<Item = Result<Pair, StoreError>> + Send + 'a>;
 
@@ -42,17 +51,32 @@ pub trait StateReader: Send + Sync {
     fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
     /// The rows with `start <= key < end` in ascending order (descending if `reverse`). An empty `end` is no bound.
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a>;
-    /// The first row with `start <= key < end`: what a read of the newest version at a timestamp is.
+    /// The first row with `start <= key < end`.
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
         self.range(keyspace, start, end, false).next().transpose()
     }
+    /// The newest version of `key` at or below `at`.
+    fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
+        seek_version(self, key, at)
+    }
+}
+
+/// `StateReader::version` by a seek.
+pub(crate) fn seek_version(
+    reader: &(impl StateReader + ?Sized),
+    key: &[u8],
+    at: Timestamp,
+) -> Result<Option<StoredVersion>, StoreError> {
+    let found = reader.first(Keyspace::Versions, &mvcc::version_key(key, at), &mvcc::after_versions(key))?;
+    found.map(|(stored_key, version)| Ok((mvcc::split_version_key(&stored_key)?.1, version))).transpose()
 }
 
 /// The state of all ranges of one cell. Reads see the newest writes.
 pub trait StateStore: StateReader {
     /// A reader that later writes do not change.
     fn snapshot(&self) -> Box<dyn StateReader>;
-    /// Applies the batches in order as one atomic unit, across keyspaces. Not synced.
+    /// Applies the batches in order as one atomic unit, across keyspaces. Not synced. Calls that run at the same time
+    /// must write different keys.
     ///
     /// # Errors
     /// After any error the store is poisoned and the cell must stop.
@@ -67,6 +91,8 @@ pub trait StateStore: StateReader {
     fn table_bytes_min(&self) -> usize {
         0
     }
+    /// Reads again what the caches have dropped for lack of room. It may take seconds.
+    fn reload_caches(&self) {}
     /// Bytes on the disk.
     fn used_bytes(&self) -> u64;
     /// What the file system has left; the log store writes to the same one.

@@ -2,6 +2,7 @@
 
 use anyhow::Context;
 use cell::{
+    cache::CachedStore,
     log::{LogOptions, RaftEngineLog},
     store::{FjallStore, StoreOptions},
 };
@@ -20,7 +21,8 @@ const SKIP_SYNC: &str = "MERIDIAN_UNSAFE_SKIP_SYNC";
 pub fn open(dir: &Path, state: &StoreOptions, log: LogOptions) -> anyhow::Result<Stores> {
     let place = || dir.display().to_string();
     let log = may_skip_sync(log)?;
-    let state = FjallStore::open(&dir.join("state"), state).with_context(place)?;
+    let store = FjallStore::open(&dir.join("state"), state).with_context(place)?;
+    let state = CachedStore::new(store, state.row_cache_bytes);
     let log = RaftEngineLog::open(&dir.join("log"), log).with_context(place)?;
     Stores::load(Arc::new(state), Arc::new(log), SystemClock.wall_ns() / 1_000_000).with_context(place)
 }

@@ -39,6 +39,9 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 /// A table that no workload has.
 const CATALOG_TABLE: key::TableId = 202;
 
+/// Some cells cache everything, and others evict all the time.
+const CACHE_BYTES: [u64; 2] = [4 << 10, 1 << 20];
+
 impl Cluster {
     /// Makes the node of a life from its disk; `None`: it cannot start.
     pub async fn open(
@@ -49,7 +52,9 @@ impl Cluster {
         network: Arc<dyn Network>,
     ) -> Option<Arc<Node>> {
         let access = Access { disk: self.disk(host), life: life.clone() };
-        let (state, log) = (Arc::new(StateOfLife(access.clone())), Arc::new(LogOfLife(access)));
+        let cache_bytes = CACHE_BYTES[host.0 as usize % CACHE_BYTES.len()];
+        let state = cell::cache::CachedStore::new(StateOfLife(access.clone()), cache_bytes);
+        let (state, log) = (Arc::new(state), Arc::new(LogOfLife(access)));
         let stores = Stores::load(state, log, clock.now().to_timestamp().wall_ns / 1_000_000);
 
         let options = NodeOptions {

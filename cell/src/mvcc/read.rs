@@ -9,9 +9,7 @@ use kv::{
     mvcc::{self, LockRecord},
 };
 
-/// Above all versions of a key: the complement of timestamp zero, and one byte more.
-pub(crate) const AFTER_VERSIONS: [u8; 13] =
-    [0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0];
+pub(crate) use kv::mvcc::after_versions;
 
 /// Behind all versions of the keys before `end`.
 pub fn versions_end(end: &Bytes) -> Bytes {
@@ -19,13 +17,6 @@ pub fn versions_end(end: &Bytes) -> Bytes {
         Some((0, key)) => Bytes::from(after_versions(key)),
         _ => end.clone(),
     }
-}
-/// The first key of the versions keyspace after all versions of `key`.
-pub(crate) fn after_versions(key: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(key.len() + AFTER_VERSIONS.len());
-    out.extend_from_slice(key);
-    out.extend_from_slice(&AFTER_VERSIONS);
-    out
 }
 
 /// A committed version: its timestamp, and its value unless it is a tombstone.
@@ -36,14 +27,8 @@ pub type Version = (Timestamp, Option<Bytes>);
 /// # Errors
 /// The store failed or is corrupt.
 pub fn version_at(reader: &dyn StateReader, key: &[u8], at: Timestamp) -> Result<Option<Version>, MvccError> {
-    let start = mvcc::version_key(key, at);
-    match reader.first(Keyspace::Versions, &start, &after_versions(key))? {
-        None => Ok(None),
-        Some((found, value)) => {
-            let (_, ts) = mvcc::split_version_key(&found)?;
-            Ok(Some((ts, mvcc::decode_version(&value)?)))
-        }
-    }
+    let Some((ts, version)) = reader.version(key, at)? else { return Ok(None) };
+    Ok(Some((ts, mvcc::into_value(version)?)))
 }
 
 /// Where `txn` has committed in one phase, if it has; `key`: the first that it wrote.
@@ -55,8 +40,12 @@ pub fn one_phase_commit(
     key: &[u8],
     txn: &TxnView,
 ) -> Result<Option<Timestamp>, MvccError> {
+    // Almost always the newest version is older than the transaction.
+    if reader.version(key, Timestamp::MAX)?.is_none_or(|(ts, _)| ts < txn.start_ts) {
+        return Ok(None);
+    }
+
     let newest = mvcc::version_key(key, Timestamp::MAX);
-    // Almost always the first version is older than the transaction.
     for row in reader.range(Keyspace::Versions, &newest, &after_versions(key), false) {
         let (found, value) = row?;
         let (_, ts) = mvcc::split_version_key(&found)?;

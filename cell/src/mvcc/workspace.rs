@@ -2,7 +2,7 @@
 
 use crate::{
     faults::Faults,
-    seam::{Pair, Pairs, StateReader, StoreError},
+    seam::{self, Pair, Pairs, StateReader, StoreError, StoredVersion},
 };
 use bytes::Bytes;
 use kv::block::Block;
@@ -131,6 +131,13 @@ impl StateReader for Workspace<'_> {
             Box::new(Merge { base: base.peekable(), own: own.rev().peekable(), reverse })
         } else {
             Box::new(Merge { base: base.peekable(), own: own.peekable(), reverse })
+        }
+    }
+    fn version(&self, key: &[u8], at: kv::Timestamp) -> Result<Option<StoredVersion>, StoreError> {
+        let from_key = (Bound::Included(key), Bound::Unbounded);
+        match self.own(Keyspace::Versions).and_then(|own| own.range::<[u8], _>(from_key).next()) {
+            Some((written, _)) if written.starts_with(key) => seam::seek_version(self, key, at),
+            _ => self.base.version(key, at),
         }
     }
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {

@@ -59,6 +59,9 @@ pub(super) async fn run(cell: Weak<Inner>) {
         let Some(every) = cell.upgrade().map(|inner| inner.config.collect_every) else { return };
         tokio::time::sleep(every).await;
         let Some(inner) = cell.upgrade() else { return };
+        let state = inner.config.state.clone();
+        inner.config.blocking.run(move || txn::background::paced(|| state.reload_caches())).await;
+
         inner.collected.lock().retain(|range, _| inner.slot(*range).is_some());
         next_records.retain(|range, _| inner.slot(*range).is_some());
         let mut held = None;

@@ -1,0 +1,177 @@
+//! Answers the frequent reads of a state store from memory: the newest version of a key, and that a key has no lock or marker.
+//!
+//! ```text
+//! write    store -> newest versions -> live keys -> the caller hears of it
+//! read     memory, or else the store
+//! ```
+//! Invariant: a read that begins after a write has returned gets what the store would answer. Every write must pass this layer, and
+//! two writes of one key must not run at the same time. Snapshots read the store alone.
+
+mod page;
+mod newest;
+mod live_keys;
+
+use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
+use bytes::Bytes;
+use kv::{
+    Timestamp,
+    block::Block,
+    command::{Keyspace, WriteBatch},
+    mvcc,
+};
+use live_keys::LiveKeys;
+use newest::NewestVersions;
+use std::sync::OnceLock;
+
+/// A state store behind its caches.
+pub struct CachedStore<S> {
+    store: S,
+    newest: NewestVersions,
+    locks: LiveKeys,
+    markers: LiveKeys,
+    /// A failed write may have changed the store and not the caches.
+    failure: OnceLock<String>,
+}
+
+impl<S: StateStore> CachedStore<S> {
+    /// Reads the keys of all locks and markers. The caches take at most about `bytes_max`.
+    pub fn new(store: S, bytes_max: u64) -> Self {
+        let sixteenth = usize::try_from(bytes_max / 16).unwrap_or(usize::MAX / 16);
+        let cached = CachedStore {
+            store,
+            newest: NewestVersions::new(12 * sixteenth),
+            locks: LiveKeys::new(Keyspace::Locks, 3 * sixteenth),
+            markers: LiveKeys::new(Keyspace::Markers, sixteenth),
+            failure: OnceLock::new(),
+        };
+        cached.reload_caches();
+        cached
+    }
+
+    fn live_keys(&self, keyspace: Keyspace) -> Option<&LiveKeys> {
+        match keyspace {
+            Keyspace::Locks => Some(&self.locks),
+            Keyspace::Markers => Some(&self.markers),
+            _ => None,
+        }
+    }
+
+    /// Tells the caches what the store has written. Versions go first, so a reader finds an intent or its version.
+    fn note(&self, batches: &[&WriteBatch]) {
+        let writes = || batches.iter().flat_map(|batch| batch.iter().flatten());
+        for write in writes().filter(|write| write.keyspace == Keyspace::Versions) {
+            if let Ok((key, at)) = mvcc::split_version_key(write.key) {
+                self.newest.note(key, at, write.value);
+            }
+        }
+
+        for write in writes() {
+            match (self.live_keys(write.keyspace), write.value) {
+                (Some(keys), Some(_)) => keys.insert(write.key),
+                (Some(keys), None) => keys.remove(write.key),
+                (None, _) => {}
+            }
+        }
+    }
+
+    fn check(&self) -> Result<(), StoreError> {
+        self.failure.get().map_or(Ok(()), |why| Err(StoreError::Poisoned(why.clone())))
+    }
+
+    fn fail(&self, error: StoreError) -> StoreError {
+        self.failure.get_or_init(|| error.to_string());
+        error
+    }
+}
+
+impl<S: StateStore> StateReader for CachedStore<S> {
+    fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.check()?;
+        if self.live_keys(keyspace).is_some_and(|keys| keys.lacks(key)) {
+            return Ok(None);
+        }
+        self.store.get(keyspace, key)
+    }
+
+    fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
+        if let Err(error) = self.check() {
+            return Box::new(std::iter::once(Err(error)));
+        }
+
+        match self.live_keys(keyspace).and_then(|keys| keys.between(start, end)) {
+            None => self.store.range(keyspace, start, end, reverse),
+            Some(live_keys::Found::Many(span)) => self.store.range(keyspace, &span.start, &span.end, reverse),
+            Some(live_keys::Found::Few(mut keys)) => {
+                if reverse {
+                    keys.reverse();
+                }
+                let row = move |key: Bytes| Ok(self.store.get(keyspace, &key)?.map(|value| (key, value)));
+                Box::new(keys.into_iter().map(row).filter_map(Result::transpose))
+            }
+        }
+    }
+
+    fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
+        match self.live_keys(keyspace) {
+            Some(_) => self.range(keyspace, start, end, false).next().transpose(),
+            None => self.store.first(keyspace, start, end),
+        }
+    }
+
+    fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
+        self.check()?;
+        match self.newest.read(&self.store, key)? {
+            Some((newest, _)) if newest > at => self.store.version(key, at),
+            newest => Ok(newest),
+        }
+    }
+}
+
+impl<S: StateStore> StateStore for CachedStore<S> {
+    fn snapshot(&self) -> Box<dyn StateReader> {
+        self.store.snapshot()
+    }
+
+    fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
+        self.store.write(batches).map_err(|e| self.fail(e))?;
+        self.note(batches);
+        Ok(())
+    }
+
+    fn ingest(&self, block: &Block) -> Result<(), StoreError> {
+        self.store.ingest(block).map_err(|e| self.fail(e))?;
+        for (key, version) in block.iter() {
+            txn::background::step();
+            self.newest.note(key, block.at, Some(version));
+        }
+        Ok(())
+    }
+
+    fn table_bytes_min(&self) -> usize {
+        self.store.table_bytes_min()
+    }
+
+    fn persist(&self) -> Result<(), StoreError> {
+        self.store.persist().map_err(|e| self.fail(e))
+    }
+
+    fn reload_caches(&self) {
+        self.locks.reload(&self.store);
+        self.markers.reload(&self.store);
+    }
+
+    fn used_bytes(&self) -> u64 {
+        self.store.used_bytes()
+    }
+
+    fn room(&self) -> Result<Room, StoreError> {
+        self.store.room()
+    }
+
+    fn backlog(&self) -> Option<String> {
+        self.store.backlog()
+    }
+}
+
+#[cfg(test)]
+mod tests;

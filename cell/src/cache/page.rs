@@ -1,0 +1,176 @@
+//! The newest versions of up to 64 keys that differ only in their last six bits, packed into one buffer.
+//!
+//! Keys that end in a serial number fill their pages, so one miss loads its neighbours and learns which of them are absent. Any
+//! other key has a page of its own.
+
+use crate::seam::{StateReader, StoreError, StoredVersion};
+use bytes::Bytes;
+use kv::{Timestamp, command::Keyspace, mvcc};
+use smallvec::SmallVec;
+
+const SLOT_MASK: u8 = 63;
+/// A larger version is left to the store.
+const VERSION_BYTES_MAX: usize = 2 << 10;
+/// A load gives up after so many rows, so many bytes, or so many replaced versions in a row.
+const LOAD_ROWS_MAX: usize = 256;
+const LOAD_BYTES_MAX: usize = 32 << 10;
+const LOAD_REPLACED_MAX: usize = 8;
+
+/// The lowest key of a page.
+pub(super) type PageKey = SmallVec<[u8; 32]>;
+
+/// The page of `key`, and the key's slot in it; `None` for the empty key.
+pub(super) fn locate(key: &[u8]) -> Option<(PageKey, u8)> {
+    let mut page = PageKey::from_slice(key);
+    let last = page.last_mut()?;
+    let slot = *last & SLOT_MASK;
+    *last -= slot;
+    Some((page, slot))
+}
+
+#[derive(Default)]
+pub(super) struct Page {
+    /// A bit for each slot that the page can answer for.
+    known: u64,
+    /// A bit for each known slot whose key has a version.
+    present: u64,
+    /// For each present slot, where its row ends in `rows`.
+    ends: SmallVec<[u32; 4]>,
+    /// Timestamp and stored version of each present slot.
+    rows: Vec<u8>,
+}
+
+impl Page {
+    /// Reads the page's keys from the store, as far as that is cheap.
+    pub fn load(store: &dyn StateReader, first: &PageKey) -> Result<Page, StoreError> {
+        let mut last = first.clone();
+        last[first.len() - 1] |= SLOT_MASK;
+
+        let (mut page, mut passed) = (Page::default(), 0u64);
+        let (mut bytes, mut replaced) = (0, 0);
+        for (rows, row) in
+            store.range(Keyspace::Versions, first, &mvcc::after_versions(&last), false).enumerate()
+        {
+            let (stored_key, version) = row?;
+            let (key, at) = mvcc::split_version_key(&stored_key)?;
+            let slot = key.last().map_or(0, |byte| byte & SLOT_MASK);
+            if key.len() == first.len() && passed & (1 << slot) == 0 {
+                let through = u64::MAX >> (SLOT_MASK - slot);
+                page.known |= through & !passed;
+                page.set(slot, Some((at, &version)));
+                (passed, replaced) = (through, 0);
+            } else {
+                replaced += 1;
+            }
+
+            bytes += version.len();
+            if rows == LOAD_ROWS_MAX || bytes > LOAD_BYTES_MAX || replaced == LOAD_REPLACED_MAX {
+                passed = u64::MAX;
+                break;
+            }
+        }
+
+        page.known |= !passed;
+        page.rows.shrink_to_fit();
+        Ok(page)
+    }
+
+    /// The newest version of the slot's key, or that it has none; `None`: the page does not know.
+    pub fn get(&self, slot: u8) -> Option<Option<StoredVersion>> {
+        self.knows(slot).then(|| self.row(slot).map(|(at, version)| (at, Bytes::copy_from_slice(version))))
+    }
+
+    /// Follows a write of the store; `None` removes the version `at`.
+    pub fn note(&mut self, slot: u8, at: Timestamp, version: Option<&[u8]>) {
+        let newest = self.row(slot).map(|(newest, _)| newest);
+        match version {
+            Some(version) if self.knows(slot) && newest <= Some(at) => self.set(slot, Some((at, version))),
+            None if newest == Some(at) => self.forget(slot),
+            _ => {}
+        }
+    }
+
+    /// Records the newest version of the slot's key, or that it has none.
+    pub fn set(&mut self, slot: u8, newest: Option<(Timestamp, &[u8])>) {
+        self.known |= 1 << slot;
+        match newest {
+            None => self.remove(slot),
+            Some((_, version)) if version.len() > VERSION_BYTES_MAX => self.forget(slot),
+            Some((at, version)) => {
+                let index = self.index(slot);
+                if self.present & (1 << slot) == 0 {
+                    self.present |= 1 << slot;
+                    self.ends.insert(index, self.start(index) as u32);
+                }
+                let row = self.resize(index, Timestamp::ENCODED_LEN + version.len());
+                row[..Timestamp::ENCODED_LEN].copy_from_slice(&at.encode());
+                row[Timestamp::ENCODED_LEN..].copy_from_slice(version);
+            }
+        }
+    }
+
+    pub fn known_slots(&self) -> u32 {
+        self.known.count_ones()
+    }
+
+    /// Bytes on the heap.
+    pub fn bytes(&self) -> usize {
+        self.rows.capacity() + size_of::<u32>() * self.ends.capacity()
+    }
+
+    fn knows(&self, slot: u8) -> bool {
+        self.known & (1 << slot) != 0
+    }
+
+    fn index(&self, slot: u8) -> usize {
+        (self.present & ((1 << slot) - 1)).count_ones() as usize
+    }
+
+    fn start(&self, index: usize) -> usize {
+        index.checked_sub(1).map_or(0, |before| self.ends[before] as usize)
+    }
+
+    fn row(&self, slot: u8) -> Option<(Timestamp, &[u8])> {
+        (self.present & (1 << slot) != 0).then(|| {
+            let index = self.index(slot);
+            let (at, version) =
+                self.rows[self.start(index)..self.start(index + 1)].split_at(Timestamp::ENCODED_LEN);
+            (Timestamp::decode(at).expect("it has the length of a timestamp"), version)
+        })
+    }
+
+    fn forget(&mut self, slot: u8) {
+        self.remove(slot);
+        self.known &= !(1 << slot);
+    }
+
+    fn remove(&mut self, slot: u8) {
+        if self.present & (1 << slot) != 0 {
+            let index = self.index(slot);
+            self.resize(index, 0);
+            self.ends.remove(index);
+            self.present &= !(1 << slot);
+        }
+    }
+
+    /// Gives a row a new length by moving the later ones, and returns its bytes.
+    fn resize(&mut self, index: usize, len: usize) -> &mut [u8] {
+        let (start, end, total) = (self.start(index), self.start(index + 1), self.rows.len());
+        if start + len != end {
+            let new_total = total + start + len - end;
+            if new_total > self.rows.capacity() {
+                // A page that fills doubles. A row that grows takes only a little spare room.
+                let spare = if start == end { total } else { total / 8 };
+                self.rows.reserve_exact(new_total - total + spare);
+            }
+
+            self.rows.resize(total.max(new_total), 0);
+            self.rows.copy_within(end..total, start + len);
+            self.rows.truncate(new_total);
+            for later in &mut self.ends[index..] {
+                *later = *later + (start + len) as u32 - end as u32;
+            }
+        }
+        &mut self.rows[start..start + len]
+    }
+}
