@@ -2,9 +2,9 @@
 
 use crate::lease::{Lease, Waiter};
 use crate::transaction::SchemaTransaction;
-use async_trait::async_trait;
 use catalog::RoleDescriptor;
 use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -69,7 +69,6 @@ pub enum Obstacle {
 }
 
 /// Keeps the catalog: loads it, holds leases on it, changes it.
-#[async_trait]
 pub trait CatalogStore: Send + Sync {
     /// The newest known catalog if its lease is good for a while: no wait.
     fn current(&self) -> Option<Arc<CatalogSnapshot>>;
@@ -77,12 +76,16 @@ pub trait CatalogStore: Send + Sync {
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>>;
+    fn refresh(&self) -> BoxFuture<'_, SqlResult<Arc<CatalogSnapshot>>>;
     /// The catalog by which rows are read as of `time`, with the privileges of now.
     ///
     /// # Errors
     /// The system domicile cannot be read as of that time.
-    async fn at(&self, time: kv::Timestamp, parts: &[Lack]) -> SqlResult<Arc<CatalogSnapshot>>;
+    fn at<'a>(
+        &'a self,
+        time: kv::Timestamp,
+        parts: &'a [Lack],
+    ) -> BoxFuture<'a, SqlResult<Arc<CatalogSnapshot>>>;
     /// Where transactions register their uses. A catalog that never changes has none.
     fn lease(&self) -> Option<&Arc<Lease>>;
     /// Loads what snapshots lack. Without it they lack nothing.
@@ -93,59 +96,66 @@ pub trait CatalogStore: Send + Sync {
     ///
     /// # Errors
     /// For the client.
-    async fn execute_ddl(
-        &self,
-        txn: &Transaction,
-        schema: &mut SchemaTransaction,
-        session: &DdlSession,
-        ddl: &Ddl,
-    ) -> SqlResult<DdlOutcome>;
+    fn execute_ddl<'a>(
+        &'a self,
+        txn: &'a Transaction,
+        schema: &'a mut SchemaTransaction,
+        session: &'a DdlSession,
+        ddl: &'a Ddl,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>>;
 
     /// What a schema change would do. A store that only reads the catalog has no answer.
     ///
     /// # Errors
     /// For the client.
-    async fn explain_ddl(
-        &self,
-        _: &Transaction,
-        _: &SchemaTransaction,
-        _: &DdlSession,
-        _: &Ddl,
-    ) -> SqlResult<Forecast> {
-        Err(SqlError::unsupported("this catalog cannot be changed"))
+    fn explain_ddl<'a>(
+        &'a self,
+        _: &'a Transaction,
+        _: &'a SchemaTransaction,
+        _: &'a DdlSession,
+        _: &'a Ddl,
+    ) -> BoxFuture<'a, SqlResult<Forecast>> {
+        Box::pin(async move { Err(SqlError::unsupported("this catalog cannot be changed")) })
     }
 
     /// Makes other writers of tables that `txn` has altered wait until it ends.
     ///
     /// # Errors
     /// For the client.
-    async fn hold_tables(
-        &self,
-        txn: &Transaction,
-        schema: &mut SchemaTransaction,
-        session: &DdlSession,
-        ids: &[u32],
-    ) -> SqlResult<()>;
+    fn hold_tables<'a>(
+        &'a self,
+        txn: &'a Transaction,
+        schema: &'a mut SchemaTransaction,
+        session: &'a DdlSession,
+        ids: &'a [u32],
+    ) -> BoxFuture<'a, SqlResult<()>>;
     /// After a change has been committed and announced: waits until its jobs are done, and
     /// until rows have no copies where they must not have any now. Dropping the future leaves the jobs running.
     ///
     /// # Errors
     /// A job failed or was cancelled: its error. 55000: such copies are still there.
-    async fn committed(&self, schema: &SchemaTransaction, waiter: &Waiter) -> SqlResult<()>;
+    fn committed<'a>(
+        &'a self,
+        schema: &'a SchemaTransaction,
+        waiter: &'a Waiter,
+    ) -> BoxFuture<'a, SqlResult<()>>;
     /// The role of that name, read as newly as a log-in needs.
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>>;
+    fn role_for_login<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>>;
     /// Tells how long a client's statement has taken, so that jobs can yield.
     fn note_statement(&self, _took: std::time::Duration) {}
     /// SHOW JOBS, PAUSE, RESUME, CANCEL JOB, SHOW RANGES: rows for the columns that the planner declares.
     ///
     /// # Errors
     /// For the client.
-    async fn session_command(
-        &self,
-        session: &DdlSession,
-        command: &planner::parse::ddl::Session,
-    ) -> SqlResult<DdlOutcome>;
+    fn session_command<'a>(
+        &'a self,
+        session: &'a DdlSession,
+        command: &'a planner::parse::ddl::Session,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>>;
 }

@@ -10,8 +10,8 @@ use crate::publish::Publisher;
 use crate::seam::{CatalogStore, DdlOutcome, DdlSession, Forecast};
 use crate::statement::Statement;
 use crate::transaction::SchemaTransaction;
-use async_trait::async_trait;
 use catalog::RoleDescriptor;
+use futures::future::BoxFuture;
 use kv::Timestamp;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
@@ -61,105 +61,138 @@ impl KvCatalogStore {
     }
 }
 
-#[async_trait]
 impl CatalogStore for KvCatalogStore {
     fn current(&self) -> Option<Arc<CatalogSnapshot>> {
         self.lease.current()
     }
 
-    async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>> {
-        self.lease.refresh().await
+    fn refresh(&self) -> BoxFuture<'_, SqlResult<Arc<CatalogSnapshot>>> {
+        Box::pin(self.lease.refresh())
     }
 
-    async fn at(&self, time: Timestamp, parts: &[Lack]) -> SqlResult<Arc<CatalogSnapshot>> {
-        // The privileges are those of the present, for which the router needs its lease.
-        if self.current().is_none() {
-            self.refresh().await?;
-        }
-        self.cache.at(time, parts).await
+    fn at<'a>(
+        &'a self,
+        time: Timestamp,
+        parts: &'a [Lack],
+    ) -> BoxFuture<'a, SqlResult<Arc<CatalogSnapshot>>> {
+        Box::pin(async move {
+            // The privileges are those of the present, for which the router needs its lease.
+            if self.current().is_none() {
+                self.refresh().await?;
+            }
+            self.cache.at(time, parts).await
+        })
     }
 
     fn lease(&self) -> Option<&Arc<Lease>> {
         Some(&self.lease)
     }
 
-    async fn execute_ddl(
-        &self,
-        txn: &Transaction,
-        schema: &mut SchemaTransaction,
-        session: &DdlSession,
-        statement: &Ddl,
-    ) -> SqlResult<DdlOutcome> {
-        let mut notices = Vec::new();
-        if let Some(tag) = ddl::truncate::run(txn, session, statement, &mut notices).await? {
-            return Ok(DdlOutcome { tag: tag.to_owned(), notices, ..Default::default() });
-        }
-        let desk = self.desk();
-        Statement { desk, txn, session, ddl: statement }.execute(schema).await
-    }
-
-    async fn hold_tables(
-        &self,
-        txn: &Transaction,
-        schema: &mut SchemaTransaction,
-        session: &DdlSession,
-        ids: &[u32],
-    ) -> SqlResult<()> {
-        let run = Run::on(schema.committed_below(&session.catalog.snapshot));
-        let mut edit = Editor::open(self.desk(), txn, session, schema.clone(), run);
-        crate::attached::hold(&mut edit, ids).await?;
-        *schema = edit.close().0;
-        Ok(())
-    }
-
-    async fn explain_ddl(
-        &self,
-        txn: &Transaction,
-        schema: &SchemaTransaction,
-        session: &DdlSession,
-        ddl: &Ddl,
-    ) -> SqlResult<Forecast> {
-        crate::explain::forecast(
-            &Statement { desk: self.desk(), txn, session, ddl },
-            schema,
-            &self.publisher(),
-        )
-        .await
-    }
-
-    async fn committed(&self, schema: &SchemaTransaction, waiter: &Waiter) -> SqlResult<()> {
-        let finished = self.jobs.finish(&schema.jobs.keys().copied().collect::<Vec<_>>(), waiter).await;
-        for id in schema.come_home.iter().copied().collect::<Vec<_>>() {
-            if let Some(database) = self.cache.refresh().await?.database_by_id(id) {
-                ddl::come_home(&*self.domiciles, database).await?;
+    fn execute_ddl<'a>(
+        &'a self,
+        txn: &'a Transaction,
+        schema: &'a mut SchemaTransaction,
+        session: &'a DdlSession,
+        statement: &'a Ddl,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
+        Box::pin(async move {
+            let mut notices = Vec::new();
+            if let Some(tag) = ddl::truncate::run(txn, session, statement, &mut notices).await? {
+                return Ok(DdlOutcome { tag: tag.to_owned(), notices, ..Default::default() });
             }
-        }
-        finished
+            let desk = self.desk();
+            Statement { desk, txn, session, ddl: statement }.execute(schema).await
+        })
     }
 
-    async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>> {
-        let snapshot = self.refresh().await?;
-        Ok(snapshot.role(name).map(|(id, r)| (id, r.clone())))
+    fn hold_tables<'a>(
+        &'a self,
+        txn: &'a Transaction,
+        schema: &'a mut SchemaTransaction,
+        session: &'a DdlSession,
+        ids: &'a [u32],
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let run = Run::on(schema.committed_below(&session.catalog.snapshot));
+            let mut edit = Editor::open(self.desk(), txn, session, schema.clone(), run);
+            crate::attached::hold(&mut edit, ids).await?;
+            *schema = edit.close().0;
+            Ok(())
+        })
     }
 
-    async fn session_command(
-        &self,
-        session: &DdlSession,
-        command: &planner::parse::ddl::Session,
-    ) -> SqlResult<DdlOutcome> {
-        use planner::parse::ddl::Session;
-        let (id, wish) = match command {
-            Session::ShowJobs => {
-                let rows = self.jobs.show(&session.catalog).await?;
-                return Ok(DdlOutcome { tag: format!("SHOW {}", rows.len()), rows, ..Default::default() });
+    fn explain_ddl<'a>(
+        &'a self,
+        txn: &'a Transaction,
+        schema: &'a SchemaTransaction,
+        session: &'a DdlSession,
+        ddl: &'a Ddl,
+    ) -> BoxFuture<'a, SqlResult<Forecast>> {
+        Box::pin(async move {
+            crate::explain::forecast(
+                &Statement { desk: self.desk(), txn, session, ddl },
+                schema,
+                &self.publisher(),
+            )
+            .await
+        })
+    }
+
+    fn committed<'a>(
+        &'a self,
+        schema: &'a SchemaTransaction,
+        waiter: &'a Waiter,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let finished = self.jobs.finish(&schema.jobs.keys().copied().collect::<Vec<_>>(), waiter).await;
+            for id in schema.come_home.iter().copied().collect::<Vec<_>>() {
+                if let Some(database) = self.cache.refresh().await?.database_by_id(id) {
+                    ddl::come_home(&*self.domiciles, database).await?;
+                }
             }
-            Session::PauseJob { id } => (*id, Wish::Pause),
-            Session::ResumeJob { id } => (*id, Wish::Resume),
-            Session::CancelJob { id } => (*id, Wish::Cancel),
-            _ => return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "this command is not supported")),
-        };
-        self.jobs.request(&session.catalog, id, wish).await?;
-        Ok(DdlOutcome { tag: wish.tag().to_owned(), ..Default::default() })
+            finished
+        })
+    }
+
+    fn role_for_login<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
+        Box::pin(async move {
+            let snapshot = self.refresh().await?;
+            Ok(snapshot.role(name).map(|(id, r)| (id, r.clone())))
+        })
+    }
+
+    fn session_command<'a>(
+        &'a self,
+        session: &'a DdlSession,
+        command: &'a planner::parse::ddl::Session,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
+        Box::pin(async move {
+            use planner::parse::ddl::Session;
+            let (id, wish) = match command {
+                Session::ShowJobs => {
+                    let rows = self.jobs.show(&session.catalog).await?;
+                    return Ok(DdlOutcome {
+                        tag: format!("SHOW {}", rows.len()),
+                        rows,
+                        ..Default::default()
+                    });
+                }
+                Session::PauseJob { id } => (*id, Wish::Pause),
+                Session::ResumeJob { id } => (*id, Wish::Resume),
+                Session::CancelJob { id } => (*id, Wish::Cancel),
+                _ => {
+                    return Err(SqlError::new(
+                        SqlState::FEATURE_NOT_SUPPORTED,
+                        "this command is not supported",
+                    ));
+                }
+            };
+            self.jobs.request(&session.catalog, id, wish).await?;
+            Ok(DdlOutcome { tag: wish.tag().to_owned(), ..Default::default() })
+        })
     }
 
     fn note_statement(&self, took: std::time::Duration) {

@@ -8,6 +8,7 @@ use catalog::{
     RoleDescriptor, SchemaDescriptor, SequenceDescriptor, TableDescriptor,
 };
 use datum::{Datum, DatumError, TypeId};
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use planner::plan::{Plan, Rel};
 use planner::view::VirtualTable;
@@ -241,7 +242,6 @@ impl Fixed {
     }
 }
 
-#[async_trait]
 impl CatalogStore for Fixed {
     fn lease(&self) -> Option<&Arc<schema::Lease>> {
         None
@@ -249,45 +249,58 @@ impl CatalogStore for Fixed {
     fn current(&self) -> Option<Arc<CatalogSnapshot>> {
         Some(self.snapshot.lock().clone())
     }
-    async fn refresh(&self) -> SqlResult<Arc<CatalogSnapshot>> {
-        if let Some(newer) = self.newer.lock().take() {
-            *self.snapshot.lock() = newer;
-        }
-        Ok(self.snapshot.lock().clone())
+    fn refresh(&self) -> BoxFuture<'_, SqlResult<Arc<CatalogSnapshot>>> {
+        Box::pin(async move {
+            if let Some(newer) = self.newer.lock().take() {
+                *self.snapshot.lock() = newer;
+            }
+            Ok(self.snapshot.lock().clone())
+        })
     }
-    async fn at(&self, _: kv::Timestamp, _: &[tables::snapshot::Lack]) -> SqlResult<Arc<CatalogSnapshot>> {
-        self.refresh().await
+    fn at<'a>(
+        &'a self,
+        _: kv::Timestamp,
+        _: &'a [tables::snapshot::Lack],
+    ) -> BoxFuture<'a, SqlResult<Arc<CatalogSnapshot>>> {
+        Box::pin(self.refresh())
     }
-    async fn execute_ddl(
-        &self,
-        _: &Transaction,
-        _: &mut schema::SchemaTransaction,
-        _: &DdlSession,
-        _: &planner::parse::ddl::Ddl,
-    ) -> SqlResult<DdlOutcome> {
-        Err(SqlError::unsupported("this catalog is fixed"))
+    fn execute_ddl<'a>(
+        &'a self,
+        _: &'a Transaction,
+        _: &'a mut schema::SchemaTransaction,
+        _: &'a DdlSession,
+        _: &'a planner::parse::ddl::Ddl,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
+        Box::pin(async move { Err(SqlError::unsupported("this catalog is fixed")) })
     }
-    async fn hold_tables(
-        &self,
-        _: &Transaction,
-        _: &mut schema::SchemaTransaction,
-        _: &DdlSession,
-        _: &[u32],
-    ) -> SqlResult<()> {
-        unreachable!("no table is altered")
+    fn hold_tables<'a>(
+        &'a self,
+        _: &'a Transaction,
+        _: &'a mut schema::SchemaTransaction,
+        _: &'a DdlSession,
+        _: &'a [u32],
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move { unreachable!("no table is altered") })
     }
-    async fn committed(&self, _: &schema::SchemaTransaction, _: &schema::Waiter) -> SqlResult<()> {
-        Ok(())
+    fn committed<'a>(
+        &'a self,
+        _: &'a schema::SchemaTransaction,
+        _: &'a schema::Waiter,
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move { Ok(()) })
     }
-    async fn role_for_login(&self, name: &str) -> SqlResult<Option<(u32, Arc<RoleDescriptor>)>> {
-        Ok(self.snapshot.lock().role(name).map(|(id, d)| (id, d.clone())))
+    fn role_for_login<'a>(
+        &'a self,
+        name: &'a str,
+    ) -> BoxFuture<'a, SqlResult<Option<(u32, Arc<RoleDescriptor>)>>> {
+        Box::pin(async move { Ok(self.snapshot.lock().role(name).map(|(id, d)| (id, d.clone()))) })
     }
-    async fn session_command(
-        &self,
-        _: &DdlSession,
-        _: &planner::parse::ddl::Session,
-    ) -> SqlResult<DdlOutcome> {
-        Err(SqlError::unsupported("this catalog is fixed"))
+    fn session_command<'a>(
+        &'a self,
+        _: &'a DdlSession,
+        _: &'a planner::parse::ddl::Session,
+    ) -> BoxFuture<'a, SqlResult<DdlOutcome>> {
+        Box::pin(async move { Err(SqlError::unsupported("this catalog is fixed")) })
     }
 }
 

@@ -4,8 +4,8 @@ use super::finding::Finding;
 use super::part;
 use super::subject::Subject;
 use crate::estimate;
-use async_trait::async_trait;
 use catalog::{Feature, rewrite::StepSettings};
+use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Timestamp, key};
 use prost::Message;
 use tables::compiled::foreign_key::ForeignKeyTasks;
@@ -139,15 +139,16 @@ impl CellTasks {
     }
 }
 
-#[async_trait]
 impl TaskRunner for CellTasks {
-    async fn run(&self, txn: &Transaction, work: Bytes) -> Bytes {
-        let Some(order) = Order::decode(work.clone()).ok().filter(|order| order.work.is_some()) else {
-            return self.foreign_keys.run(txn, work).await;
-        };
+    fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
+        Box::pin(async move {
+            let Some(order) = Order::decode(work.clone()).ok().filter(|order| order.work.is_some()) else {
+                return self.foreign_keys.run(txn, work).await;
+            };
 
-        let failed =
-            |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
-        carry_out(&self.db, order).await.unwrap_or_else(failed).encode_to_vec().into()
+            let failed =
+                |error: SqlError| Answer { failure: Some(error.code().0.to_owned()), ..Default::default() };
+            carry_out(&self.db, order).await.unwrap_or_else(failed).encode_to_vec().into()
+        })
     }
 }

@@ -5,7 +5,6 @@ use super::pass::Part;
 use super::step::Descriptors;
 use super::worker::Worker;
 use crate::publish::{Manner, Users};
-use async_trait::async_trait;
 use catalog::TableDescriptor;
 use futures::future::BoxFuture;
 use tables::error::SqlResult;
@@ -30,7 +29,8 @@ pub enum TakenBack {
 
 /// A kind of job, implemented on its parameters. A worker may stop at any point, and the next one begins again with `prepare` or
 /// `take_back`. So every method finds out from the descriptors what is left to do.
-#[async_trait]
+///
+/// `async_trait` is deliberately absent: see "Building" in ARCHITECTURE.md.
 pub trait JobKind: Send + Sync {
     /// The objects that its statement has named.
     fn objects(&self) -> Vec<u32>;
@@ -38,8 +38,8 @@ pub trait JobKind: Send + Sync {
     fn row_work(&self) -> RowWork;
 
     /// All objects that its steps change, as far as the catalog shows them now.
-    async fn last_step_objects(&self, _cx: &Context, _job_id: u64) -> SqlResult<Vec<u32>> {
-        Ok(self.objects())
+    fn last_step_objects<'a>(&'a self, _cx: &'a Context, _job_id: u64) -> BoxFuture<'a, SqlResult<Vec<u32>>> {
+        Box::pin(async move { Ok(self.objects()) })
     }
 
     /// Those who must have left the older versions of these objects before `prepare` begins.
@@ -48,13 +48,13 @@ pub trait JobKind: Send + Sync {
     }
 
     /// Takes the steps before the last one, and goes over the rows by `everywhere`.
-    async fn prepare(&self, _worker: &Worker) -> SqlResult<()> {
-        Ok(())
+    fn prepare<'a>(&'a self, _worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move { Ok(()) })
     }
 
     /// Does the present pass with the rows of one domicile, at a router that may read them.
-    async fn work_in(&self, _cx: &Context, _part: &Part) -> SqlResult<()> {
-        Ok(())
+    fn work_in<'a>(&'a self, _cx: &'a Context, _part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move { Ok(()) })
     }
 
     /// Makes the change final.
@@ -71,7 +71,7 @@ pub trait JobKind: Send + Sync {
     }
 
     /// Undoes the steps so far. Users of the version before the newest may still be there.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack>;
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>>;
 }
 
 /// Removes a job from a table's descriptor, so that later changes do not wait for it.

@@ -8,7 +8,7 @@ use crate::{
     spans::SpanSet,
     state::{Phase, READ_SPANS_BYTES_MAX, State},
 };
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use kv::{
     BatchReply, Bytes, Header, KvError, Reply, Span, Timestamp, Txn, TxnId,
@@ -34,10 +34,9 @@ const LEAF_BYTES: usize = 2 << 10;
 const REFRESHES_PARALLEL_MAX: usize = 32;
 
 /// Knows what the work of a task means.
-#[async_trait]
 pub trait TaskRunner: Send + Sync {
     /// Does the work in `txn`, flushes it and does not end it. The answer goes to another region, and also tells of failure.
-    async fn run(&self, txn: &Transaction, work: Bytes) -> Bytes;
+    fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes>;
 }
 
 type TaskKey = (TxnId, u64);

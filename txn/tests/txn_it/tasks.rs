@@ -2,6 +2,7 @@
 
 use crate::{bytes, cells::Cells, row, wait_for};
 use async_trait::async_trait;
+use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, Bytes, CellDescriptor, DomicileDescriptor, DomicileId, Key, KvError,
     RangeDescriptor, Request, Span, StoreId, error::ErrorReply, key, task::TaskOrder,
@@ -28,17 +29,18 @@ fn child(parent: u64, number: u32) -> Key {
 /// Deletes all keys that begin with the work, and answers how many there were.
 struct DeletePrefix;
 
-#[async_trait]
 impl TaskRunner for DeletePrefix {
-    async fn run(&self, txn: &Transaction, work: Bytes) -> Bytes {
-        let deleted = async {
-            let page = txn.scan(Span::prefix(&work), ScanOptions::default()).await?;
-            for row in &page.rows {
-                txn.delete(row.key.clone()).await?;
-            }
-            txn.flush().await.map(|()| page.rows.len().to_string())
-        };
-        deleted.await.unwrap_or_else(|error| error.to_string()).into()
+    fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
+        Box::pin(async move {
+            let deleted = async {
+                let page = txn.scan(Span::prefix(&work), ScanOptions::default()).await?;
+                for row in &page.rows {
+                    txn.delete(row.key.clone()).await?;
+                }
+                txn.flush().await.map(|()| page.rows.len().to_string())
+            };
+            deleted.await.unwrap_or_else(|error| error.to_string()).into()
+        })
     }
 }
 

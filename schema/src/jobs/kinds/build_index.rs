@@ -17,14 +17,12 @@ use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Users;
-use async_trait::async_trait;
 use catalog::descriptor::ElementState;
 use catalog::job::BuildIndex;
 use catalog::{IndexDescriptor, ResidencyStage, TableDescriptor};
 use futures::future::BoxFuture;
 use tables::error::SqlResult;
 
-#[async_trait]
 impl JobKind for BuildIndex {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -38,34 +36,38 @@ impl JobKind for BuildIndex {
         if self.new_primary { Users::All } else { Users::Writers }
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let (cx, id) = (&worker.cx, self.table_id);
-        if self.new_primary
-            && let Some(table) = cx.table(id).await?
-            && policy_to_ask(&table, self).is_some()
-        {
-            place_rows::ask_everywhere(worker, self, table.primary.domiciles()).await?;
-        }
-        worker.step_table(id, |table| let_writers_fill(table, self)).await?;
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (cx, id) = (&worker.cx, self.table_id);
+            if self.new_primary
+                && let Some(table) = cx.table(id).await?
+                && policy_to_ask(&table, self).is_some()
+            {
+                place_rows::ask_everywhere(worker, self, table.primary.domiciles()).await?;
+            }
+            worker.step_table(id, |table| let_writers_fill(table, self)).await?;
 
-        let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
-        let domiciles = table.primary.domiciles();
-        let Some(fill) = Fill::new(table, self)? else { return Ok(()) };
-        everywhere(worker, self, domiciles).await?;
-        fill_index::check_over_regions(worker, id, &fill).await
+            let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
+            let domiciles = table.primary.domiciles();
+            let Some(fill) = Fill::new(table, self)? else { return Ok(()) };
+            everywhere(worker, self, domiciles).await?;
+            fill_index::check_over_regions(worker, id, &fill).await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let id = self.table_id;
-        let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
-        if let Some(policy) = policy_to_ask(&table, self) {
-            let catalog = cx.cache.with_database(table.database_id).await?;
-            let table = catalog.table(id).ok_or_else(|| failure::table_gone(id))?;
-            return move_rows::run_in(cx, part, catalog, &table, Some(Candidate::Policy(policy))).await;
-        }
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let id = self.table_id;
+            let table = cx.table(id).await?.ok_or_else(|| failure::table_gone(id))?;
+            if let Some(policy) = policy_to_ask(&table, self) {
+                let catalog = cx.cache.with_database(table.database_id).await?;
+                let table = catalog.table(id).ok_or_else(|| failure::table_gone(id))?;
+                return move_rows::run_in(cx, part, catalog, &table, Some(Candidate::Policy(policy))).await;
+            }
 
-        let Some(fill) = Fill::new(table, self)? else { return Ok(()) };
-        fill_index::fill_in(cx, part, fill).await
+            let Some(fill) = Fill::new(table, self)? else { return Ok(()) };
+            fill_index::fill_in(cx, part, fill).await
+        })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -82,21 +84,23 @@ impl JobKind for BuildIndex {
         self.new_primary.then(|| Box::pin(remove_replaced(worker, self)) as _)
     }
 
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let table = worker.cx.table(self.table_id).await?;
-        if table.is_some_and(|table| table.index(self.index_id).is_some_and(IndexDescriptor::is_public)) {
-            remove_replaced(worker, self).await?;
-            return Ok(TakenBack::TooLate);
-        }
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let table = worker.cx.table(self.table_id).await?;
+            if table.is_some_and(|table| table.index(self.index_id).is_some_and(IndexDescriptor::is_public)) {
+                remove_replaced(worker, self).await?;
+                return Ok(TakenBack::TooLate);
+            }
 
-        // No reader has used the index, so it does not matter that some writers go on filling it.
-        let remove = |all: &mut Descriptors| {
-            let Some(table) = all.table(self.table_id) else { return };
-            remove_unfinished(table, self);
-            forget_job(table, worker.job.id);
-        };
-        worker.step_without_wait(&self.objects(), remove).await?;
-        Ok(TakenBack::Yes)
+            // No reader has used the index, so it does not matter that some writers go on filling it.
+            let remove = |all: &mut Descriptors| {
+                let Some(table) = all.table(self.table_id) else { return };
+                remove_unfinished(table, self);
+                forget_job(table, worker.job.id);
+            };
+            worker.step_without_wait(&self.objects(), remove).await?;
+            Ok(TakenBack::Yes)
+        })
     }
 }
 

@@ -13,15 +13,14 @@ use crate::jobs::pass;
 use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
-use async_trait::async_trait;
 use catalog::descriptor::ElementState;
 use catalog::job::{AdvanceColumn, Validate};
 use catalog::row::IndexCodec;
 use catalog::{ColumnDescriptor, TableDescriptor};
+use futures::future::BoxFuture;
 use std::sync::Arc;
 use tables::error::SqlResult;
 
-#[async_trait]
 impl JobKind for AdvanceColumn {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -31,20 +30,24 @@ impl JobKind for AdvanceColumn {
         if self.dropping { RowWork::None } else { RowWork::Rewrite }
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let Some(table) = unfilled(&worker.cx, self).await? else { return Ok(()) };
-        everywhere(worker, self, table.primary.domiciles()).await
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let Some(table) = unfilled(&worker.cx, self).await? else { return Ok(()) };
+            everywhere(worker, self, table.primary.domiciles()).await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let (table_id, column_id) = (self.table_id, self.column_id);
-        let Some(table) = unfilled(cx, self).await? else { return Ok(()) };
-        if table.column(column_id).is_some_and(|c| c.generated_sql.is_none()) {
-            return Validate { table_id, column_id, ..Default::default() }.work_in(cx, part).await;
-        }
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (table_id, column_id) = (self.table_id, self.column_id);
+            let Some(table) = unfilled(cx, self).await? else { return Ok(()) };
+            if table.column(column_id).is_some_and(|c| c.generated_sql.is_none()) {
+                return Validate { table_id, column_id, ..Default::default() }.work_in(cx, part).await;
+            }
 
-        let source = IndexCodec::new(table_id, &table, &table.primary)?;
-        pass::run_in(cx, part, &source, Arc::new(Fill { table_id, column_id })).await
+            let source = IndexCodec::new(table_id, &table, &table.primary)?;
+            pass::run_in(cx, part, &source, Arc::new(Fill { table_id, column_id })).await
+        })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -59,26 +62,28 @@ impl JobKind for AdvanceColumn {
         forget_job(table, job_id);
     }
 
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let (ids, job_id) = (self.objects(), worker.job.id);
-        let table = worker.cx.table(self.table_id).await?;
-        let is_public =
-            table.is_some_and(|table| table.column(self.column_id).is_some_and(|c| c.is_public()));
-        if self.dropping || is_public {
-            worker.wait_for_older(&ids).await?;
-            worker.step_without_wait(&ids, |all| self.last_step(job_id, all)).await?;
-            return Ok(TakenBack::TooLate);
-        }
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let (ids, job_id) = (self.objects(), worker.job.id);
+            let table = worker.cx.table(self.table_id).await?;
+            let is_public =
+                table.is_some_and(|table| table.column(self.column_id).is_some_and(|c| c.is_public()));
+            if self.dropping || is_public {
+                worker.wait_for_older(&ids).await?;
+                worker.step_without_wait(&ids, |all| self.last_step(job_id, all)).await?;
+                return Ok(TakenBack::TooLate);
+            }
 
-        let remove = |all: &mut Descriptors| {
-            let Some(table) = all.table(self.table_id) else { return };
-            table.columns.retain(|column| column.id != self.column_id);
-            // The same transaction may have indexed it.
-            table.indexes.retain(|index| !index.holds_column(self.column_id));
-            forget_job(table, job_id);
-        };
-        worker.step_without_wait(&ids, remove).await?;
-        Ok(TakenBack::Yes)
+            let remove = |all: &mut Descriptors| {
+                let Some(table) = all.table(self.table_id) else { return };
+                table.columns.retain(|column| column.id != self.column_id);
+                // The same transaction may have indexed it.
+                table.indexes.retain(|index| !index.holds_column(self.column_id));
+                forget_job(table, job_id);
+            };
+            worker.step_without_wait(&ids, remove).await?;
+            Ok(TakenBack::Yes)
+        })
     }
 }
 

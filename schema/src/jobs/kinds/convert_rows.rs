@@ -13,14 +13,13 @@ use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Users;
-use async_trait::async_trait;
 use catalog::job::ConvertRows;
 use catalog::rewrite::RewriteStage;
+use futures::future::BoxFuture;
 use planner::TableRef;
 use tables::compiled::rewrite::conversion::Conversion;
 use tables::error::{SqlError, SqlResult, SqlState};
 
-#[async_trait]
 impl JobKind for ConvertRows {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -34,46 +33,54 @@ impl JobKind for ConvertRows {
         Users::Writers
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let (stage, conversion) = stored_rewrite(&worker.cx, self.table_id, worker.job.id).await?;
-        let domiciles = conversion.old.codec.descriptor().primary.domiciles();
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (stage, conversion) = stored_rewrite(&worker.cx, self.table_id, worker.job.id).await?;
+            let domiciles = conversion.old.codec.descriptor().primary.domiciles();
 
-        if stage < RewriteStage::WriteOnly {
-            let advance = |all: &mut Descriptors| advance(all, worker.job.id, RewriteStage::WriteOnly);
-            worker.step(&[self.table_id], advance).await?;
-        }
-        if stage < RewriteStage::Filled {
-            everywhere(worker, self, domiciles.clone()).await?;
-        }
-        if !conversion.new_indexes().any(|index| index.unique) {
-            return Ok(());
-        }
+            if stage < RewriteStage::WriteOnly {
+                let advance = |all: &mut Descriptors| advance(all, worker.job.id, RewriteStage::WriteOnly);
+                worker.step(&[self.table_id], advance).await?;
+            }
+            if stage < RewriteStage::Filled {
+                everywhere(worker, self, domiciles.clone()).await?;
+            }
+            if !conversion.new_indexes().any(|index| index.unique) {
+                return Ok(());
+            }
 
-        // Writers do the same in both stages.
-        worker
-            .step_without_wait(&[self.table_id], |all| advance(all, worker.job.id, RewriteStage::Filled))
-            .await?;
-        everywhere(worker, self, domiciles).await?;
-        rewrite_rows::check_over_regions(&worker.cx.db, &conversion).await
+            // Writers do the same in both stages.
+            worker
+                .step_without_wait(&[self.table_id], |all| advance(all, worker.job.id, RewriteStage::Filled))
+                .await?;
+            everywhere(worker, self, domiciles).await?;
+            rewrite_rows::check_over_regions(&worker.cx.db, &conversion).await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        match stored_rewrite(cx, self.table_id, part.job).await? {
-            (RewriteStage::Filled, conversion) => rewrite_rows::check_unique(&cx.db, part, &conversion).await,
-            (_, conversion) => rewrite_rows::fill(cx, part, conversion).await,
-        }
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            match stored_rewrite(cx, self.table_id, part.job).await? {
+                (RewriteStage::Filled, conversion) => {
+                    rewrite_rows::check_unique(&cx.db, part, &conversion).await
+                }
+                (_, conversion) => rewrite_rows::fill(cx, part, conversion).await,
+            }
+        })
     }
 
     /// The transaction's own descriptor has the new shape already.
     fn last_step(&self, _job_id: u64, _descriptors: &mut Descriptors) {}
 
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let remove = |all: &mut Descriptors| {
-            all.tables()
-                .for_each(|table| table.remove_scaffolds(|scaffold| scaffold.job_id == worker.job.id));
-        };
-        worker.step_without_wait(&[self.table_id], remove).await?;
-        Ok(TakenBack::Yes)
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let remove = |all: &mut Descriptors| {
+                all.tables()
+                    .for_each(|table| table.remove_scaffolds(|scaffold| scaffold.job_id == worker.job.id));
+            };
+            worker.step_without_wait(&[self.table_id], remove).await?;
+            Ok(TakenBack::Yes)
+        })
     }
 }
 

@@ -3,11 +3,10 @@
 use crate::jobs::kind::{JobKind, RowWork, TakenBack, forget_job};
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
-use async_trait::async_trait;
 use catalog::job::DropIndex;
+use futures::future::BoxFuture;
 use tables::error::SqlResult;
 
-#[async_trait]
 impl JobKind for DropIndex {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -24,9 +23,11 @@ impl JobKind for DropIndex {
     }
 
     /// The index has given up its name, so it cannot come back.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        worker.wait_for_older(&self.objects()).await?;
-        worker.step_without_wait(&self.objects(), |all| self.last_step(worker.job.id, all)).await?;
-        Ok(TakenBack::TooLate)
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            worker.wait_for_older(&self.objects()).await?;
+            worker.step_without_wait(&self.objects(), |all| self.last_step(worker.job.id, all)).await?;
+            Ok(TakenBack::TooLate)
+        })
     }
 }

@@ -13,7 +13,6 @@ use crate::jobs::pass::{self, PageWork, Part};
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Users;
-use async_trait::async_trait;
 use catalog::descriptor::ElementState;
 use catalog::job::{FitRows, ValidateForeignKey};
 use catalog::{DescriptorKind, TableDescriptor};
@@ -27,7 +26,6 @@ use tables::compiled::stored::enums;
 use tables::error::SqlResult;
 use txn::Db;
 
-#[async_trait]
 impl JobKind for FitRows {
     fn objects(&self) -> Vec<u32> {
         self.scaffolded_ids.clone()
@@ -45,47 +43,54 @@ impl JobKind for FitRows {
         Users::Writers
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        if !self.reads_rows() {
-            return Ok(());
-        }
-        if !self.index_ids.is_empty() {
-            worker.step_table(self.table_id, |table| let_writers_fill(table, worker.job.id)).await?;
-        }
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            if !self.reads_rows() {
+                return Ok(());
+            }
+            if !self.index_ids.is_empty() {
+                worker.step_table(self.table_id, |table| let_writers_fill(table, worker.job.id)).await?;
+            }
 
-        let table = own_table(self)?;
-        everywhere(worker, self, table.descriptor.primary.domiciles()).await?;
-        fill_index::check_over_regions(worker, table.id, &Fill::of_indexes(&table, &self.index_ids)?).await
+            let table = own_table(self)?;
+            everywhere(worker, self, table.descriptor.primary.domiciles()).await?;
+            fill_index::check_over_regions(worker, table.id, &Fill::of_indexes(&table, &self.index_ids)?)
+                .await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        if let [oid] = self.foreign_key_oids[..] {
-            return check_foreign_key(cx, part, self, oid).await;
-        }
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            if let [oid] = self.foreign_key_oids[..] {
+                return check_foreign_key(cx, part, self, oid).await;
+            }
 
-        let table = own_table(self)?;
-        if self.index_ids.is_empty() {
-            let ctx = settings::restore(&self.settings, enums(&table.descriptor));
-            let fitting = Arc::new(Fitting::new(&table, self, ctx)?);
-            return pass::run_in(cx, part, fitting.codec.primary(), fitting.clone()).await;
-        }
+            let table = own_table(self)?;
+            if self.index_ids.is_empty() {
+                let ctx = settings::restore(&self.settings, enums(&table.descriptor));
+                let fitting = Arc::new(Fitting::new(&table, self, ctx)?);
+                return pass::run_in(cx, part, fitting.codec.primary(), fitting.clone()).await;
+            }
 
-        fill_index::fill_in(cx, part, Fill::of_indexes(&table, &self.index_ids)?).await
+            fill_index::fill_in(cx, part, Fill::of_indexes(&table, &self.index_ids)?).await
+        })
     }
 
     /// The transaction's own descriptors replace the stored ones.
     fn last_step(&self, _job_id: u64, _descriptors: &mut Descriptors) {}
 
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let remove = |all: &mut Descriptors| {
-            for id in &self.scaffolded_ids {
-                if let Some(table) = all.table(*id) {
-                    table.remove_scaffolds(|scaffold| scaffold.job_id == worker.job.id);
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let remove = |all: &mut Descriptors| {
+                for id in &self.scaffolded_ids {
+                    if let Some(table) = all.table(*id) {
+                        table.remove_scaffolds(|scaffold| scaffold.job_id == worker.job.id);
+                    }
                 }
-            }
-        };
-        worker.step_without_wait(&self.scaffolded_ids, remove).await?;
-        Ok(TakenBack::Yes)
+            };
+            worker.step_without_wait(&self.scaffolded_ids, remove).await?;
+            Ok(TakenBack::Yes)
+        })
     }
 }
 

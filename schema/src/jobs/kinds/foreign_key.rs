@@ -12,7 +12,6 @@ use crate::jobs::worker::Worker;
 use crate::jobs::{failure, pass, record};
 use crate::publish::Users;
 use crate::rows;
-use async_trait::async_trait;
 use catalog::DescriptorKind;
 use catalog::job::ValidateForeignKey;
 use datum::EvalContext;
@@ -25,7 +24,6 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use txn::{Db, TxnOptions};
 
-#[async_trait]
 impl JobKind for ValidateForeignKey {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -36,45 +34,51 @@ impl JobKind for ValidateForeignKey {
     }
 
     /// The writers of the parent must know the constraint too.
-    async fn last_step_objects(&self, cx: &Context, _job_id: u64) -> SqlResult<Vec<u32>> {
-        let child = cx.table(self.table_id).await?;
-        let parent = child.and_then(|child| Some(child.foreign_key(self.constraint_oid)?.parent_id));
-        Ok(parent.into_iter().filter(|id| *id != self.table_id).chain([self.table_id]).collect())
+    fn last_step_objects<'a>(&'a self, cx: &'a Context, _job_id: u64) -> BoxFuture<'a, SqlResult<Vec<u32>>> {
+        Box::pin(async move {
+            let child = cx.table(self.table_id).await?;
+            let parent = child.and_then(|child| Some(child.foreign_key(self.constraint_oid)?.parent_id));
+            Ok(parent.into_iter().filter(|id| *id != self.table_id).chain([self.table_id]).collect())
+        })
     }
 
     fn awaited_users(&self) -> Users {
         Users::Writers
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let cx = &worker.cx;
-        let ids = self.last_step_objects(cx, worker.job.id).await?;
-        for id in &ids {
-            finish_rewrite(worker, *id).await?;
-        }
-
-        let Some(link) = link(cx.cache.with_objects(&ids).await?, self)? else { return Ok(()) };
-        must_be_built(&link)?;
-        if self.skips_rows {
-            return Ok(());
-        }
-
-        end_outdated_pass(worker, &link).await?;
-        everywhere(worker, self, link.child.domiciles()).await?;
-
-        let catalog = cx.cache.with_objects(&ids).await?;
-        for read in [&link.child.codec.table, &link.parent.codec.table] {
-            let now = catalog.table(read.id).map(|table| table.descriptor);
-            if now.is_some_and(|now| now.rewrite.is_some() || now.primary.id != read.descriptor.primary.id) {
-                let text = format!("table \"{}\" was rewritten during the check", read.descriptor.name);
-                return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let cx = &worker.cx;
+            let ids = self.last_step_objects(cx, worker.job.id).await?;
+            for id in &ids {
+                finish_rewrite(worker, *id).await?;
             }
-        }
-        Ok(())
+
+            let Some(link) = link(cx.cache.with_objects(&ids).await?, self)? else { return Ok(()) };
+            must_be_built(&link)?;
+            if self.skips_rows {
+                return Ok(());
+            }
+
+            end_outdated_pass(worker, &link).await?;
+            everywhere(worker, self, link.child.domiciles()).await?;
+
+            let catalog = cx.cache.with_objects(&ids).await?;
+            for read in [&link.child.codec.table, &link.parent.codec.table] {
+                let now = catalog.table(read.id).map(|table| table.descriptor);
+                if now
+                    .is_some_and(|now| now.rewrite.is_some() || now.primary.id != read.descriptor.primary.id)
+                {
+                    let text = format!("table \"{}\" was rewritten during the check", read.descriptor.name);
+                    return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, text));
+                }
+            }
+            Ok(())
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        check_in(cx, cx.cache.with_objects(&self.objects()).await?, part, self).await
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move { check_in(cx, cx.cache.with_objects(&self.objects()).await?, part, self).await })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -86,17 +90,23 @@ impl JobKind for ValidateForeignKey {
     }
 
     /// Takes away a constraint that came with the job or has lost what it refers to. Any other stays, NOT VALID.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let (ids, oid) = (self.objects(), self.constraint_oid);
-        let stays = !self.is_new && link(worker.cx.cache.with_objects(&ids).await?, self).is_ok();
-        let undo = |all: &mut Descriptors| {
-            let Some(table) = all.table(self.table_id) else { return };
-            table.foreign_keys.retain(|key| stays || key.oid != oid);
-            table.foreign_keys.iter_mut().filter(|key| key.oid == oid).for_each(|key| key.not_valid = true);
-            forget_job(table, worker.job.id);
-        };
-        worker.step_without_wait(&ids, undo).await?;
-        Ok(TakenBack::Yes)
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let (ids, oid) = (self.objects(), self.constraint_oid);
+            let stays = !self.is_new && link(worker.cx.cache.with_objects(&ids).await?, self).is_ok();
+            let undo = |all: &mut Descriptors| {
+                let Some(table) = all.table(self.table_id) else { return };
+                table.foreign_keys.retain(|key| stays || key.oid != oid);
+                table
+                    .foreign_keys
+                    .iter_mut()
+                    .filter(|key| key.oid == oid)
+                    .for_each(|key| key.not_valid = true);
+                forget_job(table, worker.job.id);
+            };
+            worker.step_without_wait(&ids, undo).await?;
+            Ok(TakenBack::Yes)
+        })
     }
 }
 

@@ -17,15 +17,14 @@ use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::jobs::{errand, failure};
-use async_trait::async_trait;
 use catalog::job::PlaceRows;
 use catalog::{ResidencyChange, ResidencyStage, TableDescriptor};
+use futures::future::BoxFuture;
 use kv::DomicileId;
 use planner::TableRef;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 
-#[async_trait]
 impl JobKind for PlaceRows {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -35,33 +34,37 @@ impl JobKind for PlaceRows {
         if drops_policy(self) { RowWork::None } else { RowWork::Rewrite }
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let Some(table) = by_row(worker, self.table_id).await? else { return Ok(()) };
-        let job_id = worker.job.id;
-        if let Some(stage @ (ResidencyStage::Ask | ResidencyStage::Asked)) = stage(&table, job_id) {
-            if stage == ResidencyStage::Ask && !drops_policy(self) {
-                ask_everywhere(worker, self, table.primary.domiciles()).await?;
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let Some(table) = by_row(worker, self.table_id).await? else { return Ok(()) };
+            let job_id = worker.job.id;
+            if let Some(stage @ (ResidencyStage::Ask | ResidencyStage::Asked)) = stage(&table, job_id) {
+                if stage == ResidencyStage::Ask && !drops_policy(self) {
+                    ask_everywhere(worker, self, table.primary.domiciles()).await?;
+                }
+                worker
+                    .step_table(self.table_id, |table| exchange(table, job_id, [stage, ResidencyStage::Move]))
+                    .await?;
             }
-            worker
-                .step_table(self.table_id, |table| exchange(table, job_id, [stage, ResidencyStage::Move]))
-                .await?;
-        }
 
-        if drops_policy(self) {
-            return Ok(());
-        }
-        everywhere(worker, self, table.primary.domiciles()).await
+            if drops_policy(self) {
+                return Ok(());
+            }
+            everywhere(worker, self, table.primary.domiciles()).await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let Some(stored) = cx.table(self.table_id).await? else { return Ok(()) };
-        let catalog = cx.cache.with_database(stored.database_id).await?;
-        let Some(table) = catalog.table(self.table_id) else { return Ok(()) };
-        let Some(stage) = stage(&table.descriptor, part.job) else { return Ok(()) };
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let Some(stored) = cx.table(self.table_id).await? else { return Ok(()) };
+            let catalog = cx.cache.with_database(stored.database_id).await?;
+            let Some(table) = catalog.table(self.table_id) else { return Ok(()) };
+            let Some(stage) = stage(&table.descriptor, part.job) else { return Ok(()) };
 
-        let change = table.descriptor.residency_change.as_ref().filter(|_| stage == ResidencyStage::Ask);
-        let new = change.and_then(|change| change.generated_sql.clone());
-        move_rows::run_in(cx, part, catalog, &table, new.map(Candidate::Policy)).await
+            let change = table.descriptor.residency_change.as_ref().filter(|_| stage == ResidencyStage::Ask);
+            let new = change.and_then(|change| change.generated_sql.clone());
+            move_rows::run_in(cx, part, catalog, &table, new.map(Candidate::Policy)).await
+        })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -73,28 +76,30 @@ impl JobKind for PlaceRows {
     }
 
     /// Puts in force again what was so before, and moves rows back.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let (ids, job_id) = (self.objects(), worker.job.id);
-        let Some(table) = worker.cx.table(self.table_id).await? else { return Ok(TakenBack::Yes) };
-        let reached = stage(&table, job_id);
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let (ids, job_id) = (self.objects(), worker.job.id);
+            let Some(table) = worker.cx.table(self.table_id).await? else { return Ok(TakenBack::Yes) };
+            let reached = stage(&table, job_id);
 
-        let mut placed = None;
-        if matches!(reached, Some(ResidencyStage::Move | ResidencyStage::Return)) {
-            worker.wait_for_older(&ids).await?;
-            let back = [ResidencyStage::Move, ResidencyStage::Return];
-            worker.step_table(self.table_id, |table| exchange(table, job_id, back)).await?;
-            if worker.cx.table(self.table_id).await?.is_some_and(|table| module_of(&table).is_some()) {
-                placed = move_back(worker, self, table.primary.domiciles())
-                    .await?
-                    .then_some(ResidencyStage::Return);
+            let mut placed = None;
+            if matches!(reached, Some(ResidencyStage::Move | ResidencyStage::Return)) {
+                worker.wait_for_older(&ids).await?;
+                let back = [ResidencyStage::Move, ResidencyStage::Return];
+                worker.step_table(self.table_id, |table| exchange(table, job_id, back)).await?;
+                if worker.cx.table(self.table_id).await?.is_some_and(|table| module_of(&table).is_some()) {
+                    placed = move_back(worker, self, table.primary.domiciles())
+                        .await?
+                        .then_some(ResidencyStage::Return);
+                }
             }
-        }
 
-        worker
-            .step_without_wait(&ids, |all| all.tables().for_each(|table| settle(table, job_id, placed)))
-            .await?;
-        let is_done = reached.is_none() && table.has_residency_of(job_id, &self.generated_sql);
-        Ok(if is_done { TakenBack::TooLate } else { TakenBack::Yes })
+            worker
+                .step_without_wait(&ids, |all| all.tables().for_each(|table| settle(table, job_id, placed)))
+                .await?;
+            let is_done = reached.is_none() && table.has_residency_of(job_id, &self.generated_sql);
+            Ok(if is_done { TakenBack::TooLate } else { TakenBack::Yes })
+        })
     }
 }
 

@@ -16,11 +16,11 @@ use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::jobs::{errand, step};
 use crate::publish::Manner;
-use async_trait::async_trait;
 use catalog::job::ChangeRegion;
 use catalog::{
     ColumnDescriptor, DatabaseDescriptor, DatabaseRegion, DescriptorKind, ResidencyStage, TableDescriptor,
 };
+use futures::future::BoxFuture;
 use kv::{DomicileId, key};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -31,7 +31,6 @@ use txn::{ScanOptions, TxnOptions};
 /// How long whoever cancels a change that is done waits for rows to move. They are found wherever they are.
 const PLACED_WITHIN: Duration = Duration::from_secs(60);
 
-#[async_trait]
 impl JobKind for ChangeRegion {
     fn objects(&self) -> Vec<u32> {
         vec![self.database_id]
@@ -41,37 +40,41 @@ impl JobKind for ChangeRegion {
         RowWork::Read
     }
 
-    async fn last_step_objects(&self, cx: &Context, _job_id: u64) -> SqlResult<Vec<u32>> {
-        Ok([self.objects(), tables_with_parts(cx, self).await?].concat())
+    fn last_step_objects<'a>(&'a self, cx: &'a Context, _job_id: u64) -> BoxFuture<'a, SqlResult<Vec<u32>>> {
+        Box::pin(async move { Ok([self.objects(), tables_with_parts(cx, self).await?].concat()) })
     }
 
     /// # Errors
     /// 2BP01: rows live in the region that should go; 23514: a policy refuses stored rows, now that it has other regions to choose from.
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        if self.dropping
-            && let Some(region) = changing(&worker.cx, self).await?
-        {
-            everywhere(worker, self, vec![DomicileId(region.domicile_id)]).await?;
-        }
-        decide(worker, self, Way::Forward).await?;
-        place_rows::ask_everywhere(worker, self, moving(worker, self).await?).await
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            if self.dropping
+                && let Some(region) = changing(&worker.cx, self).await?
+            {
+                everywhere(worker, self, vec![DomicileId(region.domicile_id)]).await?;
+            }
+            decide(worker, self, Way::Forward).await?;
+            place_rows::ask_everywhere(worker, self, moving(worker, self).await?).await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let is_changing = changing(cx, self).await?.is_some();
-        let catalog = cx.cache.with_database(self.database_id).await?;
-        if is_changing {
-            let tables: Vec<_> = catalog.tables(self.database_id).collect();
-            for (id, table) in tables {
-                must_be_empty(cx, id, table, &self.region).await?;
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let is_changing = changing(cx, self).await?.is_some();
+            let catalog = cx.cache.with_database(self.database_id).await?;
+            if is_changing {
+                let tables: Vec<_> = catalog.tables(self.database_id).collect();
+                for (id, table) in tables {
+                    must_be_empty(cx, id, table, &self.region).await?;
+                }
+                return Ok(());
             }
-            return Ok(());
-        }
 
-        for table in place_rows::tables_of(&catalog, self.database_id, part.job) {
-            move_rows::run_in(cx, part, catalog.clone(), &table, None).await?;
-        }
-        Ok(())
+            for table in place_rows::tables_of(&catalog, self.database_id, part.job) {
+                move_rows::run_in(cx, part, catalog.clone(), &table, None).await?;
+            }
+            Ok(())
+        })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -80,27 +83,30 @@ impl JobKind for ChangeRegion {
 
     /// A region that was coming goes, and one that was going stays. If it is open or gone already, rows move to where policies want them
     /// now; they stay where they are if a policy has no answer or a region has no router.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let (cx, job_id) = (&worker.cx, worker.job.id);
-        decide(worker, self, Way::Back).await?;
-        let Some(database) = database(cx, self).await? else { return Ok(TakenBack::Yes) };
-        let is_back = database.region(&self.region).is_some() == self.dropping;
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let (cx, job_id) = (&worker.cx, worker.job.id);
+            decide(worker, self, Way::Back).await?;
+            let Some(database) = database(cx, self).await? else { return Ok(TakenBack::Yes) };
+            let is_back = database.region(&self.region).is_some() == self.dropping;
 
-        let (ids, mut placed) = (self.last_step_objects(cx, job_id).await?, None);
-        if !is_back {
-            worker.wait_for_older(&ids).await?;
-            match timeout(PLACED_WITHIN, place_rows::move_back(worker, self, moving(worker, self).await?))
-                .await
-            {
-                Ok(moved) => placed = moved?.then_some(ResidencyStage::Move),
-                Err(_) => errand::recall(cx, job_id).await?,
+            let (ids, mut placed) = (self.last_step_objects(cx, job_id).await?, None);
+            if !is_back {
+                worker.wait_for_older(&ids).await?;
+                match timeout(PLACED_WITHIN, place_rows::move_back(worker, self, moving(worker, self).await?))
+                    .await
+                {
+                    Ok(moved) => placed = moved?.then_some(ResidencyStage::Move),
+                    Err(_) => errand::recall(cx, job_id).await?,
+                }
             }
-        }
 
-        let leave =
-            |all: &mut Descriptors| all.tables().for_each(|table| place_rows::settle(table, job_id, placed));
-        worker.step_without_wait(&ids, leave).await?;
-        Ok(if is_back { TakenBack::Yes } else { TakenBack::TooLate })
+            let leave = |all: &mut Descriptors| {
+                all.tables().for_each(|table| place_rows::settle(table, job_id, placed))
+            };
+            worker.step_without_wait(&ids, leave).await?;
+            Ok(if is_back { TakenBack::Yes } else { TakenBack::TooLate })
+        })
     }
 }
 

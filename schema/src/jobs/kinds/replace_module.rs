@@ -21,7 +21,6 @@ use crate::jobs::worker::Worker;
 use crate::jobs::{failure, pass};
 use crate::rows;
 use crate::rows::locks::{Fact, Lock};
-use async_trait::async_trait;
 use catalog::job::ReplaceModule;
 use catalog::row::IndexCodec;
 use catalog::{Descriptor, DescriptorKind, PolicyKind, PolicyModuleDescriptor, ResidencyStage, reserved};
@@ -42,7 +41,6 @@ use tables::policy::PolicyModule;
 use tables::snapshot::CatalogSnapshot;
 use txn::{Db, Transaction, TxnOptions};
 
-#[async_trait]
 impl JobKind for ReplaceModule {
     fn objects(&self) -> Vec<u32> {
         vec![self.module_id]
@@ -52,56 +50,62 @@ impl JobKind for ReplaceModule {
         RowWork::Read
     }
 
-    async fn last_step_objects(&self, cx: &Context, job_id: u64) -> SqlResult<Vec<u32>> {
-        let Some(module) = module(cx, self.module_id).await? else { return Ok(self.objects()) };
-        let catalog = cx.cache.with_database(module.database_id).await?;
-        let tables = place_rows::tables_of(&catalog, module.database_id, job_id);
-        Ok(tables.iter().map(|table| table.id).chain([self.module_id]).collect())
+    fn last_step_objects<'a>(&'a self, cx: &'a Context, job_id: u64) -> BoxFuture<'a, SqlResult<Vec<u32>>> {
+        Box::pin(async move {
+            let Some(module) = module(cx, self.module_id).await? else { return Ok(self.objects()) };
+            let catalog = cx.cache.with_database(module.database_id).await?;
+            let tables = place_rows::tables_of(&catalog, module.database_id, job_id);
+            Ok(tables.iter().map(|table| table.id).chain([self.module_id]).collect())
+        })
     }
 
     /// # Errors
     /// 55000: rows would get other keys, or another job has changed the module; 23514: the new version refuses rows; 38000: it has no
     /// answer for one.
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let Some(module) = module(&worker.cx, self.module_id).await? else { return Ok(()) };
-        if Some(module.version()) != self.new {
-            if module.other != self.new {
-                let text = format!("policy module \"{}\" was changed by another job", module.name);
-                return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
-            }
-            if !module.must_agree {
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let Some(module) = module(&worker.cx, self.module_id).await? else { return Ok(()) };
+            if Some(module.version()) != self.new {
+                if module.other != self.new {
+                    let text = format!("policy module \"{}\" was changed by another job", module.name);
+                    return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
+                }
+                if !module.must_agree {
+                    look(worker, self, &module).await?;
+                    worker
+                        .step(&self.objects(), |all| edit(all, self, |module| module.must_agree = true))
+                        .await?;
+                }
                 look(worker, self, &module).await?;
-                worker
-                    .step(&self.objects(), |all| edit(all, self, |module| module.must_agree = true))
-                    .await?;
+                switch(worker, self).await?;
             }
-            look(worker, self, &module).await?;
-            switch(worker, self).await?;
-        }
 
-        if module.policy_kind() == Some(PolicyKind::Residency) {
-            look(worker, self, &module).await?;
-        }
-        Ok(())
+            if module.policy_kind() == Some(PolicyKind::Residency) {
+                look(worker, self, &module).await?;
+            }
+            Ok(())
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let Some(stored) = module(cx, self.module_id).await? else { return Ok(()) };
-        let snapshot = cx.cache.with_database(stored.database_id).await?;
-        let Some(module) = snapshot.policy_module(self.module_id) else { return Ok(()) };
-        let new = module.other.clone().filter(|new| self.new.as_ref() == Some(&new.descriptor.version()));
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let Some(stored) = module(cx, self.module_id).await? else { return Ok(()) };
+            let snapshot = cx.cache.with_database(stored.database_id).await?;
+            let Some(module) = snapshot.policy_module(self.module_id) else { return Ok(()) };
+            let new = module.other.clone().filter(|new| self.new.as_ref() == Some(&new.descriptor.version()));
 
-        for table in users(&snapshot, self.module_id).collect::<Vec<_>>() {
-            if module.descriptor.policy_kind() == Some(PolicyKind::Residency) {
-                let new = new.clone().map(Candidate::Version);
-                move_rows::run_in(cx, part, snapshot.clone(), &table, new).await?;
-            } else if let Some(new) = &new {
-                let work = Compare::new(snapshot.clone(), new.clone(), table)?;
-                let source = work.source.clone();
-                pass::run_in(cx, part, &source, Arc::new(work)).await?;
+            for table in users(&snapshot, self.module_id).collect::<Vec<_>>() {
+                if module.descriptor.policy_kind() == Some(PolicyKind::Residency) {
+                    let new = new.clone().map(Candidate::Version);
+                    move_rows::run_in(cx, part, snapshot.clone(), &table, new).await?;
+                } else if let Some(new) = &new {
+                    let work = Compare::new(snapshot.clone(), new.clone(), table)?;
+                    let source = work.source.clone();
+                    pass::run_in(cx, part, &source, Arc::new(work)).await?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -113,25 +117,28 @@ impl JobKind for ReplaceModule {
     }
 
     /// For shard keys it is too late once the new version is in force: all rows have its keys.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let (cx, job_id) = (&worker.cx, worker.job.id);
-        let Some(module) = module(cx, self.module_id).await? else { return Ok(TakenBack::Yes) };
-        let is_residency = module.policy_kind() == Some(PolicyKind::Residency);
-        let is_done = Some(module.version()) == self.new && !(is_residency && module.other.is_some());
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let (cx, job_id) = (&worker.cx, worker.job.id);
+            let Some(module) = module(cx, self.module_id).await? else { return Ok(TakenBack::Yes) };
+            let is_residency = module.policy_kind() == Some(PolicyKind::Residency);
+            let is_done = Some(module.version()) == self.new && !(is_residency && module.other.is_some());
 
-        let (ids, mut placed) = (self.last_step_objects(cx, job_id).await?, None);
-        if module.other != self.new {
-            worker.wait_for_older(&ids).await?;
-            if is_residency && !is_done {
-                worker.step(&ids, |all| switch_back(all, self, job_id)).await?;
-                let homes = homes(&*cx.cache.with_database(module.database_id).await?, self.module_id);
-                placed = place_rows::move_back(worker, self, homes).await?.then_some(ResidencyStage::Return);
+            let (ids, mut placed) = (self.last_step_objects(cx, job_id).await?, None);
+            if module.other != self.new {
+                worker.wait_for_older(&ids).await?;
+                if is_residency && !is_done {
+                    worker.step(&ids, |all| switch_back(all, self, job_id)).await?;
+                    let homes = homes(&*cx.cache.with_database(module.database_id).await?, self.module_id);
+                    placed =
+                        place_rows::move_back(worker, self, homes).await?.then_some(ResidencyStage::Return);
+                }
             }
-        }
 
-        worker.step_without_wait(&ids, |all| forget_other(all, self, job_id, placed)).await?;
-        forget_code(cx, self).await?;
-        Ok(if is_done { TakenBack::TooLate } else { TakenBack::Yes })
+            worker.step_without_wait(&ids, |all| forget_other(all, self, job_id, placed)).await?;
+            forget_code(cx, self).await?;
+            Ok(if is_done { TakenBack::TooLate } else { TakenBack::Yes })
+        })
     }
 }
 

@@ -17,10 +17,10 @@ use crate::jobs::pass::Part;
 use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::publish::Manner;
-use async_trait::async_trait;
 use catalog::job::{RewriteTables, ValidateForeignKey};
 use catalog::rewrite::RewriteStage;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor};
+use futures::future::BoxFuture;
 use planner::TableRef;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,7 +29,6 @@ use tables::compiled::rewrite::references::endangered;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 
-#[async_trait]
 impl JobKind for RewriteTables {
     fn objects(&self) -> Vec<u32> {
         vec![self.first_table_id]
@@ -39,70 +38,81 @@ impl JobKind for RewriteTables {
         RowWork::Rewrite
     }
 
-    async fn last_step_objects(&self, cx: &Context, job_id: u64) -> SqlResult<Vec<u32>> {
-        let (_, tables) = tables_of(cx, self, job_id).await?;
-        let columns = tables.iter().flat_map(|table| &table.descriptor.columns);
-        let sequences = columns.map(|column| column.owned_sequence).filter(|id| *id != 0);
-        Ok(tables.iter().map(|table| table.id).chain(sequences).collect())
+    fn last_step_objects<'a>(&'a self, cx: &'a Context, job_id: u64) -> BoxFuture<'a, SqlResult<Vec<u32>>> {
+        Box::pin(async move {
+            let (_, tables) = tables_of(cx, self, job_id).await?;
+            let columns = tables.iter().flat_map(|table| &table.descriptor.columns);
+            let sequences = columns.map(|column| column.owned_sequence).filter(|id| *id != 0);
+            Ok(tables.iter().map(|table| table.id).chain(sequences).collect())
+        })
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let (cx, job_id) = (&worker.cx, worker.job.id);
-        loop {
-            let (catalog, tables) = tables_of(cx, self, job_id).await?;
-            let Some(stage) = tables.first().and_then(|table| table.descriptor.rewrite_stage()) else {
-                return Ok(());
-            };
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (cx, job_id) = (&worker.cx, worker.job.id);
+            loop {
+                let (catalog, tables) = tables_of(cx, self, job_id).await?;
+                let Some(stage) = tables.first().and_then(|table| table.descriptor.rewrite_stage()) else {
+                    return Ok(());
+                };
 
-            let next = match stage {
-                RewriteStage::Draft | RewriteStage::Declared => {
-                    finish_earlier_jobs(worker, &tables).await?;
-                    RewriteStage::DeleteOnly
-                }
-                RewriteStage::DeleteOnly => RewriteStage::WriteOnly,
-                RewriteStage::WriteOnly => {
-                    in_all_domiciles(worker, self, &tables).await?;
-                    RewriteStage::Filled
-                }
-                RewriteStage::Filled => {
-                    in_all_domiciles(worker, self, &tables).await?;
-                    for table in &tables {
-                        rewrite_rows::check_over_regions(&cx.db, &Conversion::new(table)?).await?;
+                let next = match stage {
+                    RewriteStage::Draft | RewriteStage::Declared => {
+                        finish_earlier_jobs(worker, &tables).await?;
+                        RewriteStage::DeleteOnly
                     }
+                    RewriteStage::DeleteOnly => RewriteStage::WriteOnly,
+                    RewriteStage::WriteOnly => {
+                        in_all_domiciles(worker, self, &tables).await?;
+                        RewriteStage::Filled
+                    }
+                    RewriteStage::Filled => {
+                        in_all_domiciles(worker, self, &tables).await?;
+                        for table in &tables {
+                            rewrite_rows::check_over_regions(&cx.db, &Conversion::new(table)?).await?;
+                        }
 
-                    let keeps_keys = tables.iter().all(|table| endangered(&catalog, table).is_empty());
-                    if keeps_keys && catalog.cluster_version.allows(Feature::IndependentChanges) {
+                        let keeps_keys = tables.iter().all(|table| endangered(&catalog, table).is_empty());
+                        if keeps_keys && catalog.cluster_version.allows(Feature::IndependentChanges) {
+                            return Ok(());
+                        }
+                        RewriteStage::Switching
+                    }
+                    RewriteStage::Switching => {
+                        let children: Vec<_> = tables
+                            .iter()
+                            .flat_map(|t| endangered(&catalog, t))
+                            .map(|(child, _)| child)
+                            .collect();
+                        if !children.is_empty() {
+                            in_all_domiciles(worker, self, &children).await?;
+                        }
                         return Ok(());
                     }
-                    RewriteStage::Switching
-                }
-                RewriteStage::Switching => {
-                    let children: Vec<_> =
-                        tables.iter().flat_map(|t| endangered(&catalog, t)).map(|(child, _)| child).collect();
-                    if !children.is_empty() {
-                        in_all_domiciles(worker, self, &children).await?;
-                    }
-                    return Ok(());
-                }
-            };
+                };
 
-            let ids: Vec<u32> = tables.iter().map(|table| table.id).collect();
-            worker.step(&ids, |all| all.tables().for_each(|table| advance(table, job_id, next))).await?;
-        }
+                let ids: Vec<u32> = tables.iter().map(|table| table.id).collect();
+                worker.step(&ids, |all| all.tables().for_each(|table| advance(table, job_id, next))).await?;
+            }
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let (catalog, tables) = tables_of(cx, self, part.job).await?;
-        for table in tables {
-            let conversion = Conversion::new(&table)?;
-            match table.descriptor.rewrite_stage() {
-                Some(RewriteStage::WriteOnly) => rewrite_rows::fill(cx, part, conversion).await?,
-                Some(RewriteStage::Filled) => rewrite_rows::check_unique(&cx.db, part, &conversion).await?,
-                Some(RewriteStage::Switching) => check_foreign_keys(cx, &catalog, part, &table).await?,
-                _ => {}
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let (catalog, tables) = tables_of(cx, self, part.job).await?;
+            for table in tables {
+                let conversion = Conversion::new(&table)?;
+                match table.descriptor.rewrite_stage() {
+                    Some(RewriteStage::WriteOnly) => rewrite_rows::fill(cx, part, conversion).await?,
+                    Some(RewriteStage::Filled) => {
+                        rewrite_rows::check_unique(&cx.db, part, &conversion).await?
+                    }
+                    Some(RewriteStage::Switching) => check_foreign_keys(cx, &catalog, part, &table).await?,
+                    _ => {}
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Gives all tables their new shapes, together with what follows for their sequences.
@@ -132,26 +142,28 @@ impl JobKind for RewriteTables {
     }
 
     /// Forgets the new shapes, and drops the sequences that only these use.
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let job_id = worker.job.id;
-        let (_, tables) = tables_of(&worker.cx, self, job_id).await?;
-        let mut ids: Vec<u32> = tables.iter().map(|table| table.id).collect();
-        ids.extend(tables.iter().flat_map(|table| table.descriptor.sequences_of_other_shape()));
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let job_id = worker.job.id;
+            let (_, tables) = tables_of(&worker.cx, self, job_id).await?;
+            let mut ids: Vec<u32> = tables.iter().map(|table| table.id).collect();
+            ids.extend(tables.iter().flat_map(|table| table.descriptor.sequences_of_other_shape()));
 
-        let forget = |object: &mut DescriptorKind| match object {
-            DescriptorKind::Table(table) => {
-                table.rewrite.take_if(|rewrite| rewrite.job_id == job_id);
-                forget_job(table, job_id);
-            }
-            DescriptorKind::Sequence(sequence) => sequence.dropped = true,
-            _ => {}
-        };
-        worker.step_without_wait(&ids, |all| all.0.values_mut().for_each(forget)).await?;
+            let forget = |object: &mut DescriptorKind| match object {
+                DescriptorKind::Table(table) => {
+                    table.rewrite.take_if(|rewrite| rewrite.job_id == job_id);
+                    forget_job(table, job_id);
+                }
+                DescriptorKind::Sequence(sequence) => sequence.dropped = true,
+                _ => {}
+            };
+            worker.step_without_wait(&ids, |all| all.0.values_mut().for_each(forget)).await?;
 
-        let first = worker.cx.table(self.first_table_id).await?;
-        let has_switched =
-            tables.is_empty() && first.is_some_and(|table| table.primary.id >= self.first_index_id);
-        Ok(if has_switched { TakenBack::TooLate } else { TakenBack::Yes })
+            let first = worker.cx.table(self.first_table_id).await?;
+            let has_switched =
+                tables.is_empty() && first.is_some_and(|table| table.primary.id >= self.first_index_id);
+            Ok(if has_switched { TakenBack::TooLate } else { TakenBack::Yes })
+        })
     }
 }
 

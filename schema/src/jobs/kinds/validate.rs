@@ -8,7 +8,6 @@ use crate::jobs::step::Descriptors;
 use crate::jobs::worker::Worker;
 use crate::jobs::{failure, pass};
 use crate::publish::Users;
-use async_trait::async_trait;
 use catalog::TableDescriptor;
 use catalog::job::Validate;
 use catalog::row::IndexCodec;
@@ -22,7 +21,6 @@ use tables::compiled::stored::{bound_insert, contains_nulls, enums, violated_by_
 use tables::error::{SqlError, SqlResult};
 use txn::Db;
 
-#[async_trait]
 impl JobKind for Validate {
     fn objects(&self) -> Vec<u32> {
         vec![self.table_id]
@@ -36,31 +34,35 @@ impl JobKind for Validate {
         Users::Writers
     }
 
-    async fn prepare(&self, worker: &Worker) -> SqlResult<()> {
-        let table =
-            worker.cx.table(self.table_id).await?.ok_or_else(|| failure::table_gone(self.table_id))?;
-        everywhere(worker, self, table.primary.domiciles()).await
+    fn prepare<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let table =
+                worker.cx.table(self.table_id).await?.ok_or_else(|| failure::table_gone(self.table_id))?;
+            everywhere(worker, self, table.primary.domiciles()).await
+        })
     }
 
-    async fn work_in(&self, cx: &Context, part: &Part) -> SqlResult<()> {
-        let id = self.table_id;
-        let snapshot = cx.cache.with_objects(&[id]).await?;
-        let table = snapshot.table(id).ok_or_else(|| failure::table_gone(id))?;
-        let descriptor = (*table.descriptor).clone();
+    fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let id = self.table_id;
+            let snapshot = cx.cache.with_objects(&[id]).await?;
+            let table = snapshot.table(id).ok_or_else(|| failure::table_gone(id))?;
+            let descriptor = (*table.descriptor).clone();
 
-        let rule = if self.constraint_oid == 0 {
-            let at = descriptor.columns.iter().position(|c| c.id == self.column_id);
-            let Some(at) = at else { return Ok(()) }; // the column is gone
-            Rule::NotNull(at)
-        } else {
-            let check = descriptor.checks.iter().find(|c| c.oid == self.constraint_oid);
-            let Some(check) = check else { return Ok(()) }; // the constraint is gone
-            bound_check(&table, &check.name)?
-        };
+            let rule = if self.constraint_oid == 0 {
+                let at = descriptor.columns.iter().position(|c| c.id == self.column_id);
+                let Some(at) = at else { return Ok(()) }; // the column is gone
+                Rule::NotNull(at)
+            } else {
+                let check = descriptor.checks.iter().find(|c| c.oid == self.constraint_oid);
+                let Some(check) = check else { return Ok(()) }; // the constraint is gone
+                bound_check(&table, &check.name)?
+            };
 
-        let source = IndexCodec::new(id, &descriptor, &descriptor.primary)?;
-        let work = Arc::new(Validation { table: descriptor, source: source.clone(), rule });
-        pass::run_in(cx, part, &source, work).await
+            let source = IndexCodec::new(id, &descriptor, &descriptor.primary)?;
+            let work = Arc::new(Validation { table: descriptor, source: source.clone(), rule });
+            pass::run_in(cx, part, &source, work).await
+        })
     }
 
     fn last_step(&self, job_id: u64, descriptors: &mut Descriptors) {
@@ -71,24 +73,30 @@ impl JobKind for Validate {
         forget_job(table, job_id);
     }
 
-    async fn take_back(&self, worker: &Worker) -> SqlResult<TakenBack> {
-        let remove = |all: &mut Descriptors| {
-            let Some(table) = all.table(self.table_id) else { return };
-            if !self.keeps_constraint && table.job_ids.contains(&worker.job.id) {
-                table.checks.retain(|check| check.oid != self.constraint_oid);
-                table.columns.iter_mut().filter(|c| c.id == self.column_id).for_each(|c| c.not_null = false);
-            }
-            forget_job(table, worker.job.id);
-        };
-        worker.step_without_wait(&self.objects(), remove).await?;
+    fn take_back<'a>(&'a self, worker: &'a Worker) -> BoxFuture<'a, SqlResult<TakenBack>> {
+        Box::pin(async move {
+            let remove = |all: &mut Descriptors| {
+                let Some(table) = all.table(self.table_id) else { return };
+                if !self.keeps_constraint && table.job_ids.contains(&worker.job.id) {
+                    table.checks.retain(|check| check.oid != self.constraint_oid);
+                    table
+                        .columns
+                        .iter_mut()
+                        .filter(|c| c.id == self.column_id)
+                        .for_each(|c| c.not_null = false);
+                }
+                forget_job(table, worker.job.id);
+            };
+            worker.step_without_wait(&self.objects(), remove).await?;
 
-        // Earlier releases took the last step before they ended the job.
-        let is_valid = |table: TableDescriptor| {
-            table.checks.iter().any(|check| check.oid == self.constraint_oid && !check.not_valid)
-                || table.column(self.column_id).is_some_and(|column| column.not_null)
-        };
-        let stays = worker.cx.table(self.table_id).await?.is_some_and(is_valid);
-        Ok(if stays { TakenBack::TooLate } else { TakenBack::Yes })
+            // Earlier releases took the last step before they ended the job.
+            let is_valid = |table: TableDescriptor| {
+                table.checks.iter().any(|check| check.oid == self.constraint_oid && !check.not_valid)
+                    || table.column(self.column_id).is_some_and(|column| column.not_null)
+            };
+            let stays = worker.cx.table(self.table_id).await?.is_some_and(is_valid);
+            Ok(if stays { TakenBack::TooLate } else { TakenBack::Yes })
+        })
     }
 }
 

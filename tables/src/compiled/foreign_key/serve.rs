@@ -13,7 +13,7 @@ use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{PolicyModules, Reader};
 use crate::snapshot::CatalogSnapshot;
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId};
 use prost::Message;
 use std::sync::Arc;
@@ -32,20 +32,21 @@ pub struct ForeignKeyTasks {
     modules: PolicyModules,
 }
 
-#[async_trait]
 impl TaskRunner for ForeignKeyTasks {
-    async fn run(&self, txn: &Transaction, work: Bytes) -> Bytes {
-        let answer = match Order::decode(work) {
-            Ok(order) => self.serve(txn, &order).await.map_err(|error| match order.is_confined {
-                true => Failure::of(error).without_values(txn.gateway_region()),
-                false => Failure::of(error),
-            }),
-            Err(error) => Err(Failure::of(malformed(error))),
-        };
-        answer
-            .unwrap_or_else(|failure| Answer { failure: Some(failure), ..Default::default() })
-            .encode_to_vec()
-            .into()
+    fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
+        Box::pin(async move {
+            let answer = match Order::decode(work) {
+                Ok(order) => self.serve(txn, &order).await.map_err(|error| match order.is_confined {
+                    true => Failure::of(error).without_values(txn.gateway_region()),
+                    false => Failure::of(error),
+                }),
+                Err(error) => Err(Failure::of(malformed(error))),
+            };
+            answer
+                .unwrap_or_else(|failure| Answer { failure: Some(failure), ..Default::default() })
+                .encode_to_vec()
+                .into()
+        })
     }
 }
 
