@@ -15,6 +15,9 @@ pub struct Faults {
     skip_without_asking: AtomicBool,
     propose_every_intent: AtomicBool,
     few_notifications: AtomicBool,
+    trust_locks: AtomicBool,
+    ask_without_refusing: AtomicBool,
+    vote_alone: AtomicBool,
 }
 
 impl Faults {
@@ -51,6 +54,33 @@ impl Faults {
 
     pub(crate) fn repeat_without_timestamp(&self) -> bool {
         self.repeat_without_timestamp.load(Ordering::Relaxed)
+    }
+
+    /// A vote does not name the other parts of its commit.
+    pub fn set_vote_alone(&self, on: bool) {
+        self.vote_alone.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn vote_alone(&self) -> bool {
+        self.vote_alone.load(Ordering::Relaxed)
+    }
+
+    /// A part may still vote after somebody has found its vote missing.
+    pub fn set_ask_without_refusing(&self, on: bool) {
+        self.ask_without_refusing.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn ask_without_refusing(&self) -> bool {
+        self.ask_without_refusing.load(Ordering::Relaxed)
+    }
+
+    /// A part votes without checking that its rows are as they were read.
+    pub fn set_trust_locks(&self, on: bool) {
+        self.trust_locks.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn trust_locks(&self) -> bool {
+        self.trust_locks.load(Ordering::Relaxed)
     }
 
     /// A leader hands its range to new voters without checking that they answer.

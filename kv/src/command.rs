@@ -17,7 +17,7 @@ pub enum Keyspace {
     Versions = 0,
     /// `key` -> LockRecord.
     Locks = 1,
-    /// `key ++ txn id`: this transaction must not commit in one phase any more.
+    /// `key ++ txn id`: this transaction must not commit in one phase any more, or a vote of a staged commit.
     Markers = 2,
     /// By range id: descriptor, lease, applied state (written by apply itself, never by a command's batch).
     Local = 3,

@@ -22,6 +22,7 @@ pub mod reply;
 pub mod request;
 pub mod ingest;
 pub mod span;
+pub mod staged;
 pub mod task;
 pub mod timestamp;
 pub mod transaction;

@@ -3,7 +3,7 @@
 //! ```text
 //! keyspace versions   key ++ !timestamp (12 bytes, complemented)  ->  tag u8, [txn id (16 bytes)], value
 //! keyspace locks      key                                        ->  LockRecord
-//! keyspace markers    key ++ txn id (16 bytes)                   ->  Timestamp at which one phase was forbidden
+//! keyspace markers    key ++ txn id (16 bytes)                   ->  Timestamp at which one phase was forbidden, or a vote (`staged`)
 //! ```
 //! A transaction that commits in one phase has no record. The version of the first key that it wrote names it instead, so
 //! that a repeated request is known again.
@@ -199,6 +199,9 @@ pub struct LockRecord {
     /// The coordinator's start, by its clock: how old a transaction without a record is.
     #[prost(message, required, tag = "6")]
     pub txn_start: Timestamp,
+    /// Of a staged intent, which votes decide instead of a record: the first key of its part.
+    #[prost(bytes = "bytes", optional, tag = "240")]
+    pub vote_key: Option<Bytes>,
 }
 
 impl LockRecord {

@@ -2,6 +2,7 @@
 
 use crate::{
     Bytes, CellDescriptor, ClockTimestamp, Key, Lease, RangeDescriptor, Span, Timestamp, Txn,
+    staged::Vote,
     task::TaskReply,
     transaction::{SequenceRange, TxnStatus},
 };
@@ -31,7 +32,7 @@ pub struct BatchReply {
 /// One reply, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct ReplyUnion {
-    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45")]
+    #[prost(oneof = "Reply", tags = "1,2,3,4,5,6,7,8,9,45,240")]
     pub reply: Option<Reply>,
 }
 
@@ -59,6 +60,8 @@ pub enum Reply {
     Ingest(IngestReply),
     #[prost(message, tag = "45")]
     Task(TaskReply),
+    #[prost(message, tag = "240")]
+    Vote(Vote),
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]

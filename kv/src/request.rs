@@ -4,6 +4,7 @@ use crate::{
     Bytes, ClockTimestamp, Key, Span, Timestamp, Txn,
     descriptor::ReplicaChange,
     mvcc::LockStrength,
+    staged::{Conclude, Stage, Step},
     task::Task,
     transaction::{SequenceRange, TxnStatus},
 };
@@ -131,7 +132,7 @@ pub struct BatchRequest {
 /// One request, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RequestUnion {
-    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45")]
+    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241")]
     pub request: Option<Request>,
 }
 
@@ -182,6 +183,10 @@ pub enum Request {
     Presence(Presence),
     #[prost(message, tag = "45")]
     Task(Task),
+    #[prost(message, tag = "240")]
+    Stage(Stage),
+    #[prost(message, tag = "241")]
+    Conclude(Conclude),
 }
 
 /// Reads one key; with `lock`, locks it first (also if it is absent).
@@ -490,6 +495,8 @@ impl Request {
             Request::Increment(r) => Span::point(r.key.clone()),
             Request::Refresh(r) => r.span.clone(),
             Request::EndTxn(r) => Span::point(r.record_key.clone()),
+            Request::Stage(r) => Span::point(r.key.clone()),
+            Request::Conclude(r) => Span::point(r.key.clone()),
             Request::HeartbeatTxn(r) => Span::point(r.record_key.clone()),
             Request::PushTxn(r) => Span::point(r.record_key.clone()),
             Request::ResolveIntent(r) => r.span.clone(),
@@ -532,11 +539,13 @@ impl Request {
             Request::Get(r) => r.lock != LockStrength::None as i32,
             Request::Scan(r) => r.lock != LockStrength::None as i32,
             Request::Presence(r) => r.kind() == PresenceKind::Lock,
+            Request::Conclude(r) => r.step() != Step::Announce,
             Request::Put(_)
             | Request::Delete(_)
             | Request::ConditionalPut(_)
             | Request::Increment(_)
             | Request::EndTxn(_)
+            | Request::Stage(_)
             | Request::HeartbeatTxn(_)
             | Request::PushTxn(_)
             | Request::ResolveIntent(_)

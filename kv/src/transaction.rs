@@ -67,7 +67,7 @@ impl Txn {
 #[repr(i32)]
 pub enum TxnStatus {
     Pending = 0,
-    /// Reserved for parallel commit: committed if all its in-flight writes are there.
+    /// Never written: a staged commit has votes instead of a record.
     Staging = 1,
     Committed = 2,
     Aborted = 3,

@@ -123,6 +123,9 @@ impl Load {
     /// # Errors
     /// A fatal error of the client, as text.
     pub async fn fill(&self, client: &mut SimClient) -> Result<(), String> {
+        if self.work == Work::Sessions(Mix::Transfers) {
+            retry(async || self.sessions.spread(&client.process.db).await).await?;
+        }
         if matches!(self.work, Work::Sessions(_)) {
             return retry(async || self.sessions.fill(&client.process.db).await).await;
         }

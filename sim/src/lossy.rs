@@ -1,15 +1,23 @@
 //! What goes wrong with a client's calls while its connections live: an answer is lost, or the news of a cancellation.
+//! A part of a staged commit may come late, and its coordinator may give up at any later step, as if it had died there.
 
 use crate::tally::Tally;
 use async_trait::async_trait;
-use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId, error::Message};
+use kv::{
+    BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Request, StoreId, error::Message,
+    staged::Step,
+};
 use parking_lot::Mutex;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::sync::{
     Arc,
     atomic::{AtomicU32, Ordering},
 };
+use tokio::time::{Duration, sleep};
 use txn::CellTransport;
+
+/// Longer than others wait at a staged intent before they decide it.
+const LATE_MS_MAX: u64 = 250;
 
 /// How many of a hundred answers to clients are lost. Clones share it.
 #[derive(Clone, Default)]
@@ -33,10 +41,36 @@ struct Lossy {
     rng: Mutex<StdRng>,
 }
 
+impl Lossy {
+    async fn disturb_staged(&self, batch: &BatchRequest, percent: u32) -> Result<(), KvError> {
+        let is_hit = || self.rng.lock().random_ratio(percent, 100);
+        match batch.iter().last() {
+            Some(Request::Stage(_)) if is_hit() => {
+                self.tally.count("late parts");
+                let late_ms = self.rng.lock().random_range(0..LATE_MS_MAX);
+                sleep(Duration::from_millis(late_ms)).await;
+            }
+            Some(Request::Conclude(r)) if is_hit() => {
+                self.tally.count(match r.step() {
+                    Step::Ask => "commits left before asking",
+                    Step::Announce => "commits left before announcing",
+                    Step::Resolve => "commits left before resolving",
+                    Step::Forget => "commits left before forgetting",
+                });
+                return Err(KvError::invalid("the coordinator has given up"));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
 #[async_trait]
 impl CellTransport for Lossy {
     async fn send(&self, store: StoreId, batch: BatchRequest) -> Result<BatchReply, KvError> {
         let percent = self.losses.0.load(Ordering::Relaxed);
+        self.disturb_staged(&batch, percent).await?;
+
         let is_lost = self.rng.lock().random_ratio(percent, 100);
         let outlives_caller = percent > 0 && self.rng.lock().random();
         let lost = || Err(KvError::Ambiguous(Message::new("the answer was lost")));

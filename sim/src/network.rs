@@ -354,6 +354,8 @@ fn name(request: &kv::Request) -> &'static str {
         R::Scan(_) => "scan",
         R::Put(_) => "put",
         R::EndTxn(_) => "end",
+        R::Stage(_) => "stage",
+        R::Conclude(_) => "conclude",
         R::AdminSplit(_) => "split",
         R::LookupRange(_) => "lookup",
         R::Refresh(_) => "refresh",

@@ -18,6 +18,9 @@ pub enum Planted {
     RepeatWithoutTimestamp,
     SkipWithoutAsking,
     FewNotifications,
+    VoteAlone,
+    AskWithoutRefusing,
+    TrustLocks,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -37,6 +40,9 @@ impl Planted {
             Planted::RepeatWithoutTimestamp => faults.set_repeat_without_timestamp(true),
             Planted::SkipWithoutAsking => faults.set_skip_without_asking(true),
             Planted::FewNotifications => faults.set_few_notifications(true),
+            Planted::VoteAlone => faults.set_vote_alone(true),
+            Planted::AskWithoutRefusing => faults.set_ask_without_refusing(true),
+            Planted::TrustLocks => faults.set_trust_locks(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}

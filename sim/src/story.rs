@@ -108,7 +108,7 @@ impl Options {
     /// Twenty seeds in a row pair every mix with every strain.
     pub fn of_sessions(seed: u64) -> Options {
         let strains = [Strain::None, Strain::WrongClocks, Strain::Overload, Strain::HungDisks];
-        let (mix, strain) = (Mix::ALL[(seed % 5) as usize], strains[(seed / 5 % 4) as usize]);
+        let (mix, strain) = (Mix::IN_TURN[(seed % 5) as usize], strains[(seed / 5 % 4) as usize]);
         // Later crashes would restart the replicas that a hung disk has left stuck.
         let breaks = seed.is_multiple_of(3) && strain != Strain::HungDisks;
         Options::sessions(mix, strain, if breaks { Breakage::Random } else { Breakage::None })

@@ -74,7 +74,7 @@ impl BufferedWrite {
             }),
         }
     }
-    fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         let value = match &self.kind {
             WriteKind::Put(v) => v.len(),
             WriteKind::Delete | WriteKind::Increment => 0,

@@ -6,6 +6,7 @@
 //!                           them, else the decision goes with the last of them (`route::commit`); if a range refuses, the
 //!                           writes become intents and two phases follow. What was read goes along if others may have read
 //!                           since: the range then moves reads and writes together. Keys that must have a value always go along
+//! few, in several ranges    one round without a record (`staged`); if a range refuses, two phases follow
 //! one domicile              flush, refresh reads to the write timestamp, EndTxn(Committed) at /D/txn/id
 //! several                   the same, then EndTxn(Delegated) at each /D/txn/id, then EndTxn(Committed) at /system/txn/id
 //! ```
@@ -102,6 +103,9 @@ impl Coordinator {
         };
         if nothing_written {
             self.check_required().await?;
+            if self.state.lock().has_unproved_reads() {
+                Box::pin(self.refresh_to_write_ts()).await?;
+            }
             let read_ts = self.state.lock().read_ts;
             self.rollback().await; // lets go of locks; reads at one timestamp need no decision
             // But they may have looked in the wrong place. Whoever chooses the time answers for that.
@@ -130,6 +134,19 @@ impl Coordinator {
         let required = self.state.lock().required_of_ranges()?;
         // In key order they cost least, here and at each replica.
         writes.sort_unstable_by(|a, b| (&a.key, a.sequence).cmp(&(&b.key, b.sequence)));
+        if let Some(parts) = self.parts_to_stage(&writes) {
+            return Ok(Box::pin(self.commit_staged(&parts))
+                .await?
+                .map_or(OneBatch::Refused, OneBatch::Committed));
+        }
+
+        // A deferred read rides with the write of its key, unless that was rolled back.
+        let is_written = |key: &kv::Key| writes.binary_search_by(|write| write.key.cmp(key)).is_ok();
+        if !self.state.lock().deferred.iter().all(|(key, _)| is_written(key)) {
+            Box::pin(self.refresh_to_write_ts()).await?;
+            self.state.lock().end_deferral();
+        }
+
         let mut is_reordered = !writes.is_sorted_by_key(|w| w.sequence);
         let besides = {
             let state = &mut *self.state.lock();
@@ -156,7 +173,7 @@ impl Coordinator {
             let (header, reads, end) = {
                 let state = &mut *self.state.lock();
                 state.usable()?;
-                let reads = if is_overtaken { refreshes(state, first_domicile) } else { Vec::new() };
+                let mut reads = if is_overtaken { refreshes(state, first_domicile) } else { Vec::new() };
                 let end = EndTxn {
                     record_key: record_key.clone(),
                     status: TxnStatus::Committed as i32,
@@ -167,12 +184,15 @@ impl Coordinator {
                 };
                 let mut header = self.header(state, state.sequences.last(), WaitPolicy::Block)?;
                 header.can_forward_read_ts = !reads.is_empty() || gate.may_forward(state);
+                if reads.is_empty() {
+                    reads.extend(state.deferred_refreshes().map(Request::Refresh));
+                }
                 if let (Some(txn), Some(d)) = (&mut header.txn, first_domicile) {
                     txn.has_record = state.footprint.has_record(d);
                 }
                 state.phase = Phase::Deciding;
-                state.decision =
-                    first_domicile.map(|domicile| Decision { domicile, first_key: Some(record_key.clone()) });
+                state.decision = first_domicile
+                    .map(|domicile| Decision::Record { domicile, first_key: Some(record_key.clone()) });
                 (header, reads, end)
             };
             // The reads first, or they would find what this batch writes.
@@ -245,7 +265,7 @@ impl Coordinator {
     }
 
     /// What a commit in one batch has left: intents in other ranges, locks of rows that were not written (`besides`), and records.
-    fn left_of_one_batch(
+    pub fn left_of_one_batch(
         &self,
         end: &TxnReply,
         decided: Option<DomicileId>,
@@ -296,7 +316,7 @@ impl Coordinator {
         }
         Err(self.too_many_refreshes())
     }
-    async fn refresh_to_write_ts(&self) -> Result<(), TxnError> {
+    pub async fn refresh_to_write_ts(&self) -> Result<(), TxnError> {
         let write_ts = self.state.lock().write_ts;
         let reason = "the writes were pushed above the reads".to_owned();
         self.refresh_to(
@@ -344,7 +364,7 @@ impl Coordinator {
         {
             let mut state = self.state.lock();
             state.phase = Phase::Deciding;
-            state.decision = Some(Decision { domicile: deciding, first_key: None });
+            state.decision = Some(Decision::Record { domicile: deciding, first_key: None });
         }
         let domiciles: Vec<u32> = local.iter().map(|d| d.0).collect();
         let record = self.end(deciding, TxnStatus::Committed, &domiciles).await?;
@@ -398,7 +418,7 @@ impl Coordinator {
         }
     }
     /// The decision has failed for certain: the transaction can still be rolled back.
-    fn undecided(&self, error: &KvError) {
+    pub fn undecided(&self, error: &KvError) {
         let mut state = self.state.lock();
         if matches!(state.phase, Phase::Deciding) {
             state.phase = Phase::Active;
@@ -410,7 +430,7 @@ impl Coordinator {
             state.mark_aborted(error);
         }
     }
-    fn decided(&self, record: &TxnReply, domiciles: usize) -> CommitInfo {
+    pub fn decided(&self, record: &TxnReply, domiciles: usize) -> CommitInfo {
         let mut state = self.state.lock();
         state.phase = Phase::Ended;
         state.buffer.clear();

@@ -18,6 +18,8 @@ pub(crate) struct Services {
     pub clock: Arc<Clock>,
     pub entropy: Arc<dyn Entropy>,
     pub resolver: Resolver,
+    pub cleaner: Arc<crate::staged::clean::Cleaner>,
+    pub young: crate::heartbeat::Young,
     pub gateway_region: String,
     /// Its clones count the transactions that keep locks alive.
     pub lock_holders: Arc<()>,

@@ -51,6 +51,8 @@ impl Db {
         let gateway_region = options.gateway_region;
         Db {
             services: Arc::new(Services {
+                cleaner: crate::staged::clean::Cleaner::new(sender.clone()),
+                young: Default::default(),
                 sender,
                 clock,
                 entropy,

@@ -5,15 +5,19 @@
 //! Unreplicated locks are kept alive too: they go with their leaseholder, so the coordinator takes them again and again, and a
 //! new leaseholder grants them to nobody else until it must have heard of them (`cell/src/concurrency`).
 
-use crate::{coordinator::Coordinator, state::Phase};
+use crate::{
+    coordinator::{Coordinator, Services},
+    state::Phase,
+};
 use kv::{
     BatchRequest, DomicileId, Key, KvError, Reply, Request,
     mvcc::LockStrength,
     request::{Get, HeartbeatTxn, Presence, PresenceKind, WaitPolicy},
     transaction::{HEARTBEAT_EXPIRY_MS, HEARTBEAT_INTERVAL_MS, LOCK_AGAIN_INTERVAL_MS},
 };
-use std::sync::Arc;
-use tokio::time::Duration;
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
+use tokio::time::{Duration, Instant, sleep_until};
 
 /// One heartbeat is given up in time for the next ones to come before the expiry.
 const HEARTBEAT_TIMEOUT_MS: u64 = 2_000;
@@ -24,27 +28,56 @@ const LOCK_AGAIN_TIMEOUT_MS: u64 = 3 * LOCK_AGAIN_INTERVAL_MS;
 const LOCK_AGAIN_TXNS_MAX: usize = 400;
 const _: () = assert!(HEARTBEAT_INTERVAL_MS + HEARTBEAT_TIMEOUT_MS < HEARTBEAT_EXPIRY_MS);
 
+/// Most transactions end sooner after their first lock, and never get a task or a timer.
+const YOUNG_FOR: Duration = Duration::from_millis(LOCK_AGAIN_INTERVAL_MS / 2);
+
+/// The transactions that took their first lock within `YOUNG_FOR`, and when.
+pub(crate) type Young = Mutex<Vec<(Weak<Coordinator>, Instant)>>;
+
+async fn start_survivors(services: Arc<Services>) {
+    tokio::time::sleep(YOUNG_FOR).await;
+    let young = std::mem::take(&mut *services.young.lock());
+    for (coordinator, since) in young {
+        if let Some(coordinator) = coordinator.upgrade() {
+            coordinator.keep_alive(since);
+        }
+    }
+}
+
 impl Coordinator {
     /// To be called when a lock may exist. Needs a tokio runtime.
     pub fn start_heartbeat(self: &Arc<Self>) {
         if std::mem::replace(&mut self.state.lock().heartbeats, true) {
             return;
         }
+
+        let mut young = self.services.young.lock();
+        young.push((Arc::downgrade(self), Instant::now()));
+        if young.len() == 1 {
+            drop(young);
+            tokio::spawn(start_survivors(self.services.clone()));
+        }
+    }
+
+    /// Starts the task of a transaction that has held locks `since`.
+    fn keep_alive(self: &Arc<Self>, since: Instant) {
         let weak = Arc::downgrade(self);
         let beats = {
             let weak = weak.clone();
             async move {
+                let mut last = since;
                 loop {
-                    tokio::time::sleep(Duration::from_millis(HEARTBEAT_INTERVAL_MS)).await;
+                    sleep_until(last + Duration::from_millis(HEARTBEAT_INTERVAL_MS)).await;
                     let Some(coordinator) = weak.upgrade() else { return };
                     if !coordinator.beat().await {
                         return;
                     }
+                    last = Instant::now();
                 }
             }
         };
         let locks = async move {
-            tokio::time::sleep(Duration::from_millis(LOCK_AGAIN_INTERVAL_MS)).await;
+            sleep_until(since + Duration::from_millis(LOCK_AGAIN_INTERVAL_MS)).await;
             let Some(holders) = weak.upgrade().map(|coordinator| coordinator.services.lock_holders.clone())
             else {
                 return;

@@ -11,10 +11,12 @@
 //!   unlock             frees the locks that were taken since a savepoint
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
+//!   deferred           reads of locked rows, which the commit proves
 //!   task               parts of the transaction that a cell of another region runs
 //!   cost               by region, for who asks
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
 //!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
+//!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //! history              holds the collection of old versions back for a long pass
 //! route                from spans to ranges and leaseholders, over a CellTransport
@@ -35,6 +37,7 @@ mod coordinator;
 mod cost;
 mod db;
 pub mod deadlock;
+mod deferred;
 mod driven;
 pub mod entropy;
 pub mod error;
@@ -56,6 +59,7 @@ mod sequence;
 mod settle;
 mod sole_read;
 pub mod spans;
+pub mod staged;
 mod state;
 mod task;
 mod transaction;

@@ -237,6 +237,9 @@ impl Coordinator {
         }
         if locking {
             self.await_unlocking().await;
+            if self.allows_fast_writes() {
+                self.state.lock().defer_reads();
+            }
         }
 
         let keys = || requests.iter().map(|r| r.span().start).collect::<Vec<Key>>();

@@ -34,10 +34,11 @@ impl Coordinator {
     pub async fn refresh_to(&self, at: Timestamp, cause: KvError) -> Result<(), TxnError> {
         let _alone = self.read_gate.write().await;
         self.refresh_tasks(at).await?;
+        let at = at.max(self.state.lock().read_ts);
         let (refreshes, header) = {
             let mut state = self.state.lock();
             state.usable()?;
-            if state.read_ts >= at {
+            if state.read_ts >= at && !state.has_unproved_reads() {
                 return Ok(());
             }
             let refreshes = state.refreshes();
@@ -70,6 +71,7 @@ impl Coordinator {
             }
         }
         let mut state = self.state.lock();
+        state.end_deferral();
         state.read_ts.forward(at);
         state.write_ts.forward(at);
         Ok(())

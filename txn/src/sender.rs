@@ -20,6 +20,11 @@ pub trait Sender: Send + Sync {
         self.send(batch).await
     }
 
+    /// Where the range of `key` ends, if that is known without asking and a staged commit may go there.
+    fn end_of_part(&self, _key: &kv::Key) -> Option<kv::Key> {
+        None
+    }
+
     /// See `Db::missing_regions`. A sender that knows no regions misses none.
     async fn missing_regions(&self, _among: &[String]) -> Vec<String> {
         Vec::new()

@@ -5,10 +5,11 @@
 //! decision under way       forbid one phase at the first key, then abort the record    Cancelled
 //!                          one of the two has committed already                        committed
 //!                          one of the two does not answer                              Ambiguous
+//! staged                   ask its parts, which refuses those that have not voted      any of the three
 //! ```
 //! The marker and the aborted record stay for as long as a copy of the commit may arrive.
 
-use crate::{CommitInfo, TxnError, coordinator::Coordinator, state::Phase};
+use crate::{CommitInfo, TxnError, coordinator::Coordinator, staged::commit::Staging, state::Phase};
 use kv::{
     DomicileId, Header, Key, KvError, Reply, Request, TxnStatus,
     error::Message,
@@ -26,11 +27,14 @@ const DEADLINE_SLACK: Duration = Duration::from_millis(300);
 
 /// Where a commit that is under way may take effect.
 #[derive(Clone, Debug)]
-pub(crate) struct Decision {
-    /// Of the deciding record.
-    pub domicile: DomicileId,
-    /// If one phase is possible: the key whose version would name the transaction.
-    pub first_key: Option<Key>,
+pub(crate) enum Decision {
+    Record {
+        /// Of the deciding record.
+        domicile: DomicileId,
+        /// If one phase is possible: the key whose version would name the transaction.
+        first_key: Option<Key>,
+    },
+    Votes(Box<Staging>),
 }
 
 impl Coordinator {
@@ -63,11 +67,13 @@ impl Coordinator {
 
     /// Ends the transaction after its commit was dropped or has said `Ambiguous`.
     pub async fn settle(&self) -> Result<CommitInfo, TxnError> {
+        self.settle_staging().await?;
+
         let decision = self.state.lock().decision.clone();
-        if let Some(decision) = decision {
-            match self.forbid(&decision).await {
+        if let Some(Decision::Record { domicile, first_key }) = decision {
+            match self.forbid(domicile, first_key).await {
                 Ok(Some(record)) => {
-                    self.finish_commit(&record, decision.domicile).await;
+                    self.finish_commit(&record, domicile).await;
                 }
                 Ok(None) => {
                     let mut state = self.state.lock();
@@ -92,20 +98,24 @@ impl Coordinator {
     }
 
     /// Closes each way by which the commit may take effect. Returns its record if it came first.
-    async fn forbid(&self, decision: &Decision) -> Result<Option<TxnReply>, KvError> {
+    async fn forbid(
+        &self,
+        domicile: DomicileId,
+        first_key: Option<Key>,
+    ) -> Result<Option<TxnReply>, KvError> {
         let abort = EndTxn { status: TxnStatus::Aborted as i32, ..Default::default() };
-        if let Some(record_key) = decision.first_key.clone() {
+        if let Some(record_key) = first_key {
             let committed = self.abort(EndTxn { record_key, one_phase: true, ..abort.clone() }).await?;
             if committed.is_some() {
                 return Ok(committed);
             }
         }
 
-        let record_key = key::txn_record(decision.domicile, self.id);
-        let locks = self.state.lock().footprint.domiciles.get(&decision.domicile).map(|d| d.locks.to_vec());
+        let record_key = key::txn_record(domicile, self.id);
+        let locks = self.state.lock().footprint.domiciles.get(&domicile).map(|d| d.locks.to_vec());
         let committed =
             self.abort(EndTxn { record_key, lock_spans: locks.unwrap_or_default(), ..abort }).await?;
-        self.state.lock().footprint.set_record(decision.domicile);
+        self.state.lock().footprint.set_record(domicile);
         Ok(committed)
     }
 

@@ -87,6 +87,8 @@ pub(crate) struct State {
     /// The same for keys of which only their presence was read.
     pub presences: SpanSet,
     pub statement_presences: SpanSet,
+    /// Keys that were read at a timestamp of their own, the oldest first: see `deferred`.
+    pub deferred: Vec<(kv::Key, Timestamp)>,
     /// Whether all cells know the strengths below `Exclusive`.
     pub has_weak_locks: bool,
     pub statement_start: Savepoint,
@@ -124,6 +126,7 @@ impl State {
             statement_reads: SpanSet::new(READ_SPANS_BYTES_MAX),
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
+            deferred: Vec::new(),
             has_weak_locks: false,
             statement_start: Savepoint { sequence: 0, layer: None },
             statement: 0,
@@ -207,7 +210,7 @@ impl State {
         let refresh = |span, presence_only| Refresh { span, from: self.read_ts, presence_only };
         let reads = self.read_spans().into_iter().map(|span| refresh(span, false));
         let presences = self.presences.iter().chain(self.statement_presences.iter());
-        reads.chain(presences.map(|span| refresh(span, true))).collect()
+        reads.chain(presences.map(|span| refresh(span, true))).chain(self.deferred_refreshes()).collect()
     }
 
     /// The buffered writes, without those that nothing can see any more.

@@ -46,7 +46,7 @@ pub(super) struct Waiter {
 
 #[derive(Default)]
 pub(super) struct Entry {
-    /// The intent in the store, noted only while requests wait.
+    /// The intent in the store, noted only while requests wait, or beside locks if it is staged.
     pub intent: Option<Holder>,
     /// Unreplicated locks, one for each transaction, the oldest first.
     pub locks: Vec<Holder>,

@@ -32,7 +32,7 @@ pub const WAITERS_MAX: usize = 10_000;
 /// Unreplicated locks of one range at most; more are not remembered, for a refresh proves the reads anyway.
 pub const UNREPLICATED_MAX: usize = 100_000;
 /// Finished transactions that are remembered, so that their other intents need no question.
-const FINISHED_MAX: usize = 1_024;
+const FINISHED_MAX: usize = 4_096;
 
 #[derive(Default)]
 struct State {
@@ -76,7 +76,8 @@ impl Counts {
         self.waiters = self.waiters + entry.queue.len() - waiters;
 
         if entry.queue.is_empty() {
-            entry.intent = None;
+            // A staged intent must be met before the lock of its transaction, for only its votes know whether that has ended.
+            entry.intent.take_if(|intent| intent.vote_key.is_none());
             if entry.locks.is_empty() {
                 slot.remove();
             }
@@ -234,6 +235,16 @@ impl LockTable {
             }
         });
     }
+
+    /// Notes the outcome of a staged intent. A commit also ends the lock of its transaction; after an abort that goes on.
+    pub fn conclude(&self, key: &Key, staged_id: TxnId, commit_ts: Option<Timestamp>) {
+        let record = kv::staged::as_record(commit_ts);
+        for id in commit_ts.map(|_| staged_id.twin()).into_iter().chain([staged_id]) {
+            self.note_finished(id, &record);
+            self.release(key, id);
+        }
+    }
+
     /// How a transaction ended, if that is remembered.
     pub fn finished(&self, txn: TxnId) -> Option<TxnReply> {
         self.state.lock().finished.get(&txn).cloned()
@@ -264,7 +275,7 @@ impl LockTable {
         right.with(|state| {
             for (key, entry) in moved {
                 entry.queue.values().for_each(|w| w.wake.notify_one());
-                state.change_or_add(&key, |new| new.locks = entry.locks);
+                state.change_or_add(&key, |new| (new.locks, new.intent) = (entry.locks, entry.intent));
             }
         });
     }
@@ -402,6 +413,7 @@ mod tests {
             timestamp: Timestamp::new(10, 0),
             strength: LockStrength::Exclusive,
             replicated,
+            vote_key: None,
         }
     }
     fn asker(sequence: u64, n: u8) -> Asker {

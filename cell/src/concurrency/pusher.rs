@@ -16,6 +16,8 @@ pub struct Push {
     pub pushee_id: TxnId,
     /// The lock's `txn_start`.
     pub pushee_start: Timestamp,
+    /// Of a staged intent, which any push decides by its votes.
+    pub vote_key: Option<Key>,
     pub kind: PushKind,
     /// For `PushKind::Timestamp`: the holder's commit must lie above it.
     pub push_to: Timestamp,
@@ -61,6 +63,11 @@ pub struct SenderPusher {
 #[async_trait]
 impl Pusher for SenderPusher {
     async fn push(&self, push: Push) -> Result<TxnReply, KvError> {
+        if let Some(vote_key) = push.vote_key {
+            let staged = txn::staged::votes::decide(&*self.sender, push.pushee_id, vote_key).await?;
+            return Ok(kv::staged::as_record(staged.commit_ts));
+        }
+
         let domicile = key::domicile_of(&push.key).map_err(|e| KvError::bug(format!("locked key: {e}")))?;
         // A record is found by id alone; the epoch matters to those who resolve.
         let pushee = Pushee { id: push.pushee_id, domicile, start: push.pushee_start, epoch: 0 };

@@ -18,6 +18,8 @@ mod presence;
 pub mod record;
 mod resolve;
 mod write;
+mod conclude;
+mod stage;
 
 use crate::{
     concurrency::{
@@ -63,6 +65,7 @@ pub struct Input<'a> {
     pub can_forward: bool,
     /// The leaseholder's clock.
     pub now: Timestamp,
+    pub has_lease: bool,
     /// No heartbeat could be heard here before.
     pub lease_start: Timestamp,
     pub locks: &'a LockTable,
@@ -85,6 +88,10 @@ pub enum LockChange {
     Unlocked(Span, TxnId),
     /// Its intent has moved up.
     Moved(Key, TxnId, Timestamp),
+    /// A staged intent lies at the key.
+    Staged(Key, crate::mvcc::Holder),
+    /// The staged intent with this id has committed at the timestamp, or is aborted.
+    Concluded(Key, TxnId, Option<Timestamp>),
     /// It is over.
     Finished(TxnId, TxnReply),
 }
@@ -171,6 +178,7 @@ fn distinct_writes(batch: &BatchRequest) -> Option<Vec<(&Key, usize)>> {
             Request::Delete(r) => keys.push((&r.key, index)),
             Request::ConditionalPut(r) => keys.push((&r.key, index)),
             Request::Presence(_) => {}
+            Request::Refresh(_) if keys.is_empty() => {}
             _ => return None,
         }
     }
@@ -198,7 +206,11 @@ fn resolves_apart(batch: &BatchRequest) -> bool {
 /// See [`Stop`]; nothing was done.
 pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Evaluation, Stop> {
     let distinct = if batch.requests.len() > 1 { distinct_writes(batch) } else { None };
-    let several = batch.requests.len() > 1 && distinct.is_none() && !resolves_apart(batch);
+    let last = batch.requests.last().and_then(|last| last.request.as_ref());
+    // These look at each key, or at each transaction's intent, only once.
+    let is_staged =
+        matches!(last, Some(Request::Stage(_))) || batch.iter().all(|r| matches!(r, Request::Conclude(_)));
+    let several = batch.requests.len() > 1 && distinct.is_none() && !is_staged && !resolves_apart(batch);
     let ahead = match distinct.filter(|keys| keys.len() >= AHEAD_MIN) {
         None => Vec::new(),
         Some(keys) => KeyState::load_all(input.reader, &keys, batch.requests.len())
@@ -218,9 +230,13 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         one_phase_key: end_txn::commit_of(batch).filter(|end| end.one_phase).map(|end| &end.record_key),
     };
     evaluator.out.replies.reserve_exact(batch.requests.len());
-    for (index, request) in batch.iter().enumerate() {
-        let reply = evaluator.request(index, request)?;
-        evaluator.out.replies.push(reply.into());
+    if let Some(Request::Stage(stage)) = last {
+        evaluator.stage(batch, stage)?;
+    } else {
+        for (index, request) in batch.iter().enumerate() {
+            let reply = evaluator.request(index, request)?;
+            evaluator.out.replies.push(reply.into());
+        }
     }
     let Evaluator { mut workspace, write_ts, mut out, .. } = evaluator;
     out.blocks = workspace.take_blocks();
@@ -254,6 +270,8 @@ impl<'a> Evaluator<'a> {
             }
             Request::EndTxn(r) if r.one_phase => self.forbid_one_phase(r),
             Request::EndTxn(r) => self.end_txn(r),
+            Request::Stage(_) => Err(KvError::invalid("a stage must end its batch").into()),
+            Request::Conclude(r) => self.conclude(r),
             Request::HeartbeatTxn(r) => self.heartbeat_txn(r),
             Request::RemoveTxnRecord(r) => self.remove_txn_record(r),
             Request::PushTxn(r) => self.push_txn(r),

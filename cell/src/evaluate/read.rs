@@ -73,7 +73,10 @@ impl<'a> Evaluator<'a> {
         let strength = self.strength(r.lock);
         let found = self.row_conflict(&r.key, strength).and_then(|held| match held {
             Some(conflict) => Err(MvccError::Conflict(vec![conflict])),
-            None => read::get(&self.workspace, &r.key, &self.read_under(strength)),
+            None => match read::get(&self.workspace, &r.key, &self.read_under(strength)) {
+                Err(MvccError::Conflict(met)) => self.read_through(met, &self.read_under(strength)),
+                found => found,
+            },
         });
         let value = match found {
             Ok(value) => value,
@@ -110,7 +113,7 @@ impl<'a> Evaluator<'a> {
             is_left_out
         };
         let held = |key: &Key| self.row_conflict(key, strength);
-        let ended = |id| self.input.locks.finished(id);
+        let ended = |id| self.ended(id);
         let skips_newer = self.skips() && self.input.header.skips_newer;
         let locks = ScanLocks { skip: &skip, skips_newer, held: &held, ended: &ended };
         let mut scanned =
@@ -149,10 +152,13 @@ impl<'a> Evaluator<'a> {
         }
 
         let span = resolve::scanned_part(&r.span, resume.as_ref(), false);
-        let find = if r.presence_only { presence::gone_between } else { resolve::changed_between };
-        let changed = find(&self.workspace, &span, r.from, self.input.read_ts, txn.id)
-            .map_err(|e| self.stop(e, LockStrength::None))?;
-        if let Some((key, at)) = changed {
+        let (state, to) = (&self.workspace, self.input.read_ts);
+        let changed = if r.presence_only {
+            presence::gone_between(state, &span, r.from, to, txn.id)
+        } else {
+            resolve::changed_between(state, &span, r.from, to, txn.id, &|id| self.ended(id))
+        };
+        if let Some((key, at)) = changed.map_err(|e| self.stop(e, LockStrength::None))? {
             return Err(KvError::TxnRetry(TxnRetry {
                 retry_at: self.input.read_ts.max(at),
                 reason: format!("what it has read was written at {at}"),

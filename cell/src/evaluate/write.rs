@@ -15,16 +15,21 @@ use kv::{
 
 impl Evaluator<'_> {
     /// What the request numbered `index` finds at its key.
-    fn load(&mut self, index: usize, key: &Key, strength: LockStrength) -> Result<KeyState, Stop> {
+    pub(super) fn load(&mut self, index: usize, key: &Key, strength: LockStrength) -> Result<KeyState, Stop> {
         let want = Want::Lock(strength);
         if let Some(conflict) = self.input.locks.conflict(key, self.input.asker, want) {
             return Err(Stop::Conflict { conflicts: vec![conflict], want });
         }
-        if let Some(state) = self.ahead.get_mut(index).and_then(Option::take) {
-            return Ok(state);
-        }
-        KeyState::load(&self.workspace, key).map_err(|e| self.stop(e, strength))
+
+        let mut state = match self.ahead.get_mut(index).and_then(Option::take) {
+            Some(state) => state,
+            None => KeyState::load(&self.workspace, key).map_err(|e| self.stop(e, strength))?,
+        };
+        let locks = self.input.locks;
+        state.resolve_staged(&mut self.workspace, &|id| locks.finished(id)).map_err(Self::bad_row)?;
+        Ok(state)
     }
+
     /// What the request has left if it is the repetition of one that laid an intent. A commit does not take that for its own work: an
     /// intent that it does not know of would be nobody's to resolve.
     fn repeated(&mut self, state: &KeyState, sequence: u32) -> Result<Option<Option<Bytes>>, Stop> {

@@ -151,6 +151,7 @@ impl Executor {
             mode: passage.mode,
             can_forward: passage.can_forward && lease.is_some(),
             now: self.clock.now().to_timestamp(),
+            has_lease: lease.is_some(),
             lease_start: lease.map_or(Timestamp::ZERO, |l| l.start),
             locks: self.concurrency.locks(),
             asker: passage.asker,

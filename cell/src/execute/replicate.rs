@@ -88,7 +88,14 @@ impl Executor {
 /// Tells the lock table what the batch of `txn` has done.
 pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option<&TxnView>) {
     let holder = |timestamp, strength, replicated| {
-        txn.map(|t| Holder { txn_id: t.id, start_ts: t.start_ts, timestamp, strength, replicated })
+        txn.map(|t| Holder {
+            txn_id: t.id,
+            start_ts: t.start_ts,
+            timestamp,
+            strength,
+            replicated,
+            vote_key: None,
+        })
     };
     for change in changes {
         match change {
@@ -102,6 +109,8 @@ pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option
                     locks.acquired(key, holder);
                 }
             }
+            LockChange::Staged(key, holder) => locks.acquired(key, holder.clone()),
+            LockChange::Concluded(key, id, commit_ts) => locks.conclude(key, *id, *commit_ts),
             LockChange::Released(span, id) => locks.release_span(span, *id),
             LockChange::Unlocked(span, id) => locks.unlock_span(span, *id),
             LockChange::Moved(key, id, at) => locks.moved(key, *id, *at),

@@ -8,7 +8,7 @@
 use super::Executor;
 use crate::{
     concurrency::{Push, Pusher},
-    mvcc::Conflict,
+    mvcc::{Conflict, Holder},
 };
 use kv::{
     Key, KvError, Span, Timestamp, TxnId, TxnStatus, request::PushKind, transaction::HEARTBEAT_EXPIRY_MS,
@@ -30,7 +30,7 @@ impl Executor {
         let holders: BTreeMap<TxnId, Push> = skipped
             .iter()
             .filter(|conflict| is_intent(conflict))
-            .filter_map(|c| c.holder.as_ref().map(|h| (h.txn_id, query(c.key.clone(), h.txn_id, h.start_ts))))
+            .filter_map(|c| c.holder.as_ref().map(|h| (h.txn_id, query(c.key.clone(), h))))
             .collect();
 
         let questions = holders.into_iter().map(|(holder, push)| async move {
@@ -50,10 +50,11 @@ impl Executor {
         let Ok(round) = self.asking_skipped.clone().try_lock_owned() else { return };
 
         let young = self.clock.now().to_timestamp().saturating_sub_ns(HEARTBEAT_EXPIRY_MS * 1_000_000);
-        let mut holders: BTreeMap<(TxnId, Timestamp), Vec<Key>> = BTreeMap::new();
+        let mut holders: BTreeMap<TxnId, (Holder, Vec<Key>)> = BTreeMap::new();
         for conflict in skipped {
             if let Some(holder) = conflict.holder.as_ref().filter(|holder| holder.start_ts < young) {
-                holders.entry((holder.txn_id, holder.start_ts)).or_default().push(conflict.key.clone());
+                let (_, keys) = holders.entry(holder.txn_id).or_insert_with(|| (holder.clone(), Vec::new()));
+                keys.push(conflict.key.clone());
             }
         }
         if holders.is_empty() {
@@ -62,9 +63,9 @@ impl Executor {
 
         let pusher = self.pusher.clone();
         tokio::spawn(async move {
-            for ((holder, start), keys) in holders {
-                if let Err(error) = free_if_ended(&*pusher, holder, start, keys).await {
-                    tracing::debug!(%error, %holder, "the holder of a skipped lock could not be asked");
+            for (holder, keys) in holders.into_values() {
+                if let Err(error) = free_if_ended(&*pusher, &holder, keys).await {
+                    tracing::debug!(%error, holder = %holder.txn_id, "the holder of a skipped lock could not be asked");
                 }
             }
             tokio::time::sleep(ROUND_PAUSE).await;
@@ -73,20 +74,23 @@ impl Executor {
     }
 }
 
-fn query(key: Key, pushee_id: TxnId, pushee_start: Timestamp) -> Push {
-    Push { key, pushee_id, pushee_start, kind: PushKind::Query, push_to: Timestamp::ZERO, pusher_id: None }
+fn query(key: Key, holder: &Holder) -> Push {
+    Push {
+        key,
+        pushee_id: holder.txn_id,
+        pushee_start: holder.start_ts,
+        vote_key: holder.vote_key.clone(),
+        kind: PushKind::Query,
+        push_to: Timestamp::ZERO,
+        pusher_id: None,
+    }
 }
 
-async fn free_if_ended(
-    pusher: &dyn Pusher,
-    holder: TxnId,
-    start: Timestamp,
-    keys: Vec<Key>,
-) -> Result<(), KvError> {
+async fn free_if_ended(pusher: &dyn Pusher, holder: &Holder, keys: Vec<Key>) -> Result<(), KvError> {
     let Some(key) = keys.first().cloned() else { return Ok(()) };
-    let record = pusher.push(query(key, holder, start)).await?;
+    let record = pusher.push(query(key, holder)).await?;
     if matches!(record.txn_status(), TxnStatus::Committed | TxnStatus::Aborted) {
-        pusher.resolve(keys.into_iter().map(Span::point).collect(), holder, &record).await?;
+        pusher.resolve(keys.into_iter().map(Span::point).collect(), holder.txn_id, &record).await?;
     }
     Ok(())
 }

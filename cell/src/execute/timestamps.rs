@@ -15,6 +15,7 @@ impl Executor {
             Request::Refresh(r) => Some(r.from.min(passage.read_ts)),
             // A transaction that is too old must be able to end, and what it has left to be resolved.
             Request::EndTxn(_)
+            | Request::Conclude(_)
             | Request::HeartbeatTxn(_)
             | Request::PushTxn(_)
             | Request::ResolveIntent(_)

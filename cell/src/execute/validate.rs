@@ -7,6 +7,7 @@ use kv::{
     ingest::INGEST_BYTES_MAX,
     mvcc::LockStrength,
     request::{Ingest, WaitPolicy},
+    staged::Step,
 };
 
 /// Requests of one batch at most.
@@ -89,6 +90,8 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::Refresh(r) => (&r.span.start, Some(&r.span.end)),
         Request::ResolveIntent(r) => (&r.span.start, Some(&r.span.end)),
         Request::EndTxn(r) => (&r.record_key, None),
+        Request::Stage(r) => (&r.key, None),
+        Request::Conclude(r) => (&r.key, None),
         Request::HeartbeatTxn(r) => (&r.record_key, None),
         Request::PushTxn(r) => (&r.record_key, None),
         Request::RemoveTxnRecord(r) => (&r.record_key, None),
@@ -145,6 +148,11 @@ pub fn latch(request: &Request, range: &RangeDescriptor) -> Option<(Span, Access
         Request::Refresh(_) => Access::Read,
         // Also with a lock: every request that conflicts with KEY SHARE has a write latch.
         Request::Presence(_) => Access::Read,
+        Request::Conclude(r) if r.step() == Step::Announce => return None,
+        // Only a split must wait for it; the row may be hot.
+        Request::Conclude(r) if r.step() == Step::Forget => {
+            return Some((Span::point(kv::key::next(&r.key)), Access::Read));
+        }
         Request::RegisterWait(_)
         | Request::RangeInfo(_)
         | Request::LookupRange(_)

@@ -214,6 +214,7 @@ impl super::Executor {
                 key: key.clone(),
                 pushee_id: holder.txn_id,
                 pushee_start: holder.start_ts,
+                vote_key: holder.vote_key.clone(),
                 kind,
                 push_to,
                 pusher_id: passage.asker.txn,
@@ -266,6 +267,11 @@ impl super::Executor {
         if spans.is_empty() {
             return Ok(());
         }
+        if holder.vote_key.is_some() && record.txn_status() == TxnStatus::Committed {
+            locks.note_finished(holder.txn_id.twin(), record);
+            spans.iter().for_each(|span| locks.release_span(span, holder.txn_id.twin()));
+        }
+
         let resolving = self.pusher.resolve(spans, holder.txn_id, record);
         self.until(passage.deadline, "the locks of an ended transaction", resolving).await?
     }

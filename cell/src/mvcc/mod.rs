@@ -14,6 +14,7 @@ mod ahead;
 pub mod read;
 pub mod presence;
 pub mod collect;
+pub mod markers;
 pub mod resolve;
 pub mod scan;
 pub mod walk;
@@ -75,6 +76,9 @@ impl ReadAt<'_> {
     }
 }
 
+/// Tells how a transaction has ended, if that is known.
+pub type Ended<'a> = &'a dyn Fn(TxnId) -> Option<kv::reply::TxnReply>;
+
 /// Who holds a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holder {
@@ -87,6 +91,8 @@ pub struct Holder {
     pub strength: LockStrength,
     /// It is an intent and lies in the store (otherwise only in the lock table).
     pub replicated: bool,
+    /// Of a staged intent: where its vote lies.
+    pub vote_key: Option<Key>,
 }
 
 impl Holder {
@@ -99,6 +105,7 @@ impl Holder {
             timestamp: lock.timestamp,
             strength: if lock.may_delete() { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate },
             replicated: true,
+            vote_key: lock.vote_key.clone(),
         })
     }
 }

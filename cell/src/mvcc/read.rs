@@ -109,6 +109,32 @@ pub fn get(reader: &dyn StateReader, key: &Key, at: &ReadAt<'_>) -> Result<Optio
     }
 }
 
+/// The version that a staged intent becomes by the outcome in `record`.
+pub(super) fn concluded_version(lock: &LockRecord, record: &kv::reply::TxnReply) -> Option<Version> {
+    let last = lock.history.last().filter(|_| record.txn_status() == kv::TxnStatus::Committed)?;
+    Some((record.write_ts, last.value.clone()))
+}
+
+/// As `get`, of a key with a staged intent whose outcome is `record`.
+///
+/// # Errors
+/// `Uncertain`, `TooOld` (only if `at.newest`), or the store's.
+pub fn get_concluded(
+    reader: &dyn StateReader,
+    key: &Key,
+    record: &kv::reply::TxnReply,
+    at: &ReadAt<'_>,
+) -> Result<Option<Bytes>, MvccError> {
+    let version = match lock_of(reader, key)?.and_then(|lock| concluded_version(&lock, record)) {
+        Some(version) if version.0 <= at.limit() => Some(version),
+        _ => version_at(reader, key, at.limit())?,
+    };
+
+    let Some((ts, value)) = version else { return Ok(None) };
+    check_version(key, ts, at)?;
+    Ok(value)
+}
+
 /// Whether a version at `ts`, the newest at or below the read's limit, may be the answer.
 pub(super) fn check_version(key: &Key, ts: Timestamp, at: &ReadAt<'_>) -> Result<(), MvccError> {
     if ts <= at.read_ts {

@@ -134,29 +134,6 @@ fn resolve_lock(
     }
 }
 
-/// Deletes of the markers in `span` that were written before `before`; at most `rows_max`.
-///
-/// # Errors
-/// The store's.
-pub fn expired_markers(
-    reader: &dyn StateReader,
-    span: &Span,
-    before: Timestamp,
-    rows_max: usize,
-) -> Result<kv::command::WriteBatch, MvccError> {
-    let mut batch = kv::command::WriteBatch::default();
-    for row in reader.range(Keyspace::Markers, &span.start, &span.end_key(), false) {
-        if batch.len() >= rows_max {
-            break;
-        }
-        let (marker, at) = row?;
-        if Timestamp::decode(&at)? < before {
-            batch.delete(Keyspace::Markers, &marker);
-        }
-    }
-    Ok(batch)
-}
-
 /// The rest of `span` behind its first `left` versions or locks, if there is any; lowers `left`. It never cuts within a key.
 ///
 /// # Errors
@@ -200,11 +177,13 @@ pub fn changed_between(
     from: Timestamp,
     to: Timestamp,
     own: TxnId,
+    ended: super::Ended<'_>,
 ) -> Result<Option<(Key, Timestamp)>, MvccError> {
     if span.is_point() {
-        let lock = read::lock_of(reader, &span.start)?;
-        if let Some(lock) = lock.filter(|l| intrudes(l, own, to)) {
-            return Ok(Some((span.start.clone(), lock.timestamp)));
+        if let Some(lock) = read::lock_of(reader, &span.start)?
+            && let Some(at) = intrusion(&span.start, &lock, own, (from, to), ended)?
+        {
+            return Ok(Some((span.start.clone(), at)));
         }
         let newest = read::version_at(reader, &span.start, to)?;
         return Ok(newest.filter(|(ts, _)| *ts > from).map(|(ts, _)| (span.start.clone(), ts)));
@@ -215,8 +194,8 @@ pub fn changed_between(
     for row in reader.range(Keyspace::Locks, &span.start, &span.end, false) {
         let (key, bytes) = row?;
         let lock = LockRecord::decode_from(&bytes)?;
-        if intrudes(&lock, own, to) {
-            return Ok(Some((key, lock.timestamp)));
+        if let Some(at) = intrusion(&key, &lock, own, (from, to), ended)? {
+            return Ok(Some((key, at)));
         }
     }
     let end = read::versions_end(&span.end);
@@ -230,8 +209,29 @@ pub fn changed_between(
     Ok(None)
 }
 
-fn intrudes(lock: &LockRecord, own: TxnId, to: Timestamp) -> bool {
-    lock.txn_id[..] != own.0[..] && lock.strength == mvcc::LockStrength::Intent as i32 && lock.timestamp <= to
+/// Where another's intent may become a version in `(from, to]`. A staged intent is decided soon, and the reader may have seen its
+/// value: it is a conflict until its outcome is known.
+fn intrusion(
+    key: &Key,
+    lock: &LockRecord,
+    own: TxnId,
+    (from, to): (Timestamp, Timestamp),
+    ended: super::Ended<'_>,
+) -> Result<Option<Timestamp>, MvccError> {
+    if lock.txn_id[..] == own.0[..]
+        || lock.strength != mvcc::LockStrength::Intent as i32
+        || lock.timestamp > to
+    {
+        return Ok(None);
+    }
+    if lock.vote_key.is_none() {
+        return Ok(Some(lock.timestamp));
+    }
+
+    let Some(record) = ended(lock.txn_id()?) else {
+        return Err(MvccError::Conflict(vec![super::Conflict::with_intent(key, lock)?]));
+    };
+    Ok(read::concluded_version(lock, &record).map(|(at, _)| at).filter(|at| from < *at && *at <= to))
 }
 
 /// The part of `span` that a scan with this `resume` has read.

@@ -287,10 +287,13 @@ pub fn scan(
             match at.txn.filter(|t| t.id.0[..] == lock.txn_id[..]) {
                 Some(txn) => own = read::own_value(lock, txn)?,
                 None if at.conflicts(lock) => {
-                    if !at.newest && asked.as_ref().is_none_or(|(id, _)| *id != lock.txn_id) {
+                    if asked.as_ref().is_none_or(|(id, _)| *id != lock.txn_id) {
                         asked = Some((lock.txn_id.clone(), (locks.ended)(lock.txn_id()?)));
                     }
-                    let record = asked.as_ref().and_then(|(_, r)| r.as_ref()).filter(|_| !at.newest);
+                    // A writer resolves a staged intent in its own command, so its locking read may pass too.
+                    let passes =
+                        |r: &&TxnReply| !at.newest || (lock.vote_key.is_some() && r.write_ts <= at.read_ts);
+                    let record = asked.as_ref().and_then(|(_, r)| r.as_ref()).filter(passes);
                     match record.map(|r| left_behind(lock, r, at)).transpose()?.flatten() {
                         Some(Left::Value(value)) => own = Some(value),
                         Some(Left::Nothing) => {}

@@ -80,6 +80,40 @@ impl KeyState {
         Ok(lock.history.iter().find(|v| v.sequence == sequence).map(|v| v.value.clone()))
     }
 
+    /// Resolves a staged intent whose outcome is known. The write that follows replaces or removes the stored lock.
+    ///
+    /// # Errors
+    /// The store is corrupt.
+    pub fn resolve_staged(
+        &mut self,
+        workspace: &mut Workspace<'_>,
+        ended: super::Ended<'_>,
+    ) -> Result<(), MvccError> {
+        let Some(lock) = self.lock.as_ref().filter(|lock| lock.vote_key.is_some()) else { return Ok(()) };
+        let Some(record) = ended(lock.txn_id()?) else { return Ok(()) };
+
+        if let Some((at, value)) = read::concluded_version(lock, &record) {
+            workspace.put(
+                Keyspace::Versions,
+                &mvcc::version_key(&self.key, at),
+                &mvcc::encode_version(value.as_deref()),
+            );
+            self.newest = self.newest.take().filter(|(newest, _)| *newest > at).or(Some((at, value)));
+        }
+        self.lock = None;
+        Ok(())
+    }
+
+    /// # Errors
+    /// `Conflict` if another transaction has an intent here; `StaleEpoch`.
+    pub fn is_locked_by(&self, txn: &TxnView) -> Result<bool, MvccError> {
+        Ok(self.own_lock(Some(txn))?.is_some())
+    }
+
+    pub fn newest(&self) -> Option<&read::Version> {
+        self.newest.as_ref()
+    }
+
     /// Where the key's intent lies; zero if it has none.
     pub fn intent_ts(&self) -> Timestamp {
         self.lock.as_ref().map_or(Timestamp::ZERO, |lock| lock.timestamp)
@@ -168,13 +202,19 @@ impl KeyState {
             strength: LockStrength::Intent as i32,
             history,
             txn_start: txn.start_ts,
+            vote_key: None,
         };
+        self.put_lock(workspace, &lock);
+        Ok(timestamp)
+    }
+
+    pub fn put_lock(&self, workspace: &mut Workspace<'_>, lock: &LockRecord) {
         if self.lock_len > 0 {
             workspace.replaces(&self.key, self.lock_len);
         }
         workspace.put(Keyspace::Locks, &self.key, &lock.encode_to_bytes());
-        Ok(timestamp)
     }
+
     /// Writes a committed version at `at`. `names_txn`: it says which transaction committed with it in one phase.
     ///
     /// # Errors
@@ -195,6 +235,9 @@ impl KeyState {
             && (*newest > at || (*newest == at && !written_before))
         {
             return Err(MvccError::TooOld { key: self.key.clone(), actual: *newest });
+        }
+        if self.lock_len > 0 {
+            workspace.delete(Keyspace::Locks, &self.key, self.lock_len); // see `resolve_staged`
         }
         let version = match txn.filter(|_| names_txn) {
             Some(txn) => mvcc::encode_one_phase_version(value.as_deref(), txn.id),

@@ -1,5 +1,5 @@
-//! Removes what nobody needs any more: old versions of rows, and what coordinators that are gone have left (old records, whose
-//! intents it resolves first, and marks that forbid one phase). The leader of each range looks through it now and then (an idle
+//! Removes what nobody needs any more: old versions of rows, and what coordinators that are gone have left (old records and votes,
+//! whose intents it resolves first, and marks that forbid one phase). The leader of each range looks through it now and then (an idle
 //! one has no leaseholder); a coordinator that is alive cleans up by itself. A sleeping range wakes only if something is found.
 
 use super::{Inner, Slot};
@@ -9,7 +9,11 @@ use crate::{
         record::{self, ENDED_KEPT_MS},
     },
     execute::{Proposal, RangeReplica},
-    mvcc::{MvccError, collect::garbage, resolve},
+    mvcc::{
+        MvccError,
+        collect::garbage,
+        markers::{OldMarkers, old_markers},
+    },
 };
 use futures::future::join_all;
 use kv::{
@@ -23,7 +27,10 @@ use std::{
     sync::{Weak, atomic::Ordering},
     time::Duration,
 };
-use txn::recover::{self, Pushee};
+use txn::{
+    recover::{self, Pushee},
+    staged::votes,
+};
 
 /// Time between two passes.
 pub const EVERY: Duration = Duration::from_secs(60);
@@ -144,13 +151,34 @@ impl Inner {
         let range = replica.descriptor();
         let now = self.config.clock.now().to_timestamp();
         let before = now.saturating_sub_ns(ENDED_KEPT_MS * 1_000_000);
-        let writes =
-            resolve::expired_markers(replica.reader(), &range.span, before, ROWS_MAX).map_err(corrupt)?;
+
+        let reader = slot.replica.clone();
+        let look = move || old_markers(reader.reader(), &range.span, before, ROWS_MAX);
+        let OldMarkers { deletes: writes, votes } = self.config.blocking.run(look).await.map_err(corrupt)?;
         if !writes.is_empty() {
             let lease = replica.acquire_lease(now).await?;
             replica.propose(&lease, Proposal { writes, ..Default::default() }).await?;
         }
-        self.collect_records(slot, before, next_record).await
+
+        self.collect_records(slot, before, next_record).await?;
+        self.collect_votes(&votes).await
+    }
+
+    async fn collect_votes(&self, old: &[(TxnId, Key)]) -> Result<(), KvError> {
+        let Some(sender) = self.sender() else { return Ok(()) };
+        let begun = tokio::time::Instant::now();
+        for lot in old.chunks(FINISHED_TOGETHER) {
+            let decided =
+                join_all(lot.iter().map(|(id, key)| votes::decide(&*sender, *id, key.clone()))).await;
+            let decided: Vec<_> = decided.into_iter().flatten().collect();
+            if !decided.is_empty() {
+                votes::clean_up(&*sender, &decided).await?;
+            }
+            if begun.elapsed() > RECORDS_TIME_MAX {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Finishes old records from `next` on, and leaves there where the next pass begins.

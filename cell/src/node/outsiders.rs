@@ -107,6 +107,7 @@ fn conceal(reply: &mut Reply, in_meta: bool, in_txn: bool) {
     match reply {
         // Only a transaction itself hears where its locks are.
         Reply::Txn(r) if !in_txn => r.lock_spans.clear(),
+        Reply::Vote(r) => (r.other_parts, r.other_keys) = Default::default(),
         Reply::RangeInfo(r) => r.range = std::mem::take(&mut r.range).outline(),
         Reply::LookupRange(r) => {
             r.ranges = std::mem::take(&mut r.ranges).into_iter().map(RangeDescriptor::outline).collect();

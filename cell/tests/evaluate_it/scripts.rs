@@ -7,6 +7,7 @@
 //! refresh A a z from=                      onephase A k=v ... [forward] [below=]     forbid A k
 //! commit|abort|delegate|heartbeat|decide A [forward] [below=]
 //! push A query|abort|timestamp [to=]       resolve A a [z] committed|aborted|pending [at=]     remove A [other]
+//! stage A k=v ... with=KEY [from=] [below=] conclude A k ask|announce|resolve|forget [at=]
 //! ingest - k=v ... at=5                    keys of one letter, ascending
 //! bg NAME command ...                      settle NAME       join NAME
 //! store                                    what the store holds
@@ -19,6 +20,7 @@ use kv::{
     key,
     mvcc::{self, LockRecord, LockStrength},
     request::*,
+    staged::{Conclude, Stage, Step, Vote},
     transaction::SequenceRange,
 };
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
@@ -168,7 +170,7 @@ impl Script {
                 from: args.at("from").unwrap(),
                 presence_only: false,
             })],
-            "onephase" => {
+            "onephase" | "stage" => {
                 let mut requests = Vec::new();
                 for (n, pair) in w[2..].iter().enumerate() {
                     let (k, v) = pair.split_once('=').unwrap();
@@ -185,6 +187,17 @@ impl Script {
                     });
                 }
                 let first = requests[0].span().start;
+                if w[0] == "stage" {
+                    let txn = &state.as_ref().unwrap().txn;
+                    requests.push(Request::Stage(Stage {
+                        parts: vec![first.clone(), row(args.flags["with"])],
+                        key: first,
+                        read_at: vec![args.at("from").unwrap_or(txn.read_ts); requests.len()],
+                        commit_below: args.at("below").unwrap_or(Timestamp::MAX),
+                        sent_at: txn.start_ts,
+                    }));
+                    return (self.header(name, args), requests);
+                }
                 requests.push(Request::EndTxn(EndTxn {
                     record_key: first,
                     status: TxnStatus::Committed as i32,
@@ -199,6 +212,19 @@ impl Script {
                 let rows: Vec<_> = rows.map(|(k, v)| (row(k), bytes(v))).collect();
                 let rows = rows.iter().map(|(k, v)| (k, v));
                 vec![Request::Ingest(Ingest::new(rows, args.at("at").unwrap()).unwrap())]
+            }
+            "conclude" => {
+                let step = match w[3] {
+                    "ask" => Step::Ask,
+                    "announce" => Step::Announce,
+                    "resolve" => Step::Resolve,
+                    "forget" => Step::Forget,
+                    other => panic!("{other}"),
+                };
+                let staged_id = state.as_ref().unwrap().txn.txn_id().unwrap().twin().0.to_vec().into();
+                let conclude =
+                    Conclude { key: row(w[2]), staged_id, step: step as i32, commit_ts: args.at("at") };
+                return (header(), vec![Request::Conclude(conclude)]);
             }
             "forbid" => vec![Request::EndTxn(EndTxn {
                 record_key: row(w[2]),
@@ -346,8 +372,9 @@ impl Script {
             out.push('\n');
         }
         for (k, v) in self.range.replica.store.rows(Keyspace::Markers) {
-            let at = Timestamp::decode(&v).unwrap();
-            writeln!(out, "marker {} {} @{}", name_of(&k[..k.len() - 16]), k[k.len() - 1] as char, ts(at))
+            let (at, vote) = Vote::from_marker(&v).unwrap();
+            let kind = if vote.at.is_some() { "vote" } else { "marker" };
+            writeln!(out, "{kind} {} {} @{}", name_of(&k[..k.len() - 16]), k[k.len() - 16] as char, ts(at))
                 .unwrap();
         }
         out
@@ -417,6 +444,8 @@ fn print(reply: &Result<BatchReply, KvError>) -> String {
                 (n, None) => writeln!(out, "done {n}"),
                 (n, Some(rest)) => writeln!(out, "done {n} resume {}", print_span(rest)),
             },
+            Some(Reply::Vote(Vote { at: Some(at), .. })) => writeln!(out, "voted @{}", ts(*at)),
+            Some(Reply::Vote(_)) => writeln!(out, "refused"),
             Some(Reply::Increment(r)) => writeln!(out, "{}", r.value),
             Some(Reply::Ingest(r)) => {
                 for c in &r.contested {

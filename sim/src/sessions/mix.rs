@@ -18,6 +18,8 @@ pub enum Statement {
     /// Takes the first row that nobody has locked, and updates it.
     Claim,
     Put,
+    /// Reads a row of one domicile, locking it or not, and leaves its new value in the buffer.
+    Update,
     Insert,
     Delete,
     /// Updates one row many times, with a savepoint before each.
@@ -34,7 +36,7 @@ impl Statement {
             Statement::Get | Statement::GetTwins | Statement::Scan => "reads",
             Statement::Lock => "locking reads",
             Statement::Claim => "reads with SKIP LOCKED",
-            Statement::Put | Statement::Insert | Statement::Delete => "writes",
+            Statement::Put | Statement::Update | Statement::Insert | Statement::Delete => "writes",
             Statement::Rewrite => "rewrites",
             Statement::Savepoint => "savepoints",
             Statement::RollbackTo => "rollbacks to savepoints",
@@ -53,10 +55,13 @@ pub enum Mix {
     Cursors,
     /// Workers take rows with SKIP LOCKED, and die often.
     Queue,
+    /// Short updates of rows in different ranges, which commit in one round.
+    Transfers,
 }
 
 impl Mix {
-    pub const ALL: [Mix; 5] = [Mix::Everything, Mix::Conflicts, Mix::Churn, Mix::Cursors, Mix::Queue];
+    /// `Transfers` has seeds of its own.
+    pub const IN_TURN: [Mix; 5] = [Mix::Everything, Mix::Conflicts, Mix::Churn, Mix::Cursors, Mix::Queue];
 
     /// The statements of one transaction.
     pub(super) fn draw(self, rng: &mut StdRng) -> Vec<Statement> {
@@ -72,19 +77,26 @@ impl Mix {
             Mix::Churn => some(&[Insert, Delete], 1),
             Mix::Cursors => some(&[Fetch, Fetch, Fetch, Fetch, Put, Put, Delete, Savepoint, RollbackTo], 9),
             Mix::Queue => some(&[Claim], 2),
+            Mix::Transfers => {
+                [some(&[Get, Scan, Update, Update, Update, Update], 1), some(&[Update], 1)].concat()
+            }
         }
     }
 
     /// Of a thousand transactions. Each death holds its rows up for five seconds.
     pub(super) fn deaths_per_mille(self) -> u32 {
         match self {
-            Mix::Everything => 10,
+            Mix::Everything | Mix::Transfers => 10,
             Mix::Queue => 40,
             Mix::Conflicts | Mix::Churn | Mix::Cursors => 0,
         }
     }
 
     pub fn lost_answers_percent(self) -> u32 {
-        if self == Mix::Churn { 25 } else { 3 }
+        match self {
+            Mix::Churn => 25,
+            Mix::Transfers => 12,
+            _ => 3,
+        }
     }
 }

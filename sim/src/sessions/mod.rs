@@ -70,6 +70,20 @@ impl Sessions {
         Ok(())
     }
 
+    /// Gives each row of the first domicile a range, and its receipts another.
+    ///
+    /// # Errors
+    /// Try again.
+    pub async fn spread(&self, db: &Db) -> Result<(), ClientError> {
+        let domicile = rows::DOMICILES[0];
+        let keys = Row::all().filter(|row| row.0 == domicile).skip(1).map(Row::key);
+        for key in keys.chain([rows::receipts(domicile).start]) {
+            let split = kv::Request::AdminSplit(kv::request::AdminSplit { key });
+            db.send(vec![split], 0).await.map_err(|e| ClientError::Retry(e.to_string()))?;
+        }
+        Ok(())
+    }
+
     /// Runs one transaction; `number` is unique and above 0.
     ///
     /// # Errors

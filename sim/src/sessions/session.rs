@@ -141,6 +141,7 @@ impl Session {
             Statement::Lock => self.lock(row, rng).await?,
             Statement::Claim => self.claim(row.table()).await?,
             Statement::Put => self.put(row).await?,
+            Statement::Update => return self.update(row.twins()[0], rng).await,
             Statement::Insert => return self.insert(row, rng).await,
             Statement::Delete => {
                 self.txn.delete(row.key()).await?;
@@ -193,6 +194,14 @@ impl Session {
         self.last_value += 1;
         self.effects.writes.insert(row, Some(self.last_value));
         Ok(self.txn.put(row.key(), encode(self.last_value)).await?)
+    }
+
+    async fn update(&mut self, row: Row, rng: &mut StdRng) -> Result<(), Stop> {
+        let strength = if rng.random() { LockStrength::NoKeyUpdate } else { LockStrength::None };
+        for reply in self.txn.lock_many(&[row.key()], Values::All, strength, WaitPolicy::Block).await? {
+            self.saw(row, reply.value.as_deref().map(decode))?;
+        }
+        self.put(row).await
     }
 
     async fn insert(&mut self, row: Row, rng: &mut StdRng) -> Result<(), Stop> {

@@ -7,6 +7,7 @@ use sim::{
 
 /// Every mix meets wrong clocks and overload. Hung disks take long, so only the last seed has them.
 const SEEDS: u64 = 15;
+const STAGED_SEEDS: u64 = 8;
 /// Seeds within which a planted fault must be found. Most seeds find it, so changes that shift the traces do no harm.
 const FOUND_WITHIN: u64 = 30;
 
@@ -32,6 +33,30 @@ fn seeds_of_sessions_keep_every_promise() {
         "wrong clocks",
         "overloads",
         "hung disks",
+    ];
+    let never: Vec<_> = kinds.into_iter().filter(|kind| !coverage.counts.contains_key(kind)).collect();
+    assert!(!is_whole || never.is_empty(), "never happened: {never:?}");
+}
+
+#[test]
+fn staged_commits_keep_every_promise_wherever_their_coordinators_stop() {
+    let options = |seed: u64| {
+        let strain = [Strain::None, Strain::WrongClocks, Strain::None, Strain::Overload][(seed % 4) as usize];
+        let breakage = if seed.is_multiple_of(3) { Breakage::Random } else { Breakage::None };
+        Options::sessions(Mix::Transfers, strain, breakage)
+    };
+    let seeds = seeds::asked(STAGED_SEEDS);
+    let is_whole = seeds.end - seeds.start >= STAGED_SEEDS;
+    let coverage = seeds::run_each(seeds, &options, crate::THREADS).expect("these seeds failed");
+    println!("{:?}", coverage.counts);
+
+    let kinds = [
+        "late parts",
+        "dead processes",
+        "commits left before asking",
+        "commits left before announcing",
+        "commits left before resolving",
+        "commits left before forgetting",
     ];
     let never: Vec<_> = kinds.into_iter().filter(|kind| !coverage.counts.contains_key(kind)).collect();
     assert!(!is_whole || never.is_empty(), "never happened: {never:?}");
@@ -100,4 +125,12 @@ fn finds_a_cursor_that_sees_later_writes() {
 #[test]
 fn finds_groups_that_hang_after_a_long_sync() {
     assert_found(Planted::FewNotifications, Mix::Queue, Strain::HungDisks, &["no recovery"]);
+}
+
+#[test]
+fn finds_the_faults_of_staged_commits() {
+    for planted in [Planted::VoteAlone, Planted::AskWithoutRefusing, Planted::TrustLocks] {
+        let symptoms = ["not serializable", "transaction committed at", "commit is stored at"];
+        assert_found(planted, Mix::Transfers, Strain::None, &symptoms);
+    }
 }

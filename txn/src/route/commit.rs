@@ -111,8 +111,12 @@ impl Distributor {
         if groups.len() > 1 {
             // What was read is moved together with the writes by one range, or by the coordinator: it must not cost the one phase.
             header.can_forward_read_ts = false;
+            let read_ts = header.txn.as_ref().map(|txn| txn.read_ts);
+            // A deferred read lies lower, and stays with the write of its key.
+            let is_proved =
+                |p: &mut Piece| matches!(&p.request, Request::Refresh(r) if Some(r.from) >= read_ts);
             for (_, pieces) in &mut groups {
-                for read in pieces.extract_if(.., |p| matches!(p.request, Request::Refresh(_))) {
+                for read in pieces.extract_if(.., is_proved) {
                     gathered.add_reply(read.index, Reply::Done(DoneReply::default()));
                 }
             }

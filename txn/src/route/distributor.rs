@@ -235,6 +235,10 @@ impl Sender for Distributor {
         }
     }
 
+    fn end_of_part(&self, key: &kv::Key) -> Option<kv::Key> {
+        self.cached_end(key)
+    }
+
     async fn missing_regions(&self, among: &[String]) -> Vec<String> {
         self.outages.missing_among(among).await
     }
@@ -293,6 +297,9 @@ impl Distributor {
             .map(|r| r.request.ok_or_else(|| KvError::invalid("a request of an unknown kind")))
             .collect::<Result<Vec<Request>, KvError>>()?;
         requests.iter().try_for_each(check_span)?;
+        if let Some(Request::Stage(_)) = requests.last() {
+            return self.send_stage(&call, &header, requests).await;
+        }
         if let [Request::Task(task)] = &requests[..] {
             return self.send_task(&call, &header, DomicileId(task.domicile_id), &pieces_of(&requests)).await;
         }

@@ -18,6 +18,7 @@ mod outage;
 mod retry;
 mod scans;
 mod split;
+mod stage;
 
 pub use cache::{CachedRange, RangeCache};
 pub use distributor::{Distributor, RouteOptions};

@@ -94,7 +94,8 @@ pub fn resend_is_safe(in_txn: bool, requests: &[Piece]) -> bool {
 }
 /// Whether the sender must know if it happened: losing the answer is not the same as a failure.
 pub fn fate_matters(in_txn: bool, requests: &[Piece]) -> bool {
-    !resend_is_safe(in_txn, requests) || requests.iter().any(|p| is_commit(&p.request))
+    !resend_is_safe(in_txn, requests)
+        || requests.iter().any(|p| is_commit(&p.request) || matches!(p.request, Request::Stage(_)))
 }
 pub fn is_commit(request: &Request) -> bool {
     matches!(request, Request::EndTxn(r) if r.status == TxnStatus::Committed as i32)
@@ -119,6 +120,7 @@ pub fn is_prompt(requests: &[Piece]) -> bool {
         Request::EndTxn(r) => !r.one_phase || r.status != TxnStatus::Committed as i32,
         Request::HeartbeatTxn(_)
         | Request::ResolveIntent(_)
+        | Request::Conclude(_)
         | Request::RemoveTxnRecord(_)
         | Request::PushTxn(_)
         | Request::RegisterWait(_)

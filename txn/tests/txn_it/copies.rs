@@ -172,7 +172,7 @@ async fn a_commit_over_ranges_that_was_given_up_is_not_done_by_a_late_copy() {
         &cells,
         Box::new(move |batch| commits(batch, false).then(|| answers.pop().map(Fate::Late)).flatten()),
     );
-    let sender = cells.db_over(way.clone());
+    let sender = cells.db_before_upgrade("", way.clone());
     for n in [1, 150] {
         assert_eq!(sender.get(row(16, n)).await.unwrap(), None, "it knows the ranges from here on");
     }
@@ -194,7 +194,7 @@ async fn a_commit_over_ranges_that_was_given_up_is_not_done_by_a_late_copy() {
 #[tokio::test]
 async fn an_old_transaction_that_has_only_inserted_over_ranges_commits() {
     let cells = Cells::start(&[16], 0).await;
-    let db = cells.db();
+    let db = cells.db_before_upgrade("", cells.transport());
     split(&db, row(16, 100)).await;
     let txn = db.begin(TxnOptions::default());
     for n in [1, 150] {

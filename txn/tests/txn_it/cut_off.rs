@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 use txn::{CellTransport, Transaction, TxnError};
 
 /// Keeps the first batch with a certain request on its way, and never answers it.
-struct Trap {
+pub struct Trap {
     inner: Arc<dyn CellTransport>,
     catches: Mutex<Option<fn(&Request) -> bool>>,
     batch: Mutex<Option<BatchRequest>>,
@@ -28,7 +28,7 @@ struct Trap {
 }
 
 impl Trap {
-    fn new(inner: Arc<dyn CellTransport>, catches: fn(&Request) -> bool) -> Arc<Trap> {
+    pub fn new(inner: Arc<dyn CellTransport>, catches: fn(&Request) -> bool) -> Arc<Trap> {
         Arc::new(Trap {
             inner,
             catches: Mutex::new(Some(catches)),
@@ -38,7 +38,7 @@ impl Trap {
     }
 
     /// Lets the batch arrive at whichever store holds the lease.
-    async fn deliver(&self) {
+    pub async fn deliver(&self) {
         let batch = self.batch.lock().clone().unwrap();
         for store in 1..=3 {
             drop(self.inner.send(StoreId(store), batch.clone()).await);
@@ -73,10 +73,15 @@ impl CellTransport for Trap {
 
 fn is_commit(request: &Request) -> bool {
     matches!(request, Request::EndTxn(end) if end.status == TxnStatus::Committed as i32)
+        || matches!(request, Request::Stage(_))
 }
 
-/// Cells, and keys for each way to commit: in one phase, with the record's range, without it, and over domiciles.
-async fn each_way() -> (Cells, [[Key; 2]; 4]) {
+fn staged_keys() -> [Key; 2] {
+    [row(16, 6), row(16, 106)]
+}
+
+/// Cells, and keys for each way to commit: in one phase, with the record's range, without it, over domiciles, and staged.
+async fn each_way() -> (Cells, [[Key; 2]; 5]) {
     let cells = Cells::start(&[16, 17], 0).await;
     split(&cells.db(), row(16, 100)).await;
     split(&cells.db(), row(16, 200)).await;
@@ -85,12 +90,17 @@ async fn each_way() -> (Cells, [[Key; 2]; 4]) {
         [row(16, 3), row(16, 103)],
         [row(16, 104), row(16, 204)],
         [row(16, 5), row(17, 5)],
+        staged_keys(),
     ];
     (cells, keys)
 }
 
 async fn writer(cells: &Cells, trap: &Arc<Trap>, keys: &[Key]) -> Transaction {
-    let db = cells.db_over(trap.clone());
+    let db = cells.db_before_upgrade("", trap.clone());
+    if keys == staged_keys() {
+        db.allow_fast_writes();
+    }
+
     // From here on it knows the ranges, and their leases have begun.
     begin(&db).get_many(keys).await.unwrap();
     let txn = begin(&db);
@@ -100,7 +110,7 @@ async fn writer(cells: &Cells, trap: &Arc<Trap>, keys: &[Key]) -> Transaction {
     txn
 }
 
-async fn stored(cells: &Cells, keys: &[Key]) -> Vec<Option<kv::Bytes>> {
+pub async fn stored(cells: &Cells, keys: &[Key]) -> Vec<Option<kv::Bytes>> {
     // While the clock stands still, a new process would read below all that has happened at this instant.
     tokio::time::advance(Duration::from_millis(1)).await;
     begin(&cells.db()).get_many(keys).await.unwrap()

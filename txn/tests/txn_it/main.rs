@@ -15,6 +15,7 @@ mod recovery;
 mod routing;
 mod savepoints;
 mod server;
+mod staged;
 mod statements;
 mod strengths;
 mod tasks;

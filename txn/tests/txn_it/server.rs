@@ -521,6 +521,8 @@ impl Eval<'_> {
             }
             Request::Ingest(_)
             | Request::Collect(_)
+            | Request::Stage(_)
+            | Request::Conclude(_)
             | Request::Presence(_)
             | Request::Task(_)
             | Request::AdminSplit(_)

@@ -1,0 +1,63 @@
+//! Reads whose proof waits for the commit.
+//!
+//! A transaction that updates one row after the other meets newer versions wherever rows are hot, and would refresh all earlier
+//! rows each time. But it has locked these, so they change only if a lock is lost; and it will write them, so their ranges can
+//! check that without another request. Such reads keep their own timestamp and do not hold the read timestamp back.
+//!
+//! Invariant: every way to commit proves the deferred reads, from their timestamps up to that of the commit.
+
+use crate::state::State;
+use kv::{Key, Span, Timestamp, mvcc::LockStrength, request::Refresh};
+
+/// Deferred reads of one transaction.
+const DEFERRED_MAX: usize = 32;
+
+impl State {
+    /// Defers all reads, if each is of a key that is locked and has a buffered write.
+    pub fn defer_reads(&mut self) {
+        if self.buffer.is_empty() || self.tasks.is_leaf() {
+            return;
+        }
+
+        let is_kept = |span: &Span| {
+            let lock = self.footprint.unreplicated().get(&span.start);
+            span.is_point()
+                && lock.is_some_and(|lock| lock.covers(LockStrength::NoKeyUpdate))
+                && self.buffer.value_at(&span.start, u32::MAX).is_some()
+        };
+        let reads = || self.reads.iter().chain(self.statement_reads.iter());
+        if !reads().zip(self.deferred.len()..).all(|(span, place)| place < DEFERRED_MAX && is_kept(&span)) {
+            return;
+        }
+
+        self.deferred.extend(reads().map(|span| (span.start, self.read_ts)));
+        self.reads.clear();
+        self.statement_reads.clear();
+    }
+
+    /// Up to when the transaction knows that nobody else has written `key`, if it has read it.
+    pub fn read_at(&self, key: &Key) -> Timestamp {
+        self.deferred.iter().find(|(deferred, _)| deferred == key).map_or(self.read_ts, |(_, at)| *at)
+    }
+
+    /// Whether the read timestamp has moved past a deferred read.
+    pub fn has_unproved_reads(&self) -> bool {
+        self.deferred.iter().any(|(_, at)| *at < self.read_ts)
+    }
+
+    pub fn deferred_refreshes(&self) -> impl Iterator<Item = Refresh> + '_ {
+        let refresh = |(key, from): &(Key, Timestamp)| Refresh {
+            span: Span::point(key.clone()),
+            from: *from,
+            presence_only: false,
+        };
+        self.deferred.iter().map(refresh)
+    }
+
+    /// A refresh has proved all reads up to the read timestamp.
+    pub fn end_deferral(&mut self) {
+        for (key, _) in self.deferred.drain(..) {
+            self.reads.insert(Span::point(key));
+        }
+    }
+}
