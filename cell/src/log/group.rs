@@ -1,9 +1,9 @@
 //! One group's log in memory: its bounds, its values and its newest entries; turns changes into raft-engine's operations.
 
-use super::{Message, bounds::LogBounds, log_error};
+use super::{Engine, Message, bounds::LogBounds, log_error};
 use crate::seam::{LogChange, LogEntry, StoreError};
 use bytes::Bytes;
-use raft_engine::{Command, Engine, LogBatch};
+use raft_engine::{Command, LogBatch};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::atomic::{AtomicUsize, Ordering},

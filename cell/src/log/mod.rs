@@ -17,6 +17,7 @@
 //! over `kill -9` too.
 
 pub(crate) mod bounds;
+mod files;
 mod group;
 mod fetch;
 mod writer;
@@ -30,7 +31,7 @@ use bytes::Bytes;
 use group::Group;
 use kv::RangeId;
 use parking_lot::{Condvar, Mutex, RwLock};
-use raft_engine::{Config, Engine, MessageExt, ReadableSize, RecoveryMode};
+use raft_engine::{Config, MessageExt, ReadableSize, RecoveryMode};
 use raft_proto::eraftpb::Entry;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -98,6 +99,8 @@ impl LogOptions {
         }
     }
 }
+
+type Engine = raft_engine::Engine<files::Files>;
 
 /// raft-engine's entries: ours are opaque bytes at an index.
 #[derive(Clone)]
@@ -170,7 +173,7 @@ impl RaftEngineLog {
             enable_log_recycle: options.recycle_files,
             ..Config::default()
         };
-        let engine = Engine::open(config).map_err(log_error)?;
+        let engine = Engine::open_with_file_system(config, Arc::new(files::Files)).map_err(log_error)?;
         let mut groups = BTreeMap::new();
         for id in engine.raft_groups() {
             let group = Group::recover(&engine, id)?;

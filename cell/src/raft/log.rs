@@ -308,8 +308,13 @@ impl GroupLog {
     }
 
     /// Like `read`, but nothing if the entry at `start` is purged: later entries must not take its place.
-    fn read_from(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        let found = self.read(start, end, READ_BYTES_MAX)?;
+    async fn read_from(&self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        if let Some(found) = self.shared.recent.lock().get(start, end, READ_BYTES_MAX) {
+            return Ok(found);
+        }
+
+        let log = self.clone();
+        let found = self.blocking.run(move || log.read(start, end, READ_BYTES_MAX)).await?;
         Ok(if found.first().is_some_and(|first| first.index() == start) { found } else { Vec::new() })
     }
 
@@ -375,13 +380,16 @@ impl RaftLogReader<Types> for GroupLog {
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let Range { start, end } = self.indexes(&range);
-        let mut part = Vec::new().into_iter();
-        stream::iter((start..end).map(move |index| {
+        let log = &*self;
+        stream::try_unfold((start..end, Vec::new().into_iter()), move |(mut indexes, mut part)| async move {
+            let Some(index) = indexes.next() else { return Ok(None) };
             if part.as_slice().is_empty() {
-                part = self.read_from(index, end)?.into_iter();
+                part = log.read_from(index, end).await?.into_iter();
             }
-            part.next().ok_or_else(|| self.violation(format_args!("committed entry {index} is missing")))
-        }))
+
+            let missing = || log.violation(format_args!("committed entry {index} is missing"));
+            part.next().ok_or_else(missing).map(|entry| Some((entry, (indexes, part))))
+        })
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
@@ -389,7 +397,7 @@ impl RaftLogReader<Types> for GroupLog {
     }
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         // openraft sends a heartbeat for an empty answer.
-        self.read_from(start, end)
+        self.read_from(start, end).await
     }
 }
 

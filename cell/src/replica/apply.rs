@@ -199,13 +199,18 @@ impl Applying {
 }
 
 fn decode_writes(index: u64, bytes: &[u8]) -> Result<WriteBatch, ApplyError> {
+    let mut count = 0;
     for write in WriteIter::new(bytes) {
         let write = write.map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
         if matches!(write.keyspace, Keyspace::Local | Keyspace::Store) {
             return Err(ApplyError::Keyspace { index, keyspace: write.keyspace });
         }
+        count += 1;
     }
-    WriteBatch::decode(bytes).map_err(|e| ApplyError::Decode { index, why: e.to_string() })
+
+    let mut batch = WriteBatch::default();
+    batch.append_flat(bytes, count);
+    Ok(batch)
 }
 
 #[cfg(test)]
