@@ -6,7 +6,7 @@
 //! apply of range n --'
 //! syncs, snapshots, removals --> Blocking::run: a thread of tokio's pool for each call
 //! ```
-//! The simulator does both in place, so a seed decides the order of all writes.
+//! A small write that touches only memory needs no thread. The simulator does everything in place, so a seed decides the order of all writes.
 
 use crate::{
     panics,
@@ -89,9 +89,11 @@ impl StateWriter {
     /// # Errors
     /// See `StateStore::write`.
     pub(crate) async fn write(&self, batches: Vec<WriteBatch>) -> Result<(), StoreError> {
-        let Some(jobs) = &self.jobs else {
-            return self.state.write(&batches.iter().collect::<Vec<_>>());
-        };
+        let borrowed: Vec<_> = batches.iter().collect();
+        let Some(jobs) = &self.jobs else { return self.state.write(&borrowed) };
+        if let Some(written) = self.state.try_write(&borrowed) {
+            return written;
+        }
 
         let stopped = || StoreError::Io("the state writer has stopped".to_owned());
         let (done, written) = oneshot::channel();

@@ -81,6 +81,10 @@ pub trait StateStore: StateReader {
     /// # Errors
     /// After any error the store is poisoned and the cell must stop.
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError>;
+    /// Like `write`, if that needs no wait for the disk. Tasks call it in place. `None`: nothing was written.
+    fn try_write(&self, _batches: &[&WriteBatch]) -> Option<Result<(), StoreError>> {
+        None
+    }
     /// Makes all earlier writes durable.
     fn persist(&self) -> Result<(), StoreError>;
     /// Adds a checked block, none of whose versions this store has ever deleted. It may be durable before earlier writes are.

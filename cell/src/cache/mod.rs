@@ -138,6 +138,11 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         Ok(())
     }
 
+    fn try_write(&self, batches: &[&WriteBatch]) -> Option<Result<(), StoreError>> {
+        let written = self.store.try_write(batches)?;
+        Some(written.map(|()| self.note(batches)).map_err(|e| self.fail(e)))
+    }
+
     fn ingest(&self, block: &Block) -> Result<(), StoreError> {
         self.store.ingest(block).map_err(|e| self.fail(e))?;
         for (key, version) in block.iter() {

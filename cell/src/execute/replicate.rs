@@ -5,9 +5,15 @@ use crate::{
     concurrency::{latches::LatchGuard, lock_table::LockTable, tracker::Tracked},
     evaluate::{Evaluation, LockChange},
     mvcc::{Holder, TxnView},
+    panics,
 };
+use futures::future::BoxFuture;
 use kv::{BatchReply, KvError, Lease, Timestamp, error::Message};
-use std::sync::Arc;
+use std::{
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
 
 /// An evaluation that has written something, and what it must hold until that is applied.
 pub(super) struct Effect {
@@ -45,11 +51,11 @@ impl Executor {
         invariants::above_closed(&*self.replica, &lease, rows_at)
             .map_err(|why| self.replica.assertion_failed(why))?;
 
-        // A task of its own: the latches are held until the fate is known, whatever becomes of the caller.
+        // The latches are held until the fate is known, whatever becomes of the caller.
         let (replica, concurrency) = (self.replica.clone(), self.concurrency.clone());
         let txn = passage.txn.clone();
         let under = lease.clone();
-        let proposing = tokio::spawn(async move {
+        let proposing = Lasting::new(async move {
             let fate = replica.propose(&under, Proposal { writes, blocks, bytes_delta, collect_below }).await;
             if fate.is_ok() {
                 apply_locks(concurrency.locks(), &locks, txn.as_ref());
@@ -61,6 +67,8 @@ impl Executor {
             drop(guard);
             fate
         });
+        let proposing = panics::catch_async(proposing);
+
         let fate = match passage.deadline {
             None => proposing.await,
             Some(at) => match tokio::time::timeout_at(at, proposing).await {
@@ -75,12 +83,42 @@ impl Executor {
         match fate {
             Ok(Ok(_)) => Ok(self.reply(passage, replies, write_ts, Some(&lease))),
             Ok(Err(e)) => Err(e.into()),
-            Err(e) => {
-                if e.is_panic() {
-                    self.replica.assertion_failed(e.to_string());
-                }
-                Err(KvError::Ambiguous(Message::new(format!("the proposal's task ended: {e}"))))
+            Err(panic) => {
+                let text = format!("the proposal panicked: {panic}");
+                self.replica.assertion_failed(panic);
+                Err(KvError::Ambiguous(Message::new(text)))
             }
+        }
+    }
+}
+
+/// A future that runs in place, and goes on in a task of its own if it is dropped early.
+struct Lasting<T: Send + 'static>(Option<BoxFuture<'static, T>>);
+
+impl<T: Send + 'static> Lasting<T> {
+    fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
+        Lasting(Some(Box::pin(work)))
+    }
+}
+
+impl<T: Send + 'static> Future for Lasting<T> {
+    type Output = T;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {
+        // A future that panics is not put back.
+        let mut work = self.0.take().expect("nobody polls it after its end");
+        let polled = work.as_mut().poll(cx);
+        self.0 = polled.is_pending().then_some(work);
+        polled
+    }
+}
+
+impl<T: Send + 'static> Drop for Lasting<T> {
+    fn drop(&mut self) {
+        if let Some(work) = self.0.take()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            runtime.spawn(work);
         }
     }
 }
@@ -116,5 +154,23 @@ pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option
             LockChange::Moved(key, id, at) => locks.moved(key, *id, *at),
             LockChange::Finished(id, record) => locks.note_finished(*id, record),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+    use tokio::sync::{Mutex, oneshot};
+
+    #[tokio::test]
+    async fn work_that_its_caller_drops_keeps_its_latch_until_it_ends() {
+        let (latch, (decide, fate)) = (Arc::new(Mutex::new(0)), oneshot::channel());
+        let mut held = latch.clone().lock_owned().await;
+        assert!(Lasting::new(async move { *held = fate.await.unwrap() }).now_or_never().is_none());
+
+        assert!(latch.try_lock().is_err());
+        decide.send(7).unwrap();
+        assert_eq!(*latch.lock().await, 7);
     }
 }

@@ -215,7 +215,10 @@ mod tests {
                 writer.write_all(&bytes).unwrap();
 
                 let stored = std::fs::read(&path).unwrap();
-                assert!(stored.starts_with(&model) && stored.len() <= writer.size, "seed {seed}, step {step}");
+                assert!(
+                    stored.starts_with(&model) && stored.len() <= writer.size,
+                    "seed {seed}, step {step}"
+                );
                 assert!(stored[model.len()..].iter().all(|byte| *byte == 0), "seed {seed}, step {step}");
 
                 if rng.random_bool(0.1) {

@@ -10,6 +10,7 @@ pub(crate) mod directory;
 mod journal;
 mod backlog;
 mod brake;
+mod in_place;
 mod rows;
 mod tables;
 
@@ -111,6 +112,7 @@ pub struct FjallStore {
     poisoned: OnceLock<String>,
     /// Keeps batches out while a table enters a tree.
     registering: parking_lot::RwLock<()>,
+    journal: in_place::JournalUse,
     directory: Directory,
     torn_bytes: u64,
     journal_bytes_max: u64,
@@ -202,6 +204,7 @@ impl FjallStore {
             database: Some(database),
             poisoned: OnceLock::new(),
             registering: Default::default(),
+            journal: Default::default(),
             directory,
             torn_bytes,
             journal_bytes_max: options.journal_bytes_max,
@@ -233,6 +236,23 @@ impl FjallStore {
     /// Bytes that were cut from the journal when it was opened.
     pub fn torn_bytes(&self) -> u64 {
         self.torn_bytes
+    }
+
+    fn commit(&self, batches: &[&WriteBatch], flush: Option<PersistMode>) -> Result<(), StoreError> {
+        self.check()?;
+        let _wait = watch::begin(Kind::StoreWrite, "state store");
+        let len = batches.iter().map(|batch| batch.len()).sum();
+        let mut batch = OwnedWriteBatch::with_capacity(self.database().clone(), len).durability(flush);
+        for write in batches.iter().flat_map(|b| b.iter()) {
+            let write = write.map_err(|e| self.poison(StoreError::Corrupt(format!("write batch: {e}"))))?;
+            let keyspace = self.keyspace(write.keyspace);
+            match write.value {
+                Some(value) => batch.insert(keyspace, write.key, value),
+                None => batch.remove(keyspace, write.key),
+            }
+        }
+        let _no_table = self.registering.read_recursive();
+        batch.commit().map_err(|e| self.poison(store_error(e)))
     }
 
     fn sync(&self) -> Result<(), StoreError> {
@@ -294,22 +314,15 @@ impl StateStore for FjallStore {
         Box::new(FjallSnapshot { snapshot: self.database().snapshot(), keyspaces: self.keyspaces.clone() })
     }
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
-        self.check()?;
-        let _wait = watch::begin(Kind::StoreWrite, "state store");
-        let len = batches.iter().map(|batch| batch.len()).sum();
-        let mut batch = OwnedWriteBatch::with_capacity(self.database().clone(), len).durability(None);
-        for write in batches.iter().flat_map(|b| b.iter()) {
-            let write = write.map_err(|e| self.poison(StoreError::Corrupt(format!("write batch: {e}"))))?;
-            let keyspace = self.keyspace(write.keyspace);
-            match write.value {
-                Some(value) => batch.insert(keyspace, write.key, value),
-                None => batch.remove(keyspace, write.key),
-            }
-        }
-        let _no_table = self.registering.read_recursive();
-        batch.commit().map_err(|e| self.poison(store_error(e)))
+        self.write_waiting(batches)
     }
+
+    fn try_write(&self, batches: &[&WriteBatch]) -> Option<Result<(), StoreError>> {
+        self.write_in_place(batches)
+    }
+
     fn persist(&self) -> Result<(), StoreError> {
+        let _user = self.journal.enter();
         self.sync()?;
         self.bound_journals().map_err(|e| self.poison(e))
     }
@@ -323,6 +336,7 @@ impl StateStore for FjallStore {
         tables::TABLE_BYTES_MIN
     }
     fn used_bytes(&self) -> u64 {
+        let _user = self.journal.enter();
         self.database().disk_space().unwrap_or(0)
     }
     fn room(&self) -> Result<Room, StoreError> {
