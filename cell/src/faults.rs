@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub struct Faults {
     read_without_lease: AtomicBool,
     write_below_timestamp_cache: AtomicBool,
+    write_blocks_blindly: AtomicBool,
     write_below_closed: AtomicBool,
     trust_new_voters: AtomicBool,
     delete_below_presence: AtomicBool,
@@ -36,6 +37,15 @@ impl Faults {
     /// Deletions do not look at when their key was found present.
     pub fn set_delete_below_presence(&self, on: bool) {
         self.delete_below_presence.store(on, Ordering::Relaxed);
+    }
+
+    /// A block of writes does not look at the versions of its keys.
+    pub fn set_write_blocks_blindly(&self, on: bool) {
+        self.write_blocks_blindly.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn write_blocks_blindly(&self) -> bool {
+        self.write_blocks_blindly.load(Ordering::Relaxed)
     }
 
     /// A write is not moved if the newest read of its key is of its own transaction.

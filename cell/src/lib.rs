@@ -8,6 +8,7 @@ pub mod store;
 pub mod log;
 pub mod memory;
 pub mod cache;
+pub mod paged;
 pub mod faults;
 pub mod mvcc;
 pub mod concurrency;

@@ -21,6 +21,8 @@ pub mod outline;
 pub mod reply;
 pub mod request;
 pub mod ingest;
+pub mod write_block;
+pub mod intent_page;
 pub mod span;
 pub mod staged;
 pub mod task;

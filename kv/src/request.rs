@@ -132,7 +132,10 @@ pub struct BatchRequest {
 /// One request, as prost wants a oneof to be wrapped.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RequestUnion {
-    #[prost(oneof = "Request", tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241")]
+    #[prost(
+        oneof = "Request",
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250"
+    )]
     pub request: Option<Request>,
 }
 
@@ -175,6 +178,8 @@ pub enum Request {
     LookupRange(LookupRange),
     #[prost(message, tag = "18")]
     Ingest(Ingest),
+    #[prost(message, tag = "250")]
+    WriteBlock(WriteBlock),
     #[prost(message, tag = "19")]
     AdminChangeReplicas(AdminChangeReplicas),
     #[prost(message, tag = "20")]
@@ -262,6 +267,18 @@ pub struct ConditionalPut {
     #[prost(uint32, tag = "4")]
     pub sequence: u32,
 }
+
+/// Many writes of a transaction; `kv::write_block` makes and checks it. The blocks of a batch do not overlap, and only the other
+/// requests of a commit go with them. Since release 0.5.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct WriteBlock {
+    /// Holds all its keys, and is no point.
+    #[prost(message, required, tag = "1")]
+    pub span: Span,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub writes: Bytes,
+}
+
 /// Adds to a counter (a value of 8 bytes, big-endian two's complement; absent counts as 0) and returns the new value.
 /// Without a transaction it is atomic and final by itself: ids, sequences.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -489,6 +506,7 @@ impl Request {
             Request::Get(r) => Span::point(r.key.clone()),
             Request::Presence(r) => Span::point(r.key.clone()),
             Request::Scan(r) => r.span.clone(),
+            Request::WriteBlock(r) => r.span.clone(),
             Request::Put(r) => Span::point(r.key.clone()),
             Request::Delete(r) => Span::point(r.key.clone()),
             Request::ConditionalPut(r) => Span::point(r.key.clone()),
@@ -542,6 +560,7 @@ impl Request {
             Request::Conclude(r) => r.step() != Step::Announce,
             Request::Put(_)
             | Request::Delete(_)
+            | Request::WriteBlock(_)
             | Request::ConditionalPut(_)
             | Request::Increment(_)
             | Request::EndTxn(_)

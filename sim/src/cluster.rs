@@ -355,6 +355,11 @@ impl Cluster {
         if self.is_upgraded || number.is_multiple_of(3) {
             db.allow_fast_writes();
         }
+        if number % 2 == 1 {
+            // Half of the processes send all their writes as blocks, and some flush beside their statements.
+            let flush_bytes = if number % 4 == 1 { 150 } else { 1 << 20 };
+            db.set_block_limits(txn::BlockLimits { writes_min: 1, flush_bytes, held_bytes: 2 * flush_bytes });
+        }
         Process { db, distributor, network, life, region }
     }
 }

@@ -15,6 +15,7 @@ pub enum Planted {
     DeleteBelowPresence,
     ProposeEveryIntent,
     WriteBelowOwnRead,
+    WriteBlocksBlindly,
     RepeatWithoutTimestamp,
     SkipWithoutAsking,
     FewNotifications,
@@ -37,6 +38,7 @@ impl Planted {
         match self {
             Planted::ProposeEveryIntent => faults.set_propose_every_intent(true),
             Planted::WriteBelowOwnRead => faults.set_write_below_own_read(true),
+            Planted::WriteBlocksBlindly => faults.set_write_blocks_blindly(true),
             Planted::RepeatWithoutTimestamp => faults.set_repeat_without_timestamp(true),
             Planted::SkipWithoutAsking => faults.set_skip_without_asking(true),
             Planted::FewNotifications => faults.set_few_notifications(true),

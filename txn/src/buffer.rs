@@ -3,12 +3,15 @@
 //! They stay here over the end of their statement, up to a bound: reads of single keys are answered from here, a scan over one
 //! of them sends them first. Sent together with the commit they need one phase if one range holds them all.
 
+use crate::{flush::Flushing, packed::Packed};
 use kv::{
     Bytes, Key, Request, Span,
     request::{ConditionalPut, Delete, Increment, Put},
     transaction::SequenceRange,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Bytes of keys and values that are buffered before they are sent without waiting for the statement's end.
 pub(crate) const BUFFER_BYTES_MAX: usize = 2 << 20;
@@ -86,42 +89,88 @@ impl BufferedWrite {
     }
 }
 
-/// In the order of the calls.
+/// In the order of the calls. Either `writes` or `packed` is empty.
 #[derive(Debug, Default)]
 pub(crate) struct WriteBuffer {
     writes: Vec<BufferedWrite>,
     /// How many savepoints and cursors lie at each sequence number.
     savepoints: BTreeMap<u32, usize>,
     bytes: usize,
+    pub packed: Packed,
+    pub flushing: Option<Flushing>,
+    /// Lets the packed writes outgrow one flush.
+    growth: Option<OwnedSemaphorePermit>,
 }
 
 impl WriteBuffer {
     pub fn push(&mut self, write: BufferedWrite) {
+        if self.is_packed() {
+            return self.packed.push(&write);
+        }
         self.bytes += write.bytes();
         self.writes.push(write);
     }
+
+    pub fn is_packed(&self) -> bool {
+        !self.packed.is_empty()
+    }
+
+    /// Packs these and all further writes, until the buffer is empty again. No block can hold an increment.
+    pub fn pack(&mut self, statement_start: u32) {
+        if self.writes.last().is_some_and(|write| matches!(write.kind, WriteKind::Increment)) {
+            return;
+        }
+
+        self.drop_overwritten(statement_start);
+        std::mem::take(&mut self.writes).iter().for_each(|write| self.packed.push(write));
+        self.bytes = 0;
+    }
+
+    /// Takes one of `permits` unless it has one, and says whether it has.
+    pub fn may_grow(&mut self, permits: &Arc<Semaphore>) -> bool {
+        self.growth = self.growth.take().or_else(|| permits.clone().try_acquire_owned().ok());
+        self.growth.is_some()
+    }
+
+    /// The lowest sequence number.
+    pub fn oldest(&self) -> Option<u32> {
+        let packed = || self.packed.firsts().map(|write| write.sequence).min();
+        self.writes.first().map(|write| write.sequence).or_else(packed)
+    }
+
+    /// At least one key of each index that is written.
+    pub fn sample_keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.writes.iter().map(|write| &write.key[..]).chain(self.packed.firsts().map(|write| write.key))
+    }
+
     pub fn is_full(&self) -> bool {
         self.bytes >= BUFFER_BYTES_MAX || self.writes.len() >= BUFFER_WRITES_MAX
     }
     pub fn is_empty(&self) -> bool {
-        self.writes.is_empty()
+        self.writes.is_empty() && !self.is_packed()
     }
+    /// None of them while the buffer is packed.
     pub fn writes(&self) -> &[BufferedWrite] {
         &self.writes
     }
-    /// Whether a write up to `sequence` lies in `span`.
+    /// Whether a write up to `sequence` may lie in `span`.
     pub fn touches(&self, span: &Span, sequence: u32) -> bool {
         self.writes.iter().any(|w| w.sequence <= sequence && span.contains(&w.key))
+            || (self.is_packed() && self.packed.may_touch(span, sequence))
     }
     /// The value that the writes up to `sequence` leave at `key`; `None`: there is none here, the range knows.
     pub fn value_at(&self, key: &Key, sequence: u32) -> Option<Option<Bytes>> {
+        if self.is_packed() {
+            return self.packed.value_at(key, sequence);
+        }
         let newest = self.writes.iter().rev().find(|w| w.sequence <= sequence && w.key == *key)?;
         Some(newest.kind.value().cloned())
     }
 
     /// Whether the writes leave a value at each of `keys`; `None`: there is no write here, the range knows.
     pub fn presence_of<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> BTreeMap<&'k Key, Option<bool>> {
-        let mut found: BTreeMap<_, _> = keys.map(|key| (key, None)).collect();
+        let packed = |key| self.packed.value_at(key, u32::MAX).map(|value| value.is_some());
+        let mut found: BTreeMap<_, _> = keys.map(|key| (key, packed(key))).collect();
         for write in &self.writes {
             if let Some(is_present) = found.get_mut::<Key>(&write.key) {
                 *is_present = Some(write.kind.value().is_some());
@@ -143,7 +192,7 @@ impl WriteBuffer {
 
     /// The sequence numbers up to `statement_start` that are sent, and behind the newest savepoint among them.
     pub fn superseded(&self, statement_start: u32) -> Option<SequenceRange> {
-        let last = statement_start.min(self.writes.first()?.sequence - 1);
+        let last = statement_start.min(self.oldest()? - 1);
         let first = self.savepoints.range(..last).next_back().map_or(1, |(at, _)| at + 1);
         (first < last).then_some(SequenceRange { first, last })
     }
@@ -195,13 +244,19 @@ impl WriteBuffer {
     }
     /// Forgets the writes up to `sequence`, which lie at their ranges.
     pub fn sent(&mut self, sequence: u32) {
+        self.packed.sent(sequence);
         self.keep(|w| w.sequence > sequence);
     }
-    /// Drops what was written after `sequence`.
+    /// Drops what was written after `sequence`, and cancels a flush that runs beside its statement.
     pub fn truncate_after(&mut self, sequence: u32) {
+        self.flushing = None;
+        self.packed.truncate_after(sequence);
         self.keep(|w| w.sequence <= sequence);
     }
     fn keep(&mut self, wanted: impl Fn(&BufferedWrite) -> bool) {
+        if !self.is_packed() {
+            self.growth = None;
+        }
         self.writes.retain(wanted);
         self.bytes = self.writes.iter().map(BufferedWrite::bytes).sum();
     }

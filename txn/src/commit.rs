@@ -125,10 +125,12 @@ impl Coordinator {
 
     async fn commit_in_one_batch(self: &Arc<Self>) -> Result<OneBatch, TxnError> {
         let mut writes = self.state.lock().writes_to_send();
-        let domicile = |w: &BufferedWrite| key::domicile_of(&w.key).ok();
-        let Some(first) = writes.first() else { return Ok(OneBatch::Refused) };
-        let (record_key, first_domicile) = (first.key.clone(), domicile(first));
-        if writes.iter().any(|w| domicile(w) != first_domicile) {
+        let blocks: Vec<_> = self.state.lock().buffer.packed.blocks(u32::MAX).collect();
+        let count = writes.len() + blocks.len();
+        let keys = || writes.iter().map(|w| &w.key).chain(blocks.iter().map(|block| &block.span.start));
+        let Some(record_key) = keys().next().cloned() else { return Ok(OneBatch::Refused) };
+        let first_domicile = key::domicile_of(&record_key).ok();
+        if keys().any(|key| key::domicile_of(key).ok() != first_domicile) {
             return Ok(OneBatch::Refused);
         }
         let required = self.state.lock().required_of_ranges()?;
@@ -153,10 +155,11 @@ impl Coordinator {
             let besides = state.footprint.locks_besides(writes.iter().map(|w| &w.key));
             // Ranges that refuse lay intents instead. Noted first, for it says where records must be.
             writes.iter().for_each(|w| state.footprint.lock(Span::point(w.key.clone()), true));
+            blocks.iter().for_each(|block| state.footprint.lock(block.span.clone(), true));
             besides
         };
         let here = first_domicile.and_then(|d| besides.get(&d));
-        if writes.len() > 1 {
+        if writes.len() != 1 {
             // There may be several ranges, and so a record.
             self.start_heartbeat();
             self.ensure_records().await?;
@@ -197,7 +200,10 @@ impl Coordinator {
             };
             // The reads first, or they would find what this batch writes.
             let reads_sent = reads.len();
-            let requests = writes.iter().map(BufferedWrite::request);
+            let requests = writes
+                .iter()
+                .map(BufferedWrite::request)
+                .chain(blocks.iter().cloned().map(Request::WriteBlock));
             let requests =
                 requests.chain(required.iter().map(Requirement::presence)).chain([Request::EndTxn(end)]);
             let result = self.send(header, reads.into_iter().chain(requests).collect()).await;
@@ -237,13 +243,13 @@ impl Coordinator {
                 }
                 return Ok(OneBatch::Committed(info));
             }
-            let of_writes = reply.replies.iter().skip(reads_sent).take(writes.len());
+            let of_writes = reply.replies.iter().skip(reads_sent).take(count);
             let laid = of_writes.filter(|r| r.reply.is_some()).count();
             let (must_move, can_take_reads) = {
                 let state = &mut *self.state.lock();
                 (state.phase, state.decision) = (Phase::Active, None);
                 state.write_ts.forward(end.write_ts);
-                if laid == writes.len() {
+                if laid == count {
                     state.buffer.clear();
                 }
                 (state.write_ts > state.read_ts, !refreshes(state, first_domicile).is_empty())

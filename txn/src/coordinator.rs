@@ -23,6 +23,9 @@ pub(crate) struct Services {
     pub gateway_region: String,
     /// Its clones count the transactions that keep locks alive.
     pub lock_holders: Arc<()>,
+    pub block_limits: OnceLock<crate::BlockLimits>,
+    /// A permit for each buffer that may grow to `BlockLimits::held_bytes`.
+    pub large_buffers: Arc<tokio::sync::Semaphore>,
     /// See `Db::allow_fast_writes`.
     pub fast_writes: std::sync::atomic::AtomicBool,
 }

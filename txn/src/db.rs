@@ -58,6 +58,8 @@ impl Db {
                 entropy,
                 resolver,
                 gateway_region,
+                block_limits: Default::default(),
+                large_buffers: Arc::new(tokio::sync::Semaphore::new(crate::flush::LARGE_BUFFERS_MAX)),
                 lock_holders: Arc::default(),
                 fast_writes: Default::default(),
             }),
@@ -72,6 +74,11 @@ impl Db {
     /// Whether `allow_fast_writes` has been called.
     pub fn allows_fast_writes(&self) -> bool {
         self.services.fast_writes.load(Ordering::Relaxed)
+    }
+
+    /// Lets a test send few writes as blocks. The first call counts.
+    pub fn set_block_limits(&self, limits: crate::BlockLimits) {
+        self.services.block_limits.get_or_init(|| limits);
     }
 
     pub fn clock(&self) -> &Arc<Clock> {

@@ -69,7 +69,7 @@ impl Footprint {
     }
     /// Unreplicated locks were granted.
     pub fn granted(&mut self, locks: impl IntoIterator<Item = (Key, LockStrength)>) {
-        for (key, strength) in locks {
+        for (key, strength) in locks.into_iter().take(UNREPLICATED_MAX) {
             if let Some(held) = self.unreplicated.get_mut(&key) {
                 *held = held.strongest(strength);
             } else if self.unreplicated.len() < UNREPLICATED_MAX {

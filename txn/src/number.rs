@@ -29,7 +29,7 @@ impl Coordinator {
             let Some(counter) = state.counter.clone() else { return Ok(()) };
             let domicile = key::domicile_of(&counter).ok();
             let is_beside = state.buffer.writes().iter().all(|w| key::domicile_of(&w.key).ok() == domicile);
-            (counter, is_beside && !state.footprint.has_intents())
+            (counter, is_beside && !state.buffer.is_packed() && !state.footprint.has_intents())
         };
 
         if !is_one_batch {

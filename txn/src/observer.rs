@@ -30,7 +30,7 @@ impl Observer {
         }
 
         let table = |key: &[u8]| key::split_prefix(key).ok().map(|(_, table, ..)| table);
-        let mut written: BTreeSet<_> = state.buffer.writes().iter().filter_map(|w| table(&w.key)).collect();
+        let mut written: BTreeSet<_> = state.buffer.sample_keys().filter_map(table).collect();
         let mut locked = BTreeSet::new();
         for domicile in state.footprint.domiciles.values() {
             let tables = if domicile.has_intents { &mut written } else { &mut locked };

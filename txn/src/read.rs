@@ -192,6 +192,7 @@ impl Coordinator {
             let sequence = view.fix(&state);
             let mut seen = state.buffer.writes().iter().filter(|w| w.sequence <= sequence);
             seen.any(|w| covered.covers(&Span::point(w.key.clone())))
+                || asked.iter().any(|span| state.buffer.packed.may_touch(span, sequence))
         };
         if is_written {
             self.flush().await?;

@@ -61,6 +61,8 @@ pub async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -
     let mut todo = intents;
     while !todo.is_empty() {
         let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));
+        // A range sees at a glance that ascending spans do not meet.
+        todo.sort_by(|a, b| a.span.cmp(&b.span));
         let requests = todo.iter().cloned().map(Request::ResolveIntent);
         let reply = sender.send(BatchRequest::new(system_header(RESOLVE_TIMEOUT_MS), requests)).await?;
         let resumed = todo.into_iter().zip(reply.replies).filter_map(|(intent, reply)| match reply.reply {

@@ -4,11 +4,12 @@ use crate::{
     TxnError,
     buffer::{BufferedWrite, Check, WriteKind},
     coordinator::{Coordinator, REFRESHES_MAX},
+    flush::Due,
     read::Values,
-    state::{Phase, Requirement},
+    state::Requirement,
     view::View,
 };
-use kv::{Bytes, Key, KvError, Span, error::TxnAborted, mvcc::LockStrength, request::WaitPolicy};
+use kv::{Bytes, Key, KvError, error::TxnAborted, mvcc::LockStrength, request::WaitPolicy};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Conditions that are looked at before their writes are sent; a statement with more sends the writes at once.
@@ -21,14 +22,18 @@ impl Coordinator {
         if self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
-        let full = {
+        let due = {
             let state = &mut *self.state.lock();
             state.usable()?;
             let sequence = state.sequences.next();
             state.buffer.push(BufferedWrite { key, kind, sequence, tag });
-            state.buffer.is_full()
+            self.after_write(state)
         };
-        if full { self.flush().await } else { Ok(()) }
+        match due {
+            Due::Nothing => Ok(()),
+            Due::Flush => Box::pin(self.flush()).await,
+            Due::BeginFlush => Box::pin(self.begin_flush()).await,
+        }
     }
     pub async fn require_absent(self: &Arc<Self>, key: Key, tag: u64) -> Result<(), TxnError> {
         let many = {
@@ -83,6 +88,10 @@ impl Coordinator {
     }
 
     async fn check_conditions(self: &Arc<Self>) -> Result<(), TxnError> {
+        if self.must_flush_packed(&self.state.lock()) {
+            return self.flush().await;
+        }
+
         // After a flush beside this, the reads below would find the very writes that they check.
         let alone = self.flush_gate.lock().await;
         let (open, sequence) = {
@@ -133,70 +142,7 @@ impl Coordinator {
         self.state.lock().buffer.conditions_hold(&certain);
         Ok(())
     }
-    /// Sends what is buffered, in parallel by range. A dropped or failed flush leaves the transaction usable for
-    /// `rollback` and `rollback_to` only, because a part of the writes may be there.
-    ///
-    /// The writes stay in the buffer until all of them are there: reads beside this find them, and those from before a savepoint are
-    /// sent again after `rollback_to`. Ranges know a repeated write by its sequence number.
-    pub async fn flush(self: &Arc<Self>) -> Result<(), TxnError> {
-        let _alone = self.flush_gate.lock().await;
-        let writes = {
-            let state = &mut *self.state.lock();
-            state.usable()?;
-            if state.buffer.is_empty() {
-                return Ok(());
-            }
-            let writes = state.writes_to_send();
-            state.tasks.check_sequence(newest(&writes))?;
-            for w in &writes {
-                state.footprint.lock(Span::point(w.key.clone()), true);
-            }
-            writes
-        };
-        self.start_heartbeat();
-        let mut guard = IncompleteFlush { of: self, armed: true };
-        self.confirm_alive(|| writes.iter().map(|w| w.key.clone()).collect()).await?;
-        self.send_writes(&writes).await?;
-        guard.armed = false;
-        let state = &mut *self.state.lock();
-        state.buffer.sent(newest(&writes));
-        let (put, delete) = (state.strength(LockStrength::NoKeyUpdate), LockStrength::Exclusive);
-        state.footprint.laid(writes.iter().map(|w| (&w.key, w.kind.value().map_or(delete, |_| put))));
-        Ok(())
-    }
-    async fn send_writes(self: &Arc<Self>, writes: &[BufferedWrite]) -> Result<(), TxnError> {
-        let newest = newest(writes);
-        let mut may_forward = true;
-        for _ in 0..REFRESHES_MAX {
-            let error = {
-                let gate = self.enter().await;
-                let header = {
-                    let state = self.state.lock();
-                    state.usable()?;
-                    let mut header = self.header(&state, newest, WaitPolicy::Block)?;
-                    may_forward &= gate.may_forward(&state);
-                    header.can_forward_read_ts = may_forward;
-                    header.superseded = state.buffer.superseded(state.statement_start.sequence);
-                    header
-                };
-                match self.send(header, writes.iter().map(BufferedWrite::request).collect()).await {
-                    Ok(_) => return Ok(()),
-                    // The transaction may go on with what the failure tells, so that must be a read at its own timestamp.
-                    Err(KvError::ConditionFailed(_)) if may_forward => {
-                        may_forward = false;
-                        continue;
-                    }
-                    Err(KvError::ConditionFailed(failed)) => {
-                        self.state.lock().statement_reads.insert(Span::point(failed.key.clone()));
-                        KvError::ConditionFailed(failed)
-                    }
-                    Err(error) => error,
-                }
-            };
-            self.react_to_write(error, writes).await?;
-        }
-        Err(self.too_many_refreshes())
-    }
+
     /// As `react`, and finds the tag of the write whose condition failed.
     pub async fn react_to_write(
         self: &Arc<Self>,
@@ -210,10 +156,14 @@ impl Coordinator {
             }
             KvError::ConditionFailed(e) => {
                 let write = writes.get(e.index as usize).filter(|w| w.key == e.key);
-                let write = write.or_else(|| writes.iter().find(|w| w.key == e.key));
-                if write
-                    .is_some_and(|w| matches!(w.kind, WriteKind::Conditional { check: Check::Passed, .. }))
-                {
+                let write = write.or_else(|| writes.iter().rfind(|w| w.key == e.key));
+                let condition = match write {
+                    Some(BufferedWrite { kind: WriteKind::Conditional { check, .. }, tag, .. }) => {
+                        Some((*check, *tag))
+                    }
+                    _ => self.state.lock().buffer.packed.condition_of(&e.key),
+                };
+                if matches!(condition, Some((Check::Passed, _))) {
                     let reason = "an index was filled at a key whose lock it had lost".to_owned();
                     let aborted = KvError::TxnAborted(TxnAborted {
                         txn_id: Bytes::copy_from_slice(&self.id.0),
@@ -222,7 +172,7 @@ impl Coordinator {
                     self.state.lock().mark_aborted(&aborted);
                     return Err(aborted.into());
                 }
-                Err(TxnError::ConditionFailed { tag: write.map_or(0, |w| w.tag), key: e.key })
+                Err(TxnError::ConditionFailed { tag: condition.map_or(0, |(_, tag)| tag), key: e.key })
             }
             e => self.react(e).await,
         }
@@ -232,25 +182,5 @@ impl Coordinator {
         let reason = format!("others wrote first, {REFRESHES_MAX} times in a row");
         let source = KvError::TxnRetry(kv::error::TxnRetry { retry_at, reason, key: Key::new() });
         TxnError::Restart { retry_at, source }
-    }
-}
-
-/// The sequence number of the last of some writes in the order of their calls.
-fn newest(writes: &[BufferedWrite]) -> u32 {
-    writes.last().map_or(0, |w| w.sequence)
-}
-
-/// Marks the transaction when a flush ends without success, by an error or by being dropped.
-struct IncompleteFlush<'a> {
-    of: &'a Coordinator,
-    armed: bool,
-}
-
-impl Drop for IncompleteFlush<'_> {
-    fn drop(&mut self) {
-        let mut state = self.of.state.lock();
-        if self.armed && matches!(state.phase, Phase::Active) {
-            state.phase = Phase::FlushIncomplete;
-        }
     }
 }

@@ -12,6 +12,7 @@
 
 pub use super::lock_entry::{Asker, Turn, Want};
 use super::lock_entry::{Entry, Waiter};
+use super::lock_runs::{LockRuns, SortedKeys};
 use crate::mvcc::{Conflict, Holder};
 use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
 use parking_lot::Mutex;
@@ -31,18 +32,31 @@ use tokio::sync::Notify;
 pub const WAITERS_MAX: usize = 10_000;
 /// Unreplicated locks of one range at most; more are not remembered, for a refresh proves the reads anyway.
 pub const UNREPLICATED_MAX: usize = 100_000;
+/// Entries that `has_others` looks at.
+const SURVEYED_MAX: usize = 256;
 /// Finished transactions that are remembered, so that their other intents need no question.
 const FINISHED_MAX: usize = 4_096;
 
 #[derive(Default)]
 struct State {
     entries: BTreeMap<Key, Entry>,
+    runs: LockRuns,
     counts: Counts,
     finished: HashMap<TxnId, TxnReply, foldhash::fast::RandomState>,
     finished_order: VecDeque<TxnId>,
 }
 
 impl State {
+    /// Moves the locks of `key` from runs into its entry, unless only `asker` is concerned with the key.
+    fn unpack(&mut self, key: &Key, asker: Asker) {
+        let point = Span::point(key.clone());
+        if self.runs.has_others(&point, asker.txn) || self.entries.contains_key(key) {
+            for holder in self.runs.take(&point, |_| true) {
+                self.change_or_add(key, |entry| entry.lock(holder));
+            }
+        }
+    }
+
     /// Changes the entry of `key` if there is one, keeps the counts right, and forgets what nobody needs.
     fn change(&mut self, key: &Key, change: impl FnOnce(&mut Entry)) {
         if let Slot::Occupied(slot) = self.entries.entry(key.clone()) {
@@ -105,7 +119,7 @@ impl LockTable {
     fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
         let mut state = self.state.lock();
         let out = f(&mut state);
-        self.len.store(state.entries.len(), Ordering::Release);
+        self.len.store(state.entries.len() + state.runs.len(), Ordering::Release);
         out
     }
     /// What is in the way of `asker` at `key`, as far as this table knows; the store may know more.
@@ -113,13 +127,42 @@ impl LockTable {
         if self.len.load(Ordering::Acquire) == 0 {
             return None;
         }
-        let state = self.state.lock();
-        match state.entries.get(key)?.turn(asker, want) {
+        let turn = self.with(|state| {
+            if state.runs.len() > 0 {
+                state.unpack(key, asker);
+            }
+            Some(state.entries.get(key)?.turn(asker, want))
+        });
+        match turn? {
             Turn::Go => None,
             Turn::Held(holder) => Some(Conflict { key: key.clone(), holder: Some(holder) }),
             Turn::Behind => Some(Conflict { key: key.clone(), holder: None }),
         }
     }
+
+    /// Whether anybody but `own` may hold or await a key of `span`.
+    pub fn has_others(&self, span: &Span, own: TxnId) -> bool {
+        if self.is_empty() {
+            return false;
+        }
+
+        let state = self.state.lock();
+        let is_shared =
+            |entry: &Entry| !entry.queue.is_empty() || entry.holders().any(|holder| holder.txn_id != own);
+        let entries = state.entries.range(span.start.clone()..).take_while(|(key, _)| span.contains(key));
+        state.runs.has_others(span, Some(own))
+            || entries.enumerate().any(|(seen, (_, entry))| seen == SURVEYED_MAX || is_shared(entry))
+    }
+
+    /// A scan has locked many keys.
+    pub fn acquired_run(&self, keys: Arc<SortedKeys>, holder: Holder) {
+        self.with(|state| {
+            if !state.finished.contains_key(&holder.txn_id) {
+                state.runs.add(keys, holder);
+            }
+        });
+    }
+
     /// Takes a place in the queue of the conflict's key, and notes the intent that was met there.
     ///
     /// # Errors
@@ -187,13 +230,15 @@ impl LockTable {
         if self.len.load(Ordering::Acquire) == 0 {
             return;
         }
-        if span.is_point() {
-            return self.with(|state| state.change(&span.start, |entry| change(entry, txn)));
-        }
-        if span.start >= span.end {
-            return;
-        }
         self.with(|state| {
+            state.runs.take(span, |holder| holder == txn);
+            if span.is_point() {
+                return state.change(&span.start, |entry| change(entry, txn));
+            }
+            if span.start >= span.end {
+                return;
+            }
+
             let keys: Vec<Key> = state
                 .entries
                 .range(span.start.clone()..span.end.clone())
@@ -225,6 +270,7 @@ impl LockTable {
             return;
         }
         self.with(|state| {
+            state.runs.release_all(txn);
             if state.finished.insert(txn, record.clone()).is_none() {
                 state.finished_order.push_back(txn);
             }
@@ -252,6 +298,7 @@ impl LockTable {
     /// Forgets all holders and lets all waiters try again: the lease is over.
     pub fn clear(&self) {
         self.with(|state| {
+            state.runs = LockRuns::default();
             let keys: Vec<Key> = state.entries.keys().cloned().collect();
             for key in keys {
                 state.change(&key, |entry| {
@@ -272,14 +319,16 @@ impl LockTable {
             }
             moved
         });
+        let runs = self.with(|state| state.runs.split_off(key));
         right.with(|state| {
+            state.runs = runs;
             for (key, entry) in moved {
                 entry.queue.values().for_each(|w| w.wake.notify_one());
                 state.change_or_add(&key, |new| (new.locks, new.intent) = (entry.locks, entry.intent));
             }
         });
     }
-    /// Keys with a lock or a queue.
+    /// Keys with a lock or a queue; a run counts once.
     pub fn len(&self) -> usize {
         self.len.load(Ordering::Acquire)
     }

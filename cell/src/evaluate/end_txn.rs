@@ -217,6 +217,7 @@ pub fn earlier_commit(input: &super::Input<'_>, batch: &BatchRequest, end: &EndT
             // What it has read was proved with the commit.
             Request::Put(_)
             | Request::Delete(_)
+            | Request::WriteBlock(_)
             | Request::ConditionalPut(_)
             | Request::Refresh(_)
             | Request::Presence(_) => Reply::Done(DoneReply::default()),

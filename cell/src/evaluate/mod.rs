@@ -18,11 +18,13 @@ mod presence;
 pub mod record;
 mod resolve;
 mod write;
+mod write_block;
 mod conclude;
 mod stage;
 
 use crate::{
     concurrency::{
+        lock_runs::SortedKeys,
         lock_table::{Asker, LockTable, Want},
         waits::Waits,
     },
@@ -80,6 +82,8 @@ pub struct Input<'a> {
 pub enum LockChange {
     /// An unreplicated lock is taken.
     Locked(Key, LockStrength),
+    /// The same for the rows of a long scan.
+    LockedRun(std::sync::Arc<SortedKeys>, LockStrength),
     /// An intent lies at the timestamp.
     Intent(Key, Timestamp, LockStrength),
     /// The transaction holds nothing in the span any more.
@@ -154,7 +158,8 @@ struct Evaluator<'a> {
     one_phase_key: Option<&'a Key>,
     /// What lies at the key of each request, if it was looked up for the whole batch at once.
     ahead: Vec<Option<KeyState>>,
-    /// Intents of spans that this batch may still resolve.
+    unmet: Option<write_block::Unmet>,
+    /// Bytes of intents that this batch may still resolve.
     resolves_left: usize,
     /// Versions that it may still look at to refresh spans.
     refreshes_left: usize,
@@ -163,6 +168,9 @@ struct Evaluator<'a> {
 /// Bytes of one command: an intent with two values of the greatest size fits, and the command fits into a frame.
 pub const COMMAND_BYTES_MAX: usize = 2 * kv::VALUE_BYTES_MAX + (16 << 20);
 const _: () = assert!(COMMAND_BYTES_MAX < proto::FRAME_BYTES_MAX);
+
+/// A commit with blocks holds its latches for long anyway, so it may refresh one more version for so many of their bytes.
+const BLOCK_BYTES_PER_REFRESHED: usize = 8;
 
 /// Writes of a batch for which one pass over the store is cheaper than a look for each.
 const AHEAD_MIN: usize = 16;
@@ -206,11 +214,17 @@ fn resolves_apart(batch: &BatchRequest) -> bool {
 /// See [`Stop`]; nothing was done.
 pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Evaluation, Stop> {
     let distinct = if batch.requests.len() > 1 { distinct_writes(batch) } else { None };
+    let blocks =
+        || batch.iter().filter_map(|r| if let Request::WriteBlock(block) = r { Some(block) } else { None });
     let last = batch.requests.last().and_then(|last| last.request.as_ref());
     // These look at each key, or at each transaction's intent, only once.
     let is_staged =
         matches!(last, Some(Request::Stage(_))) || batch.iter().all(|r| matches!(r, Request::Conclude(_)));
-    let several = batch.requests.len() > 1 && distinct.is_none() && !is_staged && !resolves_apart(batch);
+    let several = batch.requests.len() > 1
+        && distinct.is_none()
+        && !is_staged
+        && blocks().next().is_none()
+        && !resolves_apart(batch);
     let ahead = match distinct.filter(|keys| keys.len() >= AHEAD_MIN) {
         None => Vec::new(),
         Some(keys) => KeyState::load_all(input.reader, &keys, batch.requests.len())
@@ -226,7 +240,9 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         several,
         ahead,
         resolves_left: RESOLVED_MAX,
-        refreshes_left: REFRESHED_MAX,
+        unmet: None,
+        refreshes_left: REFRESHED_MAX
+            + blocks().map(|block| block.writes.len() / BLOCK_BYTES_PER_REFRESHED).sum::<usize>(),
         one_phase_key: end_txn::commit_of(batch).filter(|end| end.one_phase).map(|end| &end.record_key),
     };
     evaluator.out.replies.reserve_exact(batch.requests.len());
@@ -238,6 +254,7 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
             evaluator.out.replies.push(reply.into());
         }
     }
+    evaluator.check_block_conditions()?;
     let Evaluator { mut workspace, write_ts, mut out, .. } = evaluator;
     out.blocks = workspace.take_blocks();
     (out.writes, out.bytes_delta) = workspace.into_writes();
@@ -264,6 +281,7 @@ impl<'a> Evaluator<'a> {
             Request::Put(r) => self.put(index, &r.key, Some(r.value.clone()), r.sequence),
             Request::Delete(r) => self.put(index, &r.key, None, r.sequence),
             Request::ConditionalPut(r) => self.conditional_put(index, r),
+            Request::WriteBlock(r) => self.write_block(index, r),
             Request::Increment(r) => self.increment(index, r),
             Request::EndTxn(r) if r.one_phase && r.status == TxnStatus::Committed as i32 => {
                 self.end_one_phase(r)

@@ -2,7 +2,10 @@
 
 use super::{Evaluator, LockChange, Mode, Stop};
 use crate::{
-    concurrency::lock_table::Want,
+    concurrency::{
+        lock_runs::{RUN_KEYS_MIN, SortedKeys},
+        lock_table::Want,
+    },
     mvcc::{
         Conflict, MvccError, ReadAt, presence, read, resolve,
         scan::{self, ScanLocks},
@@ -112,7 +115,10 @@ impl<'a> Evaluator<'a> {
             }
             is_left_out
         };
-        let held = |key: &Key| self.row_conflict(key, strength);
+        // The latch keeps new holders out, so one look spares one for each row.
+        let is_free = strength.covers(LockStrength::Share)
+            && self.input.txn.is_some_and(|txn| !self.input.locks.has_others(&r.span, txn.id));
+        let held = |key: &Key| if is_free { Ok(None) } else { self.row_conflict(key, strength) };
         let ended = |id| self.ended(id);
         let skips_newer = self.skips() && self.input.header.skips_newer;
         let locks = ScanLocks { skip: &skip, skips_newer, held: &held, ended: &ended };
@@ -126,7 +132,10 @@ impl<'a> Evaluator<'a> {
         if read.is_point() || read.start < read.end {
             self.out.reads.push(read);
         }
-        if strength != LockStrength::None {
+        if strength != LockStrength::None && scanned.rows.len() >= RUN_KEYS_MIN {
+            let keys = SortedKeys::new(scanned.rows.iter().map(|row| &row.key));
+            self.out.locks.push(LockChange::LockedRun(keys.into(), strength));
+        } else if strength != LockStrength::None {
             self.out
                 .locks
                 .extend(scanned.rows.iter().map(|row| LockChange::Locked(row.key.clone(), strength)));

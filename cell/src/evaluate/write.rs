@@ -44,7 +44,7 @@ impl Evaluator<'_> {
         Ok(written)
     }
 
-    fn store(
+    pub(super) fn store(
         &mut self,
         key: &Key,
         mut state: KeyState,
@@ -101,8 +101,13 @@ impl Evaluator<'_> {
 
     pub(super) fn conditional_put(&mut self, index: usize, r: &ConditionalPut) -> Result<Reply, Stop> {
         let state = self.load(index, &r.key, NoKeyUpdate)?;
+        self.store_if(index, r, state)?;
+        Ok(Reply::Done(DoneReply::default()))
+    }
+
+    pub(super) fn store_if(&mut self, index: usize, r: &ConditionalPut, state: KeyState) -> Result<(), Stop> {
         if self.repeated(&state, r.sequence)? == Some(Some(r.value.clone())) {
-            return Ok(Reply::Done(DoneReply::default()));
+            return Ok(());
         }
         let actual =
             state.value_before(&self.read_at(true), r.sequence).map_err(|e| self.stop(e, NoKeyUpdate))?;
@@ -113,8 +118,7 @@ impl Evaluator<'_> {
                 reads: vec![Span::point(r.key.clone())],
             });
         }
-        self.store(&r.key, state, Some(r.value.clone()), r.sequence)?;
-        Ok(Reply::Done(DoneReply::default()))
+        self.store(&r.key, state, Some(r.value.clone()), r.sequence)
     }
 
     pub(super) fn increment(&mut self, index: usize, r: &Increment) -> Result<Reply, Stop> {

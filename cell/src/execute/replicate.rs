@@ -142,6 +142,11 @@ pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option
                     locks.acquired(key, holder);
                 }
             }
+            LockChange::LockedRun(keys, strength) => {
+                if let Some(holder) = holder(Timestamp::ZERO, *strength, false) {
+                    locks.acquired_run(keys.clone(), holder);
+                }
+            }
             LockChange::Intent(key, at, strength) => {
                 if let Some(holder) = holder(*at, *strength, true) {
                     locks.acquired(key, holder);

@@ -2,10 +2,14 @@
 
 use super::{Executor, Passage};
 use crate::{
-    concurrency::tracker::Tracked,
+    concurrency::{timestamp_cache::TimestampCache, tracker::Tracked},
     evaluate::{Evaluation, Mode},
 };
-use kv::{BatchRequest, KvError, Request, Timestamp, error::BelowCollection};
+use kv::{BatchRequest, KvError, Request, Timestamp, TxnId, error::BelowCollection, write_block::BlockWrite};
+use parking_lot::Mutex;
+
+/// Keys of a block that are looked up before other requests get the timestamp cache.
+const MARKS_AT_ONCE: usize = 512;
 
 impl Executor {
     /// Nothing may look at versions of a time from which some are gone.
@@ -59,6 +63,7 @@ impl Executor {
                 at = timestamps.forward_write(key, at, passage.asker.txn);
             }
         }
+        at = self.above_reads_of_blocks(passage, at);
         let tracked = self.concurrency.tracker().begin(at, self.replica.closes_soon());
         // Records and resolved intents lie where they lie; only writes of rows are moved above the closed timestamp.
         if !self.faults.write_below_closed() {
@@ -75,6 +80,26 @@ impl Executor {
             return Err(passage.write_ts);
         }
         Ok(Some(tracked))
+    }
+
+    /// `at`, moved above the reads of the keys in the batch's blocks.
+    fn above_reads_of_blocks(&self, passage: &Passage, mut at: Timestamp) -> Timestamp {
+        let (reads, presences) = (self.concurrency.timestamps(), self.concurrency.presences());
+        for request in passage.batch.iter() {
+            let Request::WriteBlock(block) = request else { continue };
+            if !self.faults.write_below_timestamp_cache() {
+                at = above_marks(reads, block.iter(), at, passage.asker.txn);
+            }
+            if !self.faults.delete_below_presence() {
+                at = above_marks(
+                    presences,
+                    block.iter().filter(|write| write.value().is_none()),
+                    at,
+                    passage.asker.txn,
+                );
+            }
+        }
+        at
     }
 
     /// The write timestamp, moved above the presence reads of the keys that the batch deletes.
@@ -100,7 +125,11 @@ impl Executor {
         batch.iter().any(|r| {
             matches!(
                 r,
-                Request::Put(_) | Request::Delete(_) | Request::ConditionalPut(_) | Request::Increment(_)
+                Request::Put(_)
+                    | Request::Delete(_)
+                    | Request::ConditionalPut(_)
+                    | Request::Increment(_)
+                    | Request::WriteBlock(_)
             )
         })
     }
@@ -122,4 +151,24 @@ impl Executor {
             }
         }
     }
+}
+
+fn above_marks<'a>(
+    cache: &Mutex<TimestampCache>,
+    writes: impl Iterator<Item = BlockWrite<'a>>,
+    mut at: Timestamp,
+    txn: Option<TxnId>,
+) -> Timestamp {
+    let mut cache = cache.lock();
+    if cache.max() < at {
+        return at;
+    }
+
+    for (seen, write) in writes.enumerate() {
+        at = cache.forward_write(write.key, at, txn);
+        if seen % MARKS_AT_ONCE == 0 {
+            parking_lot::MutexGuard::bump(&mut cache);
+        }
+    }
+    at
 }

@@ -40,6 +40,9 @@ pub fn validate(batch: &BatchRequest) -> Result<(), KvError> {
             txn.write_ts, txn.read_ts
         )));
     }
+    if batch.iter().any(|request| matches!(request, Request::WriteBlock(_))) {
+        validate_write_blocks(batch)?;
+    }
     for request in &batch.requests {
         let Some(request) = &request.request else {
             return Err(KvError::invalid("a request of a kind that this build does not know"));
@@ -62,6 +65,27 @@ fn validate_block(batch: &BatchRequest, block: &Ingest) -> Result<(), KvError> {
         return Err(KvError::invalid(format!("block of {bytes} bytes exceeds {INGEST_BYTES_MAX}")));
     }
     block.check(header.timestamp).map(drop).map_err(|e| KvError::invalid(e.to_string()))
+}
+
+/// No request of the batch sees what a block writes, so none may need to.
+fn validate_write_blocks(batch: &BatchRequest) -> Result<(), KvError> {
+    let mut spans = Vec::new();
+    for request in batch.iter() {
+        match request {
+            Request::WriteBlock(block) => {
+                block.check().map_err(|e| KvError::invalid(e.to_string()))?;
+                spans.push(&block.span);
+            }
+            Request::Refresh(_) | Request::Presence(_) | Request::EndTxn(_) => {}
+            _ => return Err(KvError::invalid("a block of writes goes with other blocks and a commit only")),
+        }
+    }
+
+    spans.sort_unstable();
+    if !spans.is_sorted_by(|a, b| a.end <= b.start) {
+        return Err(KvError::invalid("blocks of writes overlap"));
+    }
+    Ok(())
 }
 
 fn validate_request(request: &Request) -> Result<(), KvError> {
@@ -102,6 +126,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::RangeInfo(r) => (&r.key, None),
         Request::LookupRange(r) => (&r.key, None),
         Request::Ingest(r) => (&r.span.start, Some(&r.span.end)),
+        Request::WriteBlock(r) => (&r.span.start, Some(&r.span.end)),
         Request::Collect(r) => (&r.span.start, Some(&r.span.end)),
         Request::Task(_) => return Err(KvError::invalid("a task is for a cell, not for a range")),
     };

@@ -3,19 +3,21 @@
 use super::{MvccError, Workspace, read};
 use crate::seam::StateReader;
 use kv::{
-    Key, Span, Timestamp, TxnId, TxnStatus,
+    Bytes, Key, Span, Timestamp, TxnId, TxnStatus,
+    block::BlockBuilder,
     command::Keyspace,
+    intent_page,
     mvcc::{self, LockRecord},
     transaction::SequenceRange,
 };
 
-/// Locks of the transaction that one batch resolves at most: a command of a bounded size.
-pub const RESOLVED_MAX: usize = 4_000;
-/// A lock counts once more for each so many bytes.
-const LOCK_UNIT_BYTES: usize = 4 << 10;
+/// Bytes of locks that one batch resolves at most, about: a command of a bounded size.
+pub const RESOLVED_MAX: usize = 12 << 20;
+/// A lock counts for so many bytes more unless it came in a page: it costs two rows in a memtable.
+const SINGLE_LOCK_BYTES: usize = 3 << 10;
 /// Versions and locks that one evaluation looks at to refresh spans, about.
 pub const REFRESHED_MAX: usize = 10_000;
-/// Locks that one request looks at most.
+/// Locks of others that one request looks at most.
 pub const EXAMINED_MAX: usize = 10_000;
 
 /// What became of the transaction.
@@ -47,37 +49,60 @@ pub fn resolve(
     left: &mut usize,
 ) -> Result<Resolved, MvccError> {
     let mut out = Resolved::default();
-    let mut found: Vec<(Key, usize, LockRecord)> = Vec::new();
-    let is_own = |lock: &LockRecord| lock.txn_id[..] == outcome.txn_id.0[..];
+    let (mut found, mut versions, mut passed) = (Vec::new(), BlockBuilder::default(), 0);
     if *left == 0 {
         out.resume = Some(span.clone());
-    } else if span.is_point() {
+        return Ok(out);
+    }
+
+    // Says whether the lock is the transaction's.
+    let mut take = |key: Key, bytes: Bytes, left: &mut usize| {
+        let (len, is_from_page) = (bytes.len(), intent_page::is_from_page(&bytes));
+        let lock = LockRecord::decode_shared(bytes)?;
+        if lock.txn_id[..] != outcome.txn_id.0[..] {
+            return Ok::<_, MvccError>(false);
+        }
+
+        *left = left.saturating_sub(key.len() + len + if is_from_page { 0 } else { SINGLE_LOCK_BYTES });
+        let is_plain_commit = outcome.status == TxnStatus::Committed
+            && lock.epoch == outcome.epoch
+            && lock.timestamp <= outcome.commit_ts;
+        if !(is_from_page && is_plain_commit) {
+            found.push((key, len, Some(Box::new(lock))));
+            return Ok(true);
+        }
+
+        if let Some(value) = lock.value_at(u32::MAX, &outcome.ignored) {
+            versions.push(&key, value.value.as_deref());
+        }
+        found.push((key, len, None));
+        Ok(true)
+    };
+    if span.is_point() {
         if let Some(bytes) = workspace.get(Keyspace::Locks, &span.start)? {
-            let lock = LockRecord::decode_from(&bytes)?;
-            if is_own(&lock) {
-                *left = left.saturating_sub(1 + bytes.len() / LOCK_UNIT_BYTES);
-                found.push((span.start.clone(), bytes.len(), lock));
-            }
+            take(span.start.clone(), bytes, left)?;
         }
     } else if span.start < span.end {
-        for (examined, row) in workspace.range(Keyspace::Locks, &span.start, &span.end, false).enumerate() {
+        for row in workspace.range(Keyspace::Locks, &span.start, &span.end, false) {
             let (key, bytes) = row?;
-            if *left == 0 || examined == EXAMINED_MAX {
+            if *left == 0 || passed == EXAMINED_MAX {
                 out.resume = Some(Span::new(key, span.end.clone()));
                 break;
             }
-            let len = bytes.len();
-            let lock = LockRecord::decode_shared(bytes)?;
-            if is_own(&lock) {
-                *left = left.saturating_sub(1 + len / LOCK_UNIT_BYTES);
-                found.push((key, len, lock));
-            }
+            passed += usize::from(!take(key, bytes, left)?);
         }
     }
+
+    workspace.put_ascending(versions, outcome.commit_ts);
     for (key, len, lock) in found {
-        if resolve_lock(workspace, &key, lock, len, outcome)? {
-            out.keys.push(key);
-        }
+        let is_changed = match lock {
+            Some(lock) => resolve_lock(workspace, &key, *lock, len, outcome)?,
+            None => {
+                workspace.delete(Keyspace::Locks, &key, len);
+                true
+            }
+        };
+        out.keys.extend(is_changed.then_some(key));
     }
     Ok(out)
 }

@@ -10,7 +10,7 @@ use kv::{Key, Span, Timestamp, command::Keyspace, mvcc};
 use std::iter::Peekable;
 
 /// Rows passed before a seek is tried instead.
-const STEPS_BEFORE_SEEK: usize = 8;
+const STEPS_BEFORE_SEEK: usize = 32;
 
 /// All versions, seen in ascending order.
 struct Versions<'a> {
@@ -50,6 +50,8 @@ pub struct Walk<'a> {
     reader: &'a dyn StateReader,
     span: Span,
     versions: Versions<'a>,
+    /// Until `is_free` has found none.
+    may_have_locks: bool,
 }
 
 /// What lies at one key.
@@ -66,6 +68,7 @@ impl<'a> Walk<'a> {
         Walk {
             reader,
             span: span.clone(),
+            may_have_locks: true,
             versions: Versions::new(reader, &span.start, versions_end(&span.end)),
         }
     }
@@ -74,15 +77,15 @@ impl<'a> Walk<'a> {
     /// # Errors
     /// The store's.
     pub fn is_free(&mut self) -> Result<bool, MvccError> {
-        let has_versions = self.versions.at(&[])?.is_some();
-        Ok(!has_versions && self.reader.first(Keyspace::Locks, &self.span.start, &self.span.end)?.is_none())
+        self.may_have_locks = self.reader.first(Keyspace::Locks, &self.span.start, &self.span.end)?.is_some();
+        Ok(!self.may_have_locks && self.versions.at(&[])?.is_none())
     }
     /// What lies at `key`, which is above the one asked for before.
     ///
     /// # Errors
     /// The store's.
     pub fn find(&mut self, key: &[u8]) -> Result<Found, MvccError> {
-        let lock = self.reader.get(Keyspace::Locks, key)?;
+        let lock = if self.may_have_locks { self.reader.get(Keyspace::Locks, key)? } else { None };
         let newest = match self.versions.at(key)? {
             None => None,
             Some((found, value)) => {

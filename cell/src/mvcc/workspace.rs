@@ -5,8 +5,9 @@ use crate::{
     seam::{self, Pair, Pairs, StateReader, StoreError, StoredVersion},
 };
 use bytes::Bytes;
-use kv::block::Block;
+use kv::block::{Block, BlockBuilder};
 use kv::command::{Keyspace, WriteBatch};
+use kv::{Timestamp, intent_page::IntentPage};
 use std::{collections::BTreeMap, iter::Peekable, ops::Bound};
 
 /// Reads through to the store, collects writes.
@@ -60,6 +61,34 @@ impl<'a> Workspace<'a> {
             self.bytes_delta += block.stored_bytes() as i64;
             self.blocks.push(block);
         }
+    }
+
+    /// Adds ascending versions: as a block, unless later requests of the batch may read them.
+    pub fn put_ascending(&mut self, versions: BlockBuilder, at: Timestamp) {
+        let block = versions.finish(at);
+        if self.overlay.is_none() {
+            return self.put_block(block);
+        }
+        block.iter().for_each(|(key, version)| {
+            self.put(Keyspace::Versions, &kv::mvcc::version_key(key, at), version)
+        });
+    }
+
+    /// Adds an encoded page of intents, unless it is empty.
+    pub fn put_page(&mut self, value: &[u8]) {
+        assert!(self.overlay.is_none(), "no request of its batch reads a page");
+        let page = IntentPage::parse(value).expect("the evaluation has made the page");
+        if let Some(first) = page.intents().next() {
+            self.batch.put(Keyspace::Locks, first.key, value);
+            self.bytes_delta += page.expanded_bytes() as i64;
+        }
+    }
+
+    /// Adds the intents of another workspace, which later requests of the batch do not read.
+    pub fn add_intents(&mut self, other: Workspace<'_>) {
+        let (batch, bytes_delta) = other.into_writes();
+        self.batch.append(&batch);
+        self.bytes_delta += bytes_delta;
     }
 
     pub fn take_blocks(&mut self) -> Vec<Block> {

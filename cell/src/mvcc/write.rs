@@ -29,6 +29,15 @@ impl KeyState {
         let newest = read::version_at(workspace, key, Timestamp::MAX)?;
         Ok(KeyState { key: key.clone(), lock, lock_len, newest })
     }
+
+    /// # Errors
+    /// The lock does not decode.
+    pub fn of(key: &Key, found: super::walk::Found) -> Result<KeyState, MvccError> {
+        let lock_len = found.lock.as_ref().map_or(0, Bytes::len);
+        let lock = found.lock.map(LockRecord::decode_shared).transpose()?;
+        Ok(KeyState { key: key.clone(), lock, lock_len, newest: found.newest })
+    }
+
     /// The states of ascending `keys` by one pass over the store, each at its place among `places`.
     ///
     /// # Errors
@@ -43,10 +52,7 @@ impl KeyState {
         let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return Ok(out) };
         let mut walk = Walk::new(reader, &Span::new(first.0.clone(), kv::key::next(last.0)));
         for (key, place) in keys {
-            let found = walk.find(key)?;
-            let lock_len = found.lock.as_ref().map_or(0, Bytes::len);
-            let lock = found.lock.map(|b| LockRecord::decode_from(&b)).transpose()?;
-            out[*place] = Some(KeyState { key: (*key).clone(), lock, lock_len, newest: found.newest });
+            out[*place] = Some(KeyState::of(key, walk.find(key)?)?);
         }
         Ok(out)
     }

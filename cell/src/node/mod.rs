@@ -313,7 +313,10 @@ impl Cell {
     ///
     /// # Errors
     /// The store failed.
-    pub async fn start(config: CellConfig) -> Result<Cell, CellError> {
+    pub async fn start(mut config: CellConfig) -> Result<Cell, CellError> {
+        let state = config.state.clone();
+        config.state = Arc::new(config.blocking.run(move || crate::paged::PagedStore::open(state)).await?);
+
         let mut shared = Shared::new(
             config.store_id,
             config.state.clone(),

@@ -118,7 +118,9 @@ fn writes(flat: &Bytes, span: &Span) -> Result<(), Violation> {
         };
         require!(span.contains(key), "a write to {:?} lies outside the range", write.keyspace);
 
-        if let (Keyspace::Locks, Some(value)) = (write.keyspace, write.value) {
+        if let Some(page) = kv::intent_page::IntentPage::of(&write) {
+            page.check(span)?;
+        } else if let (Keyspace::Locks, Some(value)) = (write.keyspace, write.value) {
             intent(&LockRecord::decode_shared(flat.slice_ref(value))?)?;
         }
     }

@@ -38,8 +38,13 @@ pub struct MapStore(Arc<RwLock<[Rows; Keyspace::ALL.len()]>>);
 
 impl MapStore {
     pub fn apply(&self, batch: &WriteBatch) {
+        let mut paged = WriteBatch::default();
+        let page = kv::intent_page::IntentPage::of;
+        batch.iter().flatten().filter_map(|write| page(&write)).for_each(|page| page.expand(&mut paged));
+
         let mut rows = self.0.write();
-        for write in batch.iter() {
+        // A page lies at its first key, whose record then takes its place.
+        for write in batch.iter().chain(paged.iter()) {
             let write = write.unwrap();
             let key = Bytes::copy_from_slice(write.key);
             match write.value {

@@ -1,6 +1,7 @@
 //! The executor of one range over a store in a map and a replica that applies at once: golden scripts, waiting under a
 //! paused clock, and versions against a naive model.
 
+mod blocks;
 mod bounds;
 mod harness;
 mod model;

@@ -204,7 +204,7 @@ fn check(ops: Vec<Op>) -> Result<(), TestCaseError> {
                     ignored: t.view.ignored.clone(),
                 };
                 let mut workspace = Workspace::new(&store, false);
-                resolve::resolve(&mut workspace, &Span::new(key(0), key(KEYS)), &outcome, &mut 1_000)
+                resolve::resolve(&mut workspace, &Span::new(key(0), key(KEYS)), &outcome, &mut 1_000_000)
                     .unwrap();
                 store.apply(&workspace.into_writes().0);
                 let ignored = t.view.ignored.clone();

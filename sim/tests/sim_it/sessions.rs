@@ -103,6 +103,11 @@ fn finds_an_insert_that_a_lost_answer_has_lost() {
 }
 
 #[test]
+fn finds_a_block_that_inserts_over_a_row() {
+    assert_found(Planted::WriteBlocksBlindly, Mix::Churn, Strain::None, &["not serializable"]);
+}
+
+#[test]
 fn finds_the_damage_of_a_wrong_clock() {
     assert_found(
         Planted::UnguardedClocks,

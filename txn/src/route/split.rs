@@ -24,6 +24,7 @@ pub fn is_divisible(request: &Request) -> bool {
         | Request::Refresh(_)
         | Request::ResolveIntent(_)
         | Request::Ingest(_)
+        | Request::WriteBlock(_)
         | Request::Collect(_) => !request.span().is_point(),
         _ => false,
     }
@@ -62,6 +63,7 @@ pub fn with_span(request: &Request, span: Span) -> Request {
         Request::Refresh(r) => r.span = span,
         Request::ResolveIntent(r) => r.span = span,
         Request::Ingest(r) => *r = r.within(&span),
+        Request::WriteBlock(r) => *r = r.within(&span),
         Request::Collect(r) => r.span = span,
         _ => {}
     }
@@ -199,6 +201,9 @@ impl Gathered {
 fn join(request: &Request, mut parts: Vec<Option<Reply>>) -> Result<Option<Reply>, KvError> {
     if parts.len() == 1 {
         return Ok(parts.remove(0));
+    }
+    if matches!(request, Request::WriteBlock(_)) && parts.contains(&None) {
+        return Ok(None); // a range has refused the commit that its part went with
     }
     if matches!(request, Request::Scan(s) if s.reverse) {
         parts.reverse();

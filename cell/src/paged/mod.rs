@@ -1,0 +1,156 @@
+//! Keeps pages of intents (`kv::intent_page`) whole, and shows them to readers as single locks.
+//!
+//! A row in the LSM and its tombstone cost more than all else that a loaded row needs, and an intent lives for seconds.
+//!
+//! ```text
+//! keyspace locks   ff ff ff ff, page id, 0  ->  the page
+//!                  ff ff ff ff, page id, 1  ->  a bit for each of its intents that has been deleted or replaced
+//! memory           the directory: first and last key of each page
+//! ```
+//! This is each store's own affair, so latches, splits and snapshots know nothing of it. A page is in the directory before its rows are
+//! written and until they are gone; only the rows say what is there.
+
+mod page;
+mod directory;
+mod read;
+mod write;
+
+use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
+use directory::Directory;
+use kv::{
+    Bytes, Timestamp,
+    block::Block,
+    command::{Keyspace, WriteBatch},
+};
+use parking_lot::{Mutex, RwLock};
+use std::{
+    ops::Deref,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// A store, or a snapshot of one, with the directory of its pages.
+pub struct Paged<S> {
+    inner: S,
+    directory: RwLock<Arc<Directory>>,
+    /// Spares most calls a look at the directory.
+    has_pages: AtomicBool,
+    /// Held by a write that changes pages: after a split, two ranges share one.
+    changing: Mutex<()>,
+}
+
+pub type PagedStore = Paged<Arc<dyn StateStore>>;
+
+impl<S> Paged<S> {
+    fn new(inner: S, directory: Arc<Directory>) -> Paged<S> {
+        let has_pages = AtomicBool::new(!directory.is_empty());
+        Paged { inner, directory: RwLock::new(directory), has_pages, changing: Mutex::default() }
+    }
+
+    /// `None`: the keyspace has no pages.
+    fn directory(&self, keyspace: Keyspace) -> Option<Arc<Directory>> {
+        (keyspace == Keyspace::Locks && self.has_pages.load(Ordering::Acquire))
+            .then(|| self.directory.read().clone())
+    }
+
+    fn change_directory<R>(&self, change: impl FnOnce(&mut Directory) -> R) -> R {
+        let mut directory = self.directory.write();
+        let changed = change(Arc::make_mut(&mut directory));
+        self.has_pages.store(!directory.is_empty(), Ordering::Release);
+        changed
+    }
+}
+
+impl PagedStore {
+    /// Reads all pages of `inner`, which nobody else may write from now on.
+    ///
+    /// # Errors
+    /// The store failed or is corrupt.
+    pub fn open(inner: Arc<dyn StateStore>) -> Result<PagedStore, StoreError> {
+        let directory = Directory::load(&*inner)?;
+        Ok(Paged::new(inner, Arc::new(directory)))
+    }
+}
+
+impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
+    fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        if let Some(directory) = self.directory(keyspace)
+            && let Some(record) = read::get(&*self.inner, &directory, key)?
+        {
+            return Ok(Some(record));
+        }
+        self.inner.get(keyspace, key)
+    }
+
+    fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
+        let end = if keyspace == Keyspace::Locks && end.is_empty() { page::PAGES } else { end };
+        let singles = self.inner.range(keyspace, start, end, reverse);
+        match self.directory(keyspace) {
+            Some(directory) if start < end => {
+                let bounds = read::Bounds { start: start.to_vec(), end: end.to_vec(), reverse };
+                read::merge(&*self.inner, &directory, singles, &bounds)
+            }
+            _ => singles,
+        }
+    }
+
+    fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
+        self.inner.version(key, at)
+    }
+
+    fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
+        match keyspace {
+            Keyspace::Locks => self.range(keyspace, start, end, false).next().transpose(),
+            _ => self.inner.first(keyspace, start, end),
+        }
+    }
+}
+
+impl StateStore for PagedStore {
+    fn snapshot(&self) -> Box<dyn StateReader> {
+        // Held meanwhile, so it names every page of the snapshot.
+        let directory = self.directory.read();
+        Box::new(Paged::new(self.inner.snapshot(), directory.clone()))
+    }
+
+    fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
+        if self.concerns_pages(batches) { self.write_with_pages(batches) } else { self.inner.write(batches) }
+    }
+
+    fn try_write(&self, batches: &[&WriteBatch]) -> Option<Result<(), StoreError>> {
+        if self.concerns_pages(batches) { None } else { self.inner.try_write(batches) }
+    }
+
+    fn persist(&self) -> Result<(), StoreError> {
+        self.inner.persist()
+    }
+
+    fn ingest(&self, block: &Block) -> Result<(), StoreError> {
+        self.inner.ingest(block)
+    }
+
+    fn table_bytes_min(&self) -> usize {
+        self.inner.table_bytes_min()
+    }
+
+    fn reload_caches(&self) {
+        self.inner.reload_caches();
+    }
+
+    fn used_bytes(&self) -> u64 {
+        self.inner.used_bytes()
+    }
+
+    fn room(&self) -> Result<Room, StoreError> {
+        self.inner.room()
+    }
+
+    fn backlog(&self) -> Option<String> {
+        self.inner.backlog()
+    }
+}
+
+#[cfg(test)]
+mod tests;

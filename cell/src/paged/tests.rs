@@ -1,0 +1,100 @@
+//! A store with pages against one that gets every intent as a row.
+
+use super::{directory::LAYERS_MAX, *};
+use crate::memory::MemoryStore;
+use kv::{
+    intent_page::{self, IntentPage},
+    mvcc::LockRecord,
+    write_block::{Action, BlockWrite},
+};
+use proptest::{
+    collection::{btree_set, vec},
+    prelude::*,
+};
+
+const KEYS: u8 = 60;
+
+fn page(keys: impl IntoIterator<Item = u8>, sequence: u32) -> Vec<u8> {
+    let mut writes = Vec::new();
+    for key in keys {
+        BlockWrite { key: &[key], sequence, action: Action::Put(&[key]) }.encode(&mut writes);
+    }
+    intent_page::encode(&LockRecord::default(), &writes)
+}
+
+fn view(reader: &dyn StateReader, start: u8) -> (Vec<Option<Bytes>>, [Vec<Pair>; 3]) {
+    let range = |end: &[u8], reverse| {
+        reader.range(Keyspace::Locks, &[start], end, reverse).map(Result::unwrap).collect()
+    };
+    let points = (0..KEYS).map(|key| reader.get(Keyspace::Locks, &[key]).unwrap()).collect();
+    (points, [range(&[], false), range(&[start + 20], false), range(&[start + 20], true)])
+}
+
+fn delete_all(store: &PagedStore) {
+    let mut batch = WriteBatch::default();
+    (0..KEYS).for_each(|key| batch.delete(Keyspace::Locks, &[key]));
+    store.write(&[&batch]).unwrap();
+}
+
+proptest! {
+    #[test]
+    fn pages_read_as_rows_through_snapshots_restarts_and_replays(
+        steps in vec((0u8..5, btree_set(0..KEYS, 1..9), 0u8..4, 0..KEYS), 1..60),
+    ) {
+        let (disk, model) = (Arc::new(MemoryStore::default()), MemoryStore::default());
+        let mut store = PagedStore::open(disk.clone()).unwrap();
+        let (mut log, mut applied) = (Vec::new(), 0);
+        let mut earlier = (store.snapshot(), model.snapshot());
+
+        for (sequence, (what, mut keys, then, start)) in (1u32..).zip(steps) {
+            let (mut batch, mut rows) = (WriteBatch::default(), WriteBatch::default());
+            match what {
+                0 => keys.iter().for_each(|key| batch.put(Keyspace::Locks, &[*key], &[1, start])),
+                1 | 2 => keys.iter().for_each(|key| batch.delete(Keyspace::Locks, &[*key])),
+                _ => {
+                    keys.retain(|key| model.get(Keyspace::Locks, &[*key]).unwrap().is_none());
+                    let value = page(keys, sequence);
+                    IntentPage::parse(&value).unwrap().expand(&mut rows);
+                    batch.put(Keyspace::Locks, b"first", &value);
+                }
+            }
+            model.write(&[if what < 3 { &batch } else { &rows }]).unwrap();
+            log.push(batch);
+
+            match then {
+                0 => continue,
+                1 => {
+                    store = PagedStore::open(disk.clone()).unwrap();
+                    applied -= applied.min(usize::from(start) % 8);
+                }
+                _ => {}
+            }
+            store.write(&log[applied..].iter().collect::<Vec<_>>()).unwrap();
+            applied = log.len();
+
+            prop_assert_eq!(view(&store, start), view(&model, start));
+            prop_assert_eq!(view(&*earlier.0, start), view(&*earlier.1, start));
+            earlier = (store.snapshot(), model.snapshot());
+        }
+
+        delete_all(&store);
+        prop_assert_eq!(disk.range(Keyspace::Locks, &[], &[], false).count(), 0);
+        prop_assert!(store.directory(Keyspace::Locks).is_none());
+    }
+}
+
+#[test]
+fn a_page_takes_one_row_until_too_many_overlap() {
+    let disk = Arc::new(MemoryStore::default());
+    let store = PagedStore::open(disk.clone()).unwrap();
+    for n in 0..=LAYERS_MAX as u8 {
+        let mut batch = WriteBatch::default();
+        batch.put(Keyspace::Locks, &[n], &page([n, n + 20, n + 40], 1));
+        store.write(&[&batch]).unwrap();
+    }
+
+    let rows = |reader: &dyn StateReader| reader.range(Keyspace::Locks, &[], &[], false).count();
+    assert_eq!((rows(&*disk), rows(&store)), (LAYERS_MAX + 3, 3 * LAYERS_MAX + 3));
+    delete_all(&store);
+    assert_eq!(rows(&*disk), 0);
+}

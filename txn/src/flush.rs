@@ -1,0 +1,257 @@
+//! Sends buffered writes as intents: one by one, or in blocks while their statement goes on writing.
+//!
+//! ```text
+//! a statement's writes   0 .. writes_min   one by one
+//!                        .. held_bytes     packed and kept, so that the commit may need one phase only
+//!                        more              a task sends portions of flush_bytes; the writer waits for the task before
+//! ```
+//! Writes stay in the buffer until they are known to be at their ranges: reads beside a flush find them, and those from before a
+//! savepoint are sent again after `rollback_to`. Ranges know a repeated write by its sequence number.
+
+use crate::{
+    TxnError,
+    buffer::BufferedWrite,
+    coordinator::{Coordinator, REFRESHES_MAX},
+    state::{Phase, State},
+};
+use kv::{Key, KvError, Request, Span, mvcc::LockStrength, request::WaitPolicy};
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+/// Transactions of one process that may keep `held_bytes` at once; others flush at `flush_bytes`.
+pub(crate) const LARGE_BUFFERS_MAX: usize = 4;
+
+/// When writes are packed, and when they are sent.
+#[derive(Clone, Copy, Debug)]
+pub struct BlockLimits {
+    /// Writes of one statement from which on the buffer is packed. A block latches all keys between its first and its last.
+    pub writes_min: usize,
+    pub flush_bytes: usize,
+    pub held_bytes: usize,
+}
+
+impl Default for BlockLimits {
+    fn default() -> Self {
+        BlockLimits { writes_min: 1_024, flush_bytes: 8 << 20, held_bytes: 40 << 20 }
+    }
+}
+
+/// The outcome of a flush that runs beside its statement. Dropping it cancels the flush.
+pub(crate) type Flushing = oneshot::Receiver<Result<(), TxnError>>;
+
+/// What a writer has to do about the buffer.
+pub(crate) enum Due {
+    Nothing,
+    Flush,
+    BeginFlush,
+}
+
+impl Coordinator {
+    fn block_limits(&self) -> BlockLimits {
+        self.services.block_limits.get().copied().unwrap_or_default()
+    }
+
+    fn is_large_statement(&self, state: &State) -> bool {
+        state.sequences.last().saturating_sub(state.statement_start.sequence) as usize
+            >= self.block_limits().writes_min
+    }
+
+    /// Packs the buffer if a write has made that worth while, and says whether it is full.
+    pub fn after_write(&self, state: &mut State) -> Due {
+        let limits = self.block_limits();
+        if state.buffer.writes().len() >= limits.writes_min
+            && self.is_large_statement(state)
+            && self.allows_fast_writes()
+        {
+            state.buffer.pack(state.statement_start.sequence);
+        }
+        if !state.buffer.is_packed() {
+            return if state.buffer.is_full() { Due::Flush } else { Due::Nothing };
+        }
+
+        let bytes = state.buffer.packed.fresh_bytes;
+        let is_kept = bytes < limits.flush_bytes
+            || (bytes < limits.held_bytes
+                && !state.footprint.has_intents()
+                && state.buffer.may_grow(&self.services.large_buffers));
+        if is_kept { Due::Nothing } else { Due::BeginFlush }
+    }
+
+    /// Whether packed writes must be sent at the end of this statement. Small statements do not add to them for long: each value
+    /// of a key that they write again and again would be kept.
+    pub fn must_flush_packed(&self, state: &State) -> bool {
+        let start = state.statement_start.sequence;
+        state.buffer.is_packed()
+            && (state.footprint.has_intents()
+                || (state.sequences.last() > start
+                    && (!self.is_large_statement(state) || state.buffer.packed.has_conditions_after(0))))
+    }
+
+    /// Sends what is buffered, in parallel by range. A dropped or failed flush leaves the transaction usable for
+    /// `rollback` and `rollback_to` only, because a part of the writes may be there.
+    pub async fn flush(self: &Arc<Self>) -> Result<(), TxnError> {
+        self.await_flushing().await?;
+        let _alone = self.flush_gate.lock().await;
+        let last = {
+            let state = &mut *self.state.lock();
+            state.usable()?;
+            if state.buffer.is_empty() {
+                return Ok(());
+            }
+            state.begin_flush()?
+        };
+        self.or_incomplete(Box::pin(self.send_up_to(last))).await
+    }
+
+    /// Has a task send what is packed. Its failure comes from the next flush.
+    pub async fn begin_flush(self: &Arc<Self>) -> Result<(), TxnError> {
+        self.await_flushing().await?;
+        let (mut done, flushing) = oneshot::channel();
+        let last = {
+            let state = &mut *self.state.lock();
+            state.usable()?;
+            // From here on no commit tries one phase beside the task.
+            for first in state.buffer.packed.firsts() {
+                state.footprint.lock(Span::point(Key::copy_from_slice(first.key)), true);
+            }
+            state.buffer.flushing = Some(flushing);
+            state.begin_flush()?
+        };
+
+        let coordinator = self.clone();
+        crate::watch::spawn("flush", async move {
+            let _alone = coordinator.flush_gate.lock().await;
+            tokio::select! {
+                biased;
+                () = done.closed() => {}
+                sent = coordinator.send_up_to(last) => drop(done.send(sent)),
+            }
+        });
+        // No other thread takes a task from the one that has just spawned it.
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    async fn await_flushing(&self) -> Result<(), TxnError> {
+        let Some(flushing) = self.state.lock().buffer.flushing.take() else { return Ok(()) };
+        self.or_incomplete(async { flushing.await.unwrap_or(Err(TxnError::FlushIncomplete)) }).await
+    }
+
+    /// Marks the transaction if `flush` fails or is dropped.
+    async fn or_incomplete(&self, flush: impl Future<Output = Result<(), TxnError>>) -> Result<(), TxnError> {
+        let mut guard = IncompleteFlush { of: self, armed: true };
+        flush.await?;
+        guard.armed = false;
+        Ok(())
+    }
+
+    /// Sends the writes up to `last` in portions, the oldest first. The caller holds the flush gate.
+    async fn send_up_to(self: &Arc<Self>, last: u32) -> Result<(), TxnError> {
+        let mut width_max = u32::MAX;
+        loop {
+            let (portion, width) = {
+                let state = &mut *self.state.lock();
+                state.usable()?;
+                let Some(first) = state.buffer.oldest().filter(|first| *first <= last) else { return Ok(()) };
+                let portions =
+                    (state.buffer.packed.bytes_up_to(last) / self.block_limits().flush_bytes).max(1);
+                let width = ((last - first) / portions as u32).min(width_max);
+                (state.portion(first + width), width)
+            };
+
+            self.start_heartbeat();
+            self.confirm_alive(|| portion.requests.iter().map(|r| r.span().start).collect()).await?;
+            match self.send_portion(&portion).await? {
+                Ok(()) => self.state.lock().laid(&portion),
+                // Intents carry their earlier values, so only the range knows whether the command stays within its bound.
+                Err(_) if width > 0 => width_max = width / 2,
+                Err(refusal) => return Err(refusal.into()),
+            }
+        }
+    }
+
+    /// The inner error says that a range has refused the batch as it is.
+    async fn send_portion(self: &Arc<Self>, portion: &Portion) -> Result<Result<(), KvError>, TxnError> {
+        // A range evaluates a batch again to move its reads, which costs a block more than a refresh of nothing.
+        let mut may_forward = !portion.writes.is_empty();
+        for _ in 0..REFRESHES_MAX {
+            let error = {
+                let gate = self.enter().await;
+                let header = {
+                    let state = self.state.lock();
+                    state.usable()?;
+                    let mut header = self.header(&state, portion.last, WaitPolicy::Block)?;
+                    may_forward &= gate.may_forward(&state);
+                    header.can_forward_read_ts = may_forward;
+                    header.superseded = state.buffer.superseded(state.statement_start.sequence);
+                    header
+                };
+                match self.send(header, portion.requests.clone()).await {
+                    Ok(_) => return Ok(Ok(())),
+                    Err(refusal @ KvError::InvalidRequest(_)) => return Ok(Err(refusal)),
+                    // The transaction may go on with what the failure tells, so that must be a read at its own timestamp.
+                    Err(KvError::ConditionFailed(_)) if may_forward => {
+                        may_forward = false;
+                        continue;
+                    }
+                    Err(KvError::ConditionFailed(failed)) => {
+                        self.state.lock().statement_reads.insert(Span::point(failed.key.clone()));
+                        KvError::ConditionFailed(failed)
+                    }
+                    Err(error) => error,
+                }
+            };
+            self.react_to_write(error, &portion.writes).await?;
+        }
+        Err(self.too_many_refreshes())
+    }
+}
+
+/// The buffered writes up to `last`.
+struct Portion {
+    last: u32,
+    requests: Vec<Request>,
+    /// One for each request, unless these are blocks.
+    writes: Vec<BufferedWrite>,
+}
+
+impl State {
+    /// Returns the sequence number up to which a flush has to send.
+    fn begin_flush(&mut self) -> Result<u32, TxnError> {
+        self.buffer.drop_overwritten(self.statement_start.sequence);
+        self.buffer.packed.fresh_bytes = 0;
+        let last = self.buffer.writes().last().map_or(self.sequences.last(), |write| write.sequence);
+        self.tasks.check_sequence(last)?;
+        Ok(last)
+    }
+
+    fn portion(&mut self, last: u32) -> Portion {
+        let writes: Vec<_> =
+            self.buffer.writes().iter().filter(|write| write.sequence <= last).cloned().collect();
+        let blocks = self.buffer.packed.blocks(last).map(Request::WriteBlock);
+        let requests: Vec<_> = writes.iter().map(BufferedWrite::request).chain(blocks).collect();
+
+        requests.iter().for_each(|request| self.footprint.lock(request.span(), true));
+        Portion { last, requests, writes }
+    }
+
+    fn laid(&mut self, portion: &Portion) {
+        self.buffer.sent(portion.last);
+        let (put, delete) = (self.strength(LockStrength::NoKeyUpdate), LockStrength::Exclusive);
+        self.footprint.laid(portion.writes.iter().map(|w| (&w.key, w.kind.value().map_or(delete, |_| put))));
+    }
+}
+
+struct IncompleteFlush<'a> {
+    of: &'a Coordinator,
+    armed: bool,
+}
+
+impl Drop for IncompleteFlush<'_> {
+    fn drop(&mut self) {
+        let mut state = self.of.state.lock();
+        if self.armed && matches!(state.phase, Phase::Active) {
+            state.phase = Phase::FlushIncomplete;
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! The buffer's form for many writes: packed as blocks carry them, in one lane for each index.
+//!
+//! A lane keeps the order of the calls, so a rollback cuts its end and a flush its front. It is sorted when it is sent, and gets
+//! a search tree only if the transaction looks for a key in it.
+
+use crate::buffer::{BufferedWrite, Check, WriteKind};
+use kv::{
+    Bytes, Key, Span,
+    key::INDEX_PREFIX_LEN,
+    request::WriteBlock,
+    write_block::{Action, BlockWrite},
+};
+use std::{
+    cell::{Ref, RefCell},
+    collections::{BTreeMap, BTreeSet},
+};
+
+/// Where a write lies in its lane, and what only the coordinator knows of it.
+#[derive(Clone, Copy, Debug)]
+struct Slot {
+    offset: u32,
+    check: Option<Check>,
+    tag: u64,
+}
+
+#[derive(Debug, Default)]
+struct Lane {
+    bytes: Vec<u8>,
+    slots: Vec<Slot>,
+    /// Keys and numbers of the first slots.
+    tree: RefCell<BTreeSet<(Key, usize)>>,
+}
+
+impl Lane {
+    fn write(&self, offset: u32) -> BlockWrite<'_> {
+        BlockWrite::take(&mut &self.bytes[offset as usize..]).expect("a slot points at a write")
+    }
+
+    /// How many writes lie at or below `sequence`, and their bytes.
+    fn up_to(&self, sequence: u32) -> (usize, usize) {
+        let count = self.slots.partition_point(|slot| self.write(slot.offset).sequence <= sequence);
+        (count, self.slots.get(count).map_or(self.bytes.len(), |slot| slot.offset as usize))
+    }
+
+    /// The tree, with at least the first `count` writes.
+    fn tree(&self, count: usize) -> Ref<'_, BTreeSet<(Key, usize)>> {
+        let missing = self.tree.borrow().len()..count;
+        let entries = missing.map(|at| (Key::copy_from_slice(self.write(self.slots[at].offset).key), at));
+        self.tree.borrow_mut().extend(entries);
+        self.tree.borrow()
+    }
+
+    fn block(&self, sequence: u32) -> Option<WriteBlock> {
+        let (count, bytes) = self.up_to(sequence);
+        let offsets = self.slots[..count].iter().map(|slot| slot.offset);
+        let key = |offset| self.write(offset).key;
+        if offsets.clone().map(key).is_sorted() {
+            return WriteBlock::new(offsets.map(|offset| self.write(offset)), bytes);
+        }
+
+        // Most comparisons are decided by the first columns, without a look at the write.
+        let columns = |offset| leading(key(offset).get(INDEX_PREFIX_LEN..).unwrap_or_default());
+        let mut order: Vec<_> = offsets.map(|offset| (columns(offset), offset)).collect();
+        order.sort_by(|a, b| a.0.cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
+        WriteBlock::new(order.into_iter().map(|(_, offset)| self.write(offset)), bytes)
+    }
+}
+
+/// The first 16 bytes as a number, which never falls where the bytes ascend.
+fn leading(bytes: &[u8]) -> u128 {
+    u128::from_be_bytes(bytes.first_chunk().copied().unwrap_or_else(|| {
+        let mut padded = [0; 16];
+        padded[..bytes.len()].copy_from_slice(bytes);
+        padded
+    }))
+}
+
+fn lane_of(key: &[u8]) -> u128 {
+    leading(key) >> (8 * (16 - INDEX_PREFIX_LEN))
+}
+
+/// No lane is empty.
+#[derive(Debug, Default)]
+pub(crate) struct Packed {
+    lanes: BTreeMap<u128, Lane>,
+    /// Bytes that came since a flush last began.
+    pub fresh_bytes: usize,
+}
+
+impl Packed {
+    pub fn is_empty(&self) -> bool {
+        self.lanes.is_empty()
+    }
+
+    pub fn push(&mut self, write: &BufferedWrite) {
+        let (action, check) = match &write.kind {
+            WriteKind::Put(value) => (Action::Put(value), None),
+            WriteKind::Delete => (Action::Delete, None),
+            WriteKind::Conditional { value, expected, check } => {
+                (Action::Conditional { value, expected: expected.as_deref() }, Some(*check))
+            }
+            WriteKind::Increment => unreachable!("a numbered commit flushes packed writes first"),
+        };
+
+        let lane = self.lanes.entry(lane_of(&write.key)).or_default();
+        let offset = u32::try_from(lane.bytes.len()).expect("the buffer is flushed far below 4 GiB");
+        BlockWrite { key: &write.key, sequence: write.sequence, action }.encode(&mut lane.bytes);
+        lane.slots.push(Slot { offset, check, tag: write.tag });
+        self.fresh_bytes += lane.bytes.len() - offset as usize + size_of::<Slot>();
+    }
+
+    /// The oldest write to each index.
+    pub fn firsts(&self) -> impl Iterator<Item = BlockWrite<'_>> {
+        self.lanes.values().map(|lane| lane.write(0))
+    }
+
+    /// The memory that the writes up to `sequence` take.
+    pub fn bytes_up_to(&self, sequence: u32) -> usize {
+        self.lanes
+            .values()
+            .map(|lane| lane.up_to(sequence))
+            .map(|(count, bytes)| bytes + count * size_of::<Slot>())
+            .sum()
+    }
+
+    /// The writes up to `sequence`, in key order.
+    pub fn blocks(&self, sequence: u32) -> impl Iterator<Item = WriteBlock> {
+        self.lanes.values().filter_map(move |lane| lane.block(sequence))
+    }
+
+    /// As `WriteBuffer::value_at`.
+    pub fn value_at(&self, key: &Key, sequence: u32) -> Option<Option<Bytes>> {
+        let lane = self.lanes.get(&lane_of(key))?;
+        let (count, _) = lane.up_to(sequence);
+        let at = lane.tree(count).range((key.clone(), 0)..(key.clone(), count)).next_back()?.1;
+        Some(lane.write(lane.slots[at].offset).value().map(Bytes::copy_from_slice))
+    }
+
+    /// Whether a write up to `sequence` goes to an index that `span` may meet.
+    pub fn may_touch(&self, span: &Span, sequence: u32) -> bool {
+        let is_before_end = |lane: u128| {
+            let prefix = &lane.to_be_bytes()[16 - INDEX_PREFIX_LEN..];
+            lane == lane_of(&span.start) || prefix < &span.end[..]
+        };
+        let mut met = self.lanes.range(lane_of(&span.start)..).take_while(|(lane, _)| is_before_end(**lane));
+        met.any(|(_, lane)| lane.write(0).sequence <= sequence)
+    }
+
+    /// Whether a condition of a write after `sequence` must be known at the end of its statement.
+    pub fn has_conditions_after(&self, sequence: u32) -> bool {
+        let mut slots = self.lanes.values().flat_map(|lane| &lane.slots[lane.up_to(sequence).0..]);
+        slots.any(|slot| slot.check == Some(Check::AtStatementEnd))
+    }
+
+    /// The check and the tag of the newest conditional write of `key`.
+    pub fn condition_of(&self, key: &Key) -> Option<(Check, u64)> {
+        let lane = self.lanes.get(&lane_of(key))?;
+        let mut of_key = lane.slots.iter().rev().filter(|slot| lane.write(slot.offset).key == &key[..]);
+        of_key.find_map(|slot| Some((slot.check?, slot.tag)))
+    }
+
+    /// Forgets the writes up to `sequence`.
+    pub fn sent(&mut self, sequence: u32) {
+        self.cut(sequence, |lane, count, bytes| {
+            lane.bytes.drain(..bytes);
+            lane.slots.drain(..count);
+            lane.slots.iter_mut().for_each(|slot| slot.offset -= bytes as u32);
+        });
+    }
+
+    pub fn truncate_after(&mut self, sequence: u32) {
+        self.cut(sequence, |lane, count, bytes| {
+            lane.bytes.truncate(bytes);
+            lane.slots.truncate(count);
+        });
+        // A rollback also ends the flush that runs.
+        self.fresh_bytes = self.bytes_up_to(sequence);
+    }
+
+    fn cut(&mut self, sequence: u32, cut: impl Fn(&mut Lane, usize, usize)) {
+        self.lanes.retain(|_, lane| {
+            let ((count, bytes), before) = (lane.up_to(sequence), lane.slots.len());
+            cut(lane, count, bytes);
+            if lane.slots.len() < before {
+                lane.tree.get_mut().clear();
+            }
+            !lane.slots.is_empty()
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    /// Keys of three indexes, of which some differ only behind their first 16 bytes of columns.
+    fn key(n: u8) -> Key {
+        let prefix = kv::key::index_prefix(kv::DomicileId(16), 100, u32::from(n % 3));
+        [&prefix[..], &[n % 2; 16], &[n]].concat().into()
+    }
+
+    proptest! {
+        #[test]
+        fn packed_writes_behave_like_a_list(steps in prop::collection::vec((0u8..12, 0u8..18, 0u32..12), 1..60)) {
+            let (mut packed, mut list) = (Packed::default(), Vec::<BufferedWrite>::new());
+            for (sequence, (what, n, back)) in (1u32..).zip(steps) {
+                let at = sequence.saturating_sub(back);
+                match what {
+                    0 => {
+                        packed.sent(at);
+                        list.retain(|write| write.sequence > at);
+                    }
+                    1 => {
+                        packed.truncate_after(at);
+                        list.retain(|write| write.sequence <= at);
+                    }
+                    _ => {
+                        let kind = if what < 5 { WriteKind::Delete } else { WriteKind::Put(vec![what].into()) };
+                        list.push(BufferedWrite { key: key(n), kind, sequence, tag: 0 });
+                        packed.push(&list[list.len() - 1]);
+                    }
+                }
+
+                let mut seen: Vec<_> = list.iter().filter(|write| write.sequence <= at).collect();
+                let newest = seen.iter().rfind(|write| write.key == key(n));
+                prop_assert_eq!(packed.value_at(&key(n), at), newest.map(|write| write.kind.value().cloned()));
+                let index = Span::prefix(&key(n)[..INDEX_PREFIX_LEN]);
+                prop_assert_eq!(packed.may_touch(&index, at), seen.iter().any(|write| index.contains(&write.key)));
+
+                seen.sort_by_key(|write| write.key.clone());
+                let blocks: Vec<_> = packed.blocks(at).collect();
+                let sent = blocks.iter().flat_map(WriteBlock::iter).map(|write| write.request());
+                prop_assert!(sent.eq(seen.iter().map(|write| write.request())));
+            }
+        }
+    }
+}
