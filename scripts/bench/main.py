@@ -1,0 +1,94 @@
+"""The measurements of bench.sh."""
+
+import argparse
+import time
+from pathlib import Path
+
+import bulk
+import short
+from servers import Servers
+
+CASES = ["select1", "read", "update", "tpcb", "spread", "bulk", "digest", "idle"]
+IDLE_RANGES = 1000
+IDLE_AFTER_S = 90
+IDLE_FOR_S = 60
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__)
+    for name, kind in ("--binary", str), ("--join", str), ("--work", Path):
+        parser.add_argument(name, type=kind, required=True)
+    for name, count in ("--postgres", 2), ("--meridian", 3):
+        parser.add_argument(name, nargs=count, required=True)
+    parser.add_argument("--cases", type=lambda text: text.split(","), default=CASES)
+    parser.add_argument("--clients", type=lambda text: list(map(int, text.split(","))), default=[1, 8, 32])
+    for name, default in ("--seconds", 9), ("--scale", 10), ("--settle", 30), ("--rounds", 3):
+        parser.add_argument(name, type=int, default=default)
+
+    options = parser.parse_args()
+    if unknown := set(options.cases) - set(CASES):
+        parser.error(f"unknown case {min(unknown)}; there are {', '.join(CASES)}")
+    return options
+
+
+def load_and_settle(options, servers):
+    """The placement driver gets its time with the tables in use."""
+    bulk.load_pgbench(servers.quorum, options.scale)
+    bulk.show(*(bulk.load_pgbench(server, options.scale) for server in (servers.postgres, servers.meridian)))
+
+    end = time.monotonic() + options.settle
+    while time.monotonic() < end:
+        servers.use_tables()
+    servers.await_rest()
+
+
+def short_transactions(options, servers, case):
+    if case == "spread":
+        servers.pin_apart()
+
+    leases = servers.leases()
+    print(f"\nleases: {leases}\n{short.HEADING}")
+    for clients in options.clients:
+        peer = servers.postgres if case in ("select1", "read") else servers.quorum
+        listeners = servers.listeners() if (case, clients) == ("read", 8) else []
+        short.compare(options, [peer, servers.meridian, *listeners], case, clients)
+    if (now := servers.leases()) != leases:
+        print(f"leases at the end: {now}")
+
+    if case == "spread":
+        servers.unpin()
+
+
+def idle(servers):
+    """Each database has a range of its own."""
+    with servers.meridian.connect() as client:
+        for number in range(IDLE_RANGES):
+            client.execute(f"create database idle{number}")
+    [(ranges,)] = servers.ask("select count(*) from meridian_catalog.ranges")
+
+    time.sleep(IDLE_AFTER_S)
+    before = servers.meridian.cpu_s()
+    time.sleep(IDLE_FOR_S)
+    print(f"\nthree idle cells with {ranges} ranges take {(servers.meridian.cpu_s() - before) / IDLE_FOR_S:.2%} of a core")
+
+
+def main():
+    options = parse_options()
+    servers = Servers(options)
+    if set(options.cases) - {"select1", "bulk", "idle"}:
+        load_and_settle(options, servers)
+
+    for case in options.cases:
+        match case:
+            case "bulk":
+                bulk.compare(options, servers)
+            case "digest":
+                bulk.digest(options, servers)
+            case "idle":
+                idle(servers)
+            case _:
+                short_transactions(options, servers, case)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,102 @@
+"""The servers that are compared: how to reach them, what they cost, and where Meridian's leases are."""
+
+import os
+import subprocess
+import time
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import psycopg
+
+TPCB_RANGES = """select range_id, leaseholder, string_agg(distinct substr(table_name, 9), '+') from meridian_catalog.table_ranges
+    where table_name like 'pgbench%' group by 1, 2 order by 1"""
+PIN_WAIT_S = 60
+REST_WAIT_S = 30
+
+
+@dataclass
+class Server:
+    name: str
+    # Always three, so that as many client processes run against each server.
+    urls: list
+    pids: list
+
+    def connect(self):
+        return psycopg.connect(self.urls[0], autocommit=True, prepare_threshold=None)
+
+    def cpu_s(self):
+        """Processor time of its processes and their children, living or ended."""
+        ticks = 0
+        for stat in Path("/proc").glob("[0-9]*/stat"):
+            # A process may end while it is looked at.
+            with suppress(OSError):
+                fields = stat.read_text().rpartition(") ")[2].split()
+                if stat.parent.name in self.pids or fields[1] in self.pids:
+                    ticks += sum(map(int, fields[11:15]))
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+
+class Servers:
+    def __init__(self, options):
+        def pids(*files):
+            return [(options.work / file).read_text().split()[0] for file in files]
+
+        self.options = options
+        alone, quorum = options.postgres
+        self.postgres = Server("postgres", [alone] * 3, pids("postgres/alone/postmaster.pid"))
+        self.quorum = Server("quorum", [quorum] * 3, pids(*(f"postgres/{name}/postmaster.pid" for name in ("quorum", "a", "b"))))
+        self.meridian = Server("meridian", options.meridian, pids(*(f"three/cell{number}.pid" for number in (1, 2, 3))))
+
+    def ask(self, query):
+        with self.meridian.connect() as client:
+            return client.execute(query).fetchall()
+
+    def listeners(self):
+        """Meridian through each of its cells alone."""
+        for store, address in self.ask("select store_id, sql_address from meridian_catalog.cells order by 1"):
+            yield replace(self.meridian, name=f"only s{store}", urls=[url for url in self.meridian.urls if address in url] * 3)
+
+    def leases(self):
+        return "; ".join(f"{tables} in {holder}" for _, holder, tables in self.ask(TPCB_RANGES))
+
+    def use_tables(self):
+        """Only a range in use has a lease that can move."""
+        last = self.options.scale * 100_000
+        self.ask(f"""select (select count(*) from pgbench_branches), (select count(*) from pgbench_tellers), count(*)
+            from pgbench_accounts where aid in ({", ".join(map(str, range(last, 0, -50_000)))})""")
+        time.sleep(0.5)
+
+    def await_rest(self):
+        """What Meridian does in the background must not slow PostgreSQL's next turn."""
+        for _ in range(REST_WAIT_S):
+            before = self.meridian.cpu_s()
+            time.sleep(1)
+            if self.meridian.cpu_s() - before < 0.1:
+                return
+        print(f"Meridian is still at work after {REST_WAIT_S} s")
+
+    def pin_apart(self):
+        """Pins the range of the branches to another cell than the other ranges."""
+        ranges = self.ask(TPCB_RANGES)
+        if len(ranges) < 2:
+            raise SystemExit("pgbench's tables lie in one range: raise --scale")
+
+        home = int(ranges[0][1].removeprefix("s"))
+        wanted = {number: home % 3 + 1 if "branches" in tables else home for number, _, tables in ranges}
+        for number, store in wanted.items():
+            self.administer("pin", str(store), "--range", str(number))
+
+        end = time.monotonic() + PIN_WAIT_S
+        while any(number in wanted and holder != f"s{wanted[number]}" for number, holder, _ in self.ask(TPCB_RANGES)):
+            if time.monotonic() > end:
+                raise SystemExit(f"the leases have not followed their pins: {self.leases()}")
+            self.use_tables()
+
+    def unpin(self):
+        for number, _, _ in self.ask(TPCB_RANGES):
+            self.administer("unpin", "--range", str(number))
+
+    def administer(self, *task):
+        cluster = ["--join", self.options.join, "--certs", self.options.work / "three/certs/admin"]
+        subprocess.run([self.options.binary, "cell", *task, *cluster], check=True, stdout=subprocess.DEVNULL)
