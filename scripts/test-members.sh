@@ -41,6 +41,16 @@ load() { while [ ! -e "$work/enough" ]; do pgbench -n -c 4 -j 1 -T 5 --verbose-e
 load >"$work/pgbench.log" 2>&1 &
 bench=$!
 
+read -r range holder < <(sql "$url" "select range_id || ' ' || leaseholder from meridian_catalog.table_ranges where table_name = 'pgbench_branches'")
+lease() { bin/meridian cell "$@" --range "$range" --join "$join" --certs "$dir/certs/admin" 2>&1; }
+leads() { [ "$(sql "$url" "select leaseholder from meridian_catalog.ranges where range_id = $range")" = "s$1" ]; }
+other=$((${holder#s} % 3 + 1))
+is "a lease is not pinned to a cell without a replica" 1 "$(lease pin 9 | grep -c "cell 9 cannot lead range $range; .*: 1, 2, 3")"
+lease pin $other >/dev/null || fail "a lease is pinned"
+until_true "a lease follows its pin" 60 leads $other
+lease unpin >/dev/null || fail "a pin is removed"
+ok "a lease follows its pin under load"
+
 add 4
 add 5
 until_true "the new cells are known" 30 sh -c "[ \"\$(psql '$url' -X -A -t -q -c \"select count(*) from meridian_catalog.cells where state = 'live'\")\" = 5 ]"

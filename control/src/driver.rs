@@ -4,11 +4,15 @@
 use crate::domiciles::ROOT_RANGE;
 use crate::error::ControlResult;
 use crate::leases::Held;
+use crate::pins;
 use crate::registry::{self, Order};
-use crate::view::{Health, LocalCells, NEVER, View};
-use cell::{node::Cell, placement::Advice};
+use crate::view::{LocalCells, NEVER, View};
+use cell::{
+    node::Cell,
+    placement::{Advice, LeaseMove, advise_leases},
+};
 use kv::{
-    DomicileId, RangeDescriptor, RangeId, Request, StoreId, key,
+    RangeDescriptor, RangeId, Request, StoreId,
     request::{AdminChangeReplicas, AdminTransferLease},
 };
 use std::time::Duration;
@@ -19,10 +23,8 @@ use txn::Db;
 const LOOK_EVERY: Duration = Duration::from_secs(3);
 /// Between two reads of all ranges while nothing moves, and two looks of a cell whose ranges all sleep.
 const AT_REST_EVERY: Duration = Duration::from_secs(15);
-/// Between two leases that move: cells tell their counts every few seconds.
+/// Between two rounds in which leases move: cells tell their load every few seconds.
 const EVEN_EVERY: Duration = Duration::from_secs(10);
-/// Ranges that are asked for their leaseholder in one look.
-const ASKED_MAX: usize = 128;
 /// How long a range may take to take a change.
 const CHANGE_MS: u64 = 5_000;
 
@@ -120,8 +122,8 @@ impl Driver {
             tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
         }
         if self.evened.elapsed() >= EVEN_EVERY {
+            move_leases(db, &view).await?;
             self.evened = Instant::now();
-            even_leases(db, &view).await?;
         }
 
         let is_at_rest =
@@ -163,34 +165,21 @@ async fn move_replicas(db: &Db, view: &View) -> ControlResult<usize> {
     Ok(count)
 }
 
-/// Gives the lease of one range to a cell that has fewer of them.
-async fn even_leases(db: &Db, view: &View) -> ControlResult<()> {
-    let root = key::domicile_span(DomicileId::SYSTEM).start;
-    // The driver stays where it is: it has watched the cells for a while.
-    let mut may_move = view.uneven_leases();
-    may_move.retain(|r| r.span.start != root && !r.is_changing() && view.health(r) == Health::Ok);
-    if may_move.len() > ASKED_MAX {
-        // The first ones may all sleep.
-        let first = db.entropy().below(may_move.len() as u64) as usize;
-        may_move.rotate_left(first);
-    }
+/// Moves the leases that placement advises.
+async fn move_leases(db: &Db, view: &View) -> ControlResult<()> {
+    let pins = pins::read(db).await?;
+    let cpu_percent =
+        view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
+    let moves = advise_leases(&view.held_leases(|range| pins.of(range)), cpu_percent);
 
-    for range in may_move.into_iter().take(ASKED_MAX) {
-        let key = range.span.start.clone();
-        let lease = registry::peek_at_range(db, key.clone()).await?.lease;
-        let Some(lease) = lease.filter(|lease| db.clock().now().to_timestamp() < lease.expiration) else {
-            continue;
-        };
-        let from: StoreId = lease.store();
-        if let Some(to) = view.lighter(range, from) {
-            let give = AdminTransferLease { key, target_store: to.0 };
-            if let Err(error) = db.send(vec![Request::AdminTransferLease(give)], CHANGE_MS).await {
-                tracing::info!(range = %range.id(), %from, %to, %error, "a lease does not move yet");
-                continue;
-            }
-            tracing::info!(range = %range.id(), %from, %to, "a lease moves: it has more of them");
-            return Ok(());
+    let transfer = |LeaseMove { range, from, to, why }| async move {
+        let descriptor = view.ranges.iter().find(|r| r.id() == range).expect("the lease is of this view");
+        let give = AdminTransferLease { key: descriptor.span.start.clone(), target_store: to.0 };
+        match db.send(vec![Request::AdminTransferLease(give)], CHANGE_MS).await {
+            Ok(_) => tracing::info!(%range, %from, %to, why, "a lease moves"),
+            Err(error) => tracing::info!(%range, %from, %to, %error, why, "a lease does not move yet"),
         }
-    }
+    };
+    futures::future::join_all(moves.into_iter().map(transfer)).await;
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Why the control plane could not do something. `kind()` says what the caller should do next.
 
 use cell::{node::CellError, seam::StoreError};
-use kv::{KvError, StoreId};
+use kv::{KvError, RangeId, StoreId};
 use proto::admin::AdminError;
 use std::time::Duration;
 use txn::TxnError;
@@ -96,6 +96,10 @@ pub enum ControlError {
     CancelTooLate(StoreId),
     #[error("{0} replicas: choose 3 or 5")]
     InvalidVoters(u32),
+    #[error("no database has the range {0}; SHOW RANGES lists them")]
+    UnknownRange(RangeId),
+    #[error("cell {} cannot lead range {}; choose a live voter in its home region: {candidates}", .store.0, .range.0)]
+    CannotLead { range: RangeId, store: StoreId, candidates: String },
 }
 
 impl ControlError {
@@ -127,6 +131,8 @@ impl ControlError {
             | NoMajority { .. }
             | UnknownCell { .. }
             | CancelTooLate(_)
+            | UnknownRange(_)
+            | CannotLead { .. }
             | InvalidVoters(_) => ControlErrorKind::Reject,
         }
     }

@@ -7,6 +7,7 @@
 //! domiciles     makes a domicile with its first range
 //! view          the registry at one moment, and what follows from it
 //! leases        sends leases back to their home region
+//! pins          leases that an administrator wants in certain cells
 //! driver        carries out the advice of `cell::placement`
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
@@ -24,6 +25,7 @@ pub mod network;
 pub mod domiciles;
 pub mod view;
 mod leases;
+mod pins;
 pub mod driver;
 mod lineage;
 pub mod seam;

@@ -3,6 +3,7 @@
 use crate::error::{ControlError, ControlResult, decode};
 use bytes::Bytes;
 use catalog::ClusterVersion;
+use cell::node::Cell;
 use kv::{
     BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, Key, KvError, RangeDescriptor,
     Reply, Request, Span, StoreId, Timestamp, key,
@@ -20,6 +21,8 @@ pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(3);
 const SILENT_AFTER_NS: u64 = 10_000_000_000;
 /// Cells that are read at once; more than a cluster of this version may have.
 const CELLS_MAX: u64 = 10_000;
+/// Leases that a heartbeat names. The placement driver moves only these.
+const LEASES_TOLD_MAX: usize = 512;
 /// Descriptors that one look-up brings.
 const LOOKUP_RANGES_MAX: u32 = 256;
 /// How long a question may take that any replica answers.
@@ -54,6 +57,20 @@ pub fn store_id_counter() -> Key {
 /// Takes the next number of a counter.
 pub(crate) async fn next_number<N: TryFrom<i64>>(db: &Db, counter: Key) -> ControlResult<N> {
     N::try_from(db.increment(counter, 1).await?).map_err(|_| ControlError::Corrupt("a counter of ids"))
+}
+
+/// Completes the row of a cell by what the cell holds now.
+pub fn with_counts(row: CellDescriptor, cell: &Cell) -> CellDescriptor {
+    let replicas = cell.replicas();
+    let leased = || replicas.iter().filter(|replica| replica.holds_lease());
+    let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+    CellDescriptor {
+        replica_count: count(replicas.len()),
+        lease_count: count(leased().count()),
+        leased_ranges: leased().take(LEASES_TOLD_MAX).map(|replica| replica.range_id().0).collect(),
+        used_bytes: replicas.iter().map(|replica| replica.applied().bytes).sum(),
+        ..row
+    }
 }
 
 /// The version of this binary.

@@ -2,9 +2,9 @@
 
 use crate::error::ControlResult;
 use crate::registry::{self, Order};
-use cell::placement::{Advice, CellState, Standing, advise, leaders};
+use cell::placement::{Advice, CellState, HeldLease, Standing, advise, leaders};
 use futures::StreamExt as _;
-use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, Timestamp, key};
+use kv::{CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, Timestamp, key};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -22,9 +22,6 @@ pub const DOMICILE_WAIT: Duration = Duration::from_secs(2);
 const READ_AT_ONCE: usize = 16;
 /// How long any of its replicas may take for the same.
 const LOOKUP_WAIT: Duration = Duration::from_secs(2);
-
-/// Leases move only between cells whose counts differ by this much: one going there and back would change nothing.
-const UNEVEN: u32 = 2;
 
 /// Cells of this process, whose word needs no heartbeat.
 pub type LocalCells = std::sync::Arc<dyn Fn() -> Vec<CellDescriptor> + Send + Sync>;
@@ -225,33 +222,32 @@ impl View {
         if heirs.iter().all(|s| is_home(*s)) { heirs } else { Vec::new() }
     }
 
-    /// Ranges whose lease may lie where there are more of them than elsewhere, the most uneven first.
-    pub fn uneven_leases(&self) -> Vec<&RangeDescriptor> {
-        if self.descriptors.iter().all(|cell| cell.lease_count < UNEVEN) {
-            return Vec::new();
+    /// The leases that live cells have reported, in the order of their keys.
+    pub fn held_leases(&self, pin_of: impl Fn(RangeId) -> Option<StoreId>) -> Vec<HeldLease> {
+        let mut holders = BTreeMap::new();
+        for cell in self.descriptors.iter().filter(|cell| !registry::is_silent(cell, self.now)) {
+            holders.extend(cell.leased_ranges.iter().map(|range| (RangeId(*range), StoreId(cell.store_id))));
         }
 
-        let unevenness = |range: &RangeDescriptor| {
-            let counts =
-                leaders(&self.steady, range, self.domicile(range)).into_iter().map(|s| self.leases(s));
-            let (least, most) = counts.fold((u32::MAX, 0), |(l, m), n| (l.min(n), m.max(n)));
-            most.saturating_sub(least)
+        let root = key::domicile_span(DomicileId::SYSTEM).start;
+        let held = |range: &RangeDescriptor| {
+            let (id, holder) = (range.id(), *holders.get(&range.id())?);
+            let mut candidates = leaders(&self.steady, range, self.domicile(range));
+
+            // The driver stays where it is, because it has watched the cells for a while. A holder abroad sends its leases home itself.
+            let is_settled = !range.is_changing() && self.health(range) == Health::Ok;
+            if range.span.start == root || !is_settled || !candidates.contains(&holder) {
+                candidates.clear();
+            }
+            Some(HeldLease {
+                range: id,
+                domicile: range.domicile(),
+                holder,
+                candidates,
+                pinned_to: pin_of(id),
+            })
         };
-        let mut found: Vec<(u32, &RangeDescriptor)> =
-            self.ranges.iter().map(|r| (unevenness(r), r)).filter(|(n, _)| *n >= UNEVEN).collect();
-        found.sort_by_key(|(n, _)| std::cmp::Reverse(*n));
-        found.into_iter().map(|(_, r)| r).collect()
-    }
-
-    /// Where the lease of a range should go from `holder`, which has so many more that one may go.
-    pub fn lighter(&self, range: &RangeDescriptor, holder: StoreId) -> Option<StoreId> {
-        let heirs = leaders(&self.steady, range, self.domicile(range));
-        let least = heirs.iter().copied().min_by_key(|s| self.leases(*s))?;
-        (heirs.contains(&holder) && self.leases(holder) >= self.leases(least) + UNEVEN).then_some(least)
-    }
-
-    fn leases(&self, store: StoreId) -> u32 {
-        self.descriptors.iter().find(|c| c.store_id == store.0).map_or(0, |c| c.lease_count)
+        self.ranges.iter().filter_map(held).collect()
     }
 
     /// Ranges with a replica on a store.
@@ -403,19 +399,15 @@ mod tests {
     }
 
     #[test]
-    fn leases_go_from_who_has_most_to_who_has_least() {
-        let with = |store, lease_count| CellDescriptor { lease_count, ..cell(store) };
-        let lighter = |third: CellDescriptor| {
-            let view = view(vec![with(1, 4), with(2, 3), third]);
-            let found = view.uneven_leases().first().and_then(|r| view.lighter(r, StoreId(1)));
-            assert!(view.ranges.iter().all(|r| view.lighter(r, StoreId(2)).is_none()));
-            found
+    fn a_lease_moves_only_among_steady_cells_of_a_whole_range() {
+        let candidates = |third: CellDescriptor| {
+            let view = view(vec![CellDescriptor { leased_ranges: vec![7], ..cell(1) }, cell(2), third]);
+            view.held_leases(|_| None).remove(0).candidates
         };
-        assert_eq!(lighter(with(3, 2)), Some(StoreId(3)));
-        assert_eq!(lighter(with(3, 3)), None, "as even as it can be");
-        assert_eq!(lighter(silent(3)), None, "one that does not answer gets none");
-        let just_started = CellDescriptor { epoch: NOW.wall_ns / 1_000_000 - 5_000, ..with(3, 0) };
-        assert_eq!(lighter(just_started), None, "it may fail again");
+        assert_eq!(candidates(cell(3)), [1, 2, 3].map(StoreId));
+        assert_eq!(candidates(silent(3)), [], "a voter does not answer");
+        let just_started = CellDescriptor { epoch: NOW.wall_ns / 1_000_000 - 5_000, ..cell(3) };
+        assert_eq!(candidates(just_started), [1, 2].map(StoreId), "it may fail again");
     }
 
     #[test]
@@ -431,11 +423,11 @@ mod tests {
                 [(DomicileId(1), DomicileDescriptor { home_region, ..Default::default() })].into();
             view
         };
-        let both = cells(CellDescriptor { lease_count: 5, ..cell(2) });
+        let both = cells(CellDescriptor { leased_ranges: vec![7], ..cell(2) });
         let range = &both.ranges[0];
         assert_eq!(both.homeward(range, StoreId(1)), [StoreId(2), StoreId(3)]);
         assert!(both.homeward(range, StoreId(2)).is_empty(), "it is there");
-        assert_eq!(both.lighter(range, StoreId(2)), Some(StoreId(3)), "not to s1, which has fewer too");
+        assert_eq!(both.held_leases(|_| None)[0].candidates, [2, 3].map(StoreId), "it does not go abroad");
         assert_eq!(cells(silent(2)).homeward(range, StoreId(1)), [StoreId(3)]);
         let mut none = cells(silent(2));
         none.steady[2].standing = Standing::Waiting;

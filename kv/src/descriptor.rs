@@ -237,6 +237,12 @@ pub struct CellDescriptor {
     /// It started a moment ago, and its replicas do not have yet all that is committed.
     #[prost(bool, tag = "13")]
     pub catching_up: bool,
+    /// The share of its processors that the process has used lately.
+    #[prost(uint32, tag = "14")]
+    pub cpu_percent: u32,
+    /// Ranges whose lease it holds; not all if they are very many. Empty before 0.5.
+    #[prost(uint64, repeated, tag = "15")]
+    pub leased_ranges: Vec<u64>,
 }
 
 /// Where rows may live, and how many copies there are.

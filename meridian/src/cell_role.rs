@@ -1,6 +1,7 @@
 //! `meridian cell`: a storage process; with --listen-sql it carries a router too.
 
 use crate::clients::ClientOptions;
+use crate::cpu::CpuMeter;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
 use crate::traffic::{Counted, Meter};
@@ -266,7 +267,8 @@ async fn live(
     let mut tasks = JoinSet::new();
     let (member, own, readiness) = (node.clone(), cell.clone(), readiness.clone());
     tasks.spawn(txn::watch::watched("heartbeat", async move {
-        Err(member.keep_registered(&own, || readiness.proved()).await)
+        let mut cpu = CpuMeter::start();
+        Err(member.keep_registered(&own, || cpu.percent(), || readiness.proved()).await)
     }));
     let (member, own) = (node.clone(), cell.clone());
     tasks.spawn(txn::watch::watched("idle ranges", async move {

@@ -1,4 +1,4 @@
-//! `meridian cell list|drain|decommission|password|replicas`: what people do to cells that run. The cells answer; the tool asks them.
+//! `meridian cell list|drain|decommission|pin|unpin|password|replicas`: what people do to cells that run. The cells answer; the tool asks them.
 
 use crate::remote;
 use anyhow::Context;
@@ -36,6 +36,24 @@ pub enum Task {
         /// Takes it back: the cell gets replicas again
         #[arg(long)]
         cancel: bool,
+    },
+    /// Keeps the lease of a range in one cell, as long as that cell is a live voter in the range's home region
+    Pin {
+        /// The cell's number, as meridian_catalog.cells shows it
+        store: u64,
+        /// The range's number, as SHOW RANGES shows it
+        #[arg(long)]
+        range: u64,
+        #[command(flatten)]
+        cluster: Cluster,
+    },
+    /// Leaves the lease of a range to the placement driver again
+    Unpin {
+        /// The range's number, as SHOW RANGES shows it
+        #[arg(long)]
+        range: u64,
+        #[command(flatten)]
+        cluster: Cluster,
     },
     /// Gives a role a new password, for whoever has lost it and still has an admin's certificate
     Password {
@@ -97,6 +115,21 @@ pub async fn run(task: Task) -> anyhow::Result<()> {
             Ok(())
         }
         Task::Decommission { store, cluster, cancel } => decommission(store, &cluster, cancel).await,
+        Task::Pin { store, range, cluster } => {
+            let request = wire::PinLeaseRequest { range_id: range, store_id: Some(store) };
+            cluster.connect().await?.pin_lease(request).await?;
+            println!("the lease of range {range} goes to cell {store} while the range is in use");
+            Ok(())
+        }
+        Task::Unpin { range, cluster } => {
+            cluster
+                .connect()
+                .await?
+                .pin_lease(wire::PinLeaseRequest { range_id: range, store_id: None })
+                .await?;
+            println!("the lease of range {range} is not pinned");
+            Ok(())
+        }
         Task::Password { role, password_file, cluster } => {
             let password = remote::password(&password_file)?;
             let request = wire::SetPasswordRequest { role: role.clone(), password };

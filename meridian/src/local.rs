@@ -212,17 +212,11 @@ impl LocalCluster {
     pub fn local_cells(&self) -> control::view::LocalCells {
         let (peers, cells) = (self.peers.clone(), self.cells.clone());
         Arc::new(move || {
-            let mut out = peers.cells();
-            for descriptor in &mut out {
-                if let Some(cell) = cells.get(&StoreId(descriptor.store_id)) {
-                    let ranges = cell.ranges();
-                    descriptor.replica_count = u32::try_from(ranges.len()).unwrap_or(u32::MAX);
-                    let leases = ranges.iter().filter(|r| r.leaseholder).count();
-                    descriptor.lease_count = u32::try_from(leases).unwrap_or(u32::MAX);
-                    descriptor.used_bytes = ranges.iter().map(|r| r.bytes).sum();
-                }
-            }
-            out
+            let counted = |row: CellDescriptor| match cells.get(&StoreId(row.store_id)) {
+                Some(cell) => control::registry::with_counts(row, cell),
+                None => row,
+            };
+            peers.cells().into_iter().map(counted).collect()
         })
     }
 

@@ -2,6 +2,7 @@
 
 mod telemetry;
 mod watchdog;
+mod cpu;
 mod health;
 mod store;
 mod remote;

@@ -112,6 +112,9 @@ impl AdminClient {
     pub async fn configure(&mut self, request: wire::ConfigureRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.configure(request)).await.map(|_| ())
     }
+    pub async fn pin_lease(&mut self, request: wire::PinLeaseRequest) -> Result<(), AdminError> {
+        within(self.way.with(&request), self.client.pin_lease(request)).await.map(|_| ())
+    }
     pub async fn set_password(&mut self, request: wire::SetPasswordRequest) -> Result<(), AdminError> {
         within(self.way.with(&request), self.client.set_password(request)).await.map(|_| ())
     }

@@ -54,8 +54,8 @@ class Servers:
 
     def listeners(self):
         """Meridian through each of its cells alone."""
-        for store, address in self.ask("select store_id, sql_address from meridian_catalog.cells order by 1"):
-            yield replace(self.meridian, name=f"only s{store}", urls=[url for url in self.meridian.urls if address in url] * 3)
+        for (store,), url in zip(self.ask("select store_id from meridian_catalog.cells order by address"), self.meridian.urls):
+            yield replace(self.meridian, name=f"only s{store}", urls=[url] * 3)
 
     def leases(self):
         return "; ".join(f"{tables} in {holder}" for _, holder, tables in self.ask(TPCB_RANGES))

@@ -2,14 +2,17 @@
 //! holds the lease of the root range asks it now and then and passes the changes on (`control::driver`).
 //!
 //! ```text
+//! leases.rs   which leases should move
 //! target.rs   where the replicas should lie
 //! step.rs     the next change on the way there, such that no moment survives less than both its ends
 //! here        who comes first: lost replicas, then wrong places, then the balance; who should lead
 //! ```
 
+mod leases;
 mod step;
 mod target;
 
+pub use leases::{HeldLease, LeaseMove, advise_leases};
 pub use target::Survival;
 
 use kv::{DomicileDescriptor, RangeDescriptor, RangeId, ReplicaChange, ReplicaKind, StoreId, SurvivalGoal};

@@ -41,6 +41,10 @@ pub trait AdminHandler: Send + Sync {
         Err(no_registry())
     }
     /// Refused by a cell without a registry.
+    async fn pin_lease(&self, _: wire::PinLeaseRequest) -> Result<(), AdminError> {
+        Err(no_registry())
+    }
+    /// Refused by a cell without a registry.
     async fn finish_upgrade(&self) -> Result<(), AdminError> {
         Err(no_registry())
     }
@@ -125,6 +129,14 @@ impl Admin for AdminService {
         let request = from(r, Call::Configure)?;
         self.0.configure(request).await.map_err(status)?;
         Ok(Response::new(wire::ConfigureReply {}))
+    }
+    async fn pin_lease(
+        &self,
+        r: Request<wire::PinLeaseRequest>,
+    ) -> Result<Response<wire::PinLeaseReply>, Status> {
+        let request = from(r, Call::Configure)?;
+        self.0.pin_lease(request).await.map_err(status)?;
+        Ok(Response::new(wire::PinLeaseReply {}))
     }
     async fn set_password(
         &self,

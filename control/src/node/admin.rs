@@ -5,10 +5,12 @@ use crate::error::{ControlError, ControlResult, decode};
 use crate::network::traffic_counts;
 use crate::registry::{self, ClusterRow};
 use crate::view::{Health, NEVER, View};
-use crate::{decommission, domiciles};
+use crate::{decommission, domiciles, pins};
 use async_trait::async_trait;
 use cell::server::AdminHandler;
-use kv::{Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, StoreId, SurvivalGoal};
+use kv::{
+    Bytes, CellDescriptor, DomicileDescriptor, DomicileId, RangeDescriptor, RangeId, StoreId, SurvivalGoal,
+};
 use proto::{admin::AdminError, wire};
 
 #[async_trait]
@@ -104,6 +106,10 @@ impl AdminHandler for Node {
 
     async fn configure(&self, request: wire::ConfigureRequest) -> Result<(), AdminError> {
         Ok(self.set_voters(request.voters).await?)
+    }
+
+    async fn pin_lease(&self, request: wire::PinLeaseRequest) -> Result<(), AdminError> {
+        Ok(pins::set(&self.db, RangeId(request.range_id), request.store_id.map(StoreId)).await?)
     }
 
     async fn finish_upgrade(&self) -> Result<(), AdminError> {

@@ -23,10 +23,15 @@ struct Progress {
 
 impl Node {
     /// Sends heartbeats, and calls `on_heartbeat` after each that the registry has taken. Returns why this process must stop.
-    pub async fn keep_registered(&self, cell: &Cell, on_heartbeat: impl Fn()) -> ControlError {
+    pub async fn keep_registered(
+        &self,
+        cell: &Cell,
+        mut cpu_percent: impl FnMut() -> u32,
+        on_heartbeat: impl Fn(),
+    ) -> ControlError {
         let mut progress = Progress::default();
         loop {
-            match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, &mut progress)).await {
+            match timeout(HEARTBEAT_EVERY, self.heartbeat(cell, cpu_percent(), &mut progress)).await {
                 Ok(Ok(())) => {
                     on_heartbeat();
                     if let Err(error) = self.save_changed_book(&mut progress).await {
@@ -48,7 +53,7 @@ impl Node {
         }
     }
 
-    async fn heartbeat(&self, cell: &Cell, progress: &mut Progress) -> ControlResult<()> {
+    async fn heartbeat(&self, cell: &Cell, cpu_percent: u32, progress: &mut Progress) -> ControlResult<()> {
         let store = cell.store_id();
         self.note_root_range();
         check_replicas(cell, &mut progress.all_stopped_since)?;
@@ -67,7 +72,7 @@ impl Node {
             self.check_lineage(row).await?;
         }
 
-        let mine = self.descriptor(cell);
+        let mine = CellDescriptor { cpu_percent, ..self.descriptor(cell) };
         registry::put_cell(&self.db, &mine).await?;
         cell.note_full_stores(full_stores(&cells));
         cells.into_iter().chain([mine]).for_each(|other| self.peers.learn(other));

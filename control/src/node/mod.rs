@@ -227,16 +227,11 @@ impl Node {
 
     /// What this cell says of itself now.
     pub fn descriptor(&self, cell: &Cell) -> CellDescriptor {
-        let ranges = cell.replicas();
-        let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         CellDescriptor {
             store_id: cell.store_id().0,
-            replica_count: count(ranges.len()),
-            lease_count: count(ranges.iter().filter(|r| r.holds_lease()).count()),
-            used_bytes: ranges.iter().map(|r| r.applied().bytes).sum(),
             disk_full: cell.disk().level == DiskLevel::Full,
             catching_up: !self.has_caught_up(),
-            ..self.newcomer()
+            ..registry::with_counts(self.newcomer(), cell)
         }
     }
 
