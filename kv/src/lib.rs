@@ -23,6 +23,7 @@ pub mod request;
 pub mod ingest;
 pub mod write_block;
 pub mod intent_page;
+pub mod sort;
 pub mod span;
 pub mod staged;
 pub mod task;

@@ -73,6 +73,9 @@ pub struct Header {
     /// A read that any replica may serve if its closed timestamp covers it.
     #[prost(bool, tag = "17")]
     pub follower_read: bool,
+    /// Bulk work of a job, which a cell evaluates beside the threads that serve statements.
+    #[prost(bool, tag = "260")]
+    pub is_background: bool,
     /// The transaction has read nothing that would need a refresh, and this batch goes to one range only: the leaseholder
     /// may move `read_ts` (and `write_ts` with it) up rather than answer WriteTooOld, UncertainRead or TxnRetry. The
     /// reply's `txn` has the moved timestamps. A sender that splits the batch over ranges clears it.
@@ -486,11 +489,14 @@ pub struct Ingest {
     /// From the first key to behind the last.
     #[prost(message, required, tag = "1")]
     pub span: Span,
+    /// The form before 0.5, which the range also replicates in the old way.
     #[prost(bytes = "bytes", tag = "2")]
     pub versions: Bytes,
     /// No other row can claim these keys, so the range need not look at them and names none. Cells before 0.4 look all the same.
     #[prost(bool, tag = "3")]
     pub is_uncontested: bool,
+    #[prost(message, optional, tag = "260")]
+    pub block: Option<crate::block::Block>,
 }
 
 impl From<Request> for RequestUnion {

@@ -122,6 +122,7 @@ impl Coordinator {
             },
             gateway_region: self.services.gateway_region.clone(),
             descriptor_version: state.catalog_version,
+            is_background: self.options.is_background,
             follower_read: self.options.follower_read && self.options.start.is_some(),
             ..Default::default()
         }

@@ -100,7 +100,7 @@ impl Db {
     /// A reader at `at` that also sees the writes which `writer` has shared, and never waits for its locks. The writer need not refresh
     /// these reads. It must neither write nor roll back while their answers matter.
     pub fn begin_as(&self, writer: &kv::Txn, at: Timestamp) -> Transaction {
-        let options = TxnOptions { name: "shared writes".to_owned(), start: Some(at), ..Default::default() };
+        let options = TxnOptions { name: "shared writes".to_owned(), start: Some(at), is_background: true, ..Default::default() };
         let mut state = State::new(at, at, &options);
         state.sequences = Sequences::after(writer, writer.sequence);
 
@@ -239,7 +239,8 @@ impl Db {
     /// # Errors
     /// A part may have been done; doing it again is harmless.
     pub async fn ingest(&self, block: Ingest, at: Timestamp) -> Result<Vec<Contested>, TxnError> {
-        let header = Header { timestamp: at, ..self.header() };
+        let header = Header { timestamp: at, is_background: true, ..self.header() };
+        let block = if self.allows_fast_writes() { block } else { block.flattened() };
         let batch = BatchRequest::new(header, [Request::Ingest(block)]);
         let mut reply = self.services.sender.send(batch).await?;
         match reply.replies.pop().and_then(|r| r.reply) {

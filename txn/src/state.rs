@@ -36,6 +36,8 @@ pub struct TxnOptions {
     pub catalog_version: u64,
     /// Any replica may serve reads whose timestamp is closed. Only with `start`.
     pub follower_read: bool,
+    /// See `Header::is_background`.
+    pub is_background: bool,
 }
 
 /// How far it has come.

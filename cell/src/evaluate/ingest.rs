@@ -14,8 +14,8 @@
 use super::{Evaluator, Stop};
 use crate::{concurrency::lock_table::Want, mvcc::Walk};
 use kv::{
-    KvError, Reply,
-    command::{Keyspace, WriteIter},
+    KvError, Reply, Span,
+    block::{Block, BlockBuilder},
     mvcc::{self, LockStrength::Exclusive},
     reply::{Contested, IngestReply},
     request::Ingest,
@@ -23,54 +23,58 @@ use kv::{
 
 impl Evaluator<'_> {
     pub(super) fn ingest(&mut self, r: &Ingest) -> Result<Reply, Stop> {
-        let at = self.input.header.timestamp;
-        self.out.adds_data = true;
-        let count = r.check(at).map_err(|e| KvError::invalid(e.to_string()))?;
-        if r.is_uncontested || count == 0 {
-            self.workspace.put_versions(&r.versions, count);
-            return Ok(Reply::Ingest(IngestReply::default()));
-        }
+        let mut block = r.block_at(self.input.header.timestamp).map_err(|e| KvError::invalid(e.to_string()))?;
+        self.out.adds_data = block.iter().any(|(_, version)| mvcc::is_tombstone(version) != Ok(true));
 
         let mut contested = Vec::new();
-        let reader = self.input.reader;
-        let mut walk = Walk::new(reader, &r.span);
-        // Who has locked a key and found nothing there will write without looking again.
-        let has_locks = !self.input.locks.is_empty();
-        if !has_locks && walk.is_free().map_err(|e| self.stop(e, Exclusive))? {
-            self.workspace.put_versions(&r.versions, count);
-            return Ok(Reply::Ingest(IngestReply { contested }));
+        if !r.is_uncontested && !block.entries.is_empty() {
+            block = self.missing_versions(block, &r.span, &mut contested)?;
         }
-        for write in WriteIter::new(&r.versions) {
-            let write = write.map_err(Self::bad_row)?;
-            let (key, _) = mvcc::split_version_key(write.key).map_err(Self::bad_row)?;
-            let (key, value) = (r.versions.slice_ref(key), write.value.unwrap_or_default());
-            if has_locks
-                && let Some(conflict) =
-                    self.input.locks.conflict(&key, self.input.asker, Want::Lock(Exclusive))
-            {
-                return Err(Stop::Conflict { conflicts: vec![conflict], want: Want::Lock(Exclusive) });
-            }
-            let found = walk.find(&key).map_err(|e| self.stop(e, Exclusive))?;
-            let mut is_contested = found.lock.is_some();
-            let mut other = None;
-            if let Some((newest, _)) = found.newest.filter(|(ts, _)| *ts >= at) {
-                is_contested |= newest > at;
-                if let Some(there) = walk.version(&key, at).map_err(|e| self.stop(e, Exclusive))? {
-                    let same = mvcc::encode_version(there.as_deref()) == value;
-                    if !same {
-                        (is_contested, other) = (true, Some(there.unwrap_or_default()));
-                    }
-                    if is_contested {
-                        contested.push(Contested { key, other });
-                    }
-                    continue;
-                }
-            }
-            self.workspace.put(Keyspace::Versions, write.key, value);
-            if is_contested {
-                contested.push(Contested { key, other });
-            }
+
+        if r.block.is_some() {
+            self.workspace.put_block(block);
+        } else {
+            let flat = block.to_batch();
+            self.workspace.put_versions(flat.as_bytes(), flat.len());
         }
         Ok(Reply::Ingest(IngestReply { contested }))
+    }
+
+    /// Merges the block with what is stored. Returns the versions that are not there yet.
+    fn missing_versions(&mut self, block: Block, span: &Span, contested: &mut Vec<Contested>) -> Result<Block, Stop> {
+        let (input, want) = (self.input, Want::Lock(Exclusive));
+
+        // A writer that has locked a key and found nothing there will write without looking again.
+        for (key, _) in block.iter().take_while(|_| !input.locks.is_empty()) {
+            if let Some(conflict) = input.locks.conflict(&block.entries.slice_ref(key), input.asker, want) {
+                return Err(Stop::Conflict { conflicts: vec![conflict], want });
+            }
+            txn::background::step();
+        }
+
+        let mut walk = Walk::new(input.reader, span);
+        if walk.is_free().map_err(|e| self.stop(e, Exclusive))? {
+            return Ok(block);
+        }
+
+        let mut missing = BlockBuilder::with_capacity(block.entries.len());
+        for (key, version) in block.iter() {
+            let found = walk.find(key).map_err(|e| self.stop(e, Exclusive))?;
+            let newest = found.newest.map(|(ts, _)| ts);
+            let mut there = None;
+            if newest >= Some(block.at) {
+                there = walk.version(&block.entries.slice_ref(key), block.at).map_err(|e| self.stop(e, Exclusive))?;
+            }
+            if there.is_none() {
+                missing.push_version(key, version);
+            }
+
+            let other = there.filter(|value| mvcc::encode_version(value.as_deref()) != version);
+            if found.lock.is_some() || newest > Some(block.at) || other.is_some() {
+                contested.push(Contested { key: block.entries.slice_ref(key), other: other.map(Option::unwrap_or_default) });
+            }
+            txn::background::step();
+        }
+        Ok(missing.finish(block.at))
     }
 }

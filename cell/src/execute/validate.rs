@@ -60,11 +60,12 @@ fn validate_block(batch: &BatchRequest, block: &Ingest) -> Result<(), KvError> {
     if batch.requests.len() != 1 || header.txn.is_some() || header.timestamp.is_zero() {
         return Err(KvError::invalid("a block is ingested alone, without a transaction and at a timestamp"));
     }
-    if block.versions.len() > INGEST_BYTES_MAX {
-        let bytes = block.versions.len();
+    if block.bytes() > INGEST_BYTES_MAX {
+        let bytes = block.bytes();
         return Err(KvError::invalid(format!("block of {bytes} bytes exceeds {INGEST_BYTES_MAX}")));
     }
-    block.check(header.timestamp).map(drop).map_err(|e| KvError::invalid(e.to_string()))
+    let checked = block.block_at(header.timestamp).and_then(|versions| versions.check(&block.span));
+    checked.map(drop).map_err(|e| KvError::invalid(e.to_string()))
 }
 
 /// No request of the batch sees what a block writes, so none may need to.

@@ -242,6 +242,11 @@ impl Slot {
         if !(batch.header.follower_read && asks_only(&batch)) {
             self.replica.note_need();
         }
+        if batch.header.is_background {
+            let evaluator = self.evaluator.clone();
+            let work = txn::background::drive(async move { evaluator.evaluate(batch).await });
+            return self.replica.guarded(Box::pin(work)).await?;
+        }
         self.replica.guarded(self.evaluator.evaluate(batch)).await?
     }
 

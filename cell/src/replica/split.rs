@@ -32,39 +32,20 @@ pub fn meta_cut(range: &RangeDescriptor) -> Option<kv::Key> {
     (range.contains(&end) && range.span.start < end).then_some(end)
 }
 
-/// Rows looked at between two yields to other tasks.
-const SCAN_ROWS: usize = 2_000;
-
 /// Bytes of the versions in `span`, and the first key at which at least `stop_at` bytes lie before it.
-///
-/// # Errors
-/// The store failed.
-pub async fn measure(
-    snapshot: &dyn StateReader,
-    span: &Span,
-    stop_at: u64,
-) -> Result<(u64, Option<kv::Key>), StoreError> {
-    let mut from = kv::Bytes::copy_from_slice(&span.start);
-    let mut bytes = 0u64;
-    let mut previous = kv::Bytes::new();
-    loop {
-        let mut seen = 0;
-        for pair in snapshot.range(Keyspace::Versions, &from, &span.end, false).take(SCAN_ROWS) {
-            let (k, v) = pair?;
-            let (user, _) = mvcc::split_version_key(&k).map_err(|e| StoreError::Corrupt(e.to_string()))?;
-            if bytes >= stop_at && previous.as_ref() != user && !previous.is_empty() {
-                return Ok((bytes, Some(kv::Bytes::copy_from_slice(user))));
-            }
-            previous = kv::Bytes::copy_from_slice(user);
-            bytes += (k.len() + v.len()) as u64;
-            seen += 1;
-            from = key::next(&k);
+fn measure(snapshot: &dyn StateReader, span: &Span, stop_at: u64) -> Result<(u64, Option<kv::Key>), StoreError> {
+    let (mut bytes, mut previous) = (0, Vec::new());
+    for pair in snapshot.range(Keyspace::Versions, &span.start, &span.end, false) {
+        let (stored_key, version) = pair?;
+        let (key, _) = mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
+        if bytes >= stop_at && previous != key && !previous.is_empty() {
+            return Ok((bytes, Some(kv::Key::copy_from_slice(key))));
         }
-        if seen < SCAN_ROWS {
-            return Ok((bytes, None));
-        }
-        tokio::task::yield_now().await;
+
+        key.clone_into(&mut previous);
+        bytes += (stored_key.len() + version.len()) as u64;
     }
+    Ok((bytes, None))
 }
 
 /// The size of a right half, counted while writers went on.
@@ -98,10 +79,19 @@ impl Replica {
         if let Some(cut) = meta_cut(&range) {
             return Ok(Some(cut));
         }
+
+        let range_bytes = self.applied().bytes;
+        let (left_bytes, middle) = self.measure(range.span.clone(), range_bytes / 2).await?;
+        let Some(middle) = middle.filter(|key| refuse(&range, key).is_none()) else { return Ok(None) };
+
+        let right = Span::new(middle.clone(), range.span.end.clone());
+        *self.measured.lock() = Some(Measured { right, right_bytes: range_bytes.saturating_sub(left_bytes), range_bytes });
+        Ok(Some(middle))
+    }
+
+    async fn measure(&self, span: Span, stop_at: u64) -> Result<(u64, Option<kv::Key>), StoreError> {
         let snapshot = self.shared.state.snapshot();
-        let half = self.applied().bytes / 2;
-        let (_, middle) = measure(&*snapshot, &range.span, half).await?;
-        Ok(middle.filter(|k| refuse(&range, k).is_none()))
+        self.shared.blocking.run(move || txn::background::paced(|| measure(&*snapshot, &span, stop_at))).await
     }
 
     /// Does the slow parts of a split before it takes its latches: counts the right half, and syncs the store, so that the
@@ -118,14 +108,17 @@ impl Replica {
             return Ok(());
         }
 
-        let measured = self.measure_right(Span::new(at.clone(), range.span.end.clone())).await?;
-        *self.measured.lock() = Some(measured);
+        let right = Span::new(at.clone(), range.span.end.clone());
+        if self.measured.lock().as_ref().is_none_or(|measured| measured.right != right) {
+            let measured = self.measure_right(right).await?;
+            *self.measured.lock() = Some(measured);
+        }
         host.persist().await.map_err(|e| self.stopped(e.to_string()))
     }
 
     async fn measure_right(&self, right: Span) -> Result<Measured, KvError> {
-        let (snapshot, range_bytes) = (self.shared.state.snapshot(), self.applied().bytes);
-        let (right_bytes, _) = measure(&*snapshot, &right, u64::MAX).await.map_err(corrupt)?;
+        let range_bytes = self.applied().bytes;
+        let (right_bytes, _) = self.measure(right.clone(), u64::MAX).await.map_err(corrupt)?;
         Ok(Measured { right, right_bytes, range_bytes })
     }
 

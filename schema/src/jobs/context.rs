@@ -6,7 +6,9 @@ use crate::cache::CatalogCache;
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
 use catalog::{Descriptor, DescriptorKind, Feature, TableDescriptor, reserved};
-use kv::{DomicileDescriptor, DomicileId, Timestamp, key};
+use kv::{DomicileDescriptor, DomicileId, Span, Timestamp, key};
+use parking_lot::Mutex;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use tables::error::SqlResult;
 use tokio::task::JoinHandle;
@@ -21,6 +23,8 @@ pub struct Context {
     pub options: CatalogOptions,
     pub claims: Arc<Claims>,
     pub brake: Brake,
+    /// Jobs, each with the part of an index whose keys its fill has found to be unique (`kinds::rewrite_rows`).
+    pub proved_unique: Mutex<VecDeque<(u64, Option<Span>)>>,
     /// Cancelled when the router stops.
     pub stopped: CancellationToken,
 }

@@ -1,21 +1,22 @@
 //! The eraser deletes the rows of dropped tables and the entries of dropped indexes, and last the descriptors of what was dropped.
-//! Cells collect these deletions like any other old version, so reads in the past see the rows for as long as they see any.
+//! It ingests the deletions as blocks.
+//! Cells collect them like any other old version, so reads in the past see the rows for as long as they see any.
 //!
 //! One router at a time claims the queue (`rows::garbage`), and erases what its region may read.
 
 use super::claim::{self, Claim, Claimable};
 use super::context::Context;
-use super::{failure, record};
+use super::{failure, record, runs};
 use crate::lease::Waiter;
 use crate::rows;
 use crate::rows::garbage::{self, Garbage};
 use catalog::DescriptorKind;
 use catalog::reserved::{self, JobIndex};
-use kv::{DomicileId, Span, Timestamp};
+use kv::{DomicileId, Span, Timestamp, block::BlockBuilder, request::Ingest};
 use prost::Message;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tables::error::{SqlResult, came_of};
+use tables::error::SqlResult;
 use tokio::time::{Instant, sleep, timeout};
 use txn::{ScanOptions, Transaction, TxnError, TxnOptions, Values};
 
@@ -23,8 +24,6 @@ use txn::{ScanOptions, Transaction, TxnError, TxnOptions, Values};
 const LOOKS: u32 = 6;
 /// Entries of the queue that one commit strikes off.
 const PAGE_ENTRIES: u64 = 200;
-/// Rows that one transaction deletes.
-const PAGE_ROWS: u64 = 1_000;
 /// An entry for which the eraser would have to wait longer stays for the next round.
 const WAIT_MS_MAX: u64 = 2_000;
 /// How often all descriptors are read until the upgrade to 0.4 is finished: older routers drop objects without queueing them.
@@ -210,19 +209,12 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
     let stored = cx.object(entry.id).await?;
     await_last_writers(cx, entry.id, stored.as_ref()).await?;
 
-    let options =
-        TxnOptions { name: "eraser".to_owned(), lock_timeout_ms: WAIT_MS_MAX, ..Default::default() };
     let mut erased = 0;
     for whole in &entry.spans(domicile, stored.as_ref()) {
         let mut unread = Some(whole.clone());
-        while let Some(rest) = &unread.take() {
-            let begun = Instant::now();
-            let page = cx.db.run(options.clone(), |txn| async move {
-                came_of(erase_page(cx, &txn, entry, domicile, rest).await)
-            });
-            let (rows, resume) = page.await??;
+        while let Some(rest) = unread {
+            let (rows, resume) = erase_block(cx, entry, domicile, rest).await?;
             (erased, unread) = (erased + rows, resume);
-            cx.brake.rest(begun.elapsed()).await;
         }
     }
 
@@ -252,27 +244,32 @@ async fn await_last_writers(cx: &Context, id: u32, stored: Option<&DescriptorKin
 }
 
 /// Deletes the first rows of `rest`. Returns their number, and where to go on.
-async fn erase_page(
-    cx: &Context,
-    txn: &Transaction,
-    entry: &Garbage,
-    domicile: DomicileId,
-    rest: &Span,
-) -> SqlResult<(usize, Option<Span>)> {
-    let keys =
-        ScanOptions { keys_max: cx.brake.page_size(PAGE_ROWS), values: Values::None, ..Default::default() };
-    let page = txn.scan(rest.clone(), keys).await?;
-    if page.rows.is_empty() {
-        return Ok((0, page.resume));
-    }
+async fn erase_block(cx: &Context, entry: &Garbage, domicile: DomicileId, rest: Span) -> SqlResult<(usize, Option<Span>)> {
+    let at = cx.now();
+    let reader = cx.db.begin(TxnOptions {
+        name: "eraser".to_owned(),
+        start: Some(at),
+        lock_timeout_ms: WAIT_MS_MAX,
+        is_background: true,
+        ..Default::default()
+    });
 
-    // A transaction may have committed an index under an id that it had reserved.
-    let stored = rows::read(txn, &[entry.id]).await?.pop().flatten().and_then(|stored| stored.kind);
-    if !entry.spans(domicile, stored.as_ref()).iter().any(|span| span.contains(&rest.start)) {
+    let (mut deletions, mut count, mut unread) = (BlockBuilder::default(), 0, Some(rest));
+    let bytes_max = runs::block_bytes(&cx.db) as u64 / 2;
+    while let Some(span) = unread.take_if(|_| (deletions.bytes() as u64) < bytes_max) {
+        let (begun, keys_max) = (Instant::now(), cx.brake.page_size(cx.options.page_rows));
+        let page = reader.scan(span, ScanOptions { keys_max, bytes_max, values: Values::None, ..Default::default() }).await?;
+        page.rows.iter().for_each(|row| deletions.push(&row.key, None));
+        (count, unread) = (count + page.rows.len(), page.resume);
+        cx.brake.rest(begun.elapsed()).await;
+    }
+    let Some(block) = Ingest::of(deletions.finish(at)) else { return Ok((0, None)) };
+
+    // A transaction may have committed an index under an id that it had reserved. If it does so later, its entries lie above `at`.
+    let stored = rows::read(&reader, &[entry.id]).await?.pop().flatten().and_then(|stored| stored.kind);
+    if !entry.spans(domicile, stored.as_ref()).iter().any(|span| span.contains(&block.span.start)) {
         return Ok((0, None));
     }
-    for row in &page.rows {
-        txn.delete(row.key.clone()).await?;
-    }
-    Ok((page.rows.len(), page.resume))
+    cx.db.ingest(Ingest { is_uncontested: true, ..block }, at).await?;
+    Ok((count, unread))
 }

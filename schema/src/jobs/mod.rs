@@ -17,6 +17,7 @@ mod context;
 mod step;
 mod worker;
 pub(crate) mod pass;
+mod runs;
 mod kind;
 mod errand;
 mod everywhere;

@@ -22,29 +22,37 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions};
 
-/// Bytes of one page: one command of the log for each index that is filled.
-pub const PAGE_BYTES: u64 = 1 << 20;
+const PAGE_BYTES: u64 = 1 << 20;
 /// Pages in memory at most, beside the one that is read.
-pub const PAGES_IN_WORK: usize = 4;
+const PAGES_IN_WORK: usize = 4;
 /// How often the position is kept.
 const KEEP_EVERY: Duration = Duration::from_secs(1);
-/// What pages have gathered is written when it is this big, or this old: a successor has to read those pages again.
-const GATHERED_BYTES_MAX: usize = 64 << 20;
+/// What pages have gathered is written when it is this old: a successor has to read those pages again.
 const GATHERED_AGE_MAX: Duration = Duration::from_secs(10);
 /// A pass that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_millis(300);
+
+/// What pages have left for `PageWork::flush`.
+pub enum Gathered {
+    Nothing,
+    Little,
+    Enough,
+}
 
 /// What is done with each page.
 pub trait PageWork: Send + Sync + 'static {
     /// `rows` as they were at `at`. May be called again for the same page.
     fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>>;
 
-    /// The size of what pages have left for `flush`.
-    fn gathered_bytes(&self) -> usize {
-        0
+    /// An earlier pass has done the first pages.
+    fn note_resumed(&self) {}
+
+    /// The pages of all rows `before` a key are done; `None`: all pages.
+    fn gather(&self, _before: Option<&Key>) -> Gathered {
+        Gathered::Nothing
     }
 
-    /// Writes what pages have gathered.
+    /// Takes what is gathered at once. The future writes it, while further pages are worked on.
     fn flush(self: Arc<Self>, _: &Context, _: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
         Box::pin(async { Ok(()) })
     }
@@ -100,6 +108,7 @@ impl Part {
             None => db.begin(TxnOptions {
                 name: "pass over a table".to_owned(),
                 start: Some(at),
+                is_background: true,
                 ..Default::default()
             }),
         }
@@ -130,6 +139,7 @@ pub async fn run_in(
         stored.as_ref().and_then(|b| Position::decode(b, &unread)).filter(|p| p.at == part.at)
     {
         unread.start = position.next;
+        work.note_resumed();
     }
 
     let begun = Instant::now();
@@ -175,62 +185,81 @@ struct InWork {
     rest: Option<Span>,
 }
 
-async fn run_pages(cx: &Context, part: &Part, span: Span, work: Arc<dyn PageWork>) -> SqlResult<()> {
-    let reader = part.reader(&cx.db, part.at);
-    let (mut unread, mut in_work) = (Some(span), VecDeque::new());
-    let (mut kept, mut rested) = (Instant::now(), Instant::now());
-    loop {
-        let pages_max = if cx.brake.is_on() { 1 } else { PAGES_IN_WORK };
-        if let Some(span) = unread.take_if(|_| in_work.len() < pages_max) {
-            let page = begin_page(cx, part, &reader, span, work.clone()).await?;
-            unread.clone_from(&page.rest);
-            in_work.push_back(page);
-            continue;
-        }
-
-        let Some(InWork { task, rows, rest }) = in_work.pop_front() else {
-            work.clone().flush(cx, part.at).await?;
-            return work.outcome();
-        };
-        task.await.map_err(|e| SqlError::internal(format!("the work on a page ended: {e}")))??;
-        part.meter.lock().advance(rows);
-        let Some(rest) = rest else { continue };
-
-        cx.brake.rest(rested.elapsed()).await;
-
-        let gathered = work.gathered_bytes();
-        let is_flushed =
-            gathered == 0 || gathered >= GATHERED_BYTES_MAX || kept.elapsed() >= GATHERED_AGE_MAX;
-        if is_flushed {
-            work.clone().flush(cx, part.at).await?;
-        }
-
-        // A worker that goes on from a position knows nothing of what the pages before it have found.
-        if is_flushed && kept.elapsed() >= KEEP_EVERY && work.outcome().is_ok() {
-            cx.db.put(part.position_key(), Position { at: part.at, next: rest.start }.encode()).await?;
-            kept = Instant::now();
-        }
-        rested = Instant::now();
-    }
+/// Waits for a task of a pass.
+pub async fn join(task: AbortOnDropHandle<SqlResult<()>>) -> SqlResult<()> {
+    task.await.map_err(|e| SqlError::internal(format!("the work on a page ended: {e}")))?
 }
 
-async fn begin_page(
-    cx: &Context,
-    part: &Part,
-    reader: &Transaction,
-    span: Span,
-    work: Arc<dyn PageWork>,
-) -> SqlResult<InWork> {
-    let [keys_max, bytes_max] = [cx.options.page_rows, PAGE_BYTES].map(|full| cx.brake.page_size(full));
-    let page = match reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await {
-        Err(TxnError::BelowCollection { .. }) => {
-            record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
-            return Err(failure::pass_begins_anew());
-        }
-        page => page?,
-    };
+async fn run_pages(cx: &Context, part: &Part, span: Span, work: Arc<dyn PageWork>) -> SqlResult<()> {
+    let reader = part.reader(&cx.db, part.at);
+    let mut pages = Pages { cx, part, work: &work, reader, unread: Some(span), in_work: VecDeque::new() };
+    let (mut kept, mut reached) = (Instant::now(), pages.work_until_flush().await?);
+    while let Some(next) = reached {
+        let flush = work.clone().flush(cx, part.at);
+        let flush = async {
+            flush.await?;
 
-    let rows = page.rows.len() as u64;
-    let task = AbortOnDropHandle::new(tokio::spawn(work.page(cx.db.clone(), part.at, page.rows)));
-    Ok(InWork { task, rows, rest: page.resume })
+            // A worker that goes on from a position knows nothing of what the pages before it have found.
+            if kept.elapsed() >= KEEP_EVERY && work.outcome().is_ok() {
+                kept = Instant::now();
+                cx.db.put(part.position_key(), Position { at: part.at, next }.encode()).await?;
+            }
+            Ok(())
+        };
+        ((), reached) = futures::future::try_join(flush, pages.work_until_flush()).await?;
+    }
+
+    work.clone().flush(cx, part.at).await?;
+    work.outcome()
+}
+
+struct Pages<'a> {
+    cx: &'a Context,
+    part: &'a Part,
+    work: &'a Arc<dyn PageWork>,
+    reader: Transaction,
+    unread: Option<Span>,
+    in_work: VecDeque<InWork>,
+}
+
+impl Pages<'_> {
+    /// Returns the key before which all pages are done; `None`: there are no more.
+    async fn work_until_flush(&mut self) -> SqlResult<Option<Key>> {
+        let (brake, begun) = (&self.cx.brake, Instant::now());
+        loop {
+            let (pages_max, rested) = (if brake.is_on() { 1 } else { PAGES_IN_WORK }, Instant::now());
+            while let Some(span) = self.unread.take_if(|_| self.in_work.len() < pages_max) {
+                self.begin_page(span).await?;
+            }
+
+            let Some(InWork { task, rows, rest }) = self.in_work.pop_front() else { return Ok(None) };
+            join(task).await?;
+            self.part.meter.lock().advance(rows);
+            let gathered = self.work.gather(rest.as_ref().map(|rest| &rest.start));
+            let Some(rest) = rest else { return Ok(None) };
+
+            brake.rest(rested.elapsed()).await;
+            if !matches!(gathered, Gathered::Little) || begun.elapsed() >= GATHERED_AGE_MAX {
+                return Ok(Some(rest.start));
+            }
+        }
+    }
+
+    async fn begin_page(&mut self, span: Span) -> SqlResult<()> {
+        let (cx, part) = (self.cx, self.part);
+        let [keys_max, bytes_max] = [cx.options.page_rows, PAGE_BYTES].map(|full| cx.brake.page_size(full));
+        let page = match self.reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await {
+            Err(TxnError::BelowCollection { .. }) => {
+                record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
+                return Err(failure::pass_begins_anew());
+            }
+            page => page?,
+        };
+
+        let rows = page.rows.len() as u64;
+        let task = AbortOnDropHandle::new(tokio::spawn(self.work.clone().page(cx.db.clone(), part.at, page.rows)));
+        self.unread.clone_from(&page.resume);
+        self.in_work.push_back(InWork { task, rows, rest: page.resume });
+        Ok(())
+    }
 }

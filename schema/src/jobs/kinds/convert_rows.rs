@@ -62,7 +62,7 @@ impl JobKind for ConvertRows {
         Box::pin(async move {
             match stored_rewrite(cx, self.table_id, part.job).await? {
                 (RewriteStage::Filled, conversion) => {
-                    rewrite_rows::check_unique(&cx.db, part, &conversion).await
+                    rewrite_rows::check_unique(cx, part, &conversion).await
                 }
                 (_, conversion) => rewrite_rows::fill(cx, part, conversion).await,
             }

@@ -4,33 +4,30 @@
 //! before T   every writer keeps the index right (write-only)
 //! at T       rows are read, and their entries are ingested at T: below whatever writers have written since
 //! ```
-//! The entries of many pages are merged into a sorted run first, since a store takes neighbouring keys much faster than scattered ones.
-//!
 //! A unique index needs more: until a row's entry is there, nothing stops a writer from taking its key. Writers touch only
 //! entries of their own rows (`compiled::write`), and the range names every key at which it found more than the entry: those
 //! few are settled by a transaction that looks at the rows as they are now.
 
 use crate::jobs::context::Context;
 use crate::jobs::pass;
-use crate::jobs::pass::{PageWork, Part};
+use crate::jobs::pass::Part;
+use crate::jobs::runs::{Build, Encoded, Runs};
 use crate::jobs::worker::Worker;
 use catalog::job::BuildIndex;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
-use futures::stream::{FuturesOrdered, TryStreamExt};
-use kv::reply::Row;
+use kv::block::Block;
+use kv::reply::{Contested, Row};
 use kv::request::Ingest;
 use kv::{Bytes, DomicileId, Key, Timestamp};
-use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
 use tables::error::{SqlError, SqlResult, SqlState};
-use tokio::time::Instant;
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
 /// Contested keys that one transaction settles.
@@ -43,7 +40,7 @@ const SETTLED_TOGETHER: usize = 500;
 pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
     let source = fill.source.clone();
     let fill = Fill { client: part.client.clone(), domicile: Some(part.domicile), ..fill };
-    pass::run_in(cx, part, &source, Arc::new(fill)).await
+    pass::run_in(cx, part, &source, Runs::new(Arc::new(fill))).await
 }
 
 /// Checks the keys that must differ between regions, once all of these are filled.
@@ -103,8 +100,6 @@ pub struct Fill {
     client: Option<kv::Txn>,
     /// Where the rows of this pass lie.
     domicile: Option<DomicileId>,
-    /// Blocks that are not written yet, by target and domicile.
-    gathered: Mutex<BTreeMap<(usize, Option<DomicileId>), Vec<Ingest>>>,
 }
 
 /// An entry to be written, and the stored row that it is of.
@@ -117,60 +112,25 @@ struct Entry {
 /// A key of a unique index, and the rows that may have a right to it.
 type Claims = BTreeMap<Key, Vec<Key>>;
 
-impl PageWork for Fill {
-    fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
-        Box::pin(async move {
-            for (number, entries) in self.entries(&rows)?.into_iter().enumerate() {
-                let target = &self.targets[number];
-                let claims = if target.unique { twice(&entries) } else { Claims::new() };
-
-                // Rows of a page may live in several regions.
-                let domicile = |entry: &Entry| kv::key::domicile_of(&entry.key).ok();
-                for part in entries.chunk_by(|a, b| domicile(a) == domicile(b)) {
-                    let Some(block) = block(part, at) else { continue };
-                    let block = Ingest { is_uncontested: target.is_uncontested, ..block };
-                    if claims.is_empty() {
-                        self.gathered.lock().entry((number, domicile(&part[0]))).or_default().push(block);
-                    } else {
-                        // Of a key that comes twice the first entry is written; the claims say that there are more.
-                        self.write(&db, number, block, at).await?;
-                    }
-                }
-                self.settle(&db, number, claims).await?;
-            }
-            Ok(())
+impl Build for Fill {
+    fn encode(&self, rows: &[Row], _: Timestamp, out: &mut Encoded) -> SqlResult<()> {
+        self.decode(rows, &mut |_, row| {
+            self.targets.iter().enumerate().try_for_each(|(number, target)| out.push(number, &target.codec, row))
         })
     }
 
-    fn gathered_bytes(&self) -> usize {
-        self.gathered.lock().values().flatten().map(|block| block.versions.len()).sum()
-    }
-
-    fn flush(self: Arc<Self>, cx: &Context, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
-        let gathered = std::mem::take(&mut *self.gathered.lock());
+    /// Settles the keys of a unique index at which the block's ranges have found something else.
+    fn write(self: Arc<Self>, db: Db, target: usize, block: Ingest, at: Timestamp) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
-            for ((target, _), blocks) in gathered {
-                self.write_run(cx, target, &blocks, at).await?;
-            }
-            Ok(())
+            let Target { unique, is_uncontested, .. } = self.targets[target];
+            let contested = db.ingest(Ingest { is_uncontested, ..block.clone() }, at).await?;
+            let Some(written) = block.block.filter(|_| unique && !contested.is_empty()) else { return Ok(()) };
+
+            let fill = self.clone();
+            let claims = txn::background::run(move || fill.claims(target, &written, contested)).await?;
+            self.settle(&db, target, claims).await
         })
     }
-}
-
-/// The first entry of each key.
-fn block(entries: &[Entry], at: Timestamp) -> Option<Ingest> {
-    let mut last: Option<&Key> = None;
-    let first = entries.iter().filter(|e| last.replace(&e.key) != Some(&e.key));
-    Ingest::new(first.map(|e| (&e.key, &e.value)), at)
-}
-
-/// Keys that several of the sorted entries have.
-fn twice(entries: &[Entry]) -> Claims {
-    let mut claims = Claims::new();
-    for pair in entries.windows(2).filter(|pair| pair[0].key == pair[1].key) {
-        claims.entry(pair[0].key.clone()).or_default().extend(pair.iter().map(|e| e.row.clone()));
-    }
-    claims
 }
 
 impl Fill {
@@ -186,7 +146,7 @@ impl Fill {
         let source = IndexCodec::new(table_id, &table, &table.primary)?;
         let wanted = table.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
         let targets = wanted.map(|index| Target::new(build, &table, index)).collect::<SqlResult<Vec<_>>>()?;
-        Ok(Some(Fill { table, source, targets, client: None, domicile: None, gathered: Mutex::default() }))
+        Ok(Some(Fill { table, source, targets, client: None, domicile: None }))
     }
 
     /// For secondary indexes in whatever state.
@@ -196,74 +156,39 @@ impl Fill {
         let source = IndexCodec::new(build.table_id, &table, &table.primary)?;
         let wanted = table.indexes.iter().filter(|index| ids.contains(&index.id));
         let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
-        Ok(Fill { table, source, targets, client: None, domicile: None, gathered: Mutex::default() })
+        Ok(Fill { table, source, targets, client: None, domicile: None })
     }
 
-    /// Writes blocks in the order of their keys, several at a time unless the brake is on.
-    async fn write_run(
-        self: &Arc<Self>,
-        cx: &Context,
-        target: usize,
-        blocks: &[Ingest],
-        at: Timestamp,
-    ) -> SqlResult<()> {
-        let mut writing = FuturesOrdered::new();
-        let mut rested = Instant::now();
-        for (number, block) in kv::ingest::merge(blocks, pass::PAGE_BYTES as usize).enumerate() {
-            let writing_max = if cx.brake.is_on() { 1 } else { pass::PAGES_IN_WORK };
-            while writing.len() >= writing_max {
-                writing.try_next().await?;
-            }
-
-            // Writes in flight may hold locks, so they are never left unpolled during a rest.
-            if number > 0 {
-                cx.brake.rest(if writing.is_empty() { rested.elapsed() } else { Default::default() }).await;
-                rested = Instant::now();
-            }
-            writing.push_back(Box::pin(self.write(&cx.db, target, block, at)));
-        }
-        writing.try_collect().await
-    }
-
-    /// Writes a block, and settles the keys of a unique index at which its ranges have found something else.
-    async fn write(self: &Arc<Self>, db: &Db, target: usize, block: Ingest, at: Timestamp) -> SqlResult<()> {
-        let contested = db.ingest(block.clone(), at).await?;
-        if !self.targets[target].unique || contested.is_empty() {
-            return Ok(());
-        }
-
-        let written: BTreeMap<&[u8], Bytes> = block.rows().collect();
-        let mut claims = Claims::new();
+    fn claims(&self, target: usize, written: &Block, mut contested: Vec<Contested>) -> SqlResult<Claims> {
+        contested.sort_by(|a, b| a.key.cmp(&b.key));
+        let (mut entries, mut claims) = (written.iter(), Claims::new());
         for found in contested {
-            for value in written.get(&found.key[..]).into_iter().chain(&found.other) {
-                claims.entry(found.key.clone()).or_default().push(self.owner(target, &found.key, value)?);
+            let own = entries.find(|(key, _)| found.key == *key);
+            let own = own.and_then(|(_, version)| kv::mvcc::decode_version(&written.entries.slice_ref(version)).ok()?);
+            let own = own.ok_or_else(|| SqlError::internal("a range has named a key that was not ingested"))?;
+            for value in [own].into_iter().chain(found.other) {
+                claims.entry(found.key.clone()).or_default().push(self.owner(target, &found.key, &value)?);
             }
         }
-        self.settle(db, target, claims).await
+        Ok(claims)
     }
 
-    /// The entries of each target, sorted by key.
-    fn entries(&self, rows: &[Row]) -> SqlResult<Vec<Vec<Entry>>> {
-        let wanted = vec![true; self.table.columns.len()];
+    /// Gives `each` the columns that the targets need.
+    fn decode(&self, rows: &[Row], each: &mut impl FnMut(&Row, &[Datum]) -> SqlResult<()>) -> SqlResult<()> {
         let mut row = vec![Datum::Null; self.table.columns.len()];
-        let mut out: Vec<Vec<Entry>> = self.targets.iter().map(|_| Vec::with_capacity(rows.len())).collect();
+        let wanted: Vec<bool> = (0..row.len()).map(|at| self.targets.iter().any(|target| target.codec.covers(at))).collect();
+        let not_null: Vec<usize> = self.targets.iter().flat_map(|target| target.not_null.clone()).collect();
+
         for stored in rows {
             self.source.decode(&stored.key, &stored.value, &wanted, &mut row)?;
-            for (target, entries) in self.targets.iter().zip(&mut out) {
-                if let Some(&p) = target.not_null.iter().find(|p| row[**p].is_null()) {
-                    return Err(contains_nulls(&self.table, p));
-                }
-                let (key, value) = (target.codec.encode_key(&row)?, target.codec.encode_value(&row));
-                entries.push(Entry { key, value, row: stored.key.clone() });
+            if let Some(&at) = not_null.iter().find(|at| row[**at].is_null()) {
+                return Err(contains_nulls(&self.table, at));
             }
+            each(stored, &row)?;
         }
-        for entries in &mut out {
-            if !entries.is_sorted_by(|a, b| a.key <= b.key) {
-                entries.sort_by(|a, b| a.key.cmp(&b.key));
-            }
-        }
-        Ok(out)
+        Ok(())
     }
+
     /// The stored row that an entry of a target is of.
     fn owner(&self, target: usize, key: &Key, value: &Bytes) -> SqlResult<Key> {
         let mut row = vec![Datum::Null; self.table.columns.len()];
@@ -369,7 +294,12 @@ impl Fill {
         rows: &[Row],
         present: Option<&Bytes>,
     ) -> SqlResult<Option<Bytes>> {
-        let mut entries = std::mem::take(&mut self.entries(rows)?[target]);
+        let (codec, mut entries) = (&self.targets[target].codec, Vec::new());
+        self.decode(rows, &mut |stored, row| {
+            entries.push(Entry { key: codec.encode_key(row)?, value: codec.encode_value(row), row: stored.key.clone() });
+            Ok(())
+        })?;
+
         entries.retain(|e| e.key == *key);
         match (&entries[..], present) {
             ([], _) => Ok(None),

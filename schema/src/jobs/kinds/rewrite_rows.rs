@@ -2,21 +2,30 @@
 //!
 //! Every entry of the new shape belongs to a row that exists, because writers delete a row's entries with the row. So an index is
 //! complete, and no two rows share a key, exactly if it has as many entries as the table has rows.
+//!
+//! Counting is needless if the fill has compared all keys and met no writer at any: from then on, a writer finds the entry of each
+//! key that is taken.
 
 use crate::jobs::context::Context;
-use crate::jobs::pass::{self, PageWork, Part};
+use crate::jobs::pass::{self, Part};
+use crate::jobs::runs::{Build, Encoded, Runs};
 use catalog::LocalityKind;
 use catalog::row::IndexCodec;
 use datum::Datum;
 use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Key, Span, Timestamp, reply::Row, request::Ingest};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::rewrite::conversion::Conversion;
 use tables::compiled::rewrite::draft::Pages;
 use tables::compiled::span::Target;
+use tables::compiled::table::IndexEntry;
 use tables::error::SqlResult;
 use txn::{Db, Transaction, TxnOptions};
+
+/// Indexes of which a router remembers that they need no count.
+const PROVED_MAX: usize = 256;
 
 /// Converts the rows of one domicile, and ingests their entries below whatever writers have written since.
 ///
@@ -26,7 +35,19 @@ pub async fn fill(cx: &Context, part: &Part, conversion: Conversion) -> SqlResul
     let source = conversion.old.codec.primary().clone();
     let new = conversion.new.codec.descriptor();
     let global = (new.locality.kind() == LocalityKind::Global).then_some(DomicileId(new.domicile_id));
-    pass::run_in(cx, part, &source, Arc::new(Fill(conversion))).await?;
+
+    let is_contested = conversion.new_indexes().map(|_| AtomicBool::new(false)).collect();
+    let fill = Arc::new(Fill { conversion, is_contested });
+    let runs = Runs::new(fill.clone());
+    pass::run_in(cx, part, &source, runs.clone()).await?;
+
+    for (target, index) in fill.conversion.new_indexes().enumerate() {
+        if index.unique && runs.has_compared_all(target) && !fill.is_contested[target].load(Relaxed) {
+            let mut proved = cx.proved_unique.lock();
+            proved.truncate(PROVED_MAX - 1);
+            proved.push_front((part.job, span_in(&index.codec, part)));
+        }
+    }
 
     // Replicas that lack the entries may still serve the present. A write there returns when that time has passed.
     if let Some(domicile) = global {
@@ -35,28 +56,29 @@ pub async fn fill(cx: &Context, part: &Part, conversion: Conversion) -> SqlResul
     Ok(())
 }
 
-struct Fill(Conversion);
+struct Fill {
+    conversion: Conversion,
+    /// By target: a range has found something else at one of its keys.
+    is_contested: Vec<AtomicBool>,
+}
 
-impl PageWork for Fill {
-    fn page(self: Arc<Self>, db: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
+impl Build for Fill {
+    fn encode(&self, rows: &[Row], at: Timestamp, out: &mut Encoded) -> SqlResult<()> {
+        let indexes: Vec<_> = self.conversion.new_indexes().collect();
+        self.conversion.convert_stored(rows, at, &mut |row| {
+            indexes.iter().enumerate().try_for_each(|(target, index)| out.push(target, &index.codec, row))
+        })
+    }
+
+    fn duplicate_key(&self, target: usize, key: &Key) -> SqlResult<()> {
+        let index = self.conversion.new_indexes().nth(target).expect("the targets are the new indexes");
+        Err(self.conversion.new.duplicate(index, Some(key)))
+    }
+
+    fn write(self: Arc<Self>, db: Db, target: usize, block: Ingest, at: Timestamp) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
-            let (new, rows) = (&self.0.new, converted(&self.0, &rows)?);
-            rows.iter().try_for_each(|row| new.check(row, at))?;
-
-            for index in self.0.new_indexes() {
-                let entries = sorted_entries(&index.codec, &rows)?;
-                if let Some(pair) = entries.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-                    return Err(new.duplicate(index, Some(&pair[0].0)));
-                }
-
-                // A new locality may spread the rows of a page over several regions.
-                for part in entries.chunk_by(|a, b| kv::key::domicile_of(&a.0) == kv::key::domicile_of(&b.0))
-                {
-                    if let Some(block) = Ingest::new(part.iter().map(|(key, value)| (key, value)), at) {
-                        db.ingest(block, at).await?;
-                    }
-                }
-            }
+            let contested = db.ingest(block, at).await?;
+            self.is_contested[target].fetch_or(!contested.is_empty(), Relaxed);
             Ok(())
         })
     }
@@ -77,17 +99,23 @@ fn sorted_entries(index: &IndexCodec, rows: &[Vec<Datum>]) -> SqlResult<Vec<(Key
 ///
 /// # Errors
 /// 23505.
-pub async fn check_unique(db: &Db, part: &Part, conversion: &Conversion) -> SqlResult<()> {
-    let reader = part.reader(db, part.at);
+pub async fn check_unique(cx: &Context, part: &Part, conversion: &Conversion) -> SqlResult<()> {
+    let reader = part.reader(&cx.db, part.at);
     let source = span_in(conversion.old.codec.primary(), part);
     let (old, new) = (&conversion.old.codec.descriptor().primary, &conversion.new.codec.descriptor().primary);
     if old.domiciles() != new.domiciles() || old.region_column_id != new.region_column_id {
         return check_moved(&reader, source, conversion).await;
     }
 
+    let is_proved = |index: &IndexEntry| cx.proved_unique.lock().contains(&(part.job, span_in(&index.codec, part)));
+    let unproved: Vec<_> = conversion.new_indexes().filter(|index| index.unique && !is_proved(index)).collect();
+    if unproved.is_empty() {
+        return Ok(());
+    }
+
     let rows = count(&reader, source.clone()).await?;
-    for index in conversion.new_indexes() {
-        if index.unique && count(&reader, span_in(&index.codec, part)).await? != rows {
+    for index in unproved {
+        if count(&reader, span_in(&index.codec, part)).await? != rows {
             let key = contested_key(&reader, source, conversion, &index.codec).await?;
             return Err(conversion.new.duplicate(index, key.as_ref()));
         }

@@ -7,7 +7,7 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::TableDescriptor;
 use catalog::rewrite::{ConversionStep, Rewrite};
 use datum::{Datum, EvalContext};
-use kv::{Key, Timestamp};
+use kv::{Key, Timestamp, reply::Row};
 use planner::bind::conversion::assigned_value;
 use planner::plan::Check;
 use planner::{Scalar, TableRef};
@@ -19,6 +19,8 @@ use std::sync::Arc;
 const MADE_ROW_ID_MIN: i64 = 1 << 62;
 /// Microseconds from 1970 to 2000, PostgreSQL's epoch.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
+
+type RowSink<'a> = dyn FnMut(&[Datum]) -> SqlResult<()> + 'a;
 
 /// One of the two shapes.
 pub struct Shape {
@@ -156,8 +158,28 @@ impl Conversion {
     /// # Errors
     /// What an expression or a cast says of the row.
     pub fn convert(&self, old: &[Datum]) -> SqlResult<Vec<Datum>> {
+        let mut new = Vec::new();
+        self.convert_into(old, &mut Vec::new(), &mut new)?;
+        Ok(new)
+    }
+
+    /// Converts and checks stored rows, and gives them to `each`.
+    pub fn convert_stored(&self, rows: &[Row], now: Timestamp, each: &mut RowSink<'_>) -> SqlResult<()> {
+        let mut old = vec![Datum::Null; self.old.codec.columns_len()];
+        let (wanted, mut by_id, mut new) = (vec![true; old.len()], Vec::new(), Vec::new());
+        for row in rows {
+            self.old.codec.primary().decode(&row.key, &row.value, &wanted, &mut old)?;
+            self.convert_into(&old, &mut by_id, &mut new)?;
+            self.new.check(&new, now)?;
+            each(&new)?;
+        }
+        Ok(())
+    }
+
+    fn convert_into(&self, old: &[Datum], by_id: &mut Vec<Datum>, new: &mut Vec<Datum>) -> SqlResult<()> {
         let new_table = self.new.codec.descriptor();
-        let mut by_id = vec![Datum::Null; new_table.next_column_id as usize];
+        by_id.clear();
+        by_id.resize_with(new_table.next_column_id as usize, || Datum::Null);
         for (column, value) in self.old.codec.descriptor().columns.iter().zip(old) {
             by_id[column.id as usize] = value.clone();
         }
@@ -169,11 +191,12 @@ impl Conversion {
             }
         }
 
-        let mut new: Vec<Datum> = new_table.columns.iter().map(|c| by_id[c.id as usize].clone()).collect();
+        new.clear();
+        new.extend(new_table.columns.iter().map(|c| std::mem::replace(&mut by_id[c.id as usize], Datum::Null)));
         if let Some(at) = self.new.codec.row_id.filter(|at| new[*at].is_null()) {
             new[at] = Datum::Int8(self.row_id(old)?);
         }
-        Ok(new)
+        Ok(())
     }
 
     /// Converts a row and checks the constraints of the new shape.

@@ -1,0 +1,199 @@
+//! Fills indexes from sorted runs: the work of a pass that makes entries.
+//!
+//! ```text
+//! page of rows -> entries, sorted -> run: the pages of one index and domicile -> merged into blocks -> ingested
+//! ```
+//! A store keeps each run as tables that do not overlap, so runs are as long as memory allows. Entries that come in their order
+//! need no long runs, and go out at once. The pass gathers the next runs while the last ones are written.
+
+use super::context::Context;
+use super::pass::{self, Gathered, PageWork};
+use catalog::row::IndexCodec;
+use datum::Datum;
+use futures::future::BoxFuture;
+use kv::block::BlockBuilder;
+use kv::sort::{self, Page};
+use kv::{DomicileId, Key, Timestamp, key, reply::Row, request::Ingest};
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use tables::error::SqlResult;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+use txn::{Db, background};
+
+/// One command of the log, and one table of each store.
+const BLOCK_BYTES: usize = 4 << 20;
+/// The form for cells before 0.5 is several times as large.
+const FLATTENED_BLOCK_BYTES: usize = 512 << 10;
+const BLOCKS_IN_FLIGHT_MAX: usize = 3;
+/// Bytes at which the runs are written. A pass holds twice as many.
+const GATHERED_BYTES_MAX: usize = 64 << 20;
+const ORDERED_BYTES_MAX: usize = 10 << 20;
+
+/// What a kind of job makes of rows. It numbers the indexes that it fills, its *targets*, from 0.
+pub trait Build: Send + Sync + 'static {
+    fn encode(&self, rows: &[Row], at: Timestamp, out: &mut Encoded) -> SqlResult<()>;
+
+    /// Two rows have this key. Unless this fails, both entries are written, in different blocks.
+    fn duplicate_key(&self, _target: usize, _key: &Key) -> SqlResult<()> {
+        Ok(())
+    }
+
+    fn write(self: Arc<Self>, db: Db, target: usize, block: Ingest, at: Timestamp) -> BoxFuture<'static, SqlResult<()>>;
+}
+
+/// The entries of one page of rows, by target.
+#[derive(Default)]
+pub struct Encoded {
+    targets: Vec<BlockBuilder>,
+    key: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl Encoded {
+    pub fn push(&mut self, target: usize, codec: &IndexCodec, row: &[Datum]) -> SqlResult<()> {
+        self.key.clear();
+        self.value.clear();
+        codec.encode_key_into(row, &mut self.key)?;
+        codec.encode_value_into(row, &mut self.value);
+
+        if self.targets.len() <= target {
+            self.targets.resize_with(target + 1, BlockBuilder::default);
+        }
+        self.targets[target].push(&self.key, Some(&self.value));
+        background::step();
+        Ok(())
+    }
+}
+
+#[derive(Default)]
+struct Run {
+    pages: Vec<Page>,
+    /// Behind the highest key so far, and behind that of the earlier runs.
+    end: Key,
+    written_end: Key,
+    overlaps_earlier: bool,
+}
+
+#[derive(Default)]
+struct State {
+    /// Pages end in any order. They wait here under the key of their first row, with their targets.
+    sorted: BTreeMap<Key, Vec<(usize, Page)>>,
+    runs: BTreeMap<(usize, Option<DomicileId>), Run>,
+    bytes: usize,
+    is_unordered: bool,
+    is_resumed: bool,
+}
+
+pub struct Runs {
+    build: Arc<dyn Build>,
+    state: Mutex<State>,
+}
+
+impl Runs {
+    pub fn new(build: Arc<dyn Build>) -> Arc<Runs> {
+        Arc::new(Runs { build, state: Mutex::default() })
+    }
+
+    /// Whether `Build::duplicate_key` has heard of every key of a target that two rows of the pass have.
+    pub fn has_compared_all(&self, target: usize) -> bool {
+        let state = self.state.lock();
+        !state.is_resumed && state.runs.iter().all(|((of, _), run)| *of != target || !run.overlaps_earlier)
+    }
+
+    fn sort_page(&self, rows: &[Row], at: Timestamp) -> SqlResult<()> {
+        let Some(first) = rows.first() else { return Ok(()) };
+        let mut encoded = Encoded::default();
+        self.build.encode(rows, at, &mut encoded)?;
+
+        let mut pages = Vec::new();
+        for (target, entries) in encoded.targets.iter().enumerate() {
+            pages.extend(sort::pages(entries).into_iter().map(|page| (target, page)));
+        }
+        self.state.lock().sorted.insert(first.key.clone(), pages);
+        Ok(())
+    }
+
+    /// Writes blocks of equal size in the order of their keys, several at a time unless the brake is on.
+    async fn write_run(&self, cx: &Context, target: usize, mut pages: Vec<Page>, at: Timestamp) -> SqlResult<()> {
+        let total: usize = pages.iter().map(Page::bytes).sum();
+        let bytes = total.div_ceil(total.div_ceil(block_bytes(&cx.db)).max(1));
+        let (mut writing, mut end) = (VecDeque::new(), Key::new());
+        while !pages.is_empty() {
+            let begun = Instant::now();
+            let block;
+            (block, pages) = background::run(move || (sort::take_block(&mut pages, bytes, at, background::step), pages)).await;
+            let Some(block) = block else { break };
+            if block.span.start < std::mem::replace(&mut end, block.span.end.clone()) {
+                self.build.duplicate_key(target, &block.span.start)?;
+            }
+
+            let write = self.build.clone().write(cx.db.clone(), target, block, at);
+            writing.push_back(AbortOnDropHandle::new(tokio::spawn(write)));
+            let writing_max = if cx.brake.is_on() || pages.is_empty() { 1 } else { BLOCKS_IN_FLIGHT_MAX };
+            while writing.len() >= writing_max
+                && let Some(oldest) = writing.pop_front()
+            {
+                pass::join(oldest).await?;
+            }
+
+            if !pages.is_empty() {
+                cx.brake.rest(begun.elapsed()).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The size of the blocks that a job ingests.
+pub fn block_bytes(db: &Db) -> usize {
+    if db.allows_fast_writes() { BLOCK_BYTES } else { FLATTENED_BLOCK_BYTES }
+}
+
+impl PageWork for Runs {
+    fn page(self: Arc<Self>, _: Db, at: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
+        Box::pin(background::run(move || self.sort_page(&rows, at)))
+    }
+
+    fn note_resumed(&self) {
+        self.state.lock().is_resumed = true;
+    }
+
+    fn gather(&self, before: Option<&Key>) -> Gathered {
+        let state = &mut *self.state.lock();
+        while let Some(sorted) = state.sorted.first_entry().filter(|first| before.is_none_or(|key| first.key() < key)) {
+            for (target, page) in sorted.remove() {
+                let run = state.runs.entry((target, key::domicile_of(&page.span.start).ok())).or_default();
+                state.bytes += page.bytes();
+                state.is_unordered |= page.span.start < run.end;
+                run.overlaps_earlier |= page.span.start < run.written_end;
+                run.end = page.span.end.clone().max(std::mem::take(&mut run.end));
+                run.pages.push(page);
+            }
+        }
+
+        match (state.bytes, state.is_unordered) {
+            (0, _) => Gathered::Nothing,
+            (GATHERED_BYTES_MAX.., _) | (ORDERED_BYTES_MAX.., false) => Gathered::Enough,
+            _ => Gathered::Little,
+        }
+    }
+
+    fn flush(self: Arc<Self>, cx: &Context, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
+        let (mut state, mut runs) = (self.state.lock(), Vec::new());
+        (state.bytes, state.is_unordered) = (0, false);
+        for ((target, _), run) in &mut state.runs {
+            run.written_end = run.end.clone();
+            runs.push((*target, std::mem::take(&mut run.pages)));
+        }
+        drop(state);
+
+        Box::pin(async move {
+            for (target, pages) in runs {
+                self.write_run(cx, target, pages, at).await?;
+            }
+            Ok(())
+        })
+    }
+}
