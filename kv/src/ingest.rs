@@ -40,7 +40,8 @@ impl Ingest {
     /// # Errors
     /// There is something else than versions at `at`.
     pub fn block_at(&self, at: Timestamp) -> Result<Block, DecodeError> {
-        let foreign = DecodeError::Form { what: "a write of a block that is no version at the block's timestamp" };
+        let foreign =
+            DecodeError::Form { what: "a write of a block that is no version at the block's timestamp" };
         if let Some(block) = &self.block {
             return if block.at == at && self.versions.is_empty() { Ok(block.clone()) } else { Err(foreign) };
         }
@@ -49,7 +50,9 @@ impl Ingest {
         for write in WriteIter::new(&self.versions) {
             let write = write?;
             match (write.keyspace, mvcc::split_version_key(write.key)?, write.value) {
-                (Keyspace::Versions, (key, ts), Some(version)) if ts == at => builder.push_version(key, version),
+                (Keyspace::Versions, (key, ts), Some(version)) if ts == at => {
+                    builder.push_version(key, version)
+                }
                 _ => return Err(foreign),
             }
         }

@@ -51,7 +51,8 @@ fn shared_len<'a>(mut keys: impl Iterator<Item = &'a [u8]>) -> usize {
 /// Sorts entries that were pushed in any order, into a page for each domicile.
 pub fn pages(unsorted: &BlockBuilder) -> Vec<Page> {
     let shared = shared_len(Entries(&unsorted.0).map(|(key, _)| key));
-    let mut entries: Vec<_> = Entries(&unsorted.0).map(|(key, version)| (SortKey::new(key, shared), version)).collect();
+    let mut entries: Vec<_> =
+        Entries(&unsorted.0).map(|(key, version)| (SortKey::new(key, shared), version)).collect();
     entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
 
     let (mut pages, mut rest) = (Vec::new(), &entries[..]);
@@ -98,7 +99,9 @@ pub fn take_block(pages: &mut Vec<Page>, bytes: usize, at: Timestamp, step: fn()
 
     let span = Span::new(first, key::next(last));
     let left = pages.iter().zip(&unread).filter(|(_, rest)| !rest.0.is_empty());
-    *pages = left.map(|(page, rest)| Page { span: page.span.clone(), entries: page.entries.slice_ref(rest.0) }).collect();
+    *pages = left
+        .map(|(page, rest)| Page { span: page.span.clone(), entries: page.entries.slice_ref(rest.0) })
+        .collect();
     Some(Ingest { span, block: Some(block.finish(at)), ..Default::default() })
 }
 
@@ -141,7 +144,8 @@ mod tests {
     #[test]
     fn each_domicile_gets_a_page() {
         let pages = sorted(&[17, 16, 17, 16].map(|id| key::index_prefix(DomicileId(id), 100, 1)));
-        let domiciles: Vec<_> = pages.iter().map(|page| key::domicile_of(&page.span.start).unwrap().0).collect();
+        let domiciles: Vec<_> =
+            pages.iter().map(|page| key::domicile_of(&page.span.start).unwrap().0).collect();
         assert_eq!(domiciles, [16, 17]);
     }
 }

@@ -100,7 +100,12 @@ impl Db {
     /// A reader at `at` that also sees the writes which `writer` has shared, and never waits for its locks. The writer need not refresh
     /// these reads. It must neither write nor roll back while their answers matter.
     pub fn begin_as(&self, writer: &kv::Txn, at: Timestamp) -> Transaction {
-        let options = TxnOptions { name: "shared writes".to_owned(), start: Some(at), is_background: true, ..Default::default() };
+        let options = TxnOptions {
+            name: "shared writes".to_owned(),
+            start: Some(at),
+            is_background: true,
+            ..Default::default()
+        };
         let mut state = State::new(at, at, &options);
         state.sequences = Sequences::after(writer, writer.sequence);
 

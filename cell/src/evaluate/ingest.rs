@@ -23,7 +23,8 @@ use kv::{
 
 impl Evaluator<'_> {
     pub(super) fn ingest(&mut self, r: &Ingest) -> Result<Reply, Stop> {
-        let mut block = r.block_at(self.input.header.timestamp).map_err(|e| KvError::invalid(e.to_string()))?;
+        let mut block =
+            r.block_at(self.input.header.timestamp).map_err(|e| KvError::invalid(e.to_string()))?;
         self.out.adds_data = block.iter().any(|(_, version)| mvcc::is_tombstone(version) != Ok(true));
 
         let mut contested = Vec::new();
@@ -41,7 +42,12 @@ impl Evaluator<'_> {
     }
 
     /// Merges the block with what is stored. Returns the versions that are not there yet.
-    fn missing_versions(&mut self, block: Block, span: &Span, contested: &mut Vec<Contested>) -> Result<Block, Stop> {
+    fn missing_versions(
+        &mut self,
+        block: Block,
+        span: &Span,
+        contested: &mut Vec<Contested>,
+    ) -> Result<Block, Stop> {
         let (input, want) = (self.input, Want::Lock(Exclusive));
 
         // A writer that has locked a key and found nothing there will write without looking again.
@@ -63,7 +69,9 @@ impl Evaluator<'_> {
             let newest = found.newest.map(|(ts, _)| ts);
             let mut there = None;
             if newest >= Some(block.at) {
-                there = walk.version(&block.entries.slice_ref(key), block.at).map_err(|e| self.stop(e, Exclusive))?;
+                there = walk
+                    .version(&block.entries.slice_ref(key), block.at)
+                    .map_err(|e| self.stop(e, Exclusive))?;
             }
             if there.is_none() {
                 missing.push_version(key, version);
@@ -71,7 +79,10 @@ impl Evaluator<'_> {
 
             let other = there.filter(|value| mvcc::encode_version(value.as_deref()) != version);
             if found.lock.is_some() || newest > Some(block.at) || other.is_some() {
-                contested.push(Contested { key: block.entries.slice_ref(key), other: other.map(Option::unwrap_or_default) });
+                contested.push(Contested {
+                    key: block.entries.slice_ref(key),
+                    other: other.map(Option::unwrap_or_default),
+                });
             }
             txn::background::step();
         }

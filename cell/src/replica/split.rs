@@ -33,11 +33,16 @@ pub fn meta_cut(range: &RangeDescriptor) -> Option<kv::Key> {
 }
 
 /// Bytes of the versions in `span`, and the first key at which at least `stop_at` bytes lie before it.
-fn measure(snapshot: &dyn StateReader, span: &Span, stop_at: u64) -> Result<(u64, Option<kv::Key>), StoreError> {
+fn measure(
+    snapshot: &dyn StateReader,
+    span: &Span,
+    stop_at: u64,
+) -> Result<(u64, Option<kv::Key>), StoreError> {
     let (mut bytes, mut previous) = (0, Vec::new());
     for pair in snapshot.range(Keyspace::Versions, &span.start, &span.end, false) {
         let (stored_key, version) = pair?;
-        let (key, _) = mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
+        let (key, _) =
+            mvcc::split_version_key(&stored_key).map_err(|e| StoreError::Corrupt(e.to_string()))?;
         if bytes >= stop_at && previous != key && !previous.is_empty() {
             return Ok((bytes, Some(kv::Key::copy_from_slice(key))));
         }
@@ -85,7 +90,8 @@ impl Replica {
         let Some(middle) = middle.filter(|key| refuse(&range, key).is_none()) else { return Ok(None) };
 
         let right = Span::new(middle.clone(), range.span.end.clone());
-        *self.measured.lock() = Some(Measured { right, right_bytes: range_bytes.saturating_sub(left_bytes), range_bytes });
+        *self.measured.lock() =
+            Some(Measured { right, right_bytes: range_bytes.saturating_sub(left_bytes), range_bytes });
         Ok(Some(middle))
     }
 

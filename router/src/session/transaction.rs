@@ -108,6 +108,7 @@ impl Session {
             catalog_version: self.txn.catalog_version.max(present.unwrap_or(0)),
             start: self.txn.as_of,
             follower_read: self.txn.as_of.is_some(),
+            is_background: false,
         });
         self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());

@@ -244,7 +244,12 @@ async fn await_last_writers(cx: &Context, id: u32, stored: Option<&DescriptorKin
 }
 
 /// Deletes the first rows of `rest`. Returns their number, and where to go on.
-async fn erase_block(cx: &Context, entry: &Garbage, domicile: DomicileId, rest: Span) -> SqlResult<(usize, Option<Span>)> {
+async fn erase_block(
+    cx: &Context,
+    entry: &Garbage,
+    domicile: DomicileId,
+    rest: Span,
+) -> SqlResult<(usize, Option<Span>)> {
     let at = cx.now();
     let reader = cx.db.begin(TxnOptions {
         name: "eraser".to_owned(),
@@ -258,7 +263,9 @@ async fn erase_block(cx: &Context, entry: &Garbage, domicile: DomicileId, rest: 
     let bytes_max = runs::block_bytes(&cx.db) as u64 / 2;
     while let Some(span) = unread.take_if(|_| (deletions.bytes() as u64) < bytes_max) {
         let (begun, keys_max) = (Instant::now(), cx.brake.page_size(cx.options.page_rows));
-        let page = reader.scan(span, ScanOptions { keys_max, bytes_max, values: Values::None, ..Default::default() }).await?;
+        let page = reader
+            .scan(span, ScanOptions { keys_max, bytes_max, values: Values::None, ..Default::default() })
+            .await?;
         page.rows.iter().for_each(|row| deletions.push(&row.key, None));
         (count, unread) = (count + page.rows.len(), page.resume);
         cx.brake.rest(begun.elapsed()).await;

@@ -248,16 +248,18 @@ impl Pages<'_> {
     async fn begin_page(&mut self, span: Span) -> SqlResult<()> {
         let (cx, part) = (self.cx, self.part);
         let [keys_max, bytes_max] = [cx.options.page_rows, PAGE_BYTES].map(|full| cx.brake.page_size(full));
-        let page = match self.reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await {
-            Err(TxnError::BelowCollection { .. }) => {
-                record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
-                return Err(failure::pass_begins_anew());
-            }
-            page => page?,
-        };
+        let page =
+            match self.reader.scan(span, ScanOptions { keys_max, bytes_max, ..Default::default() }).await {
+                Err(TxnError::BelowCollection { .. }) => {
+                    record::update(&cx.db, part.job, |job| record::end_pass(job, part.at)).await?;
+                    return Err(failure::pass_begins_anew());
+                }
+                page => page?,
+            };
 
         let rows = page.rows.len() as u64;
-        let task = AbortOnDropHandle::new(tokio::spawn(self.work.clone().page(cx.db.clone(), part.at, page.rows)));
+        let task =
+            AbortOnDropHandle::new(tokio::spawn(self.work.clone().page(cx.db.clone(), part.at, page.rows)));
         self.unread.clone_from(&page.resume);
         self.in_work.push_back(InWork { task, rows, rest: page.resume });
         Ok(())

@@ -40,7 +40,13 @@ pub trait Build: Send + Sync + 'static {
         Ok(())
     }
 
-    fn write(self: Arc<Self>, db: Db, target: usize, block: Ingest, at: Timestamp) -> BoxFuture<'static, SqlResult<()>>;
+    fn write(
+        self: Arc<Self>,
+        db: Db,
+        target: usize,
+        block: Ingest,
+        at: Timestamp,
+    ) -> BoxFuture<'static, SqlResult<()>>;
 }
 
 /// The entries of one page of rows, by target.
@@ -115,15 +121,33 @@ impl Runs {
         Ok(())
     }
 
+    fn take_runs(&self) -> Vec<(usize, Vec<Page>)> {
+        let (mut state, mut runs) = (self.state.lock(), Vec::new());
+        (state.bytes, state.is_unordered) = (0, false);
+        for ((target, _), run) in &mut state.runs {
+            run.written_end = run.end.clone();
+            runs.push((*target, std::mem::take(&mut run.pages)));
+        }
+        runs
+    }
+
     /// Writes blocks of equal size in the order of their keys, several at a time unless the brake is on.
-    async fn write_run(&self, cx: &Context, target: usize, mut pages: Vec<Page>, at: Timestamp) -> SqlResult<()> {
+    async fn write_run(
+        &self,
+        cx: &Context,
+        target: usize,
+        mut pages: Vec<Page>,
+        at: Timestamp,
+    ) -> SqlResult<()> {
         let total: usize = pages.iter().map(Page::bytes).sum();
         let bytes = total.div_ceil(total.div_ceil(block_bytes(&cx.db)).max(1));
         let (mut writing, mut end) = (VecDeque::new(), Key::new());
         while !pages.is_empty() {
             let begun = Instant::now();
             let block;
-            (block, pages) = background::run(move || (sort::take_block(&mut pages, bytes, at, background::step), pages)).await;
+            (block, pages) =
+                background::run(move || (sort::take_block(&mut pages, bytes, at, background::step), pages))
+                    .await;
             let Some(block) = block else { break };
             if block.span.start < std::mem::replace(&mut end, block.span.end.clone()) {
                 self.build.duplicate_key(target, &block.span.start)?;
@@ -162,7 +186,9 @@ impl PageWork for Runs {
 
     fn gather(&self, before: Option<&Key>) -> Gathered {
         let state = &mut *self.state.lock();
-        while let Some(sorted) = state.sorted.first_entry().filter(|first| before.is_none_or(|key| first.key() < key)) {
+        while let Some(sorted) =
+            state.sorted.first_entry().filter(|first| before.is_none_or(|key| first.key() < key))
+        {
             for (target, page) in sorted.remove() {
                 let run = state.runs.entry((target, key::domicile_of(&page.span.start).ok())).or_default();
                 state.bytes += page.bytes();
@@ -181,19 +207,56 @@ impl PageWork for Runs {
     }
 
     fn flush(self: Arc<Self>, cx: &Context, at: Timestamp) -> BoxFuture<'_, SqlResult<()>> {
-        let (mut state, mut runs) = (self.state.lock(), Vec::new());
-        (state.bytes, state.is_unordered) = (0, false);
-        for ((target, _), run) in &mut state.runs {
-            run.written_end = run.end.clone();
-            runs.push((*target, std::mem::take(&mut run.pages)));
-        }
-        drop(state);
-
+        let runs = self.take_runs();
         Box::pin(async move {
             for (target, pages) in runs {
                 self.write_run(cx, target, pages, at).await?;
             }
             Ok(())
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A row's value is the key of its entry.
+    struct ByValue;
+
+    impl Build for ByValue {
+        fn encode(&self, rows: &[Row], _: Timestamp, out: &mut Encoded) -> SqlResult<()> {
+            out.targets.push(BlockBuilder::default());
+            rows.iter().for_each(|row| out.targets[0].push(&row.value, None));
+            Ok(())
+        }
+
+        fn write(
+            self: Arc<Self>,
+            _: Db,
+            _: usize,
+            _: Ingest,
+            _: Timestamp,
+        ) -> BoxFuture<'static, SqlResult<()>> {
+            unreachable!("the test takes the runs itself")
+        }
+    }
+
+    #[test]
+    fn keys_count_as_compared_only_if_runs_do_not_overlap() {
+        let key = |n| Key::from(key::index_prefix(DomicileId(16), 100, n));
+        for (last, is_compared) in [(6, true), (5, false), (3, false)] {
+            let runs = Runs::new(Arc::new(ByValue));
+            for (row, entry) in [(3, last), (1, 5), (2, 2)] {
+                runs.sort_page(&[Row { key: key(row), value: key(entry) }], Timestamp::ZERO).unwrap();
+            }
+            runs.gather(Some(&key(3)));
+            assert_eq!(runs.take_runs()[0].1.len(), 2);
+
+            runs.gather(None);
+            assert_eq!(runs.has_compared_all(0), is_compared);
+            runs.note_resumed();
+            assert!(!runs.has_compared_all(0));
+        }
     }
 }

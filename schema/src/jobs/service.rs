@@ -23,8 +23,18 @@ impl Jobs {
     pub fn new(publisher: Publisher, domiciles: Arc<dyn DomicileMaker>, options: CatalogOptions) -> Jobs {
         let (db, cache) = (publisher.db().clone(), publisher.cache().clone());
         let claims = Claims::new(db.clone(), options.router_id);
-        let (brake, stopped) = Default::default();
-        Jobs(Arc::new(Context { db, cache, publisher, domiciles, options, claims, brake, stopped }))
+        let (brake, proved_unique, stopped) = Default::default();
+        Jobs(Arc::new(Context {
+            db,
+            cache,
+            publisher,
+            domiciles,
+            options,
+            claims,
+            brake,
+            proved_unique,
+            stopped,
+        }))
     }
 
     /// Adopts jobs, runs errands and erases what was dropped. Dropping the future stops all workers of this router.

@@ -1,6 +1,6 @@
 //! Races that seeds have found, played step by step, because a seed takes another course when the product changes.
 
-use crate::world::{ONE_REGION, in_peace};
+use crate::world::{ONE_REGION, in_peace, in_peace_with};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -72,5 +72,41 @@ fn a_switch_fails_if_rows_that_it_has_read_changed_before_its_fence() {
         changer.lines("BEGIN; SELECT v FROM t WHERE id = 1; ALTER TABLE t DROP v").await;
         writer.lines("UPDATE t SET v = 7 WHERE id = 1").await;
         assert_eq!(changer.refusal("COMMIT").await, "40001");
+    });
+}
+
+#[test]
+fn a_new_key_and_a_writer_of_a_duplicate_never_both_succeed() {
+    let by_job =
+        |_, options: &mut schema::CatalogOptions| (options.page_rows, options.small_table_rows_max) = (1, 0);
+    in_peace_with(ONE_REGION, by_job, async |world| {
+        let (changer, writer) = (world.connect(0, "changer").await, world.connect(1, "writer").await);
+
+        // The writer comes later and later, until the change has ended before it.
+        for (name, key) in [("p", "PRIMARY KEY"), ("u", "UNIQUE")] {
+            for ms in (0..).step_by(3) {
+                let table = format!("{name}{ms}");
+                changer
+                    .lines(&format!("CREATE TABLE {table} (v int); INSERT INTO {table} VALUES (1), (2)"))
+                    .await;
+                let has_ended = std::cell::Cell::new(false);
+                let change = async {
+                    let changed = changer.run(&format!("ALTER TABLE {table} ADD {key} (v)")).await;
+                    has_ended.set(true);
+                    changed.is_ok()
+                };
+                let write = async {
+                    sleep(Duration::from_millis(ms)).await;
+                    (has_ended.get(), writer.run(&format!("INSERT INTO {table} VALUES (2)")).await.is_ok())
+                };
+
+                let (is_changed, (is_late, is_written)) = tokio::join!(change, write);
+                assert_ne!(is_changed, is_written, "{table}");
+                assert_eq!(writer.problems(&table).await.unwrap(), [""; 0], "{table}");
+                if is_late {
+                    break;
+                }
+            }
+        }
     });
 }

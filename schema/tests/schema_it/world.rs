@@ -76,8 +76,18 @@ pub fn simulate<T: Send>(
 
 /// Runs a test on a cluster without faults.
 pub fn in_peace(regions: &'static [&'static str], test: impl AsyncFnOnce(&World) + Send + 'static) {
-    let ran = simulate(1, regions, |world| {
+    in_peace_with(regions, |_, _| (), test);
+}
+
+/// Like [`in_peace`], with other options than the product's.
+pub fn in_peace_with(
+    regions: &'static [&'static str],
+    options: fn(u64, &mut CatalogOptions),
+    test: impl AsyncFnOnce(&World) + Send + 'static,
+) {
+    let ran = simulate(1, regions, move |world| {
         Box::pin(async move {
+            world.tuning.lock().options = Some(options);
             world.start_routers();
             test(world).await;
             Ok(())

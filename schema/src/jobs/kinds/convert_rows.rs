@@ -61,9 +61,7 @@ impl JobKind for ConvertRows {
     fn work_in<'a>(&'a self, cx: &'a Context, part: &'a Part) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
             match stored_rewrite(cx, self.table_id, part.job).await? {
-                (RewriteStage::Filled, conversion) => {
-                    rewrite_rows::check_unique(cx, part, &conversion).await
-                }
+                (RewriteStage::Filled, conversion) => rewrite_rows::check_unique(cx, part, &conversion).await,
                 (_, conversion) => rewrite_rows::fill(cx, part, conversion).await,
             }
         })

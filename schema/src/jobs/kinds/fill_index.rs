@@ -115,16 +115,27 @@ type Claims = BTreeMap<Key, Vec<Key>>;
 impl Build for Fill {
     fn encode(&self, rows: &[Row], _: Timestamp, out: &mut Encoded) -> SqlResult<()> {
         self.decode(rows, &mut |_, row| {
-            self.targets.iter().enumerate().try_for_each(|(number, target)| out.push(number, &target.codec, row))
+            self.targets
+                .iter()
+                .enumerate()
+                .try_for_each(|(number, target)| out.push(number, &target.codec, row))
         })
     }
 
     /// Settles the keys of a unique index at which the block's ranges have found something else.
-    fn write(self: Arc<Self>, db: Db, target: usize, block: Ingest, at: Timestamp) -> BoxFuture<'static, SqlResult<()>> {
+    fn write(
+        self: Arc<Self>,
+        db: Db,
+        target: usize,
+        block: Ingest,
+        at: Timestamp,
+    ) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
             let Target { unique, is_uncontested, .. } = self.targets[target];
             let contested = db.ingest(Ingest { is_uncontested, ..block.clone() }, at).await?;
-            let Some(written) = block.block.filter(|_| unique && !contested.is_empty()) else { return Ok(()) };
+            let Some(written) = block.block.filter(|_| unique && !contested.is_empty()) else {
+                return Ok(());
+            };
 
             let fill = self.clone();
             let claims = txn::background::run(move || fill.claims(target, &written, contested)).await?;
@@ -164,8 +175,11 @@ impl Fill {
         let (mut entries, mut claims) = (written.iter(), Claims::new());
         for found in contested {
             let own = entries.find(|(key, _)| found.key == *key);
-            let own = own.and_then(|(_, version)| kv::mvcc::decode_version(&written.entries.slice_ref(version)).ok()?);
-            let own = own.ok_or_else(|| SqlError::internal("a range has named a key that was not ingested"))?;
+            let own = own.and_then(|(_, version)| {
+                kv::mvcc::decode_version(&written.entries.slice_ref(version)).ok()?
+            });
+            let own =
+                own.ok_or_else(|| SqlError::internal("a range has named a key that was not ingested"))?;
             for value in [own].into_iter().chain(found.other) {
                 claims.entry(found.key.clone()).or_default().push(self.owner(target, &found.key, &value)?);
             }
@@ -176,7 +190,8 @@ impl Fill {
     /// Gives `each` the columns that the targets need.
     fn decode(&self, rows: &[Row], each: &mut impl FnMut(&Row, &[Datum]) -> SqlResult<()>) -> SqlResult<()> {
         let mut row = vec![Datum::Null; self.table.columns.len()];
-        let wanted: Vec<bool> = (0..row.len()).map(|at| self.targets.iter().any(|target| target.codec.covers(at))).collect();
+        let wanted: Vec<bool> =
+            (0..row.len()).map(|at| self.targets.iter().any(|target| target.codec.covers(at))).collect();
         let not_null: Vec<usize> = self.targets.iter().flat_map(|target| target.not_null.clone()).collect();
 
         for stored in rows {
@@ -296,7 +311,11 @@ impl Fill {
     ) -> SqlResult<Option<Bytes>> {
         let (codec, mut entries) = (&self.targets[target].codec, Vec::new());
         self.decode(rows, &mut |stored, row| {
-            entries.push(Entry { key: codec.encode_key(row)?, value: codec.encode_value(row), row: stored.key.clone() });
+            entries.push(Entry {
+                key: codec.encode_key(row)?,
+                value: codec.encode_value(row),
+                row: stored.key.clone(),
+            });
             Ok(())
         })?;
 

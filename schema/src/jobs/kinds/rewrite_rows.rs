@@ -75,7 +75,13 @@ impl Build for Fill {
         Err(self.conversion.new.duplicate(index, Some(key)))
     }
 
-    fn write(self: Arc<Self>, db: Db, target: usize, block: Ingest, at: Timestamp) -> BoxFuture<'static, SqlResult<()>> {
+    fn write(
+        self: Arc<Self>,
+        db: Db,
+        target: usize,
+        block: Ingest,
+        at: Timestamp,
+    ) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
             let contested = db.ingest(block, at).await?;
             self.is_contested[target].fetch_or(!contested.is_empty(), Relaxed);
@@ -107,8 +113,10 @@ pub async fn check_unique(cx: &Context, part: &Part, conversion: &Conversion) ->
         return check_moved(&reader, source, conversion).await;
     }
 
-    let is_proved = |index: &IndexEntry| cx.proved_unique.lock().contains(&(part.job, span_in(&index.codec, part)));
-    let unproved: Vec<_> = conversion.new_indexes().filter(|index| index.unique && !is_proved(index)).collect();
+    let is_proved =
+        |index: &IndexEntry| cx.proved_unique.lock().contains(&(part.job, span_in(&index.codec, part)));
+    let unproved: Vec<_> =
+        conversion.new_indexes().filter(|index| index.unique && !is_proved(index)).collect();
     if unproved.is_empty() {
         return Ok(());
     }

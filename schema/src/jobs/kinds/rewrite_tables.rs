@@ -104,9 +104,7 @@ impl JobKind for RewriteTables {
                 let conversion = Conversion::new(&table)?;
                 match table.descriptor.rewrite_stage() {
                     Some(RewriteStage::WriteOnly) => rewrite_rows::fill(cx, part, conversion).await?,
-                    Some(RewriteStage::Filled) => {
-                        rewrite_rows::check_unique(cx, part, &conversion).await?
-                    }
+                    Some(RewriteStage::Filled) => rewrite_rows::check_unique(cx, part, &conversion).await?,
                     Some(RewriteStage::Switching) => check_foreign_keys(cx, &catalog, part, &table).await?,
                     _ => {}
                 }

@@ -192,7 +192,9 @@ impl Conversion {
         }
 
         new.clear();
-        new.extend(new_table.columns.iter().map(|c| std::mem::replace(&mut by_id[c.id as usize], Datum::Null)));
+        new.extend(
+            new_table.columns.iter().map(|c| std::mem::replace(&mut by_id[c.id as usize], Datum::Null)),
+        );
         if let Some(at) = self.new.codec.row_id.filter(|at| new[*at].is_null()) {
             new[at] = Datum::Int8(self.row_id(old)?);
         }
