@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! server    connections, cancel requests, stopping
+//! signals   what others ask of a session
 //! admission limits of connections
 //! auth      from a connection to a session
 //! session   statements, transactions, settings
@@ -17,6 +18,7 @@ pub mod copy;
 pub mod metrics;
 pub mod server;
 pub mod session;
+mod signals;
 pub mod wire;
 
 pub use auth::make_verifier;

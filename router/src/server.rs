@@ -6,6 +6,7 @@ use crate::backends::{Backend, Relays, Signal, ask};
 use crate::metrics::Metrics;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
+use crate::signals::{Demand, Signals};
 use crate::wire::Socket;
 use catalog::descriptor::TemporarySession;
 use parking_lot::Mutex;
@@ -22,7 +23,7 @@ use tables::policy::Monitor;
 use tables::query::QueryRunner;
 use tokio::io::DuplexStream;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use txn::Db;
 
@@ -85,17 +86,7 @@ pub struct Services {
     /// The way to other routers; `backends::listen` sets it.
     pub(crate) relays: OnceLock<Arc<dyn Relays>>,
     pub(crate) passing_cancels: Semaphore,
-    stop: watch::Sender<Stop>,
-}
-
-/// How far the router is in stopping.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Stop {
-    No,
-    /// Idle sessions end; transactions go on.
-    Draining,
-    /// All end.
-    Now,
+    stop: CancellationToken,
 }
 
 /// The two ends of a client's connection.
@@ -117,23 +108,12 @@ pub struct SessionHandle {
     pub user_id: u32,
     secret: Vec<u8>,
     endpoints: Option<Endpoints>,
-    cancel: Notify,
-    /// Its statement is the victim of a deadlock with a schema change.
-    pub(crate) aborted: Notify,
-    terminate: CancellationToken,
+    pub(crate) signals: Signals,
     /// Of its session, once it runs.
     shared: OnceLock<Weak<SessionShared>>,
 }
 
 impl SessionHandle {
-    /// Ends when a cancel request comes while it is awaited; earlier ones are forgotten, as in PostgreSQL. A termination is never
-    /// forgotten.
-    pub async fn cancelled(&self) {
-        let request = self.cancel.notified();
-        if !self.is_terminated() {
-            request.await;
-        }
-    }
     pub(crate) fn secret(&self) -> &[u8] {
         &self.secret
     }
@@ -142,12 +122,9 @@ impl SessionHandle {
         // A handle has one session.
         let _ = self.shared.set(Arc::downgrade(shared));
     }
-    pub async fn terminated(&self) {
-        self.terminate.cancelled().await;
-    }
 
     pub fn is_terminated(&self) -> bool {
-        self.terminate.is_cancelled()
+        self.signals.has(Demand::Terminate)
     }
 }
 
@@ -201,11 +178,12 @@ impl Services {
             user_id,
             secret,
             endpoints,
-            cancel: Notify::new(),
-            aborted: Notify::new(),
-            terminate: CancellationToken::new(),
+            signals: Signals::default(),
             shared: OnceLock::new(),
         });
+        if self.stop.is_cancelled() {
+            handle.signals.raise(Demand::Drain);
+        }
         sessions.insert(pid, handle.clone());
         self.metrics.connections.inc();
         Registration { services: self.clone(), handle }
@@ -224,7 +202,7 @@ impl Services {
         let handle = self.sessions.lock().get(&pid).cloned();
         let Some(handle) = handle.filter(|h| constant_time_eq(&h.secret, secret)) else { return false };
         self.metrics.cancels.inc();
-        handle.cancel.notify_waiters();
+        handle.signals.raise(Demand::Cancel);
         true
     }
 
@@ -264,10 +242,7 @@ impl Services {
     /// `pg_cancel_backend`, `pg_terminate_backend`: for whoever may.
     pub fn signal(&self, pid: i32, signal: Signal) -> bool {
         let Some(handle) = self.sessions.lock().get(&pid).cloned() else { return false };
-        if signal == Signal::Terminate {
-            handle.terminate.cancel();
-        }
-        handle.cancel.notify_waiters();
+        handle.signals.raise(if signal == Signal::Terminate { Demand::Terminate } else { Demand::Cancel });
         true
     }
 
@@ -276,18 +251,15 @@ impl Services {
         let Some(handle) = self.sessions.lock().get(&pid).cloned() else { return false };
         let shared = handle.shared.get().and_then(Weak::upgrade);
         if shared.is_some_and(|shared| shared.activity.lock().query_start == query_start) {
-            handle.aborted.notify_waiters();
+            handle.signals.raise(Demand::Abort);
         }
         true
     }
 
-    /// Ends when a session in this state must end.
-    pub async fn stopping(&self, idle: bool) {
-        let mut stop = self.stop.subscribe();
-        let least = if idle { Stop::Draining } else { Stop::Now };
-        // The sender lives as long as `self`.
-        let _ = stop.wait_for(|s| *s >= least).await;
+    fn tell_all(&self, demand: Demand) {
+        self.sessions.lock().values().for_each(|handle| handle.signals.raise(demand));
     }
+
     fn sessions_len(&self) -> usize {
         self.sessions.lock().len()
     }
@@ -335,7 +307,7 @@ impl Router {
                 next_session: AtomicU32::new(first_session),
                 relays: OnceLock::new(),
                 passing_cancels: Semaphore::new(ask::CANCELS_MAX),
-                stop: watch::channel(Stop::No).0,
+                stop: CancellationToken::new(),
             }),
         }
     }
@@ -353,7 +325,7 @@ impl Router {
         loop {
             let stream = tokio::select! {
                 biased;
-                () = services.stopping(true) => break,
+                () = services.stop.cancelled() => break,
                 accepted = listener.accept() => match accepted {
                     Ok((stream, _)) => stream,
                     // Out of descriptors, or the client went: the next may be fine.
@@ -389,14 +361,10 @@ impl Router {
 
     /// Asks the router to stop: no new connections, idle ones end, transactions may finish within `drain_timeout`.
     pub fn shutdown(&self) {
-        self.services.stop.send_if_modified(|s| {
-            let first = *s == Stop::No;
-            if first {
-                *s = Stop::Draining;
-            }
-            first
-        });
+        self.services.stop.cancel();
+        self.services.tell_all(Demand::Drain);
     }
+
     async fn drained(&self) {
         let services = &self.services;
         let deadline = tokio::time::Instant::now() + services.options.drain_timeout;
@@ -404,10 +372,8 @@ impl Router {
         while services.sessions_len() > 0 && tokio::time::Instant::now() < deadline {
             tokio::time::sleep(poll).await;
         }
-        services.stop.send_replace(Stop::Now);
-        for handle in services.sessions.lock().values() {
-            handle.cancel.notify_waiters();
-        }
+        services.tell_all(Demand::Stop);
+        services.tell_all(Demand::Cancel);
         let last = tokio::time::Instant::now() + Duration::from_secs(2);
         while services.sessions_len() > 0 && tokio::time::Instant::now() < last {
             tokio::time::sleep(poll).await;

@@ -29,6 +29,7 @@ mod past;
 mod pauses;
 mod schema_changes;
 mod schema_waits;
+mod shortcuts;
 mod sql;
 mod turns;
 

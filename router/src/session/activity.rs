@@ -30,7 +30,9 @@ impl Activity {
     /// A statement begins; `transaction_start`: of the block that it is in.
     pub fn run(&mut self, query: &Arc<str>, now: i64, transaction_start: Option<i64>) {
         self.state = "active";
-        self.query = query.clone();
+        if !Arc::ptr_eq(&self.query, query) {
+            self.query = query.clone();
+        }
         self.transaction_start = transaction_start.or(Some(now));
         (self.query_start, self.state_change) = (now, now);
     }

@@ -45,6 +45,10 @@ impl Session {
     /// Waits for the signals that a statement has sent, so that they arrive before anything that its client does next.
     pub(super) async fn await_signals(&mut self, wire: &mut Wire) {
         let signals = std::mem::take(&mut self.shared.others.lock().signals);
+        if signals.is_empty() {
+            return;
+        }
+
         for ((pid, _), delivery) in signals {
             if !delivery.await.unwrap_or(false) {
                 let warning =

@@ -10,27 +10,21 @@
 //! statement, which may need one phase only and may be tried again.
 
 use super::Session;
-use super::prepared::{Portal, PortalState, Prepared};
-use super::run::{Bound, Mode, ends_block, failed_block, pause_before, timed_out, until};
+use super::prepared::Prepared;
+use super::run::{Bound, Mode, pause_before, timed_out, until};
 use super::transaction::Block;
 use super::{identity, planning};
+use crate::signals::Demand;
 use crate::wire::backend::{self, TxnState};
-use crate::wire::{Bind, Frontend, Wire, WireError};
-use datum::{Datum, SqlType, TypeId};
+use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, WireError};
 use planner::parse::ast::StatementKind;
-use planner::plan::PlanKind;
 use std::pin::pin;
 use std::sync::Arc;
-use tables::activity::listing::{CursorRow, StatementRow};
-use tables::compiled::Compiled;
-use tables::error::cancelled;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tokio::time::Instant;
 
 /// How often several statements are run together; each is tried again by itself, too.
 const REPEATS_MAX: u32 = 10;
-/// Portals of one session at most.
-const PORTALS_MAX: usize = 1_000;
 /// Marks an error after which there is nobody to talk to.
 pub(super) const GONE: &str = "client connection";
 
@@ -46,9 +40,8 @@ impl Session {
         self.shared.encryption.get_or_init(|| wire.encryption());
         backend::ready(&mut wire.out, TxnState::Idle);
         let mut skipping = false;
-        let mut at = Idle { since: Instant::now(), flushed: false };
         loop {
-            let message = match self.receive(&mut wire, &mut at).await {
+            let message = match self.receive(&mut wire).await {
                 Ok(m) => m,
                 Err(Some(error)) => {
                     self.report(&mut wire, &error);
@@ -65,7 +58,6 @@ impl Session {
                 continue;
             }
             let result = self.handle(&mut wire, message, &mut skipping).await;
-            at.since = Instant::now();
             match result {
                 Ok(Next::Go) => {}
                 Ok(Next::Close) => break,
@@ -105,53 +97,55 @@ impl Session {
     ///
     /// # Errors
     /// The connection ends: with a last message, or without.
-    async fn receive(&mut self, wire: &mut Wire, at: &mut Idle) -> Result<Frontend, Option<SqlError>> {
+    async fn receive(&mut self, wire: &mut Wire) -> Result<Frontend, Option<SqlError>> {
         if self.handle.is_terminated() {
             return Err(Some(terminated()));
         }
-        if wire.has_message() {
-            return wire.next().await.map_err(broken);
+        if wire.out.len() < OUTPUT_BYTES_FLUSH
+            && let Some(message) = wire.buffered().map_err(broken)?
+        {
+            return Ok(message);
         }
+        self.loading.is_confirmed = false;
+
         // Output waits for Sync, Flush or a full buffer; what is there when the client falls silent was asked for.
+        let signals = &self.handle.signals;
         tokio::select! {
             biased;
             sent = wire.flush() => sent.map_err(|_| None)?,
-            () = self.handle.terminated() => return Err(Some(terminated())),
+            _ = signals.any(&[Demand::Terminate]) => return Err(Some(terminated())),
         }
-        at.flushed = true;
+        if let Some(message) = wire.buffered().map_err(broken)? {
+            return Ok(message);
+        }
+
         let state = self.txn.state();
+        let deadline = self.rest(wire, state);
+        let ends = [Demand::Terminate, if state == TxnState::Idle { Demand::Drain } else { Demand::Stop }];
+        tokio::select! {
+            biased;
+            _ = signals.any(&ends) => Err(Some(terminated())),
+            () = until(deadline) => Err(Some(idle_too_long(state))),
+            message = wire.next() => message.map_err(broken),
+        }
+    }
+
+    /// Shows that the session waits for its client, and says until when it may.
+    fn rest(&self, wire: &mut Wire, state: TxnState) -> Option<Instant> {
         self.shared.activity.lock().rest(state, self.now_micros());
         if state == TxnState::Idle {
             self.shared.others.lock().forget();
         }
-        let (deadline, timeout_error) = {
-            let settings = self.shared.settings.lock();
-            let d = settings.derived();
-            wire.keep_alive(d.keepalive);
-            if state == TxnState::Idle {
-                let e = SqlError::fatal(
-                    SqlState::IDLE_SESSION_TIMEOUT,
-                    "terminating connection due to idle-session timeout",
-                );
-                (d.idle_session_timeout, e)
-            } else {
-                let e = SqlError::fatal(
-                    SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
-                    "terminating connection due to idle-in-transaction timeout",
-                );
-                (d.idle_in_transaction_timeout, e)
-            }
+
+        let settings = self.shared.settings.lock();
+        let derived = settings.derived();
+        wire.keep_alive(derived.keepalive);
+        let timeout = if state == TxnState::Idle {
+            derived.idle_session_timeout
+        } else {
+            derived.idle_in_transaction_timeout
         };
-        let deadline = deadline.map(|d| at.since + d);
-        let services = self.services.clone();
-        let idle = state == TxnState::Idle;
-        tokio::select! {
-            biased;
-            () = services.stopping(idle) => Err(Some(terminated())),
-            () = self.handle.terminated() => Err(Some(terminated())),
-            () = until(deadline) => Err(Some(timeout_error)),
-            message = wire.next() => message.map_err(broken),
-        }
+        timeout.map(|timeout| Instant::now() + timeout)
     }
 
     fn report(&mut self, wire: &mut Wire, error: &SqlError) {
@@ -178,7 +172,7 @@ impl Session {
     }
 
     /// When the statement times out whose first message has come.
-    fn message_deadline(&self) -> Option<Instant> {
+    pub(super) fn message_deadline(&self) -> Option<Instant> {
         Some(self.first_message? + self.shared.settings.lock().derived().statement_timeout?)
     }
 
@@ -251,6 +245,8 @@ impl Session {
             return Ok(());
         }
 
+        self.loading.is_confirmed = false;
+
         // A schema change waits here for what its statement would wait for in PostgreSQL.
         let started = self.txn.schema.has_changes().then(tokio::time::Instant::now);
         self.interrupts(wire, started).guard(pin!(self.commit_reporting(wire))).await
@@ -313,300 +309,12 @@ impl Session {
             if autocommit {
                 self.txn.read_only = self.shared.settings.lock().derived().default_read_only;
             }
-            let bound =
-                Bound { prepared: prepared.clone(), params: Arc::from(Vec::new()), formats: Vec::new() };
+            let bound = Bound { prepared: prepared.clone(), params: Arc::default(), formats: Vec::new() };
             let mode = Mode { describe: true, rows_max: 0, autocommit, discard: false };
             self.run(wire, &bound, mode).await?;
         }
         self.end_implicit(wire).await
     }
-
-    async fn parse(
-        &mut self,
-        wire: &mut Wire,
-        name: String,
-        query: &str,
-        type_oids: &[u32],
-    ) -> SqlResult<()> {
-        if name.is_empty() {
-            self.prepared.remove("");
-        } else if self.prepared.contains_key(&name) {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_PREPARED_STATEMENT,
-                format!("prepared statement \"{name}\" already exists"),
-            ));
-        }
-        let prepared = match self.plans.get(query, type_oids) {
-            Some(p) => p,
-            None => {
-                let mut statements = planning::parse(query)?;
-                if statements.len() > 1 {
-                    return Err(SqlError::new(
-                        SqlState::SYNTAX_ERROR,
-                        "cannot insert multiple commands into a prepared statement",
-                    ));
-                }
-                let statement = statements.pop().unwrap_or_else(|| planner::parse::Statement {
-                    text: Arc::from(""),
-                    offset: 0,
-                    kind: StatementKind::Empty,
-                    parameters: 0,
-                    as_of: None,
-                    warnings: Vec::new(),
-                });
-                let declared =
-                    type_oids.iter().map(|oid| declared_type(*oid)).collect::<SqlResult<Vec<_>>>()?;
-                let prepared = Prepared::new(Arc::new(statement), declared);
-                self.plans.put(query, type_oids, prepared.clone());
-                prepared
-            }
-        };
-
-        let parameters = self.check_at_parse(&prepared).await?;
-        let statement = prepared.statement.text.clone();
-        self.keep_prepared(StatementRow { name, statement, parameters, ..Default::default() }, prepared)?;
-        backend::parse_complete(&mut wire.out);
-        Ok(())
-    }
-
-    /// Reports what is wrong with a query or a write, and gives the types of its parameters. As in PostgreSQL, other statements may
-    /// name what does not exist yet.
-    async fn check_at_parse(&mut self, prepared: &Arc<Prepared>) -> SqlResult<Vec<SqlType>> {
-        match &prepared.statement.kind {
-            StatementKind::Empty => Ok(Vec::new()),
-            StatementKind::Ddl(_) | StatementKind::Session(_) | StatementKind::Copy(_)
-                if !self.txn.failed =>
-            {
-                Ok(prepared.declared.iter().flatten().copied().collect())
-            }
-            _ => Ok(self.plan(prepared).await?.plan.parameters.clone()),
-        }
-    }
-
-    async fn bind(&mut self, wire: &mut Wire, bind: Bind) -> SqlResult<()> {
-        let prepared = self.find_prepared(&bind.statement)?;
-        if self.portals.len() >= PORTALS_MAX {
-            return Err(SqlError::new(
-                SqlState::OUT_OF_MEMORY,
-                format!("more than {PORTALS_MAX} portals in this session"),
-            ));
-        }
-        if !bind.portal.is_empty() && self.portals.contains_key(&bind.portal) {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_CURSOR,
-                format!("cursor \"{}\" already exists", bind.portal),
-            ));
-        }
-        let compiled = match self.plan(&prepared).await {
-            Ok(c) => c,
-            Err(e) => {
-                self.fail().await;
-                return Err(e);
-            }
-        };
-        let catalog = self.shared.catalog();
-        let compiled = catalog.allow(compiled)?;
-
-        let types = &compiled.plan.parameters;
-        if bind.params_len() != types.len() {
-            return Err(SqlError::protocol(format!(
-                "bind message supplies {} parameters, but prepared statement \"{}\" requires {}",
-                bind.params_len(),
-                bind.statement,
-                types.len()
-            )));
-        }
-        if bind.param_formats.len() > 1 && bind.param_formats.len() != bind.params_len() {
-            return Err(SqlError::protocol(format!(
-                "bind message has {} parameter formats but {} parameters",
-                bind.param_formats.len(),
-                bind.params_len()
-            )));
-        }
-        let shown = self.shown(&compiled).await?;
-        if let Err(e) = self.keep_shape(&bind.statement, &shown.fields) {
-            self.fail().await;
-            return Err(e);
-        }
-        let columns = shown.fields.len();
-        if bind.result_formats.len() > 1 && bind.result_formats.len() != columns {
-            return Err(SqlError::protocol(format!(
-                "bind message has {} result formats but query has {columns} columns",
-                bind.result_formats.len()
-            )));
-        }
-        let params = match self.params(&bind, types) {
-            Ok(p) => p,
-            Err(e) => {
-                self.fail().await;
-                return Err(e);
-            }
-        };
-
-        self.count_execution(&bind.statement);
-        let listed = (!bind.portal.is_empty()).then(|| {
-            self.shared.cursors.add(CursorRow {
-                name: bind.portal.clone(),
-                statement: prepared.statement.text.clone(),
-                created_micros: self.now_micros(),
-                ..Default::default()
-            })
-        });
-        let portal = Portal {
-            view: self.portal_view(&compiled.plan),
-            prepared,
-            catalog,
-            compiled,
-            params,
-            formats: bind.result_formats,
-            state: PortalState::Ready,
-            hold: false,
-            savepoints: Some(self.savepoints_len()),
-            _listed: listed,
-        };
-        self.portals.insert(bind.portal, portal);
-        backend::bind_complete(&mut wire.out);
-        Ok(())
-    }
-    fn params(&self, bind: &Bind, types: &[SqlType]) -> SqlResult<Arc<[Datum]>> {
-        if types.is_empty() {
-            return Ok(Arc::from(Vec::new()));
-        }
-        let ctx = self.eval_context();
-        let mut out = Vec::with_capacity(types.len());
-        for (at, ty) in types.iter().enumerate() {
-            let value = match bind.param(at) {
-                None => Datum::Null,
-                Some(bytes) if bind.param_is_binary(at) => datum::binary_format::input(*ty, bytes, &ctx)?,
-                Some(bytes) => {
-                    let text = datum::binary_format::utf8(bytes)?;
-                    datum::text_format::input(*ty, text, &ctx)?
-                }
-            };
-            out.push(value);
-        }
-        Ok(out.into())
-    }
-    async fn plan(&mut self, prepared: &Arc<Prepared>) -> SqlResult<Arc<Compiled>> {
-        if self.txn.failed && !ends_block(prepared) {
-            return Err(failed_block());
-        }
-        self.loading.wanted.clear();
-        let time = self.time_of(prepared)?;
-
-        let (handle, deadline) = (self.handle.clone(), self.message_deadline());
-        tokio::select! {
-            biased;
-            planned = self.planned(prepared, time) => Ok(planned?.1),
-            () = handle.cancelled() => Err(cancelled()),
-            () = until(deadline) => Err(timed_out()),
-        }
-    }
-
-    async fn describe(&mut self, wire: &mut Wire, portal: bool, name: &str) -> SqlResult<()> {
-        let (prepared, formats) = if portal {
-            let p = self.portals.get(name).ok_or_else(|| no_portal(name))?;
-            (p.prepared.clone(), p.formats.clone())
-        } else {
-            (self.find_prepared(name)?, Vec::new())
-        };
-        let compiled = match self.plan(&prepared).await {
-            Ok(c) => c,
-            Err(e) => {
-                self.fail().await;
-                return Err(e);
-            }
-        };
-        if !portal {
-            backend::parameter_description(&mut wire.out, compiled.plan.parameters.iter().map(|t| t.id.0));
-        }
-        let shown = self.shown(&compiled).await?;
-        if !portal {
-            self.keep_shape(name, &shown.fields)?;
-        }
-        if shown.fields.is_empty() && !matches!(shown.plan.kind, PlanKind::Query(_)) {
-            backend::no_data(&mut wire.out);
-        } else {
-            backend::row_description(&mut wire.out, &shown.fields, |at| {
-                crate::wire::frontend::format_at(&formats, at)
-            });
-        }
-        Ok(())
-    }
-
-    /// Whose columns a statement shows: EXECUTE and FETCH those of what they name.
-    async fn shown(&mut self, compiled: &Arc<Compiled>) -> SqlResult<Arc<Compiled>> {
-        use planner::parse::ddl::Session as Command;
-        let PlanKind::Session(command) = &compiled.plan.kind else { return Ok(compiled.clone()) };
-        let inner = match command.as_ref() {
-            Command::Execute { name, .. } => self.find_prepared(name)?,
-            Command::Fetch { name, is_move: false, .. } => match self.portals.get(name) {
-                Some(cursor) => return Ok(Arc::clone(&*cursor.compiled)),
-                None => return Ok(compiled.clone()),
-            },
-            _ => return Ok(compiled.clone()),
-        };
-        self.plan(&inner).await
-    }
-
-    async fn execute(&mut self, wire: &mut Wire, name: &str, rows_max: usize) -> SqlResult<()> {
-        let found = self.portals.get(name);
-        if self.txn.failed && !found.is_some_and(|portal| ends_block(&portal.prepared)) {
-            return Err(failed_block());
-        }
-        found.map_or(Ok(()), |portal| portal.check_runnable(name))?;
-
-        let mut portal = self.portals.remove(name).ok_or_else(|| no_portal(name))?;
-        match &portal.state {
-            PortalState::Suspended(_) => {
-                let result = self.resume(wire, &mut portal, rows_max).await;
-                // An error outside of an explicit block has ended the transaction, and the portal with it.
-                if result.is_ok() || self.in_block() {
-                    self.portals.insert(name.to_owned(), portal);
-                }
-                return result;
-            }
-            PortalState::Done | PortalState::Failed => {
-                // As PostgreSQL: nothing more comes.
-                backend::command_complete(&mut wire.out, "SELECT 0");
-                self.portals.insert(name.to_owned(), portal);
-                return Ok(());
-            }
-            PortalState::Ready => {}
-        }
-        let autocommit = self.txn.block == Block::None && rows_max == 0 && wire.next_is_sync();
-        if self.txn.block == Block::None && !autocommit && !is_control(&portal.prepared) {
-            self.begin_block(Block::Implicit);
-        }
-        if autocommit {
-            self.txn.read_only = self.shared.settings.lock().derived().default_read_only;
-        }
-        let bound = Bound {
-            prepared: portal.prepared.clone(),
-            params: portal.params.clone(),
-            formats: portal.formats.clone(),
-        };
-        self.txn.opening = portal.view.take();
-        let suspended =
-            self.run(wire, &bound, Mode { describe: false, rows_max, autocommit, discard: false }).await?;
-        if let Some(s) = suspended {
-            portal.compiled = s.compiled.clone();
-            portal.state = PortalState::Suspended(s);
-            backend::portal_suspended(&mut wire.out);
-        } else {
-            portal.state = PortalState::Done;
-        }
-        // A portal ends with its transaction.
-        if self.txn.block != Block::None {
-            self.portals.insert(name.to_owned(), portal);
-        }
-        Ok(())
-    }
-}
-
-struct Idle {
-    since: Instant,
-    flushed: bool,
 }
 
 /// How long a client may take to read why it is sent away.
@@ -614,6 +322,14 @@ const LAST_WORDS: std::time::Duration = std::time::Duration::from_secs(1);
 
 fn terminated() -> SqlError {
     SqlError::fatal(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+}
+
+fn idle_too_long(state: TxnState) -> SqlError {
+    let (code, name) = match state {
+        TxnState::Idle => (SqlState::IDLE_SESSION_TIMEOUT, "idle-session"),
+        _ => (SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT, "idle-in-transaction"),
+    };
+    SqlError::fatal(code, format!("terminating connection due to {name} timeout"))
 }
 
 fn broken(e: WireError) -> Option<SqlError> {
@@ -637,7 +353,7 @@ fn is_set(prepared: &Prepared) -> bool {
 }
 
 /// Transaction control: it makes or ends blocks, and is not itself in an implicit one.
-fn is_control(prepared: &Prepared) -> bool {
+pub(super) fn is_control(prepared: &Prepared) -> bool {
     use planner::parse::ddl::Session as Command;
     match &prepared.statement.kind {
         // A role that is set for the implicit transaction must hold for the statements that follow in it.
@@ -655,20 +371,4 @@ fn is_control(prepared: &Prepared) -> bool {
         StatementKind::Empty => true,
         _ => false,
     }
-}
-
-fn declared_type(oid: u32) -> SqlResult<Option<SqlType>> {
-    if oid == 0 || oid == TypeId::UNKNOWN.0 {
-        return Ok(None);
-    }
-    // Whether the catalog has a type, `planning::plan` asks.
-    if TypeId(oid).category() == 'X' {
-        let text = format!("type with OID {oid} does not exist");
-        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
-    }
-    Ok(Some(TypeId(oid).plain()))
-}
-
-fn no_portal(name: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("portal \"{name}\" does not exist"))
 }

@@ -108,16 +108,7 @@ impl Session {
         match command {
             Command::Begin(modes) => {
                 let was_in_block = self.txn.block != Block::None;
-                if self.txn.block == Block::Explicit {
-                    self.notice(SqlError::warning(
-                        SqlState::ACTIVE_SQL_TRANSACTION,
-                        "there is already a transaction in progress",
-                    ));
-                } else if self.txn.block == Block::Implicit {
-                    self.txn.block = Block::Explicit;
-                } else {
-                    self.begin_block(Block::Explicit);
-                }
+                self.begin_explicit();
                 if let Err(e) = self.set_modes(modes) {
                     if !was_in_block {
                         self.rollback().await; // there is no transaction, as if nothing had been said
@@ -332,7 +323,25 @@ impl Session {
         }
     }
 
-    async fn end(&mut self, wire: &mut Wire, commit: bool, chain: bool) -> SqlResult<Option<String>> {
+    pub(super) fn begin_explicit(&mut self) {
+        if self.txn.block == Block::Explicit {
+            self.notice(SqlError::warning(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "there is already a transaction in progress",
+            ));
+        } else if self.txn.block == Block::Implicit {
+            self.txn.block = Block::Explicit;
+        } else {
+            self.begin_block(Block::Explicit);
+        }
+    }
+
+    pub(super) async fn end(
+        &mut self,
+        wire: &mut Wire,
+        commit: bool,
+        chain: bool,
+    ) -> SqlResult<Option<String>> {
         let (failed, block) = (self.txn.failed, self.txn.block);
         let (read_only, as_of) = (self.txn.read_only, self.txn.as_of);
         if block != Block::Explicit {

@@ -57,11 +57,8 @@ impl Session {
         uses: &[Use],
         snapshot: &CatalogSnapshot,
     ) -> SqlResult<()> {
-        for used in uses.iter().filter(|used| **used == Use::write(used.id)) {
-            let Some(Object::Table(table)) = snapshot.loaded(used.id).map(|entry| &entry.object) else {
-                continue;
-            };
-            let Some(job_id) = table.holder().filter(|_| !self.txn.uses.held().contains(used)) else {
+        for used in uses {
+            let Some(job_id) = holder(used, snapshot).filter(|_| !self.txn.uses.held().contains(used)) else {
                 continue;
             };
 
@@ -73,5 +70,13 @@ impl Session {
             return Err(txn.retry("the schema has changed").into());
         }
         Ok(())
+    }
+}
+
+/// The job that holds the table back, if the use writes to one.
+pub(super) fn holder(used: &Use, snapshot: &CatalogSnapshot) -> Option<u64> {
+    match &snapshot.loaded(used.id)?.object {
+        Object::Table(table) if *used == Use::write(used.id) => table.holder(),
+        _ => None,
     }
 }

@@ -10,15 +10,18 @@
 use super::Session;
 use super::run::{timed_out, until};
 use crate::server::SessionHandle;
+use crate::signals::Demand;
 use crate::wire::hangup::Hangup;
 use crate::wire::{Wire, WireError};
+use futures::task::AtomicWaker;
+use parking_lot::Mutex;
 use schema::{Committed, SchemaTransaction, Waiter};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
 use tables::error::cancelled;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
-use tokio::sync::watch;
 use tokio::time::{Duration, Instant, sleep, timeout};
 
 /// How long a terminated session may take to settle its commit and to send the result.
@@ -30,7 +33,8 @@ const OWN_CATALOG_WAIT_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(super) struct CommitShield {
     is_raised: AtomicBool,
-    cause: watch::Sender<Option<SqlError>>,
+    cause: Mutex<Option<SqlError>>,
+    commit: AtomicWaker,
 }
 
 impl CommitShield {
@@ -42,13 +46,16 @@ impl CommitShield {
     /// The commit has certainly failed with `error`. An interruption takes its place, so that nothing is tried again.
     pub fn lower(&self, error: SqlError) -> SqlError {
         self.is_raised.store(false, Ordering::Relaxed);
-        self.cause.borrow().clone().unwrap_or(error)
+        self.cause.lock().clone().unwrap_or(error)
     }
 
     /// Ends with the error for the client when the statement is interrupted.
     pub async fn interrupted(&self) -> SqlError {
-        let mut cause = self.cause.subscribe();
-        cause.wait_for(Option::is_some).await.ok().and_then(|cause| cause.clone()).unwrap_or_else(cancelled)
+        std::future::poll_fn(|cx| {
+            self.commit.register(cx.waker());
+            self.cause.lock().clone().map_or(Poll::Pending, Poll::Ready)
+        })
+        .await
     }
 }
 
@@ -65,10 +72,14 @@ impl Interrupts {
     pub async fn guard<T>(self, mut work: Pin<&mut impl Future<Output = SqlResult<T>>>) -> SqlResult<T> {
         let Interrupts { handle, shield, deadline, hangup } = self;
         shield.is_raised.store(false, Ordering::Relaxed);
+        handle.signals.begin_statement();
+
         let cause = tokio::select! {
             biased;
-            () = handle.cancelled() => cancelled(),
-            () = handle.aborted.notified() => super::waits::deadlock(),
+            demand = handle.signals.any(&[Demand::Cancel, Demand::Terminate, Demand::Abort]) => match demand {
+                Demand::Abort => super::waits::deadlock(),
+                _ => cancelled(),
+            },
             () = until(deadline) => timed_out(),
             done = &mut work => return done,
             () = hangup.noticed() => WireError::Closed.into(),
@@ -77,9 +88,10 @@ impl Interrupts {
             return Err(cause);
         }
 
-        shield.cause.send_replace(Some(cause));
+        *shield.cause.lock() = Some(cause);
+        shield.commit.wake();
         let overdue = async {
-            handle.terminated().await;
+            handle.signals.any(&[Demand::Terminate]).await;
             sleep(TERMINATION_DELAY_MAX).await;
         };
         let done = tokio::select! {
@@ -87,7 +99,7 @@ impl Interrupts {
             done = work => done,
             () = overdue => Err(WireError::Closed.into()),
         };
-        shield.cause.send_replace(None);
+        *shield.cause.lock() = None;
         done
     }
 }

@@ -26,6 +26,8 @@ pub(super) struct Loading {
     pub wanted: Wanted,
     /// An attempt is under way that can still be taken back.
     pub is_repeatable: bool,
+    /// The session's catalog was the router's newest, and nothing was fenced, after the buffered messages had come.
+    pub is_confirmed: bool,
     created_tables: u32,
 }
 
@@ -115,7 +117,7 @@ fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
     catalog.virtuals.reg_in(catalog, TypeId::REGCLASS.0, name).ok().flatten()
 }
 
-fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
+pub(super) fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
     source(plan) > Source::Nothing
         || matches!(&plan.kind, PlanKind::Explain(explain) if matches!(explain.statement.kind, PlanKind::Ddl(_)))
         || plan.lookups.by_rows && plan.read_only && plan.versions.is_empty()

@@ -3,6 +3,10 @@
 //! ```text
 //! connection   messages of the protocol, one at a time
 //! run          one statement: plan, privileges, attempts, rows out
+//! extended     Parse, Bind, Describe, Execute
+//! shortcut     what a plan needs checked only once for each catalog
+//! short        an attempt that goes by a shortcut
+//! write        INSERT, UPDATE and DELETE, once their source is open
 //! analyze      EXPLAIN ANALYZE
 //! check        CHECK TABLE
 //! forecast     EXPLAIN of a schema change
@@ -29,6 +33,7 @@
 pub mod activity;
 mod analyze;
 mod check;
+mod extended;
 mod forecast;
 mod as_of;
 mod backends;
@@ -53,6 +58,8 @@ mod rewrite;
 mod run;
 pub mod settings;
 pub mod shared;
+mod short;
+mod shortcut;
 mod slots;
 mod source;
 mod statement_log;
@@ -61,6 +68,7 @@ mod temporary;
 mod transaction;
 mod uses;
 mod waits;
+mod write;
 
 use crate::server::{Services, SessionHandle};
 use as_of::ReadTime;
@@ -69,7 +77,7 @@ use datum::context::SessionInfo;
 use prepared::{Named, PlanCache, Portal, Prepared};
 use schema::DdlSession;
 use shared::SessionShared;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::Compiled;
@@ -94,8 +102,8 @@ pub struct Session {
     database: Arc<str>,
     txn: TxnContext,
     shield: Arc<interrupt::CommitShield>,
-    prepared: HashMap<String, Named>,
-    portals: HashMap<String, Portal>,
+    prepared: BTreeMap<String, Named>,
+    portals: BTreeMap<String, Portal>,
     plans: PlanCache,
     /// When the first message of a statement came that is not executed yet. Kept only under a `statement_timeout`.
     first_message: Option<tokio::time::Instant>,
@@ -179,8 +187,8 @@ impl Session {
             database,
             txn: TxnContext::default(),
             shield: Arc::default(),
-            prepared: HashMap::new(),
-            portals: HashMap::new(),
+            prepared: BTreeMap::new(),
+            portals: BTreeMap::new(),
             plans: PlanCache::default(),
             first_message: None,
             counters,
@@ -194,6 +202,12 @@ impl Session {
     fn now_micros(&self) -> i64 {
         self.shared.clock_micros()
     }
+
+    /// The value of now() for a statement that begins at `statement_micros`.
+    fn transaction_micros(&self, statement_micros: i64) -> i64 {
+        if self.in_block() { self.txn.start_micros } else { statement_micros }
+    }
+
     /// What evaluation knows of the session now.
     fn eval_context(&self) -> EvalContext {
         let settings = self.shared.settings.lock();
@@ -207,11 +221,7 @@ impl Session {
             bytea_escape: d.bytea_escape,
             extra_float_digits: d.extra_float_digits,
             entropy: None,
-            transaction_micros: if self.txn.block == transaction::Block::None {
-                now
-            } else {
-                self.txn.start_micros
-            },
+            transaction_micros: self.transaction_micros(now),
             statement_micros: now,
             enums: self.shared.catalog().snapshot.enums_of(self.database_id),
             session: Some(self.shared.clone()),
@@ -220,6 +230,7 @@ impl Session {
     /// The catalog for the next statement: of the time that it reads at (`time`, or its transaction's), or of the transaction if
     /// it has changed it, else the newest.
     async fn load_catalog(&mut self, time: Option<ReadTime>) -> SqlResult<Arc<SessionCatalog>> {
+        self.loading.is_confirmed = false;
         let past = match time {
             Some(ReadTime::At(at)) => Some(at),
             // A bound is met by a time of which the present catalog holds too.

@@ -3,6 +3,7 @@
 use super::dependencies::{Dependencies, Recorder};
 use super::loading::look_ahead;
 use super::portal_view::PortalView;
+use super::shortcut::Shortcut;
 use super::source::Source;
 use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
@@ -10,6 +11,7 @@ use parking_lot::Mutex;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::plan::{Column, PlanKind};
+use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use tables::SessionCatalog;
@@ -30,6 +32,8 @@ struct Planned {
     dependencies: Dependencies,
     /// The last catalog in which they were found to hold.
     checked: Weak<SessionCatalog>,
+    /// For that catalog.
+    shortcut: OnceCell<Option<Arc<Shortcut>>>,
 }
 
 /// A parsed statement, with its plan once it was planned.
@@ -66,7 +70,19 @@ impl Prepared {
         look_ahead(&planned.compiled.plan, catalog);
         catalog.snapshot.check_answered()?;
         planned.checked = Arc::downgrade(catalog);
+        planned.shortcut.take();
         Ok((planned.compiled.clone(), is_valid))
+    }
+
+    /// The shortcut of the plan, if the plan is known to hold in `catalog`. Calls `make` once for each catalog.
+    pub(super) fn shortcut(
+        &self,
+        catalog: &Arc<SessionCatalog>,
+        make: impl FnOnce(&Arc<Compiled>) -> Option<Arc<Shortcut>>,
+    ) -> Option<Arc<Shortcut>> {
+        let kept = self.planned.lock();
+        let planned = kept.as_ref().filter(|planned| planned.checked.as_ptr() == Arc::as_ptr(catalog))?;
+        planned.shortcut.get_or_init(|| make(&planned.compiled)).clone()
     }
 
     fn bind(&self, catalog: &SessionCatalog) -> SqlResult<Planned> {
@@ -77,7 +93,12 @@ impl Prepared {
             _ => fields(&plan.columns),
         };
         let compiled = Arc::new(Compiled::new(Arc::new(plan), fields)?);
-        Ok(Planned { compiled, dependencies: recorder.finish(), checked: Weak::new() })
+        Ok(Planned {
+            compiled,
+            dependencies: recorder.finish(),
+            checked: Weak::new(),
+            shortcut: OnceCell::new(),
+        })
     }
 }
 

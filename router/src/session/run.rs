@@ -3,6 +3,7 @@
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
+use super::write::WriteInput;
 use super::{Session, slots};
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, WireError, backend};
@@ -13,11 +14,11 @@ use planner::parse::ddl::{Ddl, ObjectName};
 use planner::plan::{Plan, PlanKind, Rel};
 use planner::{CatalogView, Relation};
 use schema::check_by_row;
+use std::borrow::Cow;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
-use tables::compiled::modify::{Progress, WriteContext};
 use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, CompiledKind, Reader};
 use tables::error::{Retry, Severity, SqlError, SqlResult, SqlState};
@@ -55,11 +56,17 @@ pub(super) async fn pause_before(db: &txn::Db, attempt: u32) {
 }
 
 /// What an attempt left.
-enum Finished {
-    Tag(String),
+pub(super) enum Finished {
+    Tag(Cow<'static, str>),
     Suspended(Box<Suspended>),
     /// Rows are written and the tag too.
     Written,
+}
+
+impl Finished {
+    pub fn tag(tag: String) -> Finished {
+        Finished::Tag(tag.into())
+    }
 }
 
 impl From<WireError> for SqlError {
@@ -97,7 +104,7 @@ impl Session {
         self.log_statement(&bound.prepared.statement);
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.txn.opening = None;
-        self.loading.is_repeatable = false;
+        (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
@@ -112,7 +119,7 @@ impl Session {
                     self.txn.statements += 1;
                 }
                 if self.txn.as_of_statement && self.txn.block == Block::Implicit && suspended.is_none() {
-                    self.commit().await?;
+                    Box::pin(self.commit()).await?;
                 }
                 Ok(suspended)
             }
@@ -164,11 +171,12 @@ impl Session {
         self.loading.wanted.clear();
         self.attempt = 1;
         loop {
-            let token = CancellationToken::new();
-            // The query goes on behind a portal whose rows are not all given out.
-            let guard = Some(token.clone().drop_guard());
             self.loading.is_repeatable = true;
-            let attempted = self.attempt(wire, bound, mode, &token).await;
+            let attempted = match self.shortcut(&bound.prepared) {
+                Some(shortcut) => self.attempt_short(wire, bound, mode, &shortcut).await,
+                None => self.attempt_in_full(wire, bound, mode).await,
+            };
+            self.loading.is_confirmed = false;
             if self.take_back_for_lacks(wire)? {
                 continue;
             }
@@ -180,10 +188,7 @@ impl Session {
                     return Ok(None);
                 }
                 Ok(Finished::Written) => return Ok(None),
-                Ok(Finished::Suspended(mut s)) => {
-                    s.guard = guard;
-                    return Ok(Some(s));
-                }
+                Ok(Finished::Suspended(rest)) => return Ok(Some(rest)),
                 Err(e) => e,
             };
             if wire.sent_since_mark() || error.retry() == Retry::Never {
@@ -236,18 +241,14 @@ impl Session {
     }
 
     /// Marks the point to which another attempt returns. What the transaction has read and written before it stays.
-    fn begin_statement(&mut self) {
+    pub(super) fn begin_statement(&mut self) {
         let Some(txn) = &self.txn.txn else { return };
         if let Some(earlier) = self.txn.statement_start.replace(txn.savepoint_keeping_locks()) {
             txn.release(earlier);
         }
 
         // Besides SET, also RESET, `set_config` and ROLLBACK TO change the timeouts.
-        let [lock_ms, statement_ms] = {
-            let settings = self.shared.settings.lock();
-            let timeouts = [settings.derived().lock_timeout, settings.derived().statement_timeout];
-            timeouts.map(|timeout| timeout.map_or(0, |d| d.as_millis() as u64))
-        };
+        let [lock_ms, statement_ms] = self.timeouts_ms();
         txn.set_lock_timeout_ms(lock_ms);
         txn.set_statement_timeout_ms(statement_ms);
         txn.begin_statement();
@@ -283,11 +284,9 @@ impl Session {
         mode: Mode,
     ) -> BoxFuture<'a, SqlResult<Option<String>>> {
         Box::pin(async move {
-            let token = CancellationToken::new();
-            let _guard = token.clone().drop_guard();
             let mode = Mode { rows_max: 0, ..mode };
-            match self.attempt(wire, bound, mode, &token).await? {
-                Finished::Tag(tag) => Ok(Some(tag)),
+            match self.attempt_in_full(wire, bound, mode).await? {
+                Finished::Tag(tag) => Ok(Some(tag.into_owned())),
                 Finished::Written => Ok(None),
                 Finished::Suspended(_) => Err(SqlError::internal("all rows were wanted")),
             }
@@ -303,6 +302,27 @@ impl Session {
         if let Err(error) = check_by_row(database, &table.descriptor) {
             self.notice(error.with_severity(Severity::Warning));
         }
+    }
+
+    /// An attempt at any statement. Its large state lies on the heap, away from the path of short statements.
+    #[inline(never)]
+    fn attempt_in_full<'a>(
+        &'a mut self,
+        wire: &'a mut Wire,
+        bound: &'a Bound,
+        mode: Mode,
+    ) -> BoxFuture<'a, SqlResult<Finished>> {
+        Box::pin(async move {
+            let token = CancellationToken::new();
+            let guard = token.clone().drop_guard();
+            let mut finished = self.attempt(wire, bound, mode, &token).await?;
+
+            // The query goes on behind a portal whose rows are not all given out.
+            if let Finished::Suspended(rest) = &mut finished {
+                rest.guard = Some(guard);
+            }
+            Ok(finished)
+        })
     }
 
     async fn attempt(
@@ -351,7 +371,7 @@ impl Session {
             }
             (PlanKind::Session(command), _) => {
                 let done = self.control(wire, &catalog, command, bound, &compiled, mode).await?;
-                Ok(done.map_or(Finished::Written, Finished::Tag))
+                Ok(done.map_or(Finished::Written, Finished::tag))
             }
             (PlanKind::Ddl(ddl), _) => {
                 for warning in &bound.prepared.statement.warnings {
@@ -379,7 +399,7 @@ impl Session {
                 if mode.autocommit {
                     self.commit_reporting(wire).await?;
                 }
-                Ok(Finished::Tag(tag))
+                Ok(Finished::tag(tag))
             }
             (PlanKind::Explain(e), _) => {
                 let mut lines = match &e.statement.kind {
@@ -399,12 +419,12 @@ impl Session {
             }
             (_, CompiledKind::CopyFrom { .. }) => {
                 let copied = self.copy_from(wire, &compiled, &catalog, &ctx, mode).await;
-                copied.map(Finished::Tag).map_err(|e| with_given_values(e, &bound.prepared.statement.kind))
+                copied.map(Finished::tag).map_err(|e| with_given_values(e, &bound.prepared.statement.kind))
             }
             (_, CompiledKind::CopyTo(reader)) => self
                 .copy_to(wire, &compiled, reader, bound, &catalog, &ctx, token, mode)
                 .await
-                .map(Finished::Tag),
+                .map(Finished::tag),
             (PlanKind::Query(rel), CompiledKind::Query(reader)) => {
                 let source = self.open(&compiled, rel, reader, bound, &catalog, &ctx, token).await?;
                 self.give_rows(wire, &compiled, bound, mode, &ctx, source, Verb::Select).await
@@ -419,52 +439,23 @@ impl Session {
                     PlanKind::Delete(p) => &p.source,
                     _ => return Err(SqlError::internal("a write without a source")),
                 };
-                let result = async {
-                    let mut source = self.open(&compiled, rel, reader, bound, &catalog, &ctx, token).await?;
-                    let slots = if compiled.plan.writes_by_slots() {
-                        let query = QueryContext {
-                            params: bound.params.clone(),
-                            eval: ctx.clone(),
-                            catalog: catalog.clone(),
-                            cancel: token.clone(),
-                        };
-                        let txn = self.transaction();
-                        slots::evaluate(&self.services, &compiled, &query, &txn).await?
-                    } else {
-                        Arc::from(Vec::new())
-                    };
-                    let cx = WriteContext {
-                        eval: ctx.clone(),
-                        params: bound.params.clone(),
-                        slots,
-                        txn: self.transaction(),
-                        row_ids: self.services.row_ids.clone(),
-                    };
-                    let (scope, changes) = self.begin_write(&catalog, &write.codec.table, &ctx)?;
-                    let mut progress = Progress::new(changes);
-                    let mut returned = RowBatch::new();
-                    while let Some(batch) = source.next().await? {
-                        let written = write.run(&cx, batch, &mut progress, &mut returned).await;
-                        written.map_err(|e| with_given_values(e, &bound.prepared.statement.kind))?;
-                        if let Some(scope) = &scope {
-                            progress.changes.sift(scope).await?;
-                        }
+                let opened = async {
+                    let source = self.open(&compiled, rel, reader, bound, &catalog, &ctx, token).await?;
+                    if !compiled.plan.writes_by_slots() {
+                        return Ok((source, Arc::default()));
                     }
-                    progress.moved.write(&cx.txn).await?;
-                    Ok((scope, progress, returned))
+                    let query = QueryContext {
+                        params: bound.params.clone(),
+                        eval: ctx.clone(),
+                        catalog: catalog.clone(),
+                        cancel: token.clone(),
+                    };
+                    let txn = self.transaction();
+                    Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
                 };
-                let (scope, progress, returned) = result.await.map_err(|e| self.name_conflict(e))?;
-                let tag = write.tag(progress.count);
-                self.end_write(scope, progress.changes, mode).await?;
-                self.counters.count_write(&compiled.plan.kind, progress.count);
-                if write.returns_rows() {
-                    let source = Source::Rows(Some(returned));
-                    let given =
-                        self.give_rows(wire, &compiled, bound, mode, &ctx, source, Verb::Fixed(tag)).await;
-                    // What has committed is not run again.
-                    return given.map_err(|e| if mode.autocommit { e.with_retry(Retry::Never) } else { e });
-                }
-                Ok(Finished::Tag(tag))
+                let (source, slots) = opened.await.map_err(|e| self.name_conflict(e))?;
+                let input = WriteInput { write, source, slots, eval: ctx };
+                self.write_rows(wire, &compiled, bound, mode, input).await
             }
             _ => Err(SqlError::internal("a plan of no kind")),
         }
@@ -485,12 +476,7 @@ impl Session {
             Box::pin(self.take_survey()).await;
         }
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
-        let txn = self.transaction();
-        if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
-            txn.allow_weak_locks();
-        }
-        self.begin_statement();
-        let txn = self.reading_handle(txn, &compiled.plan);
+        let txn = self.begin_reading(&compiled.plan, catalog);
         let query = QueryContext {
             params: bound.params.clone(),
             eval: ctx.clone(),
@@ -515,8 +501,18 @@ impl Session {
         }
     }
 
+    /// Begins the statement in the transaction, and gives the handle with which it reads.
+    pub(super) fn begin_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> txn::Transaction {
+        let txn = self.transaction();
+        if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
+            txn.allow_weak_locks();
+        }
+        self.begin_statement();
+        self.reading_handle(txn, plan)
+    }
+
     /// Writes rows out; commits behind them.
-    async fn give_rows(
+    pub(super) async fn give_rows(
         &mut self,
         wire: &mut Wire,
         compiled: &Allowed<Arc<Compiled>>,
@@ -550,7 +546,7 @@ impl Session {
         if mode.autocommit {
             self.commit().await?;
         }
-        Ok(Finished::Tag(rest.verb.tag(rest.count)))
+        Ok(Finished::tag(rest.verb.tag(rest.count)))
     }
 
     /// Goes on with a portal of which some rows were given out.
@@ -712,7 +708,7 @@ pub(super) fn read_only(what: &str) -> SqlError {
     )
 }
 
-fn kind(plan: &Plan) -> &'static str {
+pub(super) fn kind(plan: &Plan) -> &'static str {
     match &plan.kind {
         PlanKind::Empty => "empty",
         PlanKind::Query(_) => "select",
@@ -725,7 +721,8 @@ fn kind(plan: &Plan) -> &'static str {
         PlanKind::Session(_) => "session",
     }
 }
-fn road(compiled: &Compiled) -> &'static str {
+
+pub(super) fn road(compiled: &Compiled) -> &'static str {
     match &compiled.kind {
         CompiledKind::Query(Reader::Pipeline(_))
         | CompiledKind::Write { source: Reader::Pipeline(_), .. }

@@ -186,7 +186,9 @@ impl Settings {
         self.savepoints.clear();
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
-        self.local = Layer::default();
+        if had_local {
+            self.local = Layer::default();
+        }
         if let (Some(begin), false) = (&begin, committed) {
             self.session = begin.clone();
         }

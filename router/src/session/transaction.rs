@@ -7,6 +7,7 @@ use futures::FutureExt;
 use kv::Timestamp;
 use planner::parse::ddl::ObjectName;
 use schema::{Prepared, Publisher, SchemaTransaction, Uses};
+use std::pin::pin;
 use std::sync::Arc;
 use tables::compiled::foreign_key::Deferred;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
@@ -94,16 +95,18 @@ impl Session {
         if let Some(txn) = &self.txn.txn {
             return txn.clone();
         }
-        let derived = self.shared.settings.lock().derived().clone();
-        let ms = |d: Option<std::time::Duration>| d.map_or(0, |d| d.as_millis() as u64);
+        let [lock_timeout_ms, statement_timeout_ms] = self.timeouts_ms();
         // Whoever reads the past goes by an old catalog; but whether rows may leave their region is for the policies of now.
-        let present = self.services.catalog.current().map(|catalog| catalog.version);
+        let present = match &self.catalog {
+            Some((_, catalog)) if self.loading.is_confirmed => Some(catalog.snapshot.version),
+            _ => self.services.catalog.current().map(|catalog| catalog.version),
+        };
         let txn = self.services.db.begin(TxnOptions {
             name: "sql".to_owned(),
             read_only: self.txn.read_only,
             not_before: self.txn.not_before,
-            lock_timeout_ms: ms(derived.lock_timeout),
-            statement_timeout_ms: ms(derived.statement_timeout),
+            lock_timeout_ms,
+            statement_timeout_ms,
             principal: self.user.to_string(),
             catalog_version: self.txn.catalog_version.max(present.unwrap_or(0)),
             start: self.txn.as_of,
@@ -113,6 +116,13 @@ impl Session {
         self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());
         txn
+    }
+
+    /// `lock_timeout` and `statement_timeout`; 0: no limit.
+    pub(super) fn timeouts_ms(&self) -> [u64; 2] {
+        let settings = self.shared.settings.lock();
+        let timeouts = [settings.derived().lock_timeout, settings.derived().statement_timeout];
+        timeouts.map(|timeout| timeout.map_or(0, |d| d.as_millis() as u64))
     }
 
     pub(super) fn begin_block(&mut self, block: Block) {
@@ -152,7 +162,7 @@ impl Session {
         let interrupt = shield.interrupted().map(drop);
         let result = match (&txn, change) {
             (Some(txn), Some(change)) => Box::pin(change.commit(txn, interrupt)).await.map(Some),
-            (Some(txn), None) => txn.commit_unless(interrupt).await.map(|_| None),
+            (Some(txn), None) => txn::attended(pin!(txn.commit_unless(interrupt))).await.map(|_| None),
             (None, _) => Ok(None),
         };
 
@@ -190,6 +200,26 @@ impl Session {
                 ),
             })?;
         }
+        Ok(())
+    }
+
+    /// As `commit`, for a query that is a transaction by itself and has read nothing, or only by `Transaction::get_sole`.
+    ///
+    /// # Errors
+    /// 40001. The transaction is still there to be rolled back.
+    pub(super) async fn commit_sole(&mut self) -> SqlResult<()> {
+        self.loading.before_commit()?;
+        if let Some(txn) = &self.txn.txn {
+            self.txn.uses.bound(txn);
+            txn.commit_sole().await?;
+        }
+
+        self.txn = TxnContext::default();
+        if !self.portals.is_empty() {
+            self.portals.retain(|_, p| p.is_held());
+        }
+        self.shared.settings.lock().end_transaction(true);
+        self.counters.commits.add(1);
         Ok(())
     }
 
@@ -238,6 +268,7 @@ impl Session {
 
     /// Rolls back, and leaves no transaction.
     pub(super) async fn rollback(&mut self) {
+        self.loading.is_confirmed = false;
         let mut context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.savepoints.is_none());
         self.counters.rollbacks.add(u64::from(context.has_begun()));

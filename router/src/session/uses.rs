@@ -22,17 +22,7 @@ impl Session {
             Box::pin(self.hold_altered(plan, snapshot)).await?;
         }
 
-        let accessed = plan.access.iter().map(|access| match access.object {
-            AccessObject::Table(id) | AccessObject::Sequence(id) => id,
-        });
-        let mut uses: Vec<_> =
-            plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
-        if !plan.read_only {
-            let reach = reach(plan, snapshot);
-            uses.extend(reach.read.into_iter().map(Use::read));
-            uses.extend(reach.written.into_iter().map(Use::write));
-        }
-        self.use_objects(uses, snapshot).await
+        self.use_objects(named_by(plan, snapshot), snapshot).await
     }
 
     /// Other schema changes lock their objects, but TRUNCATE writes rows as a DELETE does.
@@ -90,8 +80,7 @@ impl Session {
         if self.txn.deferred.is_pending() && self.txn.catalog_version < snapshot.version {
             uses = self.txn.uses.held();
         }
-        let since = uses.iter().filter_map(|used| snapshot.loaded(used.id)).map(|entry| entry.since).max();
-        self.read_from(since.unwrap_or_default(), snapshot).await
+        self.read_from(readable_since(&uses, snapshot), snapshot).await
     }
 
     pub(super) async fn enter(&mut self, uses: &[Use], snapshot: &CatalogSnapshot) -> SqlResult<()> {
@@ -126,6 +115,25 @@ impl Session {
     }
 }
 
+/// The objects that a plan names, and the tables that its foreign keys reach.
+pub(super) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
+    let accessed = plan.access.iter().map(|access| match access.object {
+        AccessObject::Table(id) | AccessObject::Sequence(id) => id,
+    });
+    let mut uses: Vec<_> = plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
+    if !plan.read_only {
+        let reach = reach(plan, snapshot);
+        uses.extend(reach.read.into_iter().map(Use::read));
+        uses.extend(reach.written.into_iter().map(Use::write));
+    }
+    uses
+}
+
+/// The timestamp from which all these objects can be read.
+pub(super) fn readable_since(uses: &[Use], snapshot: &CatalogSnapshot) -> kv::Timestamp {
+    uses.iter().filter_map(|used| snapshot.loaded(used.id)).map(|entry| entry.since).max().unwrap_or_default()
+}
+
 /// A statement without tables may look at any object in the system views.
 pub(super) fn may_depend_on(plan: &Plan, ids: &[u32]) -> bool {
     ids.iter().any(|id| match plan.kind {
@@ -135,7 +143,7 @@ pub(super) fn may_depend_on(plan: &Plan, ids: &[u32]) -> bool {
 }
 
 /// Adds the database with its regions, the policy modules of tables, and the sequences of written ones.
-fn add_dependencies(uses: &mut Vec<Use>, snapshot: &CatalogSnapshot, database_id: u32) {
+pub(super) fn add_dependencies(uses: &mut Vec<Use>, snapshot: &CatalogSnapshot, database_id: u32) {
     uses.sort_unstable();
     uses.dedup();
     for at in 0..uses.len() {

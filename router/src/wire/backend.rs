@@ -27,7 +27,7 @@ pub(crate) fn set_len(out: &mut BytesMut, at: usize) {
 }
 fn cstring(out: &mut BytesMut, s: &str) {
     // A zero byte would end the string early; none of our texts has one.
-    out.extend(s.bytes().filter(|b| *b != 0));
+    s.as_bytes().split(|b| *b == 0).for_each(|part| out.extend_from_slice(part));
     out.put_u8(0);
 }
 

@@ -23,24 +23,47 @@ pub struct Scratch {
 impl RowWriter {
     /// `formats` as Bind gives them: none, one for all, or one for each.
     pub fn new(fields: &[Field], formats: &[i16]) -> RowWriter {
-        let columns =
-            fields.iter().enumerate().map(|(at, f)| (f.ty.id, format_at(formats, at) == 1)).collect();
-        RowWriter { columns, scratch: Scratch::default() }
+        RowWriter { columns: columns(fields, formats).collect(), scratch: Scratch::default() }
     }
     pub fn format(&self, at: usize) -> i16 {
         self.columns.get(at).map_or(0, |c| i16::from(c.1))
     }
     /// Appends a DataRow.
     pub fn write(&mut self, out: &mut BytesMut, ctx: &EvalContext, row: &[Datum]) {
-        out.put_u8(b'D');
-        let at = out.len();
-        out.put_u32(0);
-        out.put_u16(self.columns.len() as u16);
-        for (value, (ty, binary)) in row.iter().zip(&self.columns) {
-            write_value(out, &mut self.scratch, ctx, *ty, *binary, value);
-        }
-        set_len(out, at);
+        data_row(out, &mut self.scratch, ctx, self.columns.iter().copied(), row);
     }
+}
+
+/// Appends the DataRow of a result that has no other.
+pub fn write_only_row(
+    out: &mut BytesMut,
+    ctx: &EvalContext,
+    fields: &[Field],
+    formats: &[i16],
+    row: &[Datum],
+) {
+    data_row(out, &mut Scratch::default(), ctx, columns(fields, formats), row);
+}
+
+/// The type of each column, and whether it goes out in binary.
+fn columns(fields: &[Field], formats: &[i16]) -> impl ExactSizeIterator<Item = (TypeId, bool)> {
+    fields.iter().enumerate().map(|(at, field)| (field.ty.id, format_at(formats, at) == 1))
+}
+
+fn data_row(
+    out: &mut BytesMut,
+    scratch: &mut Scratch,
+    ctx: &EvalContext,
+    columns: impl ExactSizeIterator<Item = (TypeId, bool)>,
+    row: &[Datum],
+) {
+    let at = out.len() + 1;
+    let [high, low] = (columns.len() as u16).to_be_bytes();
+    out.extend_from_slice(&[b'D', 0, 0, 0, 0, high, low]);
+    for (value, (ty, binary)) in row.iter().zip(columns) {
+        write_value(out, scratch, ctx, ty, binary, value);
+    }
+    set_len(out, at);
 }
 
 /// Appends length and bytes of one value; -1 for NULL.

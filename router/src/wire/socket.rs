@@ -1,7 +1,7 @@
 //! The connection's bytes: a plain or TLS stream, a read buffer, and an output buffer that is sent in large pieces.
 //!
 //! Invariant: `out` always holds whole messages behind what was already sent, also when a future that was flushing is
-//! dropped (a cancel), because `write_buf` moves the buffer on only by what the socket took.
+//! dropped (a cancel), because the buffer moves on only by what the socket took.
 
 use super::hangup::Hangup;
 use super::keepalive::Keepalive;
@@ -16,6 +16,7 @@ use tokio_rustls::server::TlsStream;
 
 /// Bytes of buffer that a connection keeps between statements; what a big message needed beyond is given back.
 const BUFFER_BYTES_KEPT: usize = 256 << 10;
+const SYNC: &[u8] = b"S\0\0\0\x04";
 
 /// Why the connection cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -154,22 +155,28 @@ impl Wire {
     /// `Closed` when the client has gone, `Protocol` when the stream cannot be read on.
     pub async fn next(&mut self) -> Result<Frontend, WireError> {
         loop {
-            if let Some(frame) = self.take_frame(MESSAGE_BYTES_MAX)? {
-                return Frontend::decode(frame.0, frame.1);
+            if let Some(message) = self.buffered()? {
+                return Ok(message);
             }
             self.fill().await?;
         }
     }
-    /// Whether a whole message is in the buffer already: the client pipelines.
-    pub fn has_message(&self) -> bool {
-        self.read.len() >= 5 && {
-            let len = u32::from_be_bytes([self.read[1], self.read[2], self.read[3], self.read[4]]) as usize;
-            self.read.len() > len
+
+    /// The next message, if it is in the buffer already: the client pipelines.
+    ///
+    /// # Errors
+    /// As `next`.
+    pub fn buffered(&mut self) -> Result<Option<Frontend>, WireError> {
+        if self.next_is_sync() {
+            self.read.advance(SYNC.len());
+            return Ok(Some(Frontend::Sync));
         }
+        self.take_frame(MESSAGE_BYTES_MAX)?.map(|(kind, frame)| Frontend::decode(kind, frame)).transpose()
     }
+
     /// Whether the next message is a Sync that is in the buffer already.
     pub fn next_is_sync(&self) -> bool {
-        self.read.starts_with(b"S\0\0\0\x04")
+        self.read.starts_with(SYNC)
     }
     fn take_frame(&mut self, bytes_max: usize) -> Result<Option<(u8, Bytes)>, WireError> {
         if self.read.len() < 5 {
@@ -242,7 +249,12 @@ impl Wire {
         if self.out.has_remaining() {
             self.sendings += 1;
             while self.out.has_remaining() {
-                self.socket.write_buf(&mut self.out).await?;
+                match self.socket.write(&self.out).await? {
+                    0 => return Err(WireError::Closed),
+                    // Unlike `advance`, this lets the next answer use the same cache lines.
+                    sent if sent == self.out.len() => self.out.clear(),
+                    sent => self.out.advance(sent),
+                }
             }
             if self.out.capacity() > BUFFER_BYTES_KEPT {
                 self.out = BytesMut::with_capacity(8 << 10);

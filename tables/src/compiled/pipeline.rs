@@ -1,5 +1,9 @@
 //! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
 
+mod single;
+
+pub use single::SingleRow;
+
 use super::entries::{Entries, Entry, PageOptions, get};
 use super::eval::{Env, eval, is_compilable, passes};
 use super::skip_locked::{SEARCH, Search};

@@ -11,7 +11,7 @@ use planner::plan::Plan;
 use std::sync::Arc;
 
 impl SessionCatalog {
-    /// Allows one execution of a plan. Plans are cached and rights change, so every execution asks again.
+    /// Allows a plan for as long as the session goes by this catalog. Plans outlive catalogs, and rights change.
     ///
     /// # Errors
     /// 42501.

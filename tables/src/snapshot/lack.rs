@@ -57,7 +57,8 @@ impl Lacks {
     }
 
     pub fn take(&self) -> Vec<Lack> {
-        std::mem::take(&mut self.0.lock().lacks).into_iter().collect()
+        let lacks = &mut self.0.lock().lacks;
+        if lacks.is_empty() { Vec::new() } else { std::mem::take(lacks).into_iter().collect() }
     }
 
     /// Call it before a result takes effect.

@@ -17,6 +17,7 @@ mod routing;
 mod savepoints;
 mod server;
 mod staged;
+mod sole_read;
 mod statements;
 mod strengths;
 mod tasks;

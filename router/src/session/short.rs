@@ -1,0 +1,147 @@
+//! An attempt at a statement that has a shortcut. Interrupts, retries and metrics around it are those of any statement.
+
+use super::Session;
+use super::prepared::Verb;
+use super::run::{Bound, Finished, Mode, kind, read_only};
+use super::shortcut::{Shortcut, Work};
+use super::source::Source;
+use super::write::WriteInput;
+use crate::wire::{Wire, backend, frontend::format_at, row::write_only_row};
+use datum::{Datum, EvalContext};
+use std::pin::pin;
+use std::sync::{Arc, atomic::Ordering};
+use tables::compiled::CompiledKind;
+use tables::compiled::eval::Env;
+use tables::compiled::pipeline::{Cursor, SingleRow};
+use tables::error::SqlResult;
+use txn::{Transaction, attended};
+
+impl Session {
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(super) async fn attempt_short(
+        &mut self,
+        wire: &mut Wire,
+        bound: &Bound,
+        mode: Mode,
+        shortcut: &Shortcut,
+    ) -> SqlResult<Finished> {
+        self.begin_statement();
+        self.services.metrics.plan_cache_hits.inc();
+        shortcut.counter.inc();
+
+        let compiled = &shortcut.compiled;
+        let is_query = matches!(compiled.kind, CompiledKind::Query(_));
+        self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
+        if self.txn.read_only && matches!(compiled.kind, CompiledKind::Write { .. }) {
+            return Err(read_only(kind(&compiled.plan)));
+        }
+
+        let (source, eval) = match &shortcut.work {
+            Work::Begin => {
+                self.begin_explicit();
+                return Ok(Finished::Tag("BEGIN".into()));
+            }
+            Work::Commit => {
+                return Ok(self.end(wire, true, false).await?.map_or(Finished::Written, Finished::tag));
+            }
+            Work::Row(single) if is_query && mode.rows_max == 0 => {
+                return self.select_one(wire, bound, mode, shortcut, single).await;
+            }
+            Work::Row(single) => {
+                let eval = self.eval_context_by(shortcut);
+                let row = self.read_one(shortcut, single, env(bound, &eval)).await?;
+                (Source::Rows(row.map(|row| vec![row])), eval)
+            }
+            Work::Rows(pipeline) => {
+                let (eval, txn) = (self.eval_context_by(shortcut), self.open_short(shortcut).await?);
+                let cursor =
+                    Cursor::new(pipeline.clone(), bound.params.clone(), Arc::default(), eval.clone(), txn);
+                (Source::Cursor(Box::new(cursor)), eval)
+            }
+        };
+
+        match &compiled.kind {
+            CompiledKind::Write { write, .. } => {
+                let input = WriteInput { write, source, slots: Arc::default(), eval };
+                self.write_rows(wire, compiled, bound, mode, input).await
+            }
+            _ => self.give_rows(wire, compiled, bound, mode, &eval, source, Verb::Select).await,
+        }
+    }
+
+    /// A query of one row at most, which goes straight into the output.
+    async fn select_one(
+        &mut self,
+        wire: &mut Wire,
+        bound: &Bound,
+        mode: Mode,
+        shortcut: &Shortcut,
+        single: &SingleRow,
+    ) -> SqlResult<Finished> {
+        let (eval, fields) = (self.eval_context_by(shortcut), &shortcut.compiled.fields);
+        if mode.describe {
+            backend::row_description(&mut wire.out, fields, |at| format_at(&bound.formats, at));
+        }
+
+        let is_sole = mode.autocommit && self.txn.txn.is_none() && !single.locks();
+        let row = match is_sole {
+            true => self.read_sole(shortcut, single, env(bound, &eval)).await?,
+            false => self.read_one(shortcut, single, env(bound, &eval)).await?,
+        };
+        if let Some(row) = &row {
+            write_only_row(&mut wire.out, &eval, fields, &bound.formats, row);
+        }
+
+        if is_sole {
+            self.commit_sole().await?;
+        } else if mode.autocommit {
+            Box::pin(self.commit()).await?;
+        }
+        Ok(Finished::Tag(if row.is_some() { "SELECT 1" } else { "SELECT 0" }.into()))
+    }
+
+    /// The only read of a transaction. A row that uses no object needs no transaction at all.
+    async fn read_sole(
+        &mut self,
+        shortcut: &Shortcut,
+        single: &SingleRow,
+        env: Env<'_>,
+    ) -> SqlResult<Option<Vec<Datum>>> {
+        if shortcut.uses.is_empty() {
+            // A failure counts as the rollback of a transaction.
+            return single.row(None, env).inspect_err(|_| drop(self.transaction()));
+        }
+
+        let catalog = self.shared.catalog();
+        self.enter(&shortcut.uses, &catalog.snapshot).await?;
+        self.read_from(shortcut.since, &catalog.snapshot).await?;
+
+        let Some(key) = single.key(env)? else { return single.row(None, env) };
+        let txn = self.transaction();
+        let value = attended(pin!(txn.get_sole(&key))).await?;
+        single.row(value.map(|value| (key, value)), env)
+    }
+
+    async fn read_one(
+        &mut self,
+        shortcut: &Shortcut,
+        single: &SingleRow,
+        env: Env<'_>,
+    ) -> SqlResult<Option<Vec<Datum>>> {
+        let txn = self.open_short(shortcut).await?;
+        attended(pin!(single.read(&txn, env))).await
+    }
+
+    /// Registers the uses, and gives the handle with which the statement reads.
+    async fn open_short(&mut self, shortcut: &Shortcut) -> SqlResult<Transaction> {
+        let catalog = self.shared.catalog();
+        self.enter(&shortcut.uses, &catalog.snapshot).await?;
+        self.read_from(shortcut.since, &catalog.snapshot).await?;
+        Ok(self.begin_reading(&shortcut.compiled.plan, &catalog))
+    }
+}
+
+fn env<'a>(bound: &'a Bound, ctx: &'a EvalContext) -> Env<'a> {
+    Env { ctx, params: &bound.params, slots: &[] }
+}

@@ -1,0 +1,141 @@
+//! What a plan needs checked only once for each catalog: its rights, the objects that it uses, and that none of them is being changed.
+//!
+//! A `SessionCatalog` stands for one snapshot, role and state of the settings. Any change of these makes another one, and with
+//! that the shortcuts lapse. Each execution still asks whether the catalog is the newest, and registers its uses.
+
+use super::loading::shows_catalog;
+use super::prepared::Prepared;
+use super::{Session, held, run, uses};
+use datum::EvalContext;
+use planner::PlanKind;
+use planner::parse::ast::StatementKind;
+use planner::parse::ddl::{Session as Command, TransactionModes};
+use prometheus::IntCounter;
+use schema::Use;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::compiled::pipeline::{Pipeline, SingleRow};
+use tables::compiled::{Compiled, CompiledKind, Reader};
+use tables::rights::Allowed;
+
+/// See the module.
+pub(super) struct Shortcut {
+    pub compiled: Allowed<Arc<Compiled>>,
+    pub work: Work,
+    pub uses: Vec<Use>,
+    /// The transaction must read at or above it.
+    pub since: kv::Timestamp,
+    /// Of the statements of this kind.
+    pub counter: IntCounter,
+    eval: EvalContext,
+}
+
+/// What a short statement does.
+pub(super) enum Work {
+    Begin,
+    Commit,
+    /// A query or a write of one row at most.
+    Row(SingleRow),
+    Rows(Arc<Pipeline>),
+}
+
+impl Work {
+    fn of(compiled: &Compiled) -> Option<Work> {
+        match (&compiled.plan.kind, &compiled.kind) {
+            (PlanKind::Session(command), _) => match command.as_ref() {
+                Command::Begin(modes) if *modes == TransactionModes::default() => Some(Work::Begin),
+                Command::Commit { chain: false } => Some(Work::Commit),
+                _ => None,
+            },
+            (
+                _,
+                CompiledKind::Query(Reader::Pipeline(rows))
+                | CompiledKind::Write { source: Reader::Pipeline(rows), .. },
+            ) => Some(SingleRow::of(rows).map_or_else(|| Work::Rows(rows.clone()), Work::Row)),
+            _ => None,
+        }
+    }
+}
+
+impl Session {
+    /// The shortcut of a statement, if it has one that holds now.
+    pub(super) fn shortcut(&mut self, prepared: &Prepared) -> Option<Arc<Shortcut>> {
+        let (key, catalog) = self.catalog.as_ref().filter(|_| self.goes_by_newest_catalog())?;
+        let mut fenced = Vec::new();
+        if !self.loading.is_confirmed {
+            // In this order: a fence is lifted only after the router has the change.
+            fenced = self.services.catalog.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
+            if !Arc::ptr_eq(&key.snapshot, &self.services.catalog.current()?)
+                || key.settings_version != self.shared.settings.lock().version()
+            {
+                return None;
+            }
+        }
+
+        let shortcut =
+            prepared.shortcut(catalog, |compiled| self.make_shortcut(prepared, compiled, catalog))?;
+        self.loading.is_confirmed = fenced.is_empty();
+        (!uses::may_depend_on(&shortcut.compiled.plan, &fenced)).then_some(shortcut)
+    }
+
+    /// Whether the next statement goes by the router's catalog as it is.
+    fn goes_by_newest_catalog(&self) -> bool {
+        !self.txn.failed
+            && self.txn.as_of.is_none()
+            && !self.txn.schema.has_changes()
+            && !self.txn.deferred.is_pending()
+            && !self.is_long_read()
+            && self.loading.wanted.parts().is_empty()
+    }
+
+    #[cold]
+    fn make_shortcut(
+        &self,
+        prepared: &Prepared,
+        compiled: &Arc<Compiled>,
+        catalog: &SessionCatalog,
+    ) -> Option<Arc<Shortcut>> {
+        let (statement, plan, snapshot) = (&prepared.statement, &compiled.plan, &catalog.snapshot);
+        let work = Work::of(compiled)?;
+        let needs_more = statement.as_of.is_some()
+            || matches!(statement.kind, StatementKind::ExplainResidency(_))
+            || plan.failure.is_some()
+            || plan.needs_backends
+            || !plan.slots.is_empty()
+            || shows_catalog(plan, catalog)
+            || !snapshot.rewritten_tables().is_empty();
+        if needs_more {
+            return None;
+        }
+
+        let mut uses = uses::named_by(plan, snapshot);
+        uses::add_dependencies(&mut uses, snapshot, self.database_id);
+        if uses.iter().any(|used| held::holder(used, snapshot).is_some()) {
+            return None;
+        }
+
+        let shortcut = Shortcut {
+            compiled: catalog.allow(compiled.clone()).ok()?,
+            work,
+            since: uses::readable_since(&uses, snapshot),
+            uses,
+            counter: self
+                .services
+                .metrics
+                .statements
+                .with_label_values(&[run::kind(plan), run::road(compiled)]),
+            eval: self.eval_context(),
+        };
+        self.loading.wanted.lacks.is_empty().then(|| Arc::new(shortcut))
+    }
+
+    /// As `eval_context`.
+    pub(super) fn eval_context_by(&self, shortcut: &Shortcut) -> EvalContext {
+        let now = self.now_micros();
+        EvalContext {
+            statement_micros: now,
+            transaction_micros: self.transaction_micros(now),
+            ..shortcut.eval.clone()
+        }
+    }
+}

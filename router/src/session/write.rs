@@ -1,0 +1,71 @@
+//! INSERT, UPDATE and DELETE, from the open source of their rows to their tag.
+
+use super::Session;
+use super::prepared::Verb;
+use super::run::{Bound, Finished, Mode};
+use super::source::Source;
+use crate::wire::Wire;
+use datum::{Datum, EvalContext};
+use std::sync::Arc;
+use tables::compiled::Compiled;
+use tables::compiled::modify::{Progress, Write, WriteContext};
+use tables::error::{Retry, SqlResult};
+use tables::query::RowBatch;
+use tables::rights::Allowed;
+use tables::rights::row_details::with_given_values;
+
+/// What one attempt writes.
+pub(super) struct WriteInput<'a> {
+    pub write: &'a Write,
+    pub source: Source,
+    pub slots: Arc<[Datum]>,
+    pub eval: EvalContext,
+}
+
+impl Session {
+    /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(super) async fn write_rows(
+        &mut self,
+        wire: &mut Wire,
+        compiled: &Allowed<Arc<Compiled>>,
+        bound: &Bound,
+        mode: Mode,
+        input: WriteInput<'_>,
+    ) -> SqlResult<Finished> {
+        let WriteInput { write, mut source, slots, eval } = input;
+        let (txn, row_ids) = (self.transaction(), self.services.row_ids.clone());
+        let cx = WriteContext { eval, params: bound.params.clone(), slots, txn, row_ids };
+        let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
+
+        let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
+        let written: SqlResult<()> = async {
+            while let Some(batch) = source.next().await? {
+                let written = write.run(&cx, batch, &mut progress, &mut returned).await;
+                written.map_err(|e| with_given_values(e, &bound.prepared.statement.kind))?;
+                if let Some(scope) = &scope {
+                    progress.changes.sift(scope).await?;
+                }
+            }
+            progress.moved.write(&cx.txn).await?;
+            Ok(())
+        }
+        .await;
+        drop(source);
+        written.map_err(|e| self.name_conflict(e))?;
+
+        let tag = write.tag(progress.count);
+        self.end_write(scope, progress.changes, mode).await?;
+        self.counters.count_write(&compiled.plan.kind, progress.count);
+        if !write.returns_rows() {
+            return Ok(Finished::tag(tag));
+        }
+
+        let source = Source::Rows(Some(returned));
+        let given = self.give_rows(wire, compiled, bound, mode, &cx.eval, source, Verb::Fixed(tag)).await;
+        // What has committed is not run again.
+        given.map_err(|e| if mode.autocommit { e.with_retry(Retry::Never) } else { e })
+    }
+}
