@@ -9,6 +9,7 @@ use crate::session::shared::SessionShared;
 use crate::signals::{Demand, Signals};
 use crate::wire::Socket;
 use catalog::descriptor::TemporarySession;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use schema::CatalogStore;
 use std::collections::HashMap;
@@ -320,38 +321,40 @@ impl Router {
     ///
     /// # Errors
     /// The listener is broken.
-    pub async fn serve(&self, listener: TcpListener) -> std::io::Result<()> {
-        let services = &self.services;
-        loop {
-            let stream = tokio::select! {
-                biased;
-                () = services.stop.cancelled() => break,
-                accepted = listener.accept() => match accepted {
-                    Ok((stream, _)) => stream,
-                    // Out of descriptors, or the client went: the next may be fine.
-                    Err(e) if is_transient(&e) => {
-                        tracing::warn!(error = %e, "could not accept a connection");
-                        tokio::time::sleep(Duration::from_millis(50)).await;
-                        continue;
-                    }
-                    Err(e) => return Err(e),
-                },
-            };
-            let logging_in = services.admission.begin_log_in().await;
-            let _ = stream.set_nodelay(true);
-            tokio::spawn(connection(services.clone(), Socket::Plain(stream), logging_in));
-        }
-        drop(listener);
-        self.drained().await;
-        if let Some(lease) = services.catalog.lease() {
-            // If this fails, schema changes wait until the lease ends.
-            let _ = tokio::time::timeout(RELEASE_WAIT, lease.release()).await;
-        }
-        Ok(())
+    pub fn serve(&self, listener: TcpListener) -> BoxFuture<'_, std::io::Result<()>> {
+        Box::pin(async move {
+            let services = &self.services;
+            loop {
+                let stream = tokio::select! {
+                    biased;
+                    () = services.stop.cancelled() => break,
+                    accepted = listener.accept() => match accepted {
+                        Ok((stream, _)) => stream,
+                        // Out of descriptors, or the client went: the next may be fine.
+                        Err(e) if is_transient(&e) => {
+                            tracing::warn!(error = %e, "could not accept a connection");
+                            tokio::time::sleep(Duration::from_millis(50)).await;
+                            continue;
+                        }
+                        Err(e) => return Err(e),
+                    },
+                };
+                let logging_in = services.admission.begin_log_in().await;
+                let _ = stream.set_nodelay(true);
+                tokio::spawn(connection(services.clone(), Socket::Plain(stream), logging_in));
+            }
+            drop(listener);
+            self.drained().await;
+            if let Some(lease) = services.catalog.lease() {
+                // If this fails, schema changes wait until the lease ends.
+                let _ = tokio::time::timeout(RELEASE_WAIT, lease.release()).await;
+            }
+            Ok(())
+        })
     }
 
     /// Serves one client of this process until it leaves. It logs in like any other, without TLS.
-    pub fn serve_in_memory(&self, stream: DuplexStream) -> futures::future::BoxFuture<'static, ()> {
+    pub fn serve_in_memory(&self, stream: DuplexStream) -> BoxFuture<'static, ()> {
         let services = self.services.clone();
         Box::pin(async move {
             let logging_in = services.admission.begin_log_in().await;

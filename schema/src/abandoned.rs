@@ -10,6 +10,7 @@ use crate::{rows, unattended};
 use catalog::descriptor::TemporarySession;
 use catalog::names::{self, Name, NameKind};
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, reserved};
+use futures::future::BoxFuture;
 use kv::{Bytes, Key, Span};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,14 +31,16 @@ pub trait TemporarySchemas: Send + Sync {
 }
 
 /// Looks for abandoned temporary schemas, now and then; never ends.
-pub async fn sweep_temporary(publisher: Publisher, sessions: Arc<dyn TemporarySchemas>) {
-    let mut sweeper = Sweeper::default();
-    loop {
-        tokio::time::sleep(ROUND).await;
-        if let Err(error) = sweeper.round(&publisher, &*sessions).await {
-            tracing::debug!(%error, "abandoned temporary tables are dropped later");
+pub fn sweep_temporary(publisher: Publisher, sessions: Arc<dyn TemporarySchemas>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut sweeper = Sweeper::default();
+        loop {
+            tokio::time::sleep(ROUND).await;
+            if let Err(error) = sweeper.round(&publisher, &*sessions).await {
+                tracing::debug!(%error, "abandoned temporary tables are dropped later");
+            }
         }
-    }
+    })
 }
 
 /// One start of one router.

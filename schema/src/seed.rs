@@ -6,6 +6,7 @@ use crate::publish::Publisher;
 use crate::{rows, unattended};
 use catalog::names::Name;
 use catalog::{DatabaseDescriptor, Descriptor, DescriptorKind, RoleDescriptor, reserved};
+use futures::future::BoxFuture;
 use kv::{DomicileId, Span};
 use tables::error::{SqlResult, came_of};
 use txn::{Db, Transaction};
@@ -28,45 +29,47 @@ pub struct SeedOptions {
 ///
 /// # Errors
 /// The system domicile cannot be written.
-pub async fn seed(db: &Db, options: &SeedOptions) -> SqlResult<bool> {
-    let role = RoleDescriptor {
-        name: options.user.clone(),
-        login: true,
-        superuser: true,
-        create_role: true,
-        create_database: true,
-        scram_verifier: options.verifier.clone(),
-        connection_limit: -1,
-        ..Default::default()
-    };
-    let owner = reserved::ROOT_ROLE_ID;
-    let database_id = reserved::FIRST_USER_ID;
-    let schema_id = database_id + 1;
-    let database = DatabaseDescriptor {
-        name: options.database.clone(),
-        owner,
-        domicile_id: options.domicile.0,
-        grants: public_database(owner),
-        ..Default::default()
-    };
-    // Tools connect to this one when they are told no other, as to list databases or to make one.
-    let maintenance = DatabaseDescriptor { name: MAINTENANCE_DATABASE.to_owned(), ..database.clone() };
-    let mut descriptors = vec![
-        catalog::ClusterVersion::CURRENT.descriptor(),
-        Descriptor::new(owner, DescriptorKind::Role(role)),
-        Descriptor::new(database_id, DescriptorKind::Database(database)),
-        Descriptor::new(schema_id, DescriptorKind::Schema(public_schema(database_id, owner))),
-    ];
-    if options.database != MAINTENANCE_DATABASE {
-        let id = schema_id + 1;
-        descriptors.push(Descriptor::new(id, DescriptorKind::Database(maintenance)));
-        descriptors.push(Descriptor::new(id + 1, DescriptorKind::Schema(public_schema(id, owner))));
-    }
-    let seeded = db.run(Default::default(), |txn| {
-        let descriptors = &descriptors;
-        async move { came_of(put_first(&txn, descriptors).await) }
-    });
-    seeded.await?
+pub fn seed<'a>(db: &'a Db, options: &'a SeedOptions) -> BoxFuture<'a, SqlResult<bool>> {
+    Box::pin(async move {
+        let role = RoleDescriptor {
+            name: options.user.clone(),
+            login: true,
+            superuser: true,
+            create_role: true,
+            create_database: true,
+            scram_verifier: options.verifier.clone(),
+            connection_limit: -1,
+            ..Default::default()
+        };
+        let owner = reserved::ROOT_ROLE_ID;
+        let database_id = reserved::FIRST_USER_ID;
+        let schema_id = database_id + 1;
+        let database = DatabaseDescriptor {
+            name: options.database.clone(),
+            owner,
+            domicile_id: options.domicile.0,
+            grants: public_database(owner),
+            ..Default::default()
+        };
+        // Tools connect to this one when they are told no other, as to list databases or to make one.
+        let maintenance = DatabaseDescriptor { name: MAINTENANCE_DATABASE.to_owned(), ..database.clone() };
+        let mut descriptors = vec![
+            catalog::ClusterVersion::CURRENT.descriptor(),
+            Descriptor::new(owner, DescriptorKind::Role(role)),
+            Descriptor::new(database_id, DescriptorKind::Database(database)),
+            Descriptor::new(schema_id, DescriptorKind::Schema(public_schema(database_id, owner))),
+        ];
+        if options.database != MAINTENANCE_DATABASE {
+            let id = schema_id + 1;
+            descriptors.push(Descriptor::new(id, DescriptorKind::Database(maintenance)));
+            descriptors.push(Descriptor::new(id + 1, DescriptorKind::Schema(public_schema(id, owner))));
+        }
+        let seeded = db.run(Default::default(), |txn| {
+            let descriptors = &descriptors;
+            async move { came_of(put_first(&txn, descriptors).await) }
+        });
+        seeded.await?
+    })
 }
 
 async fn put_first(txn: &Transaction, descriptors: &[Descriptor]) -> SqlResult<bool> {
@@ -88,9 +91,11 @@ async fn put_first(txn: &Transaction, descriptors: &[Descriptor]) -> SqlResult<b
 ///
 /// # Errors
 /// The system domicile cannot be written.
-pub async fn set_password(db: &Db, role: &str, verifier: String) -> SqlResult<bool> {
-    let publisher = Publisher::alone(db.clone());
-    unattended::change(&publisher, Default::default(), |txn| with_verifier(txn, role, &verifier)).await
+pub fn set_password<'a>(db: &'a Db, role: &'a str, verifier: String) -> BoxFuture<'a, SqlResult<bool>> {
+    Box::pin(async move {
+        let publisher = Publisher::alone(db.clone());
+        unattended::change(&publisher, Default::default(), |txn| with_verifier(txn, role, &verifier)).await
+    })
 }
 
 async fn with_verifier(txn: Transaction, role: &str, verifier: &str) -> SqlResult<Vec<DescriptorChange>> {

@@ -56,8 +56,10 @@ impl KvCatalogStore {
     }
 
     /// Keeps the lease, and works on jobs. Ends when the returned future is dropped.
-    pub async fn run(self: Arc<Self>) {
-        tokio::join!(self.lease.run(self.options.poll, self.options.idle_after), self.jobs.run());
+    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            tokio::join!(self.lease.run(self.options.poll, self.options.idle_after), self.jobs.run());
+        })
     }
 }
 

@@ -8,6 +8,7 @@ use crate::rows;
 use crate::unattended;
 use catalog::names::{self, Name};
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};
+use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlResult, came_of};
 use txn::{Db, Transaction};
@@ -28,12 +29,14 @@ pub async fn cluster_version(db: &Db) -> SqlResult<ClusterVersion> {
 ///
 /// # Errors
 /// The system domicile cannot be written; it is safe to call again.
-pub async fn raise_cluster_version(db: &Db) -> SqlResult<()> {
-    let publisher = crate::publish::Publisher::alone(db.clone());
-    while cluster_version(db).await? < ClusterVersion::CURRENT {
-        unattended::change(&publisher, Default::default(), next_step).await?;
-    }
-    Ok(())
+pub fn raise_cluster_version(db: &Db) -> BoxFuture<'_, SqlResult<()>> {
+    Box::pin(async move {
+        let publisher = crate::publish::Publisher::alone(db.clone());
+        while cluster_version(db).await? < ClusterVersion::CURRENT {
+            unattended::change(&publisher, Default::default(), next_step).await?;
+        }
+        Ok(())
+    })
 }
 
 /// Makes names unique if they are not. Otherwise writes their rows, unless they have some, and raises the version.

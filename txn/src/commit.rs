@@ -20,6 +20,7 @@ use crate::{
     settle::Decision,
     state::{Phase, Requirement, State},
 };
+use futures::future::BoxFuture;
 use kv::{
     DomicileId, Header, KvError, Reply, Request, Span, Timestamp, TxnStatus,
     error::{ErrorKind, Message, TxnRetry},
@@ -70,20 +71,22 @@ enum OneBatch {
 
 impl Coordinator {
     /// Ends the transaction, whatever the outcome: after an error it is rolled back (or, if `Ambiguous`, left to its record).
-    pub async fn commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
-        match self.try_commit().await {
-            Ok(info) => {
-                // A commit in the future is acknowledged when its time has come; what it wrote has been on its way meanwhile.
-                if self.options.start.is_none() {
-                    self.services.clock.reach(info.commit_ts).await;
+    pub fn commit(self: &Arc<Self>) -> BoxFuture<'_, Result<CommitInfo, TxnError>> {
+        Box::pin(async move {
+            match self.try_commit().await {
+                Ok(info) => {
+                    // A commit in the future is acknowledged when its time has come; what it wrote has been on its way meanwhile.
+                    if self.options.start.is_none() {
+                        self.services.clock.reach(info.commit_ts).await;
+                    }
+                    Ok(info)
                 }
-                Ok(info)
+                Err(error) => {
+                    self.rollback().await;
+                    Err(error)
+                }
             }
-            Err(error) => {
-                self.rollback().await;
-                Err(error)
-            }
-        }
+        })
     }
     pub async fn rollback(&self) {
         if let Some(ended) = self.abandon() {

@@ -14,6 +14,7 @@ use crate::{
     coordinator::{Coordinator, REFRESHES_MAX},
     state::{Phase, State},
 };
+use futures::future::BoxFuture;
 use kv::{Key, KvError, Request, Span, mvcc::LockStrength, request::WaitPolicy};
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -89,18 +90,20 @@ impl Coordinator {
 
     /// Sends what is buffered, in parallel by range. A dropped or failed flush leaves the transaction usable for
     /// `rollback` and `rollback_to` only, because a part of the writes may be there.
-    pub async fn flush(self: &Arc<Self>) -> Result<(), TxnError> {
-        self.await_flushing().await?;
-        let _alone = self.flush_gate.lock().await;
-        let last = {
-            let state = &mut *self.state.lock();
-            state.usable()?;
-            if state.buffer.is_empty() {
-                return Ok(());
-            }
-            state.begin_flush()?
-        };
-        self.or_incomplete(Box::pin(self.send_up_to(last))).await
+    pub fn flush(self: &Arc<Self>) -> BoxFuture<'_, Result<(), TxnError>> {
+        Box::pin(async move {
+            self.await_flushing().await?;
+            let _alone = self.flush_gate.lock().await;
+            let last = {
+                let state = &mut *self.state.lock();
+                state.usable()?;
+                if state.buffer.is_empty() {
+                    return Ok(());
+                }
+                state.begin_flush()?
+            };
+            self.or_incomplete(Box::pin(self.send_up_to(last))).await
+        })
     }
 
     /// Has a task send what is packed. Its failure comes from the next flush.

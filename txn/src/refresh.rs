@@ -1,6 +1,7 @@
 //! Read refresh: instead of restarting, the transaction proves that what it has read is the same at a later timestamp.
 
 use crate::{TxnError, coordinator::Coordinator, error::refresh_target};
+use futures::future::BoxFuture;
 use kv::{
     KvError, Request, Timestamp,
     error::ErrorKind,
@@ -15,17 +16,19 @@ impl Coordinator {
     ///
     /// # Errors
     /// Nothing can be done.
-    pub async fn react(&self, error: KvError) -> Result<(), TxnError> {
-        match refresh_target(&error) {
-            Some(at) if self.options.start.is_none() => {
-                if matches!(error, KvError::UncertainRead(_)) {
-                    // A value of the future: whoever hears of it now must find that others see it too.
-                    self.services.clock.reach(at).await;
+    pub fn react(&self, error: KvError) -> BoxFuture<'_, Result<(), TxnError>> {
+        Box::pin(async move {
+            match refresh_target(&error) {
+                Some(at) if self.options.start.is_none() => {
+                    if matches!(error, KvError::UncertainRead(_)) {
+                        // A value of the future: whoever hears of it now must find that others see it too.
+                        self.services.clock.reach(at).await;
+                    }
+                    self.refresh_to(at, error).await
                 }
-                self.refresh_to(at, error).await
+                _ => Err(error.into()),
             }
-            _ => Err(error.into()),
-        }
+        })
     }
     /// Moves the read timestamp up to `at`.
     ///

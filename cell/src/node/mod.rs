@@ -318,67 +318,70 @@ impl Cell {
     ///
     /// # Errors
     /// The store failed.
-    pub async fn start(mut config: CellConfig) -> Result<Cell, CellError> {
-        let state = config.state.clone();
-        config.state = Arc::new(config.blocking.run(move || crate::paged::PagedStore::open(state)).await?);
+    pub fn start(mut config: CellConfig) -> BoxFuture<'static, Result<Cell, CellError>> {
+        Box::pin(async move {
+            let state = config.state.clone();
+            config.state =
+                Arc::new(config.blocking.run(move || crate::paged::PagedStore::open(state)).await?);
 
-        let mut shared = Shared::new(
-            config.store_id,
-            config.state.clone(),
-            config.log.clone(),
-            config.clock.clone(),
-            config.peers.clone(),
-            config.seed,
-            config.blocking,
-        )?;
-        shared.raft_config = config.raft.clone();
-        let inner = Arc::new(Inner {
-            shared: Arc::new(shared),
-            slots: RwLock::default(),
-            broken: Mutex::default(),
-            born: Notify::new(),
-            births: tokio::sync::Mutex::default(),
-            arrivals: Mutex::default(),
-            asking: tokio::sync::Mutex::default(),
-            sender: config.sender.clone(),
-            range_ids: tokio::sync::Mutex::new(0..0),
-            collected: Mutex::default(),
-            to_publish: Mutex::default(),
-            publish_now: Notify::new(),
-            closing: closing::Closing::default(),
-            homes: travel::Homes::default(),
-            disk_level: Mutex::default(),
-            disk_free_bytes: AtomicU64::new(u64::MAX),
-            disk_used_bytes: AtomicU64::new(0),
-            last_restart_cause: Mutex::default(),
-            may_sleep: AtomicBool::new(false),
-            tasks: Mutex::default(),
-            config,
-        });
-        let host: Weak<dyn Host> = Arc::downgrade(&(inner.clone() as Arc<dyn Host>));
-        inner.shared.host.set(host).map_err(|_| StoreError::Refused("started twice".to_owned()))?;
-        let state = inner.config.state.clone();
-        for removed in inner.config.blocking.run(move || install::recover(&*state)).await? {
-            write_synced(&inner.config.log, removed, vec![LogChange::Remove]).await?;
-        }
-        for range in LocalState::list(&*inner.config.state)? {
-            if let Err(e) = inner.load(range).await {
-                tracing::error!(%range, store = %inner.config.store_id, "range is not served: {e}");
-                inner.broken.lock().insert(range, e.to_string());
+            let mut shared = Shared::new(
+                config.store_id,
+                config.state.clone(),
+                config.log.clone(),
+                config.clock.clone(),
+                config.peers.clone(),
+                config.seed,
+                config.blocking,
+            )?;
+            shared.raft_config = config.raft.clone();
+            let inner = Arc::new(Inner {
+                shared: Arc::new(shared),
+                slots: RwLock::default(),
+                broken: Mutex::default(),
+                born: Notify::new(),
+                births: tokio::sync::Mutex::default(),
+                arrivals: Mutex::default(),
+                asking: tokio::sync::Mutex::default(),
+                sender: config.sender.clone(),
+                range_ids: tokio::sync::Mutex::new(0..0),
+                collected: Mutex::default(),
+                to_publish: Mutex::default(),
+                publish_now: Notify::new(),
+                closing: closing::Closing::default(),
+                homes: travel::Homes::default(),
+                disk_level: Mutex::default(),
+                disk_free_bytes: AtomicU64::new(u64::MAX),
+                disk_used_bytes: AtomicU64::new(0),
+                last_restart_cause: Mutex::default(),
+                may_sleep: AtomicBool::new(false),
+                tasks: Mutex::default(),
+                config,
+            });
+            let host: Weak<dyn Host> = Arc::downgrade(&(inner.clone() as Arc<dyn Host>));
+            inner.shared.host.set(host).map_err(|_| StoreError::Refused("started twice".to_owned()))?;
+            let state = inner.config.state.clone();
+            for removed in inner.config.blocking.run(move || install::recover(&*state)).await? {
+                write_synced(&inner.config.log, removed, vec![LogChange::Remove]).await?;
             }
-        }
-        inner.look_at_clock();
-        let tasks = [
-            txn::watch::spawn("maintain", maintain::run(Arc::downgrade(&inner))),
-            txn::watch::spawn("persist", persist::run(Arc::downgrade(&inner))),
-            txn::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
-            txn::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
-            txn::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
-            txn::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
-        ];
-        inner.tasks.lock().push(txn::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
-        inner.tasks.lock().extend(tasks);
-        Ok(Cell { inner })
+            for range in LocalState::list(&*inner.config.state)? {
+                if let Err(e) = inner.load(range).await {
+                    tracing::error!(%range, store = %inner.config.store_id, "range is not served: {e}");
+                    inner.broken.lock().insert(range, e.to_string());
+                }
+            }
+            inner.look_at_clock();
+            let tasks = [
+                txn::watch::spawn("maintain", maintain::run(Arc::downgrade(&inner))),
+                txn::watch::spawn("persist", persist::run(Arc::downgrade(&inner))),
+                txn::watch::spawn("publish", publish::run(Arc::downgrade(&inner))),
+                txn::watch::spawn("collect", collect::run(Arc::downgrade(&inner))),
+                txn::watch::spawn("closing", closing::run(Arc::downgrade(&inner))),
+                txn::watch::spawn("roll call", roll_call::run(Arc::downgrade(&inner))),
+            ];
+            inner.tasks.lock().push(txn::watch::spawn("reserve", reserve::run(Arc::downgrade(&inner))));
+            inner.tasks.lock().extend(tasks);
+            Ok(Cell { inner })
+        })
     }
     pub fn store_id(&self) -> StoreId {
         self.inner.config.store_id
@@ -399,11 +402,13 @@ impl Cell {
     ///
     /// # Errors
     /// See [`CellError`].
-    pub async fn create_range(&self, descriptor: RangeDescriptor) -> Result<(), CellError> {
-        // It goes on without its caller. Rows and a log without a replica would be found by nobody until a restart.
-        let (inner, range) = (self.inner.clone(), descriptor.id());
-        let created = tokio::spawn(async move { inner.create(descriptor).await }).await;
-        created.map_err(|error| CellError::Start { range, why: error.to_string() })?
+    pub fn create_range(&self, descriptor: RangeDescriptor) -> BoxFuture<'_, Result<(), CellError>> {
+        Box::pin(async move {
+            // It goes on without its caller. Rows and a log without a replica would be found by nobody until a restart.
+            let (inner, range) = (self.inner.clone(), descriptor.id());
+            let created = tokio::spawn(async move { inner.create(descriptor).await }).await;
+            created.map_err(|error| CellError::Start { range, why: error.to_string() })?
+        })
     }
     pub async fn handle_batch(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
         self.inner.clone().handle(batch).await

@@ -11,6 +11,7 @@ use crate::{
     transport::TransportError,
 };
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use kv::{BatchRequest, DomicileId, RangeDescriptor, RangeId, ReplicaId, Reply, Request, request::RangeInfo};
 use std::{sync::Arc, time::Duration};
 
@@ -24,13 +25,15 @@ impl Cell {
     ///
     /// # Errors
     /// A store failed.
-    pub async fn destroy_domicile(&self, domicile: DomicileId) -> Result<(), CellError> {
-        for replica in self.replicas() {
-            if replica.descriptor().domicile() == domicile {
-                self.inner.retire(replica.range_id(), ReplicaId(u64::MAX)).await?;
+    pub fn destroy_domicile(&self, domicile: DomicileId) -> BoxFuture<'_, Result<(), CellError>> {
+        Box::pin(async move {
+            for replica in self.replicas() {
+                if replica.descriptor().domicile() == domicile {
+                    self.inner.retire(replica.range_id(), ReplicaId(u64::MAX)).await?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 

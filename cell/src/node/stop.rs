@@ -2,6 +2,7 @@
 
 use super::{Cell, Inner, Slot, persist};
 use crate::seam::StoreError;
+use futures::future::BoxFuture;
 use std::{sync::atomic::Ordering, time::Duration};
 
 /// How long it tries to give things away. What is left ends by itself.
@@ -10,23 +11,29 @@ const LEAVE_MAX: Duration = Duration::from_secs(3);
 impl Cell {
     /// Gives leases and leaderships to replicas that are up to date, and takes none any more: for the stop of one cell
     /// while others go on. Serves until then.
-    pub async fn leave(&self) {
-        self.inner.leave(true).await;
+    pub fn leave(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.inner.leave(true).await;
+        })
     }
     /// Ends its leases at once and takes none any more: when all cells stop together, the next start need not wait until
     /// they expire.
-    pub async fn end_leases(&self) {
-        self.inner.leave(false).await;
+    pub fn end_leases(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.inner.leave(false).await;
+        })
     }
     /// Stops all groups, waits until nothing writes to the store any more, and makes the state durable.
     ///
     /// # Errors
     /// The store failed while it was made durable.
-    pub async fn shutdown(&self) -> Result<(), StoreError> {
-        self.stop().await;
-        persist::once(&self.inner).await?;
-        self.inner.slots.write().clear();
-        Ok(())
+    pub fn shutdown(&self) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async move {
+            self.stop().await;
+            persist::once(&self.inner).await?;
+            self.inner.slots.write().clear();
+            Ok(())
+        })
     }
     /// Stops all groups and waits until nothing writes to the store any more.
     pub async fn stop(&self) {

@@ -363,17 +363,20 @@ impl Replica {
         if self.is_asleep() { Ok(()) } else { self.start_group().await }
     }
 
-    async fn start_group(self: &Arc<Self>) -> io::Result<()> {
-        let machine = raft::machine::Machine::new(self.clone(), self.alive.clone());
-        let source: Weak<dyn SnapshotSource> = Arc::downgrade(&(self.clone() as Arc<dyn SnapshotSource>));
-        drop(self.network.snapshots.set(source));
+    fn start_group(self: &Arc<Self>) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(async move {
+            let machine = raft::machine::Machine::new(self.clone(), self.alive.clone());
+            let source: Weak<dyn SnapshotSource> = Arc::downgrade(&(self.clone() as Arc<dyn SnapshotSource>));
+            drop(self.network.snapshots.set(source));
 
-        let new =
-            raft::start(self.shared.raft_config.clone(), self.network.clone(), self.log.clone(), machine);
-        let (raft, proposer) = raft::scope(self.shared.next_seed(), new).await.map_err(io::Error::other)?;
-        *self.proposer.write() = Some(proposer);
-        *self.raft.write() = Some(raft);
-        Ok(())
+            let new =
+                raft::start(self.shared.raft_config.clone(), self.network.clone(), self.log.clone(), machine);
+            let (raft, proposer) =
+                raft::scope(self.shared.next_seed(), new).await.map_err(io::Error::other)?;
+            *self.proposer.write() = Some(proposer);
+            *self.raft.write() = Some(raft);
+            Ok(())
+        })
     }
 
     /// Stops the group and waits until nothing of it can write any more.

@@ -12,6 +12,8 @@ use super::{
 use crate::transport::{KvHandler, RaftHandler};
 use bytes::Bytes;
 use futures::Stream;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use prost::Message;
 use proto::{
     CONNECTION_WINDOW_BYTES, Class, FRAME_BYTES_MAX, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, Peers,
@@ -51,43 +53,53 @@ impl CellServer {
         sockets: impl Stream<Item = io::Result<ServerSocket>> + Send + 'static,
         closing: CancellationToken,
     ) -> Result<(), String> {
-        let streams = Arc::new(Streams {
-            kv: self.kv,
-            clock: self.clock,
-            raft: Arc::new(RaftCalls(self.raft)),
-            peers: self.peers.clone(),
-            callers: self.callers,
-            closing: closing.clone(),
-            relay: Arc::default(),
-        });
+        self.serve_boxed(Box::pin(sockets), closing).await
+    }
 
-        let connections = TaskTracker::new();
-        let (framed, tracker) = (streams.clone(), connections.clone());
-        let sockets = sockets.filter_map(move |socket| match socket {
-            Ok(socket) if socket.speaks_frames => {
-                tracker.spawn(framed.clone().serve_frames(socket));
-                None
-            }
-            for_grpc => Some(for_grpc),
-        });
+    fn serve_boxed(
+        self,
+        sockets: BoxStream<'static, io::Result<ServerSocket>>,
+        closing: CancellationToken,
+    ) -> BoxFuture<'static, Result<(), String>> {
+        Box::pin(async move {
+            let streams = Arc::new(Streams {
+                kv: self.kv,
+                clock: self.clock,
+                raft: Arc::new(RaftCalls(self.raft)),
+                peers: self.peers.clone(),
+                callers: self.callers,
+                closing: closing.clone(),
+                relay: Arc::default(),
+            });
 
-        let streams = cell_server::CellServer::from_arc(streams)
-            .max_decoding_message_size(FRAME_BYTES_MAX)
-            .max_encoding_message_size(FRAME_BYTES_MAX);
-        Server::builder()
-            .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
-            .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .add_service(streams)
-            .add_service(AdminServer::new(AdminService(self.admin, self.peers)))
-            .serve_with_incoming_shutdown(sockets, closing.cancelled_owned())
-            .await
-            .map_err(|e| e.to_string())?;
+            let connections = TaskTracker::new();
+            let (framed, tracker) = (streams.clone(), connections.clone());
+            let sockets = sockets.filter_map(move |socket| match socket {
+                Ok(socket) if socket.speaks_frames => {
+                    tracker.spawn(framed.clone().serve_frames(socket));
+                    None
+                }
+                for_grpc => Some(for_grpc),
+            });
 
-        connections.close();
-        connections.wait().await;
-        Ok(())
+            let streams = cell_server::CellServer::from_arc(streams)
+                .max_decoding_message_size(FRAME_BYTES_MAX)
+                .max_encoding_message_size(FRAME_BYTES_MAX);
+            Server::builder()
+                .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL))
+                .http2_keepalive_timeout(Some(KEEP_ALIVE_TIMEOUT))
+                .initial_stream_window_size(STREAM_WINDOW_BYTES)
+                .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+                .add_service(streams)
+                .add_service(AdminServer::new(AdminService(self.admin, self.peers)))
+                .serve_with_incoming_shutdown(sockets, closing.cancelled_owned())
+                .await
+                .map_err(|e| e.to_string())?;
+
+            connections.close();
+            connections.wait().await;
+            Ok(())
+        })
     }
 }
 

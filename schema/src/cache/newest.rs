@@ -3,6 +3,7 @@
 use super::load;
 use super::log::{self, CatalogUpdate, Changed, Position};
 use catalog::reserved;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -111,7 +112,7 @@ impl CatalogCache {
         let known = self.current().map(|current| current.version);
         let counter =
             Box::pin(log::newest_version(&self.db, self.current().map(|current| current.cluster_version)));
-        let ahead = async { if was_behind { Box::pin(self.catch_up()).await } else { Ok(()) } };
+        let ahead = async { if was_behind { self.catch_up().await } else { Ok(()) } };
         let (version, ()) = tokio::try_join!(biased; counter, ahead)?;
         let newest = self.reach(version).await?;
 
@@ -136,7 +137,7 @@ impl CatalogCache {
                 // The commit lies ahead of this clock. A read of the newest value moves the clock there.
                 self.db.get(reserved::catalog_version_key()).await?;
             }
-            Box::pin(self.catch_up()).await?;
+            self.catch_up().await?;
         }
         Err(SqlError::internal(format!(
             "version {version} of the catalog is not there after {ROUNDS_MAX} reads"
@@ -173,16 +174,20 @@ impl CatalogCache {
         self.reach(update.version).await
     }
 
-    async fn catch_up(&self) -> SqlResult<()> {
-        let Some(known) = self.current() else { return self.reload(0).await };
-        if !load::has_names(known.cluster_version) {
-            return self.reload(log::version_in(self.db.get(reserved::catalog_version_key()).await?)?).await;
-        }
+    fn catch_up(&self) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async move {
+            let Some(known) = self.current() else { return self.reload(0).await };
+            if !load::has_names(known.cluster_version) {
+                return self
+                    .reload(log::version_in(self.db.get(reserved::catalog_version_key()).await?)?)
+                    .await;
+            }
 
-        match log::read_since(&self.db, Position { version: known.version, at: known.loaded_at }).await? {
-            (now, Some(changed)) => self.advance(now, &changed).await,
-            (now, None) => self.reload(now.version).await,
-        }
+            match log::read_since(&self.db, Position { version: known.version, at: known.loaded_at }).await? {
+                (now, Some(changed)) => self.advance(now, &changed).await,
+                (now, None) => self.reload(now.version).await,
+            }
+        })
     }
 
     /// Moves on to `to`. `changed` holds at least what has changed since the current version.
