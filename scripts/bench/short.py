@@ -10,7 +10,7 @@ SCRIPTS = {
 }
 BUILT_IN = {"read": "select-only", "tpcb": "tpcb-like", "spread": "tpcb-like"}
 TURNS = 3
-HEADING = "case     clients  server        per_s   p50_ms   p99_ms  cpu_us/txn  failed  rate_ratio  p50_ratio"
+HEADING = "case     clients  server        per_s   p50_ms   p99_ms  cpu_us/txn  failed  rate_ratio"
 
 
 @dataclass
@@ -58,7 +58,7 @@ def drive(options, server, case, shares, tally):
 
 
 def compare(options, servers, case, clients):
-    """Prints a line for each server, with its ratios to the first."""
+    """Prints a line for each server, with the ratio of its rate to that of the first."""
     tallies = [Tally() for _ in servers]
     for turn in range(TURNS):
         # A single client visits the listeners one after the other.
@@ -69,5 +69,5 @@ def compare(options, servers, case, clients):
     peer = tallies[0]
     for server, tally in zip(servers, tallies):
         p50, p99, cpu_us = tally.percentile_ms(50), tally.percentile_ms(99), tally.cpu_s * 1e6 / len(tally.times_us)
-        ratios = "" if tally is peer else f" {tally.rate / peer.rate:11.2f} {p50 / peer.percentile_ms(50):10.2f}"
-        print(f"{case:8} {clients:7}  {server.name:9} {tally.rate:9.0f} {p50:8.3f} {p99:8.3f} {cpu_us:11.0f} {tally.failed:7}{ratios}")
+        ratio = "" if tally is peer else f" {tally.rate / peer.rate:11.2f}"
+        print(f"{case:8} {clients:7}  {server.name:9} {tally.rate:9.0f} {p50:8.3f} {p99:8.3f} {cpu_us:11.0f} {tally.failed:7}{ratio}")
