@@ -373,6 +373,7 @@ impl Script {
         }
         for (k, v) in self.range.replica.store.rows(Keyspace::Markers) {
             let (at, vote) = Vote::from_marker(&v).unwrap();
+            let at = Timestamp::new(at.wall_ns, 0);
             let kind = if vote.at.is_some() { "vote" } else { "marker" };
             writeln!(out, "{kind} {} {} @{}", name_of(&k[..k.len() - 16]), k[k.len() - 16] as char, ts(at))
                 .unwrap();
