@@ -9,7 +9,10 @@ use super::{FjallStore, store_error};
 use crate::seam::{StateStore, StoreError};
 use fjall::AbstractTree;
 use kv::{block::Block, command::Keyspace, mvcc};
-use lsm_tree::{InternalValue, KeyRange, SeqNo, Slice, ValueType};
+use lsm_tree::{
+    AnyTree, CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
+    config::BloomConstructionPolicy, file::TABLES_FOLDER, table::Writer,
+};
 use txn::{
     background,
     watch::{self, Kind},
@@ -17,6 +20,8 @@ use txn::{
 
 /// A table costs seven syncs, so a smaller block is cheaper in the memtable.
 pub(super) const TABLE_BYTES_MIN: usize = 256 << 10;
+/// Before compression. A scan pays a system call for each, and a read of one key unpacks a whole one.
+const DATA_BLOCK_BYTES: u32 = 8 << 10;
 const OLDEST: SeqNo = 0;
 /// Beyond these bounds of level 0 a block goes into the memtable, whose flush starts a compaction. A read asks every table that
 /// overlaps its key, and `backlog` refuses writers at 16 runs.
@@ -31,26 +36,17 @@ impl FjallStore {
         let Some(((first, _), (last, _))) = block.iter().next().zip(block.iter().last()) else {
             return Ok(());
         };
-        let suffix = mvcc::version_key(&[], block.at);
-        let mut buffer = Vec::new();
-        let mut stored_key = |key: &[u8]| {
-            buffer.clear();
-            buffer.extend_from_slice(key);
-            buffer.extend_from_slice(&suffix);
-            Slice::new(&buffer)
-        };
+        let stored_key = |key| Slice::from(mvcc::version_key(key, block.at));
         if !self.has_room_for_table(&KeyRange::new((stored_key(first), stored_key(last)))) {
             return self.write(&[&block.to_batch()]);
         }
 
         let _wait = watch::begin(Kind::StoreWrite, "state store");
         let failed = |e: lsm_tree::Error| self.poison(store_error(e.into()));
-        let tree = &self.keyspace(Keyspace::Versions).tree;
-        let versions = block.iter().map(|(key, version)| {
-            background::step();
-            Ok(InternalValue::from_components(stored_key(key), version, OLDEST, ValueType::Value))
-        });
-        let Some((tables, _)) = tree.flush_to_tables(versions).map_err(failed)? else { return Ok(()) };
+        let AnyTree::Standard(tree) = &self.keyspace(Keyspace::Versions).tree else {
+            unreachable!("no keyspace keeps its values apart");
+        };
+        let tables = [write_table(tree, block).map_err(failed)?];
 
         // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
         let _alone = self.registering.write();
@@ -64,6 +60,29 @@ impl FjallStore {
         let overlapping = level.iter().filter(|run| !run.get_overlapping(keys).is_empty()).count();
         overlapping < OVERLAPPING_RUNS_MAX && level.run_count() < RUNS_MAX && level.table_count() < TABLES_MAX
     }
+}
+
+/// Writes and syncs the file of a block that is not empty. If it is never registered, the next start removes it.
+fn write_table(tree: &Tree, block: &Block) -> lsm_tree::Result<Table> {
+    let (id, config) = (tree.table_id_counter.next(), &tree.config);
+    let path = config.path.join(TABLES_FOLDER).join(id.to_string());
+    let mut writer = Writer::new(path.clone(), id, 0)?
+        .use_data_block_size(DATA_BLOCK_BYTES)
+        .use_data_block_compression(CompressionType::Lz4)
+        .use_bloom_policy(BloomConstructionPolicy::BitsPerKey(0.0));
+
+    let (suffix, mut stored_key) = (mvcc::version_key(&[], block.at), Vec::new());
+    for (key, version) in block.iter() {
+        key.clone_into(&mut stored_key);
+        stored_key.extend_from_slice(&suffix);
+        writer.write(InternalValue::from_components(&stored_key[..], version, OLDEST, ValueType::Value))?;
+        background::step();
+    }
+
+    let (_, checksum) = writer.finish()?.expect("the block has an entry");
+    let (cache, files, pins_filter, pins_index) =
+        (config.cache.clone(), config.descriptor_table.clone(), false, true);
+    Table::recover(path, checksum, OLDEST, tree.id, cache, files, pins_filter, pins_index)
 }
 
 #[cfg(test)]
