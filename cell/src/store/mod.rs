@@ -113,6 +113,8 @@ pub struct FjallStore {
     /// Keeps batches out while a table enters a tree.
     registering: parking_lot::RwLock<()>,
     journal: in_place::JournalUse,
+    /// When a block last became a table.
+    last_table: parking_lot::Mutex<Option<std::time::Instant>>,
     directory: Directory,
     torn_bytes: u64,
     journal_bytes_max: u64,
@@ -205,6 +207,7 @@ impl FjallStore {
             poisoned: OnceLock::new(),
             registering: Default::default(),
             journal: Default::default(),
+            last_table: Default::default(),
             directory,
             torn_bytes,
             journal_bytes_max: options.journal_bytes_max,
@@ -324,6 +327,7 @@ impl StateStore for FjallStore {
     fn persist(&self) -> Result<(), StoreError> {
         let _user = self.journal.enter();
         self.sync()?;
+        self.settle_tables(std::time::Instant::now()).map_err(|e| self.poison(e))?;
         self.bound_journals().map_err(|e| self.poison(e))
     }
     fn backlog(&self) -> Option<String> {

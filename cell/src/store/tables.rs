@@ -13,6 +13,7 @@ use lsm_tree::{
     AnyTree, CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
     config::BloomConstructionPolicy, file::TABLES_FOLDER, table::Writer,
 };
+use std::time::{Duration, Instant};
 use txn::{
     background,
     watch::{self, Kind},
@@ -25,9 +26,12 @@ const DATA_BLOCK_BYTES: u32 = 8 << 10;
 const OLDEST: SeqNo = 0;
 /// Beyond these bounds of level 0 a block goes into the memtable, whose flush starts a compaction. A read asks every table that
 /// overlaps its key, and `backlog` refuses writers at 16 runs.
-const OVERLAPPING_RUNS_MAX: usize = 8;
+const OVERLAPPING_RUNS_MAX: usize = 10;
 const RUNS_MAX: usize = 12;
 const TABLES_MAX: usize = 512;
+/// If no table has come for so long, level 0 may keep only so many runs.
+const SETTLED_AFTER: Duration = Duration::from_secs(10);
+const SETTLED_RUNS_MAX: usize = 4;
 
 impl FjallStore {
     /// See `StateStore::ingest`.
@@ -47,11 +51,21 @@ impl FjallStore {
             unreachable!("no keyspace keeps its values apart");
         };
         let tables = [write_table(tree, block).map_err(failed)?];
+        *self.last_table.lock() = Some(Instant::now());
 
         // Registering moves fjall's visible sequence number, which would show the first half of a batch that is being written.
         let _alone = self.registering.write();
         let unseen = self.database().supervisor.snapshot_tracker.get_seqno_safe_to_gc();
         tree.register_tables(&tables, None, None, &[], unseen).map_err(failed)
+    }
+
+    /// Starts the compaction of the runs that a load has left. A store that is only read afterwards would never flush.
+    pub(super) fn settle_tables(&self, now: Instant) -> Result<(), StoreError> {
+        let has_ended = self.last_table.lock().take_if(|last| now >= *last + SETTLED_AFTER).is_some();
+        if has_ended && self.keyspace(Keyspace::Versions).tree.l0_run_count() > SETTLED_RUNS_MAX {
+            self.flush_all()?;
+        }
+        Ok(())
     }
 
     fn has_room_for_table(&self, keys: &KeyRange) -> bool {
@@ -138,5 +152,13 @@ mod tests {
 
         assert_eq!(keys(&store).len(), 80);
         assert!(store.keyspace(Keyspace::Versions).tree.l0_run_count() <= OVERLAPPING_RUNS_MAX);
+
+        let begun = Instant::now();
+        store.settle_tables(begun + SETTLED_AFTER).unwrap();
+        while store.keyspace(Keyspace::Versions).tree.l0_run_count() > 0 {
+            assert!(begun.elapsed() < Duration::from_secs(60), "no compaction has come");
+            std::thread::yield_now();
+        }
+        assert_eq!(keys(&store).len(), 80);
     }
 }

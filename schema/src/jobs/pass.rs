@@ -28,7 +28,7 @@ const PAGES_IN_WORK: usize = 4;
 /// How often the position is kept.
 const KEEP_EVERY: Duration = Duration::from_secs(1);
 /// What pages have gathered is written when it is this old: a successor has to read those pages again.
-const GATHERED_AGE_MAX: Duration = Duration::from_secs(10);
+const GATHERED_AGE_MAX: Duration = Duration::from_secs(20);
 /// A pass that takes longer estimates how many rows it has.
 const ESTIMATE_AFTER: Duration = Duration::from_millis(300);
 
