@@ -59,6 +59,11 @@ pub trait StateReader: Send + Sync {
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         seek_version(self, key, at)
     }
+
+    /// Whether the span certainly has no version above `since`, without a scan. Writes that are under way may be missed.
+    fn is_unwritten_since(&self, _span: &kv::Span, _since: Timestamp, _now: Timestamp) -> bool {
+        false
+    }
 }
 
 /// `StateReader::version` by a seek.

@@ -10,6 +10,7 @@
 mod page;
 mod newest;
 mod live_keys;
+mod last_writes;
 
 use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError, StoredVersion};
 use bytes::Bytes;
@@ -19,6 +20,7 @@ use kv::{
     command::{Keyspace, WriteBatch},
     mvcc,
 };
+use last_writes::LastWrites;
 use live_keys::LiveKeys;
 use newest::NewestVersions;
 use std::sync::OnceLock;
@@ -27,6 +29,7 @@ use std::sync::OnceLock;
 pub struct CachedStore<S> {
     store: S,
     newest: NewestVersions,
+    last_writes: LastWrites,
     locks: LiveKeys,
     markers: LiveKeys,
     /// A failed write may have changed the store and not the caches.
@@ -37,9 +40,11 @@ impl<S: StateStore> CachedStore<S> {
     /// Reads the keys of all locks and markers. The caches take at most about `bytes_max`.
     pub fn new(store: S, bytes_max: u64) -> Self {
         let sixteenth = usize::try_from(bytes_max / 16).unwrap_or(usize::MAX / 16);
+        let is_empty = matches!(store.first(Keyspace::Versions, &[], &[]), Ok(None));
         let cached = CachedStore {
             store,
             newest: NewestVersions::new(12 * sixteenth),
+last_writes: LastWrites::new((!is_empty).then(tokio::time::Instant::now)),
             locks: LiveKeys::new(Keyspace::Locks, 3 * sixteenth),
             markers: LiveKeys::new(Keyspace::Markers, sixteenth),
             failure: OnceLock::new(),
@@ -61,7 +66,8 @@ impl<S: StateStore> CachedStore<S> {
         let writes = || batches.iter().flat_map(|batch| batch.iter().flatten());
         for write in writes().filter(|write| write.keyspace == Keyspace::Versions) {
             if let Ok((key, at)) = mvcc::split_version_key(write.key) {
-                self.newest.note(key, at, write.value);
+                self.last_writes.note(key, at);
+self.newest.note(key, at, write.value);
             }
         }
 
@@ -118,6 +124,8 @@ impl<S: StateStore> StateReader for CachedStore<S> {
         }
     }
 
+fn is_unwritten_since(&self, span: &kv::Span, since: Timestamp, now: Timestamp) -> bool{ self.last_writes.is_unwritten_since(span, since, now) }
+
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         self.check()?;
         match self.newest.read(&self.store, key)? {
@@ -147,7 +155,8 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         self.store.ingest(block).map_err(|e| self.fail(e))?;
         for (key, version) in block.iter() {
             txn::background::step();
-            self.newest.note(key, block.at, Some(version));
+            self.last_writes.note(key, block.at);
+self.newest.note(key, block.at, Some(version));
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use crate::{
 };
 use kv::{
     Bytes, Key, KvError, Reply,
+    command::Keyspace,
     error::TxnRetry,
     mvcc::LockStrength,
     reply::{DoneReply, GetReply, ScanReply},
@@ -153,6 +154,12 @@ impl<'a> Evaluator<'a> {
             return Ok(Reply::Done(DoneReply::default())); // the commit has not moved
         }
 
+        if self.is_untouched(r)? {
+            let proved = if r.presence_only { &mut self.out.presences } else { &mut self.out.reads };
+            proved.push(r.span.clone());
+            return Ok(Reply::Done(DoneReply::default()));
+        }
+
         let resume =
             resolve::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
         if resume.is_some() && self.input.mode == Mode::Version {
@@ -179,6 +186,19 @@ impl<'a> Evaluator<'a> {
         let proved = if r.presence_only { &mut self.out.presences } else { &mut self.out.reads };
         proved.push(span);
         Ok(Reply::Done(DoneReply { count: 0, resume }))
+    }
+
+    /// Whether a span has no intent, and its table no later version. Only at a leaseholder do latches keep writes away meanwhile.
+    fn is_untouched(&self, r: &Refresh) -> Result<bool, Stop> {
+        let (input, span) = (self.input, &r.span);
+        // The store knows only the writes since it was opened, and earlier writers may have had fast clocks.
+        let offset_ns = input.uncertainty_limit.wall_ns.saturating_sub(self.txn()?.start_ts.wall_ns);
+        let latest = input.now.add_ns(offset_ns.saturating_mul(3));
+
+        Ok(span.start < span.end
+            && !input.lease_start.is_zero()
+            && input.reader.is_unwritten_since(span, r.from, latest)
+            && input.reader.first(Keyspace::Locks, &span.start, &span.end).map_err(Self::bad_row)?.is_none())
     }
 }
 
