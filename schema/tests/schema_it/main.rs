@@ -26,3 +26,4 @@ mod jobs;
 mod cache;
 mod explain;
 mod races;
+mod large_tables;

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use cell::node::CellConfig;
 use control::{domiciles::Domiciles, network::Network, seam::CellPolicies};
-use kv::{DomicileDescriptor, DomicileId, StoreId};
+use kv::{BatchReply, BatchRequest, KvError, Request, DomicileDescriptor, DomicileId, StoreId};
 use planner::{Plan, Rel};
 use proto::CallError;
 use proto::wire::{RelayReply, RelayRequest, relay_request::Call};
@@ -11,10 +11,11 @@ use router::backends::{RelayCell, Relays};
 use schema::{CellTasks, DomicileMaker, Premises};
 use sim::network::Port;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::policy::TravelPolicies;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
 use tables::{SqlError, SqlResult, SqlState};
-use txn::{Db, TaskHost, Transaction};
+use txn::{Db, DbOptions, SeededEntropy, Sender, TaskHost, Transaction};
 use virtual_catalog::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 
 pub struct SqlInCells;
@@ -47,6 +48,29 @@ impl Relays for SimRelays {
         }
         self.port.relay(store, request).await.map_err(|error| CallError::Lost(error.to_string()))
     }
+}
+
+struct SlowSpans(Arc<dyn Sender>, Duration);
+
+#[async_trait]
+impl Sender for SlowSpans {
+    async fn send(&self, batch: BatchRequest) -> Result<BatchReply, KvError> {
+        let is_slow = |request: &Request| {
+            matches!(request, Request::Scan(_) | Request::Refresh(_))
+                && !request.span().is_point()
+                && kv::key::domicile_of(&request.span().start).is_ok_and(|home| home != DomicileId::SYSTEM)
+        };
+        if batch.iter().any(is_slow) {
+            tokio::time::sleep(self.1).await;
+        }
+        self.0.send(batch).await
+    }
+}
+
+pub fn with_slow_spans(db: &Db, region: &str, delay: Duration) -> Db {
+    let sender = Arc::new(SlowSpans(db.sender().clone(), delay));
+    let entropy = Arc::new(SeededEntropy::new(db.entropy().below(u64::MAX)));
+    Db::new(sender, db.clock().clone(), entropy, DbOptions { gateway_region: region.to_owned() })
 }
 
 pub struct Places(pub Domiciles);

@@ -36,6 +36,8 @@ pub struct Tuning {
     /// Changes the product's options, given the router's number.
     pub options: Option<fn(u64, &mut CatalogOptions)>,
     pub tamper: Option<Tamper>,
+    /// Each request for a span of rows takes so long, as if the table were large.
+    pub span_delay: Option<Duration>,
 }
 
 pub struct World {
@@ -136,7 +138,8 @@ impl World {
         self.cluster.trace.event(format_args!("router {number} starts with id {router_id}"));
         let region = self.cluster.layout.regions[number as usize];
         let process = self.cluster.process(&self.network, number, region);
-        let (db, life) = (process.db, process.life);
+        let (mut db, life) = (process.db, process.life);
+if let Some(delay) = self.tuning.lock().span_delay { db = crate::seams::with_slow_spans(&db, region, delay); }
         let port = self.network.seen_from(FIRST_CLIENT + number, life.clone(), self.cluster.book.clone());
         let places = Places(Domiciles {
             db: db.clone(),
@@ -144,7 +147,7 @@ impl World {
             seeder: Arc::new(RemoteSeeder(port.clone())),
         });
 
-        let Tuning { options: tune, tamper } = *self.tuning.lock();
+        let Tuning { options: tune, tamper, .. } = *self.tuning.lock();
         let mut options = CatalogOptions::new(router_id, region.to_owned());
         if let Some(tune) = tune {
             tune(number, &mut options);

@@ -1,0 +1,77 @@
+//! Changes of tables that take long to read.
+
+use crate::client::Client;
+use crate::world::{ONE_REGION, World, in_peace};
+use kv::{DomicileId, key};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// Longer than a fence stands, and than a lease on the catalog.
+const SCAN_TIME: Duration = Duration::from_secs(15);
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// A session at a router for which table `t` is large, and one at another router.
+async fn slow_and_quick(world: &World) -> (Client, Client) {
+    world.tuning.lock().span_delay = Some(SCAN_TIME);
+    world.tuning.lock().options = Some(|_, options| options.page_rows = 1);
+    world.router(0).1.end();
+    world.start_router(0, 1);
+
+    let (slow, quick) = (world.connect(0, "slow").await, world.connect(1, "quick").await);
+    quick.lines("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)").await;
+    (slow, quick)
+}
+
+#[test]
+fn a_migration_that_has_updated_a_large_table_keeps_its_fence_and_holds_up_no_other_change() {
+    in_peace(ONE_REGION, async |world| {
+        let (slow, quick) = slow_and_quick(world).await;
+        slow.lines("BEGIN; UPDATE t SET v = v * 10; ALTER TABLE t ADD w int DEFAULT 7").await;
+
+        tokio::join!(slow.lines("COMMIT"), async {
+            sleep(PATIENCE).await;
+            timeout(PATIENCE, quick.lines("CREATE TABLE other ()")).await.expect("the counter is free");
+            assert_eq!(quick.lines("INSERT INTO t VALUES (3, 3) RETURNING *").await, ["3|3|7"]);
+        });
+        assert_eq!(quick.lines("SELECT v FROM t ORDER BY id").await, ["10", "20", "3"]);
+    });
+}
+
+#[test]
+fn a_migration_that_has_lost_its_fence_finds_the_row_that_slipped_in() {
+    in_peace(ONE_REGION, async |world| {
+        let (slow, quick) = slow_and_quick(world).await;
+        slow.lines("BEGIN; SELECT v FROM t; ALTER TABLE t DROP v").await;
+
+        let slip_in = async {
+            sleep(PATIENCE).await;
+            world.router(0).1.pause(SCAN_TIME / 2);
+            quick.lines("INSERT INTO t VALUES (3, 3)").await;
+        };
+        assert_eq!(tokio::join!(slow.refusal("COMMIT"), slip_in).0, "40001");
+    });
+}
+
+#[test]
+fn a_cancelled_pass_leaves_no_position() {
+    in_peace(ONE_REGION, async |world| {
+        let (slow, quick) = slow_and_quick(world).await;
+        for id in 3..20 {
+            quick.lines(&format!("INSERT INTO t VALUES ({id}, 1)")).await;
+        }
+        let positions = key::table_span(DomicileId(world.tables().await[0].1.domicile_id), key::TABLE_JOB);
+        let until_positions = async |count| {
+            while world.scan(positions.clone()).await.len() != count {
+                sleep(PATIENCE).await;
+            }
+        };
+
+        let cancel = async {
+            until_positions(1).await;
+            let jobs = quick.run("SHOW JOBS").await.unwrap();
+            quick.lines(&format!("CANCEL JOB {}", jobs[0].get("job_id").unwrap())).await;
+        };
+        assert_eq!(tokio::join!(slow.refusal("BEGIN; ALTER TABLE t ADD CHECK (v > 0)"), cancel).0, "57014");
+        until_positions(0).await;
+    });
+}
