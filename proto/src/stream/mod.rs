@@ -44,7 +44,7 @@ impl StreamClient {
         hello: MakeHello,
         runtime: &Handle,
     ) -> Arc<StreamClient> {
-        let (queue, link) = (Arc::new(Queue::new(address)), dialer.link(address));
+        let (queue, link) = (Arc::new(Queue::new(address, runtime.id())), dialer.link(address));
         let target = open::Target { dialer, address: address.to_owned(), class, hello };
         let task = runtime.spawn(task::Task::new(target, queue.clone(), link.clone()).run());
         Arc::new(StreamClient { queue, address: address.to_owned(), link, task })

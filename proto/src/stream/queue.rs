@@ -14,7 +14,10 @@ use std::{
     sync::Arc,
     task::{Context, Poll, Waker, ready},
 };
-use tokio::sync::oneshot;
+use tokio::{
+    runtime::{Handle, Id},
+    sync::oneshot,
+};
 
 /// Calls that wait to be written.
 pub const QUEUE_CALLS_MAX: usize = 8192;
@@ -42,6 +45,8 @@ pub(super) struct Call {
 
 pub(super) struct Queue {
     address: String,
+    /// Where the task runs.
+    runtime: Id,
     state: Mutex<State>,
 }
 
@@ -56,8 +61,8 @@ struct State {
 }
 
 impl Queue {
-    pub(super) fn new(address: &str) -> Queue {
-        Queue { address: address.to_owned(), state: Mutex::default() }
+    pub(super) fn new(address: &str, runtime: Id) -> Queue {
+        Queue { address: address.to_owned(), runtime, state: Mutex::default() }
     }
 
     pub(super) fn call(
@@ -95,7 +100,12 @@ impl Queue {
         drop(state);
 
         // Every caller wakes the task, so that no call waits for a thread that is busy with something else.
-        task.iter().for_each(wake_last);
+        // The threads for queries may compute for long before they get to a deferred wake-up.
+        if Handle::try_current().is_ok_and(|runtime| runtime.id() == self.runtime) {
+            task.iter().for_each(wake_last);
+        } else {
+            task.into_iter().for_each(Waker::wake);
+        }
         Ok(sequence)
     }
 
@@ -124,6 +134,10 @@ impl Queue {
     /// Every later change of the queue wakes `task`.
     pub(super) fn attach(&self, task: Waker) {
         self.state.lock().task = Some(task);
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.state.lock().calls.len()
     }
 
     pub(super) fn pop(&self) -> Option<Call> {

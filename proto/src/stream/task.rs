@@ -28,11 +28,15 @@ pub(super) struct Task {
     link: Arc<Link>,
     /// The calls that may have been sent, by sequence number. An answer counts in the class of its call.
     pending: BTreeMap<u64, (TrafficClass, Waiter)>,
+    /// Calls that were queued when the task last put off a write.
+    gathered: usize,
+    gathered_max: usize,
 }
 
 impl Task {
     pub(super) fn new(target: Target, queue: Arc<Queue>, link: Arc<Link>) -> Task {
-        Task { target, queue, link, pending: BTreeMap::new() }
+        let gathered_max = if std::env::var_os("MERIDIAN_TRY_GATHER").is_some() { 16 } else { 0 };
+        Task { target, queue, link, pending: BTreeMap::new(), gathered: 0, gathered_max }
     }
 
     /// Must be a task of its own, because the queue keeps its first waker.
@@ -84,6 +88,18 @@ impl Task {
         while let Poll::Ready(frame) = connection.poll_frame(cx)? {
             self.hand_out(frame);
         }
+
+        let queued = self.queue.count();
+        if connection.has_room()
+            && queued > self.gathered
+            && queued < self.gathered_max
+            && queued + self.pending.len() > 1
+        {
+            self.gathered = queued;
+            wake_last(cx.waker());
+            return Poll::Pending;
+        }
+        self.gathered = 0;
 
         self.push_abandoned(connection);
         self.push_calls(connection);
