@@ -271,6 +271,11 @@ impl LockTable {
         }
         self.with(|state| {
             state.runs.release_all(txn);
+            // A commit looks aborted to whoever asks after its clean-up.
+            if state.finished.get(&txn).is_some_and(|known| known.txn_status() == TxnStatus::Committed) {
+                return;
+            }
+
             if state.finished.insert(txn, record.clone()).is_none() {
                 state.finished_order.push_back(txn);
             }

@@ -78,7 +78,9 @@ impl Coordinator {
         let answers: Vec<_> = futures::future::join_all(sends).await.into_iter().map(vote_of).collect();
         drop(gate);
 
-        let is_lost = |error: &KvError| error.kind() == ErrorKind::Ambiguous;
+        let is_lost = |error: &KvError| {
+            matches!(error.kind(), ErrorKind::Ambiguous | ErrorKind::Bug | ErrorKind::Corrupt)
+        };
         let has_refusal = answers.iter().any(|answer| match answer {
             Ok(vote) => vote.at.is_none(),
             Err(error) => !is_lost(error),
