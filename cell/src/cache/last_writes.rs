@@ -64,7 +64,10 @@ mod tests {
             let span = Span::new(table(first).start, table(last).end);
             for since in (990..1_100).map(|seconds| at(seconds, 0)) {
                 let is_written = versions.iter().any(|(id, at)| (first..=last).contains(id) && *at > since);
-                assert!(!(is_written && writes.is_unwritten_since(&span, since, at(1_100, 0))), "{first} since {since}");
+                assert!(
+                    !(is_written && writes.is_unwritten_since(&span, since, at(1_100, 0))),
+                    "{first} since {since}"
+                );
             }
         }
         assert!(writes.is_unwritten_since(&table(101), at(1_061, 0), at(1_100, 0)));

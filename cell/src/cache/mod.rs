@@ -44,7 +44,7 @@ impl<S: StateStore> CachedStore<S> {
         let cached = CachedStore {
             store,
             newest: NewestVersions::new(12 * sixteenth),
-last_writes: LastWrites::new((!is_empty).then(tokio::time::Instant::now)),
+            last_writes: LastWrites::new((!is_empty).then(tokio::time::Instant::now)),
             locks: LiveKeys::new(Keyspace::Locks, 3 * sixteenth),
             markers: LiveKeys::new(Keyspace::Markers, sixteenth),
             failure: OnceLock::new(),
@@ -67,7 +67,7 @@ last_writes: LastWrites::new((!is_empty).then(tokio::time::Instant::now)),
         for write in writes().filter(|write| write.keyspace == Keyspace::Versions) {
             if let Ok((key, at)) = mvcc::split_version_key(write.key) {
                 self.last_writes.note(key, at);
-self.newest.note(key, at, write.value);
+                self.newest.note(key, at, write.value);
             }
         }
 
@@ -124,7 +124,9 @@ impl<S: StateStore> StateReader for CachedStore<S> {
         }
     }
 
-fn is_unwritten_since(&self, span: &kv::Span, since: Timestamp, now: Timestamp) -> bool{ self.last_writes.is_unwritten_since(span, since, now) }
+    fn is_unwritten_since(&self, span: &kv::Span, since: Timestamp, now: Timestamp) -> bool {
+        self.last_writes.is_unwritten_since(span, since, now)
+    }
 
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         self.check()?;
@@ -156,7 +158,7 @@ impl<S: StateStore> StateStore for CachedStore<S> {
         for (key, version) in block.iter() {
             txn::background::step();
             self.last_writes.note(key, block.at);
-self.newest.note(key, block.at, Some(version));
+            self.newest.note(key, block.at, Some(version));
         }
         Ok(())
     }

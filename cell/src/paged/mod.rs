@@ -96,7 +96,9 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
         }
     }
 
-fn is_unwritten_since(&self, span: &kv::Span, since: Timestamp, now: Timestamp) -> bool{ self.inner.is_unwritten_since(span, since, now) }
+    fn is_unwritten_since(&self, span: &kv::Span, since: Timestamp, now: Timestamp) -> bool {
+        self.inner.is_unwritten_since(span, since, now)
+    }
 
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         self.inner.version(key, at)

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use cell::node::CellConfig;
 use control::{domiciles::Domiciles, network::Network, seam::CellPolicies};
-use kv::{BatchReply, BatchRequest, KvError, Request, DomicileDescriptor, DomicileId, StoreId};
+use kv::{BatchReply, BatchRequest, DomicileDescriptor, DomicileId, KvError, Request, StoreId};
 use planner::{Plan, Rel};
 use proto::CallError;
 use proto::wire::{RelayReply, RelayRequest, relay_request::Call};

@@ -104,7 +104,8 @@ impl Plot {
             let old = ClusterVersion::V0_3.descriptor().encode_to_vec();
             world.db.put(reserved::descriptor_key(reserved::CLUSTER_ID), old).await.unwrap();
         }
-        *world.tuning.lock() = Tuning { options: Some(scale_down), tamper: self.planted, ..Default::default() };
+        *world.tuning.lock() =
+            Tuning { options: Some(scale_down), tamper: self.planted, ..Default::default() };
         world.start_routers();
 
         let client = world.connect(0, "setup").await;

@@ -139,7 +139,9 @@ impl World {
         let region = self.cluster.layout.regions[number as usize];
         let process = self.cluster.process(&self.network, number, region);
         let (mut db, life) = (process.db, process.life);
-if let Some(delay) = self.tuning.lock().span_delay { db = crate::seams::with_slow_spans(&db, region, delay); }
+        if let Some(delay) = self.tuning.lock().span_delay {
+            db = crate::seams::with_slow_spans(&db, region, delay);
+        }
         let port = self.network.seen_from(FIRST_CLIENT + number, life.clone(), self.cluster.book.clone());
         let places = Places(Domiciles {
             db: db.clone(),
