@@ -62,6 +62,18 @@ fn refreshes(state: &State, domicile: Option<DomicileId>) -> Vec<Request> {
     all.into_iter().map(Request::Refresh).collect()
 }
 
+/// Leaves out the locks between the writes of a one-phase commit: they lay in its range, which has released them.
+fn locks_outside(
+    mut locks: BTreeMap<DomicileId, Vec<Span>>,
+    writes: &[BufferedWrite],
+) -> BTreeMap<DomicileId, Vec<Span>> {
+    if let [first, .., last] = writes {
+        let is_outside = |span: &Span| span.start < first.key || span.end_key() > last.key;
+        locks.values_mut().for_each(|spans| spans.retain(is_outside));
+    }
+    locks
+}
+
 /// What became of an attempt to commit with all writes in one batch.
 enum OneBatch {
     Committed(CommitInfo),
@@ -239,6 +251,7 @@ impl Coordinator {
                 return Err(KvError::Ambiguous(Message::new("a commit was not answered by a record")).into());
             };
             if end.txn_status() == TxnStatus::Committed {
+                let besides = if end.one_phase { locks_outside(besides, &writes) } else { besides };
                 let left = self.left_of_one_batch(&end, first_domicile, besides);
                 let info = self.decided(&end, 1);
                 if let Some(left) = left {

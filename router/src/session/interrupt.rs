@@ -13,7 +13,7 @@ use crate::server::SessionHandle;
 use crate::signals::Demand;
 use crate::wire::hangup::Hangup;
 use crate::wire::{Wire, WireError};
-use futures::task::AtomicWaker;
+use futures::{FutureExt, task::AtomicWaker};
 use parking_lot::Mutex;
 use schema::{Committed, SchemaTransaction, Waiter};
 use std::pin::Pin;
@@ -129,15 +129,20 @@ impl Session {
     ) -> SqlResult<()> {
         let names: Vec<String> = schema.jobs().iter().map(|job| job.id.to_string()).collect();
         let store = self.services.catalog.clone();
-        let change = tokio::spawn(async move {
+        let mut change = Box::pin(async move {
             if let Some(committed) = committed {
                 committed.announce(&waiter.without_timeout()).await?;
             }
             store.committed(&schema, &waiter).await
         });
+
+        // Most changes wait for nothing. Without a task, the client hears of them before the other routers do.
+        if let Some(done) = change.as_mut().now_or_never() {
+            return done.map_err(|e| e.with_retry(Retry::Never));
+        }
         let cause = tokio::select! {
             biased;
-            done = change => {
+            done = tokio::spawn(change) => {
                 let done = done.map_err(|e| SqlError::internal(format!("the wait for a schema change ended: {e}")))?;
                 return done.map_err(|e| e.with_retry(Retry::Never));
             }
