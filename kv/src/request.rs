@@ -137,7 +137,7 @@ pub struct BatchRequest {
 pub struct RequestUnion {
     #[prost(
         oneof = "Request",
-        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250"
+        tags = "1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,40,45,240,241,250,251"
     )]
     pub request: Option<Request>,
 }
@@ -183,6 +183,8 @@ pub enum Request {
     Ingest(Ingest),
     #[prost(message, tag = "250")]
     WriteBlock(WriteBlock),
+    #[prost(message, tag = "251")]
+    LockRows(LockRows),
     #[prost(message, tag = "19")]
     AdminChangeReplicas(AdminChangeReplicas),
     #[prost(message, tag = "20")]
@@ -280,6 +282,20 @@ pub struct WriteBlock {
     pub span: Span,
     #[prost(bytes = "bytes", tag = "2")]
     pub writes: Bytes,
+}
+
+/// Locks rows that the transaction has read, unless another has locked one of them or written it since. The reply counts the locks:
+/// all or none. Since release 0.5.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct LockRows {
+    /// Holds all the keys, and is no point.
+    #[prost(message, required, tag = "1")]
+    pub span: Span,
+    /// Ascending.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub keys: Vec<Key>,
+    #[prost(enumeration = "LockStrength", tag = "3")]
+    pub lock: i32,
 }
 
 /// Adds to a counter (a value of 8 bytes, big-endian two's complement; absent counts as 0) and returns the new value.
@@ -512,6 +528,7 @@ impl Request {
             Request::Get(r) => Span::point(r.key.clone()),
             Request::Presence(r) => Span::point(r.key.clone()),
             Request::Scan(r) => r.span.clone(),
+Request::LockRows(r) => r.span.clone(),
             Request::WriteBlock(r) => r.span.clone(),
             Request::Put(r) => Span::point(r.key.clone()),
             Request::Delete(r) => Span::point(r.key.clone()),
@@ -566,7 +583,7 @@ impl Request {
             Request::Conclude(r) => r.step() != Step::Announce,
             Request::Put(_)
             | Request::Delete(_)
-            | Request::WriteBlock(_)
+            | Request::WriteBlock(_) | Request::LockRows(_)
             | Request::ConditionalPut(_)
             | Request::Increment(_)
             | Request::EndTxn(_)

@@ -7,12 +7,15 @@ use crate::{
     view::View,
 };
 use kv::{
-    Reply, Request, Span,
+    Reply, Key, Reply, Request, Span, key,
     mvcc::LockStrength,
     reply::GetReply,
-    request::{Get, Scan, WaitPolicy},
+    request::{Get, LockRows, Scan, WaitPolicy},
 };
 use std::sync::Arc;
+
+/// Fewer rows are locked one by one, so that a new leaseholder hears of their locks.
+const UNCHANGED_ROWS_MIN: usize = 64;
 
 /// A lock on one key, which may be absent, or on the rows of a span.
 #[derive(Clone, Debug)]
@@ -46,6 +49,26 @@ impl Coordinator {
             }));
         }
         Ok(found)
+    }
+
+    pub async fn lock_unchanged(self: &Arc<Self>, mut keys: Vec<Key>, strength: LockStrength, view: View) -> Result<bool, TxnError> {
+        if keys.len() < UNCHANGED_ROWS_MIN || !self.allows_fast_writes() {
+            return Ok(false);
+        }
+        keys.sort_unstable();
+        keys.dedup();
+
+        let lock = self.state.lock().strength(strength) as i32;
+        let of_domicile = |keys: &[Key]| {
+            let span = Span::new(Key::copy_from_slice(&keys[0]), key::next(&keys[keys.len() - 1]));
+            Request::LockRows(LockRows { span, keys: keys.to_vec(), lock })
+        };
+        let requests: Vec<_> = keys.chunk_by(|a, b| key::domicile_of(a) == key::domicile_of(b)).map(of_domicile).collect();
+
+        let limits = BatchLimits { untracked: requests.len(), ..BatchLimits::default() };
+        let replies = self.read(requests, limits, true, WaitPolicy::Block, view).await?.replies;
+        let counts = replies.iter().map(|r| if let Some(Reply::Done(done)) = &r.reply { done.count } else { 0 });
+        Ok(counts.sum::<u64>() == keys.len() as u64)
     }
 
     fn request_for(&self, wanted: &LockRequest) -> Request {

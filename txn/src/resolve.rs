@@ -58,13 +58,15 @@ pub(crate) fn system_header(timeout_ms: u64) -> Header {
 /// # Errors
 /// Some may be left; sending it again is harmless.
 pub async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -> Result<(), KvError> {
-    let mut todo = intents;
+    let (mut todo, mut header) = (intents, system_header(RESOLVE_TIMEOUT_MS));
     while !todo.is_empty() {
         let rest = todo.split_off(todo.len().min(RESOLVE_SPANS_MAX));
         // A range sees at a glance that ascending spans do not meet.
         todo.sort_by(|a, b| a.span.cmp(&b.span));
         let requests = todo.iter().cloned().map(Request::ResolveIntent);
-        let reply = sender.send(BatchRequest::new(system_header(RESOLVE_TIMEOUT_MS), requests)).await?;
+        let reply = sender.send(BatchRequest::new(header.clone(), requests)).await?;
+// A range that stops short has the intents of a large write.
+header.is_background |= reply.replies.iter().any(|r| matches!(&r.reply, Some(Reply::Done(done)) if done.resume.is_some()));
         let resumed = todo.into_iter().zip(reply.replies).filter_map(|(intent, reply)| match reply.reply {
             Some(Reply::Done(done)) => done.resume.map(|span| ResolveIntent { span, ..intent }),
             _ => None,

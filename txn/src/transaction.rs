@@ -192,6 +192,12 @@ impl Transaction {
         self.inner.lock_all(locks, wait, self.view).await
     }
 
+    /// Tries to lock many rows that the transaction has read, cheaply and without waiting. `true`: they are locked, and what was read
+    /// is their newest value. Otherwise the caller goes on with `lock_many`.
+    pub async fn lock_unchanged(&self, keys: Vec<Key>, strength: LockStrength) -> Result<bool, TxnError> {
+        Box::pin(self.inner.lock_unchanged(keys, strength, self.view)).await
+    }
+
     /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
     pub fn allow_weak_locks(&self) {
         self.inner.state.lock().has_weak_locks = true;

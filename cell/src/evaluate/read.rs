@@ -26,7 +26,7 @@ const SKIPPED_MAX: usize = 256;
 
 impl<'a> Evaluator<'a> {
     /// The lock that a read takes: only a transaction can hold one, and an unknown strength counts as the strongest.
-    fn strength(&self, asked: i32) -> LockStrength {
+    pub(super) fn strength(&self, asked: i32) -> LockStrength {
         match self.input.txn {
             Some(_) => LockStrength::try_from(asked).unwrap_or(LockStrength::Exclusive),
             None => LockStrength::None,

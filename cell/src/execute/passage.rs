@@ -126,7 +126,7 @@ pub(super) fn takes_lock(request: &Request) -> bool {
         Request::Get(r) => r.lock != LockStrength::None as i32,
         Request::Scan(r) => r.lock != LockStrength::None as i32,
         Request::Presence(_) => request.is_write(),
-        Request::Ingest(_) => true,
+        Request::Ingest(_) | Request::LockRows(_) => true,
         _ => false,
     }
 }

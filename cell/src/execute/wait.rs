@@ -30,6 +30,8 @@ const PUSH_AFTER: Duration = Duration::from_millis(50);
 const PUSH_EVERY: Duration = Duration::from_millis(250);
 /// Holders of one key through which a circle is looked for. The others move up when these have ended.
 const BLOCKERS_MAX: usize = txn::deadlock::VISITS_MAX / 2;
+/// A request that meets so many intents of an ended transaction resolves all that lie in their index and range.
+const MANY_INTENTS: usize = 200;
 /// Waiters of one range that look for circles at the full rate.
 const CROWD_MIN: usize = 32;
 /// Each further one lengthens the pause of all, so that together they do not flood the system domicile.
@@ -270,6 +272,13 @@ impl super::Executor {
         if holder.vote_key.is_some() && record.txn_status() == TxnStatus::Committed {
             locks.note_finished(holder.txn_id.twin(), record);
             spans.iter().for_each(|span| locks.release_span(span, holder.txn_id.twin()));
+        }
+
+        if ended && spans.len() >= MANY_INTENTS {
+            // A large write has left them, and its coordinator may be gone. Small steps would take this request all its attempts.
+            let key = &spans[0].start;
+            let index = Span::prefix(&key[..key.len().min(kv::key::INDEX_PREFIX_LEN)]);
+            spans = index.intersect(&self.replica.descriptor().span).map_or(spans, |all| vec![all]);
         }
 
         let resolving = self.pusher.resolve(spans, holder.txn_id, record);

@@ -242,7 +242,7 @@ impl Slot {
         if !(batch.header.follower_read && asks_only(&batch)) {
             self.replica.note_need();
         }
-        if batch.header.is_background {
+        if batch.header.is_background || batch.iter().any(|r| matches!(r, Request::WriteBlock(_))) {
             let evaluator = self.evaluator.clone();
             let work = txn::background::drive(async move { evaluator.evaluate(batch).await });
             return self.replica.guarded(Box::pin(work)).await?;

@@ -7,7 +7,7 @@ use crate::{
     presence::begin,
     row,
 };
-use kv::{Bytes, Span};
+use kv::{Bytes, Span, mvcc::LockStrength, request::WaitPolicy};
 use std::ops::Range;
 use txn::{BlockLimits, Db, ScanOptions, Transaction, TxnError};
 
@@ -107,4 +107,27 @@ async fn a_flush_whose_command_would_be_too_large_is_halved() {
     txn.savepoint();
     put(&txn, rows.clone(), bytes(1)).await;
     assert_eq!(sum(&txn).await, rows.end as i64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_are_locked_together_only_if_all_are_free_and_unchanged() {
+    let cells = Cells::start(&[16], 0).await;
+    let db = db_of(&cells);
+    split(&db, row(16, 350)).await;
+    let (reader, other) = (begin(&db), begin(&db));
+    assert_eq!(sum(&reader).await, 0);
+
+    db.put(row(16, 50), bytes(1)).await.unwrap();
+    other.get_for_update(row(16, 150), WaitPolicy::Block).await.unwrap();
+    put(&other, 250..251, bytes(1)).await;
+    other.flush().await.unwrap();
+    for first in [0, 100, 200, 300] {
+        let keys = (first..first + 100).filter(|n| *n != 333).map(|n| row(16, n)).collect();
+        assert_eq!(reader.lock_unchanged(keys, LockStrength::Exclusive).await.unwrap(), first == 300);
+    }
+
+    split(&db, row(16, 370)).await;
+    for (n, is_free) in [(49, true), (300, false), (333, true), (369, false), (370, false)] {
+        assert_eq!(begin(&db).get_for_update(row(16, n), WaitPolicy::Error).await.is_ok(), is_free, "row {n}");
+    }
 }

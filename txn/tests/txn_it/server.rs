@@ -523,7 +523,7 @@ impl Eval<'_> {
             | Request::Collect(_)
             | Request::Stage(_)
             | Request::Conclude(_)
-            | Request::WriteBlock(_)
+            | Request::WriteBlock(_) | Request::LockRows(_)
             | Request::Presence(_)
             | Request::Task(_)
             | Request::AdminSplit(_)
