@@ -81,7 +81,7 @@ impl Session {
                 ctx,
                 txn,
                 rows: 0,
-                pending: Vec::new(),
+pending: Vec::new(), input: Vec::new(), values: Vec::new(), is_in_place: positions.iter().copied().eq(0..codec.columns_len()),
                 pending_bytes: 0,
                 together: if asks_policies(&plan.generated) { ASKED_TOGETHER } else { 1 },
             };
@@ -264,6 +264,11 @@ struct CopyJob<'a> {
     /// Of their text.
     pending_bytes: usize,
     together: usize,
+    /// Room for the fields of a record, and for the row that the plan makes of them.
+    input: Vec<Datum>,
+    values: Vec<Datum>,
+    /// The plan's columns are the descriptor's, in the same order.
+    is_in_place: bool,
 }
 
 impl CopyJob<'_> {
@@ -293,7 +298,7 @@ impl CopyJob<'_> {
         }
     }
     async fn row(&mut self, record: &Record, line: u64) -> SqlResult<()> {
-        let mut input = Vec::with_capacity(record.len());
+self.input.clear();
         for (at, (name, ty)) in self.columns.iter().enumerate() {
             if at == record.len() {
                 let text = format!("missing data for column \"{name}\"");
@@ -312,15 +317,18 @@ impl CopyJob<'_> {
                     )),
                 },
             };
-            input.push(value.map_err(|e| self.name_field(e.into(), record, at, line, name))?);
+            let value = value.map_err(|e| self.name_field(e.into(), record, at, line, name))?;
+self.input.push(value);
         }
-        let row = loop {
-            match self.values(&input) {
-                Ok(row) => break row,
+
+let mut row = std::mem::take(&mut self.values);
+loop { match self.evaluate(&mut row) { Ok(()) => break,
                 Err(DatumError::SequenceEmpty(id)) => self.session.fetch_block(id).await?,
                 Err(e) => return Err(e.into()),
             }
-        };
+        }
+if self.plan.generated.is_empty() { self.write(&mut row).await?; self.values = row; return Ok(()); }
+
         self.pending.push((line, row));
         self.pending_bytes +=
             (0..self.columns.len()).filter_map(|at| record.field(at)).map(<[u8]>::len).sum::<usize>();
@@ -342,26 +350,26 @@ impl CopyJob<'_> {
             }
             return Err(error.into());
         }
-        for (row, line) in rows.into_iter().zip(lines) {
+        for (row, line) in rows.iter_mut().zip(lines) {
             self.write(row).await.map_err(|e| at_line(e, &self.codec, line))?;
         }
         Ok(())
     }
-    async fn write(&mut self, row: Vec<Datum>) -> SqlResult<()> {
-        let mut full = vec![Datum::Null; self.codec.columns_len()];
-        for (at, value) in self.positions.iter().zip(&row) {
-            full[*at] = value.clone();
+    async fn write(&mut self, row: &mut [Datum]) -> SqlResult<()> {
+        let mut spread = Vec::new();
+        if !self.is_in_place {
+            spread.resize(self.codec.columns_len(), Datum::Null);
+            self.positions.iter().zip(&*row).for_each(|(at, value)| spread[*at] = value.clone());
         }
+        let full = if self.is_in_place { &mut *row } else { &mut spread[..] };
         if let Some(at) = self.codec.row_id.filter(|at| full[*at].is_null()) {
-            full[at] = Datum::Int8(self.session.services.row_ids.next());
+            let ids = &self.session.services.row_ids;
+            full[at] = Datum::Int8(if self.rows == 0 { ids.next() } else { ids.following() });
         }
-        self.codec.check_row(
-            &self.plan.checks,
-            &row,
-            &full,
-            Env { ctx: self.ctx, params: &[], slots: &[] },
-        )?;
-        if let Err(e) = self.codec.insert(&self.txn, &full, &self.known_unique).await {
+
+        let full = if self.is_in_place { &*row } else { &spread[..] };
+        self.codec.check_row(&self.plan.checks, row, full, Env { ctx: self.ctx, params: &[], slots: &[] })?;
+        if let Err(e) = self.codec.insert(&self.txn, full, &self.known_unique).await {
             // The conflict is of some buffered row, not of this line.
             let e = self.session.name_conflict(e);
             return Err(if e.0.context.is_none() {
@@ -370,18 +378,21 @@ impl CopyJob<'_> {
                 e
             });
         }
-        self.codec.show_written(&full, self.ctx);
-        self.changes.inserted(&full)?;
+        self.codec.show_written(full, self.ctx);
+        self.changes.inserted(full)?;
         if let Some(scope) = self.scope {
             self.changes.sift(scope).await?;
         }
         self.rows += 1;
         Ok(())
     }
-    fn values(&self, input: &[Datum]) -> Result<Vec<Datum>, DatumError> {
+
+    fn evaluate(&self, row: &mut Vec<Datum>) -> Result<(), DatumError> {
         let env = Env { ctx: self.ctx, params: &[], slots: &[] };
-        self.plan.values.iter().map(|v| eval(v, input, env)).collect()
+        row.clear();
+        self.plan.values.iter().try_for_each(|value| eval(value, &self.input, env).map(|value| row.push(value)))
     }
+
     fn name_field(&self, e: SqlError, record: &Record, at: usize, line: u64, column: &str) -> SqlError {
         let table = &self.codec.descriptor().name;
         if self.plan.options.format == CopyFormat::Binary {

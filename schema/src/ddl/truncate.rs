@@ -18,7 +18,7 @@ use tables::error::{SqlError, SqlResult};
 use tables::snapshot::CatalogSnapshot;
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
-/// Entries deleted between two flushes.
+/// Entries that are read at once.
 const PAGE_ENTRIES: u64 = 5_000;
 
 fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
@@ -164,12 +164,11 @@ async fn truncate(txn: &Transaction, table: &TableRef) -> SqlResult<()> {
                 for row in page.rows {
                     txn.delete(row.key).await?;
                 }
-                txn.flush().await?;
                 span = page.resume;
             }
         }
     }
-    Ok(())
+    Ok(txn.flush().await?)
 }
 
 fn owned_sequences(catalog: &CatalogSnapshot, tables: &[TableRef]) -> Vec<(u32, SequenceDescriptor)> {

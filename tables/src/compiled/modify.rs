@@ -52,8 +52,16 @@ impl RowIds {
         RowIds { router: router_id & 0x7FFF, last: std::sync::atomic::AtomicU64::new(0), clock }
     }
     pub fn next(&self) -> i64 {
+        self.after(self.clock.now().wall_ns / 10_000)
+    }
+
+    /// As `next`, without a look at the clock: for the further rows of a statement that has called `next`.
+    pub fn following(&self) -> i64 {
+        self.after(0)
+    }
+
+    fn after(&self, now: u64) -> i64 {
         use std::sync::atomic::Ordering::Relaxed;
-        let now = self.clock.now().wall_ns / 10_000;
         let step = |last: u64| Some(now.max(last + 1));
         let last = self.last.fetch_update(Relaxed, Relaxed, step).unwrap_or_else(|last| last);
         ((now.max(last + 1) << 15 | self.router) & i64::MAX as u64) as i64

@@ -1,5 +1,6 @@
 //! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
 
+mod function;
 mod single;
 
 pub use single::SingleRow;
@@ -13,11 +14,12 @@ use super::travel::Travel;
 use crate::error::{Retry, SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
 use catalog::row::IndexCodec;
+use datum::table_functions::{Rows, TableFunction};
 use datum::{Datum, EvalContext};
 use kv::request::ColumnIds;
 use kv::{Bytes, Key};
 use planner::Scalar;
-use planner::plan::{IndexSpan, Rel, RelKind, RowLock};
+use planner::plan::{IndexSpan, Rel, RelKind, RowLock, SetCall, SetFunction};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use txn::Transaction;
@@ -34,6 +36,7 @@ pub struct Pipeline {
 enum Source {
     Values(Vec<Vec<Scalar>>),
     Scan(Box<ScanOp>),
+    Function(&'static TableFunction, Vec<Scalar>),
 }
 
 struct ScanOp {
@@ -90,6 +93,10 @@ impl Pipeline {
                     at = input;
                 }
                 RelKind::Values(rows) => break Source::Values(rows.clone()),
+RelKind::TableFunction { calls, ordinality: false } => match &calls[..] {
+[SetCall { function: SetFunction::Table(function), args, .. }] => break Source::Function(function, args.clone()),
+_ => return Ok(None),
+},
                 RelKind::Scan(scan) => match ScanOp::compile(scan, tables)? {
                     Some(op) => break Source::Scan(Box::new(op)),
                     None => return Ok(None),
@@ -121,6 +128,7 @@ impl Pipeline {
         stages
             && match &self.source {
                 Source::Values(rows) => rows.iter().flatten().all(is_compilable),
+Source::Function(_, args) => args.iter().all(is_compilable),
                 Source::Scan(s) => s.filter.iter().chain(&s.limit).all(is_compilable),
             }
     }
@@ -228,6 +236,8 @@ enum State {
     Start,
     /// Without entries: the source is values.
     Reading(Option<Entries>),
+    /// The mutex only makes the cursor `Sync`.
+    Calling(parking_lot::Mutex<Box<dyn Rows>>),
     Done,
 }
 
@@ -295,6 +305,7 @@ impl Cursor {
             let mut batch = RowBatch::new();
             let read = match &pipeline.source {
                 Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
+Source::Function(function, args) => Box::pin(self.function_rows(&pipeline, function, args, &mut batch)).await,
                 Source::Scan(op) if self.search.is_some() => {
                     Box::pin(self.searched_page(&pipeline, op, &mut batch)).await
                 }
@@ -445,13 +456,16 @@ impl Cursor {
                     && let Some((key, value)) = rest.next()
                 {
                     if op.admits(codec, &key, &value, &mut full, env)? {
-                        chosen.push(key);
+                        chosen.push((key, value));
                     }
                 }
                 if chosen.is_empty() {
                     break;
                 }
-                for (key, value) in get(&self.txn, chosen, &of_rows, Some(lock)).await? {
+
+let keys = || chosen.iter().map(|row| row.0.clone()).collect();
+if self.txn.lock_unchanged(keys(), lock.strength).await? { granted.append(&mut chosen); continue; }
+                for (key, value) in get(&self.txn, keys(), &of_rows, Some(lock)).await? {
                     if op.admits(codec, &key, &value, &mut full, env)? {
                         granted.push((key, value));
                     }
