@@ -63,6 +63,10 @@ impl WriteBatch {
         self.push_part(key);
         self.len += 1;
     }
+
+/// Makes room for so many more bytes.
+pub fn reserve(&mut self, bytes: usize) { self.bytes.reserve(bytes); }
+
     fn push_part(&mut self, part: &[u8]) {
         let len =
             u32::try_from(part.len()).expect("keys and values are bounded far below 4 GiB at the request");

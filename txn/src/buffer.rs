@@ -97,6 +97,8 @@ pub(crate) struct WriteBuffer {
     savepoints: BTreeMap<u32, usize>,
     bytes: usize,
     pub packed: Packed,
+    /// See `Transaction::expect_stream`.
+    pub is_stream: bool,
     pub flushing: Option<Flushing>,
     /// Lets the packed writes outgrow one flush.
     growth: Option<OwnedSemaphorePermit>,

@@ -22,6 +22,10 @@ use tokio::sync::oneshot;
 /// Transactions of one process that may keep `held_bytes` at once; others flush at `flush_bytes`.
 pub(crate) const LARGE_BUFFERS_MAX: usize = 4;
 
+/// A stream keeps back this share of `held_bytes`: all that it keeps delays the start of its flushes.
+const STREAM_HELD_DIVISOR: usize = 4;
+const WRITES_PER_YIELD: u32 = 256;
+
 /// When writes are packed, and when they are sent.
 #[derive(Clone, Copy, Debug)]
 pub struct BlockLimits {
@@ -33,7 +37,7 @@ pub struct BlockLimits {
 
 impl Default for BlockLimits {
     fn default() -> Self {
-        BlockLimits { writes_min: 1_024, flush_bytes: 8 << 20, held_bytes: 40 << 20 }
+        BlockLimits { writes_min: 1_024, flush_bytes: 4 << 20, held_bytes: 40 << 20 }
     }
 }
 
@@ -43,6 +47,8 @@ pub(crate) type Flushing = oneshot::Receiver<Result<(), TxnError>>;
 /// What a writer has to do about the buffer.
 pub(crate) enum Due {
     Nothing,
+    /// Other tasks of its thread want to run, among them the flush.
+    Yield,
     Flush,
     BeginFlush,
 }
@@ -71,11 +77,12 @@ impl Coordinator {
         }
 
         let bytes = state.buffer.packed.fresh_bytes;
+let held_bytes = limits.held_bytes / if state.buffer.is_stream { STREAM_HELD_DIVISOR } else { 1 };
         let is_kept = bytes < limits.flush_bytes
-            || (bytes < limits.held_bytes
+            || (bytes < held_bytes
                 && !state.footprint.has_intents()
                 && state.buffer.may_grow(&self.services.large_buffers));
-        if is_kept { Due::Nothing } else { Due::BeginFlush }
+        if !is_kept { Due::BeginFlush } else if state.sequences.last().is_multiple_of(WRITES_PER_YIELD) { Due::Yield } else { Due::Nothing }
     }
 
     /// Whether packed writes must be sent at the end of this statement. Small statements do not add to them for long: each value

@@ -90,3 +90,4 @@ pub use sequence::Savepoint;
 pub use state::TxnOptions;
 pub use task::{RemoteTask, TaskHost, TaskRunner, Ticket};
 pub use transaction::Transaction;
+pub use write::EntryWrite;

@@ -101,11 +101,14 @@ impl Packed {
             }
             WriteKind::Increment => unreachable!("a numbered commit flushes packed writes first"),
         };
+self.append(BlockWrite { key: &write.key, sequence: write.sequence, action }, check, write.tag);
+}
 
-        let lane = self.lanes.entry(lane_of(&write.key)).or_default();
+pub fn append(&mut self, write: BlockWrite<'_>, check: Option<Check>, tag: u64) {
+        let lane = self.lanes.entry(lane_of(write.key)).or_default();
         let offset = u32::try_from(lane.bytes.len()).expect("the buffer is flushed far below 4 GiB");
-        BlockWrite { key: &write.key, sequence: write.sequence, action }.encode(&mut lane.bytes);
-        lane.slots.push(Slot { offset, check, tag: write.tag });
+        write.encode(&mut lane.bytes);
+        lane.slots.push(Slot { offset, check, tag });
         self.fresh_bytes += lane.bytes.len() - offset as usize + size_of::<Slot>();
     }
 

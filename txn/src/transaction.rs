@@ -263,6 +263,18 @@ impl Transaction {
         let kind = WriteKind::Conditional { value: value.into(), expected: None, check: Check::WhenSent };
         self.inner.write(key.into(), kind, tag).await
     }
+
+    /// Copies a write into the buffer. In a large statement that costs no allocation.
+    pub async fn write_entry(&self, key: &[u8], write: crate::EntryWrite<'_>) -> Result<(), TxnError> {
+        let due = self.inner.buffer_entry(key, write)?;
+        if matches!(due, crate::flush::Due::Nothing) { Ok(()) } else { self.inner.attend_to(due).await }
+    }
+
+    /// Says that writes may come without end, so that few are kept back for a commit in one phase.
+    pub fn expect_stream(&self) {
+        self.inner.state.lock().buffer.is_stream = true;
+    }
+
     /// Demands that nothing is at `key` when the statement ends, as it has left things; nothing is written there. Else
     /// `ConditionFailed` with `tag` comes from `end_statement` or `commit`, or from here once there are many. For keys that are
     /// unique over several places.

@@ -2,14 +2,14 @@
 
 use crate::{
     TxnError,
-    buffer::{BufferedWrite, Check, WriteKind},
+    buffer::{BufferedWrite, Check, WriteBuffer, WriteKind},
     coordinator::{Coordinator, REFRESHES_MAX},
     flush::Due,
     read::Values,
     state::Requirement,
     view::View,
 };
-use kv::{Bytes, Key, KvError, error::TxnAborted, mvcc::LockStrength, request::WaitPolicy};
+use kv::{Bytes, Key, KvError, error::TxnAborted, mvcc::LockStrength, request::WaitPolicy, write_block::{Action, BlockWrite}};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Conditions that are looked at before their writes are sent; a statement with more sends the writes at once.
@@ -17,24 +17,68 @@ const CONDITIONS_MAX: usize = 16;
 /// Keys that must be free are looked at together, and before the statement ends if there are so many.
 const ABSENCES_MAX: usize = 4_000;
 
+/// A write whose bytes stay the caller's.
+#[derive(Clone, Copy, Debug)]
+pub enum EntryWrite<'a> {
+    Put(&'a [u8]),
+    Delete,
+    /// As `Transaction::insert`, with its tag.
+    Insert(&'a [u8], u64),
+    /// As `Transaction::insert_new`, with its tag.
+    InsertNew(&'a [u8], u64),
+}
+
 impl Coordinator {
     pub async fn write(self: &Arc<Self>, key: Key, kind: WriteKind, tag: u64) -> Result<(), TxnError> {
+        let due = self.buffer(|buffer, sequence| buffer.push(BufferedWrite { key, kind, sequence, tag }))?;
+        self.attend_to(due).await
+    }
+
+    pub fn buffer_entry(&self, key: &[u8], write: EntryWrite<'_>) -> Result<Due, TxnError> {
+        let insert = |value| Action::Conditional { value, expected: None };
+        let (action, check, tag) = match write {
+            EntryWrite::Put(value) => (Action::Put(value), None, 0),
+            EntryWrite::Delete => (Action::Delete, None, 0),
+            EntryWrite::Insert(value, tag) => (insert(value), Some(Check::AtStatementEnd), tag),
+            EntryWrite::InsertNew(value, tag) => (insert(value), Some(Check::WhenSent), tag),
+        };
+
+        self.buffer(|buffer, sequence| {
+            let write = BlockWrite { key, sequence, action };
+            if buffer.is_packed() {
+                return buffer.packed.append(write, check, tag);
+            }
+
+            let kind = match (write.value().map(Bytes::copy_from_slice), check) {
+                (None, _) => WriteKind::Delete,
+                (Some(value), None) => WriteKind::Put(value),
+                (Some(value), Some(check)) => WriteKind::Conditional { value, expected: None, check },
+            };
+            buffer.push(BufferedWrite { key: Key::copy_from_slice(key), kind, sequence, tag });
+        })
+    }
+
+    fn buffer(&self, push: impl FnOnce(&mut WriteBuffer, u32)) -> Result<Due, TxnError> {
         if self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
-        let due = {
-            let state = &mut *self.state.lock();
-            state.usable()?;
-            let sequence = state.sequences.next();
-            state.buffer.push(BufferedWrite { key, kind, sequence, tag });
-            self.after_write(state)
-        };
-        match due {
-            Due::Nothing => Ok(()),
-            Due::Flush => Box::pin(self.flush()).await,
-            Due::BeginFlush => Box::pin(self.begin_flush()).await,
-        }
+
+        let state = &mut *self.state.lock();
+        state.usable()?;
+        push(&mut state.buffer, state.sequences.next());
+        Ok(self.after_write(state))
     }
+
+    pub async fn attend_to(self: &Arc<Self>, due: Due) -> Result<(), TxnError> {
+        match due {
+            Due::Nothing => {}
+            Due::Yield => tokio::task::yield_now().await,
+            Due::Flush => Box::pin(self.flush()).await?,
+            Due::BeginFlush => Box::pin(self.begin_flush()).await?,
+        }
+        Ok(())
+    }
+
     pub async fn require_absent(self: &Arc<Self>, key: Key, tag: u64) -> Result<(), TxnError> {
         let many = {
             let state = &mut *self.state.lock();

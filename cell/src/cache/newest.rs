@@ -118,12 +118,24 @@ impl NewestVersions {
     }
 
     /// Follows a write that the store has done; `None` removes the version `at`.
-    pub fn note(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) {
-        let Some((page_key, slot)) = page::locate(key) else { return };
+    /// Says whether the key's page is here.
+    pub fn note(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) -> bool {
+        let Some((page_key, slot)) = page::locate(key) else { return false };
         let mut shard = self.shard(&page_key).lock();
         shard.writes += 1;
-        if shard.entries.contains_key(&page_key) {
+let is_here = shard.entries.contains_key(&page_key); if is_here {
             shard.change(&page_key, |entry| entry.page.note(slot, at, version));
+        } is_here
+    }
+
+    /// As `note` for each version of a block, with one look for the keys of a page that is not here.
+    pub fn note_block(&self, block: &kv::block::Block) {
+        let mut absent: &[u8] = &[];
+        for (key, version) in block.iter() {
+            txn::background::step();
+            if !page::is_shared(key, absent) && !self.note(key, block.at, Some(version)) {
+                absent = key;
+            }
         }
     }
 

@@ -28,6 +28,11 @@ pub(super) fn locate(key: &[u8]) -> Option<(PageKey, u8)> {
     Some((page, slot))
 }
 
+/// Whether two keys lie in one page.
+pub(super) fn is_shared(a: &[u8], b: &[u8]) -> bool {
+    a.split_last().zip(b.split_last()).is_some_and(|(a, b)| a.0 ^ b.0 <= SLOT_MASK && a.1 == b.1)
+}
+
 #[derive(Default)]
 pub(super) struct Page {
     /// A bit for each slot that the page can answer for.

@@ -115,6 +115,8 @@ impl Generation {
 #[derive(Default)]
 pub struct TimestampCache {
     low_water: Timestamp,
+    /// The highest of all marks.
+    top: ReadMark,
     current: Generation,
     previous: Generation,
 }
@@ -137,6 +139,7 @@ impl TimestampCache {
         }
         self.current.max.forward(at);
         let mark = ReadMark { at, txn };
+self.top = self.top.merge(mark);
         if span.is_point() {
             self.current.add_point(&span.start, mark);
         } else if span.start < span.end {
@@ -155,6 +158,13 @@ impl TimestampCache {
         // An own mark hides the lower marks of others, and lies above `at` after a refresh that failed at another range.
         if mark.txn.is_some() && mark.txn == txn { at.max(mark.at) } else { at.max(mark.at.next()) }
     }
+
+    /// Whether `forward_write` may move a write of any key.
+    pub fn may_move(&self, at: Timestamp, txn: Option<TxnId>) -> bool {
+        let top = self.top.merge(ReadMark { at: self.low_water, txn: None });
+        top.at > at || (top.at == at && (txn.is_none() || top.txn != txn))
+    }
+
     /// Nothing above it was read.
     pub fn max(&self) -> Timestamp {
         self.low_water.max(self.previous.max).max(self.current.max)
@@ -226,6 +236,8 @@ mod tests {
                 }
             }
             for k in 0..32u8 {
+                let (at, txn) = (cache.max(), id(1));
+                prop_assert!(cache.may_move(at, txn) || cache.forward_write(&[k], at, txn) == at);
                 let got = cache.lookup(&[k]);
                 prop_assert_eq!(got.at, naive[k as usize].at);
                 if got.txn.is_some() {

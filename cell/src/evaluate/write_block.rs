@@ -54,11 +54,9 @@ impl Evaluator<'_> {
         let mut walk = Walk::new(self.input.reader, &block.span);
         let is_free = walk.is_free().map_err(Self::bad_row)?;
 
-        let versions = BlockBuilder::with_capacity(if self.input.mode == Mode::Version {
-            block.writes.len()
-        } else {
-            0
-        });
+let mut versions = BlockBuilder::default();
+match self.input.mode { Mode::Version => versions = BlockBuilder::with_capacity(block.writes.len()),
+Mode::Intent => self.workspace.reserve(block.writes.len() / 32 * 33), }
         let mut pass = Pass { index, txn, page: Vec::new(), versions, conflicts: Vec::new(), too_new: None };
         let (mut writes, mut of_key) = (block.iter().peekable(), Vec::new());
         while pass.conflicts.len() < CONFLICTS_MAX

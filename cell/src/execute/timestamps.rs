@@ -160,7 +160,7 @@ fn above_marks<'a>(
     txn: Option<TxnId>,
 ) -> Timestamp {
     let mut cache = cache.lock();
-    if cache.max() < at {
+    if !cache.may_move(at, txn) {
         return at;
     }
 

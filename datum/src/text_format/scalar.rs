@@ -53,12 +53,12 @@ pub fn parse_i16(text: &str) -> Result<i16, DatumError> {
 /// # Errors
 /// As `parse_i16`.
 pub fn parse_i32(text: &str) -> Result<i32, DatumError> {
-    i32::try_from(parse_integer(text, "integer")?).map_err(|_| range(text, "integer"))
+    text.parse().or_else(|_| i32::try_from(parse_integer(text, "integer")?).map_err(|_| range(text, "integer")))
 }
 /// # Errors
 /// As `parse_i16`.
 pub fn parse_i64(text: &str) -> Result<i64, DatumError> {
-    i64::try_from(parse_integer(text, "bigint")?).map_err(|_| range(text, "bigint"))
+    text.parse().or_else(|_| i64::try_from(parse_integer(text, "bigint")?).map_err(|_| range(text, "bigint")))
 }
 /// Negative values down to that of i32 wrap around, as in PostgreSQL.
 pub(super) fn parse_oid(text: &str) -> Result<u32, DatumError> {
@@ -132,7 +132,11 @@ pub fn bpchar_input(text: &str, typmod: i32) -> Result<Datum, DatumError> {
 fn pad(text: &str, typmod: i32) -> Datum {
     let missing = (typmod - 4).max(0) as usize;
     let missing = missing.saturating_sub(text.chars().count());
-    if missing == 0 { Datum::text(text) } else { Datum::text(format!("{text}{}", " ".repeat(missing))) }
+    if missing == 0 { return Datum::text(text); }
+
+let mut padded = " ".repeat(text.len() + missing);
+padded.replace_range(..text.len(), text);
+Datum::text(padded)
 }
 /// Where the `n`th character ends, if there are more than `n`.
 pub(crate) fn nth_char(text: &str, typmod: i32) -> Option<usize> {

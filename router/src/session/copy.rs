@@ -67,7 +67,7 @@ impl Session {
             attempt += 1;
             self.use_tables(&compiled.plan, &catalog.snapshot).await?;
             let txn = self.transaction();
-            txn.begin_statement();
+            txn.begin_statement(); txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             let job = CopyJob {
                 scope: scope.as_ref(),
@@ -323,7 +323,7 @@ self.input.push(value);
 
 let mut row = std::mem::take(&mut self.values);
 loop { match self.evaluate(&mut row) { Ok(()) => break,
-                Err(DatumError::SequenceEmpty(id)) => self.session.fetch_block(id).await?,
+                Err(DatumError::SequenceEmpty(id)) => Box::pin(self.session.fetch_block(id)).await?,
                 Err(e) => return Err(e.into()),
             }
         }
@@ -335,7 +335,7 @@ if self.plan.generated.is_empty() { self.write(&mut row).await?; self.values = r
         if self.pending.len() < self.together && self.pending_bytes < ASKED_BYTES_MAX {
             return Ok(());
         }
-        self.write_pending().await
+        Box::pin(self.write_pending()).await
     }
     async fn write_pending(&mut self) -> SqlResult<()> {
         self.pending_bytes = 0;
@@ -381,7 +381,7 @@ if self.plan.generated.is_empty() { self.write(&mut row).await?; self.values = r
         self.codec.show_written(full, self.ctx);
         self.changes.inserted(full)?;
         if let Some(scope) = self.scope {
-            self.changes.sift(scope).await?;
+            Box::pin(self.changes.sift(scope)).await?;
         }
         self.rows += 1;
         Ok(())
@@ -390,7 +390,7 @@ if self.plan.generated.is_empty() { self.write(&mut row).await?; self.values = r
     fn evaluate(&self, row: &mut Vec<Datum>) -> Result<(), DatumError> {
         let env = Env { ctx: self.ctx, params: &[], slots: &[] };
         row.clear();
-        self.plan.values.iter().try_for_each(|value| eval(value, &self.input, env).map(|value| row.push(value)))
+        for value in &self.plan.values { row.push(eval(value, &self.input, env)?); } Ok(())
     }
 
     fn name_field(&self, e: SqlError, record: &Record, at: usize, line: u64, column: &str) -> SqlError {

@@ -3,7 +3,9 @@
 use futures::StreamExt;
 use parking_lot::Mutex;
 use tables::compiled::pipeline::Cursor;
-use tables::error::SqlResult;
+use tables::error::{SqlError, SqlResult};
+use tokio::task::JoinSet;
+use tracing::Instrument;
 use tables::query::{RowBatch, RowStream};
 
 /// Pulled batch by batch.
@@ -18,6 +20,26 @@ pub enum Source {
 }
 
 impl Source {
+    /// As `next`, in a task that runs beside `work`. The error of `work` comes first, and ends the source.
+    pub async fn next_beside(&mut self, work: impl Future<Output = SqlResult<()>>) -> SqlResult<Option<RowBatch>> {
+        let (mut source, mut reading) = (std::mem::replace(self, Source::Rows(None)), JoinSet::new());
+        reading.spawn(async move { (source.next().await, source) }.in_current_span());
+        // A thread keeps the task that it has spawned last to itself. This one frees the reader for another thread.
+        tokio::spawn(async {});
+
+        if let Err(error) = work.await {
+            // The statement may begin again, and nothing of this attempt must run then.
+            reading.shutdown().await;
+            return Err(error);
+        }
+
+        let read = reading.join_next().await.expect("the task was spawned");
+        let (rows, source) = read.map_err(|e| SqlError::internal(format!("reading ahead: {e}")))?;
+        *self = source;
+        rows
+    }
+
+
     /// The next rows; `None` at the end.
     ///
     /// # Errors

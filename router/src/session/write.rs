@@ -6,6 +6,7 @@ use super::run::{Bound, Finished, Mode};
 use super::source::Source;
 use crate::wire::Wire;
 use datum::{Datum, EvalContext};
+use futures::TryFutureExt;
 use std::sync::Arc;
 use tables::compiled::Compiled;
 use tables::compiled::modify::{Progress, Write, WriteContext};
@@ -13,6 +14,9 @@ use tables::error::{Retry, SqlResult};
 use tables::query::RowBatch;
 use tables::rights::Allowed;
 use tables::rights::row_details::with_given_values;
+
+/// While a batch of so many rows is written, the next one is read.
+const READ_AHEAD_ROWS_MIN: usize = 1_024;
 
 /// What one attempt writes.
 pub(super) struct WriteInput<'a> {
@@ -42,12 +46,21 @@ impl Session {
 
         let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
         let written: SqlResult<()> = async {
-            while let Some(batch) = source.next().await? {
-                let written = write.run(&cx, batch, &mut progress, &mut returned).await;
-                written.map_err(|e| with_given_values(e, &bound.prepared.statement.kind))?;
+let mut next = source.next().await?;
+while let Some(batch) = next {
+    // Checks of foreign keys change what the statement's reads see, and a stream reads ahead by itself.
+    let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN && scope.is_none() && matches!(source, Source::Cursor(_));
+    let written = write.run(&cx, batch, &mut progress, &mut returned).map_err(|e| with_given_values(e, &bound.prepared.statement.kind));
+    if reads_ahead {
+        next = Box::pin(source.next_beside(written)).await?;
+        continue;
+    }
+
+    written.await?;
                 if let Some(scope) = &scope {
                     progress.changes.sift(scope).await?;
                 }
+next = source.next().await?;
             }
             progress.moved.write(&cx.txn).await?;
             Ok(())

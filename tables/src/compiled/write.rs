@@ -20,7 +20,7 @@ use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use datum::{Datum, EvalContext};
 use kv::{Bytes, Key, request::WaitPolicy};
-use txn::Transaction;
+use txn::{EntryWrite, Transaction};
 
 /// What lies at a key of an index that is being filled.
 enum Present {
@@ -28,6 +28,9 @@ enum Present {
     Own(Bytes),
     Other,
 }
+
+/// Room for the encoded entries of most rows.
+const ENTRY_BYTES: usize = 512;
 
 /// Bytes of moved entries that wait for the end of their statement.
 const MOVED_BYTES_MAX: usize = 8 << 20;
@@ -82,30 +85,33 @@ impl TableCodec {
     pub async fn insert(&self, txn: &Transaction, row: &[Datum], known_unique: &[usize]) -> SqlResult<()> {
         self.primary().check_region(row)?;
         let made_for_it = self.primary().key_columns.iter().any(|k| Some(k.position) == self.row_id);
+        let mut entry = Vec::with_capacity(ENTRY_BYTES);
         for (tag, index) in self.indexes.iter().enumerate() {
             if index.state == ElementState::DeleteOnly {
                 continue;
             }
-            let (key, value) = (index.codec.encode_key(row)?, index.codec.encode_value(row));
-            if tag == 0 && made_for_it {
+
+            let (key, value) = encode_entry(index, row, &mut entry)?;
+            let write = if tag == 0 && made_for_it {
                 // Its key is a row id made for this row.
-                txn.insert_new(key, value, tag as u64).await?;
+                EntryWrite::InsertNew(value, tag as u64)
             } else if (index.unique || index.holds_rows) && !index.is_replaced {
                 if !known_unique.contains(&tag) {
-                    for other in self.elsewhere(tag, &key, row) {
-                        txn.require_absent(other, tag as u64).await?;
+                    for other in self.elsewhere(tag, key, row) {
+                        Box::pin(txn.require_absent(other, tag as u64)).await?;
                     }
                 }
-                txn.insert(key, value, tag as u64).await?;
+                EntryWrite::Insert(value, tag as u64)
             } else {
-                txn.put(key, value).await?;
-            }
+                EntryWrite::Put(value)
+            };
+            txn.write_entry(key, write).await?;
         }
         self.write_mirror(txn, None, Some(row)).await
     }
 
     /// The keys in other regions that must be absent for a new key of an index to be unique.
-    pub(super) fn elsewhere(&self, tag: usize, key: &Key, row: &[Datum]) -> Vec<Key> {
+    pub(super) fn elsewhere(&self, tag: usize, key: &[u8], row: &[Datum]) -> Vec<Key> {
         let index = &self.indexes[tag];
         if !index.over_regions || index.codec.key_columns.iter().any(|k| row[k.position].is_null()) {
             return Vec::new();
@@ -118,29 +124,33 @@ impl TableCodec {
     /// # Errors
     /// As the transaction's writes.
     pub async fn delete(&self, txn: &Transaction, row: &[Datum]) -> SqlResult<()> {
+        let mut key = Vec::with_capacity(ENTRY_BYTES);
         for index in &self.indexes {
-            self.take_out(txn, index, row).await?;
+            key.clear();
+            index.codec.encode_key_into(row, &mut key)?;
+            self.take_out(txn, index, &key, row).await?;
         }
         self.write_mirror(txn, Some(row), None).await
     }
-    async fn take_out(&self, txn: &Transaction, index: &IndexEntry, row: &[Datum]) -> SqlResult<()> {
-        let key = index.codec.encode_key(row)?;
-        if index.is_filling && matches!(self.look(txn, index, &key, row).await?, Present::Other) {
+
+    async fn take_out(&self, txn: &Transaction, index: &IndexEntry, key: &[u8], row: &[Datum]) -> SqlResult<()> {
+        if index.is_filling && matches!(Box::pin(self.look(txn, index, key, row)).await?, Present::Other) {
             return Ok(());
         }
         // Also where nothing is: the fill may put the row's entry below.
-        Ok(txn.delete(key).await?)
+        Ok(txn.write_entry(key, EntryWrite::Delete).await?)
     }
+
     /// What lies at the key of `row` in an index that is being filled.
     async fn look(
         &self,
         txn: &Transaction,
         index: &IndexEntry,
-        key: &Key,
+        key: &[u8],
         row: &[Datum],
     ) -> SqlResult<Present> {
         // With a lock: the fill must not put the row's entry there between this look and the write that follows from it.
-        let found = txn.get_for_update(key.clone(), WaitPolicy::Block).await?;
+        let found = txn.get_for_update(Key::copy_from_slice(key), WaitPolicy::Block).await?;
         let Some(value) = found.value else { return Ok(Present::Nothing) };
         let mut found = row.to_vec();
         let mut wanted = vec![false; row.len()];
@@ -175,22 +185,25 @@ impl TableCodec {
         if region.is_some_and(|at| old[at].label() != new[at].label()) {
             self.primary().check_region(new)?;
         }
+
+let (mut old_key, mut entry) = (Vec::with_capacity(ENTRY_BYTES), Vec::with_capacity(ENTRY_BYTES));
+let copy = Bytes::copy_from_slice;
         for (tag, index) in self.indexes.iter().enumerate() {
-            let old_key = index.codec.encode_key(old)?;
+            old_key.clear(); index.codec.encode_key_into(old, &mut old_key)?;
             if index.state == ElementState::DeleteOnly {
-                txn.delete(old_key).await?;
+                txn.write_entry(&old_key, EntryWrite::Delete).await?;
                 continue;
             }
-            let (new_key, new_value) = (index.codec.encode_key(new)?, index.codec.encode_value(new));
+            let (new_key, new_value) = encode_entry(index, new, &mut entry)?;
             if old_key == new_key && index.is_filling {
-                let expected = match self.look(txn, index, &old_key, old).await? {
+                let expected = match Box::pin(self.look(txn, index, &old_key, old)).await? {
                     Present::Nothing => None,
                     Present::Own(value) => Some(value),
                     Present::Other => {
-                        return Err(self.unique_violation(tag as u64, &old_key, &EvalContext::default()));
+                        return Err(self.unique_violation(tag as u64, &copy(&old_key), &EvalContext::default()));
                     }
                 };
-                txn.cput(new_key, new_value, expected, tag as u64).await?;
+                Box::pin(txn.cput(copy(new_key), copy(new_value), expected, tag as u64)).await?;
                 continue;
             }
             if old_key == new_key {
@@ -199,19 +212,19 @@ impl TableCodec {
                     || index.state != ElementState::Public
                     || index.codec.encode_value(old) != new_value
                 {
-                    txn.put(new_key, new_value).await?;
+                    txn.write_entry(new_key, EntryWrite::Put(new_value)).await?;
                 }
                 continue;
             }
-            self.take_out(txn, index, old).await?;
+            self.take_out(txn, index, &old_key, old).await?;
             let is_unique = (index.unique || index.holds_rows) && !index.is_replaced;
             // A row that only moves takes its uniqueness with it.
             let columns = |key| index.codec.split(key).map(|k| k.1);
-            let is_new = columns(&old_key) != columns(&new_key);
-            let elsewhere = if is_unique && is_new { self.elsewhere(tag, &new_key, new) } else { Vec::new() };
+            let is_new = columns(&old_key) != columns(new_key);
+            let elsewhere = if is_unique && is_new { self.elsewhere(tag, new_key, new) } else { Vec::new() };
             moved.push(MovedEntry {
-                key: new_key,
-                value: new_value,
+                key: copy(new_key),
+                value: copy(new_value),
                 unique_tag: is_unique.then_some(tag as u64),
                 elsewhere,
             });
@@ -222,7 +235,7 @@ impl TableCodec {
             || self.indexes.iter().any(|index| index.state != ElementState::Public)
             || !self.mirrors.is_empty()
         {
-            moved.write(txn).await?;
+            Box::pin(moved.write(txn)).await?;
         }
         self.write_mirror(txn, Some(old), Some(new)).await
     }
@@ -233,6 +246,8 @@ impl TableCodec {
         old: Option<&[Datum]>,
         new: Option<&[Datum]>,
     ) -> SqlResult<()> {
+if self.mirrors.is_empty() { return Ok(()); }
+
         let mut change = RowChange { before: old.map(Into::into), after: new.map(Into::into) };
         let mut source = self;
         for mirror in &self.mirrors {
@@ -241,4 +256,13 @@ impl TableCodec {
         }
         Ok(())
     }
+}
+
+/// The key and the value of a row's entry, in `buffer`.
+fn encode_entry<'b>(index: &IndexEntry, row: &[Datum], buffer: &'b mut Vec<u8>) -> SqlResult<(&'b [u8], &'b [u8])> {
+    buffer.clear();
+    index.codec.encode_key_into(row, buffer)?;
+    let key_len = buffer.len();
+    index.codec.encode_value_into(row, buffer);
+    Ok(buffer.split_at(key_len))
 }
