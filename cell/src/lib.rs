@@ -1,6 +1,7 @@
 //! The server half: stores and logs, versions and locks, evaluation, Raft, replicas.
 
 mod panics;
+mod compress;
 pub mod seam;
 mod blocking;
 pub mod transport;

@@ -182,6 +182,9 @@ pub struct Command {
     /// Reads below it are refused from here on: versions that only they could see are gone.
     #[prost(message, optional, tag = "11")]
     pub collect_below: Option<Timestamp>,
+    /// `writes` and the entries of each block are compressed (`cell::compress`). Since release 0.5.
+    #[prost(bool, tag = "250")]
+    pub is_compressed: bool,
     /// Stored before `writes`, and not atomically with them. Since 0.5.
     #[prost(message, repeated, tag = "260")]
     pub blocks: Vec<crate::block::Block>,

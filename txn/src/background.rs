@@ -105,7 +105,8 @@ pub fn step() {
     }
 }
 
-fn offer_core() {
+/// As `step`, after work that took as long as many rows.
+pub fn offer_core() {
     let Some(pace) = PACE.get() else { return };
     let now = Instant::now();
     let worked = (now - pace.began).saturating_sub(pace.yielded);

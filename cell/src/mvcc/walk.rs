@@ -1,7 +1,7 @@
 //! Finds what lies at many ascending keys: walks along while they lie close together, seeks when they do not.
 //!
-//! A batch that writes where nothing is costs one seek in all instead of one for each key. Locks are looked up key by key: a walk would
-//! step over all that are gone between two keys.
+//! A batch that writes where nothing is costs one seek in all instead of one for each key. Locks are looked up key by key
+//! until many are found: a walk would step over all that are gone between two keys.
 
 use super::{MvccError, read, scan::versions_end};
 use crate::seam::{Pair, Pairs, StateReader};
@@ -11,6 +11,9 @@ use std::iter::Peekable;
 
 /// Rows passed before a seek is tried instead.
 const STEPS_BEFORE_SEEK: usize = 32;
+
+/// Locks that are found one by one before a walk is tried, which ends where they lie far apart.
+const LOCKS_BEFORE_WALK: usize = 64;
 
 /// All versions, seen in ascending order.
 struct Versions<'a> {
@@ -52,6 +55,8 @@ pub struct Walk<'a> {
     versions: Versions<'a>,
     /// Until `is_free` has found none.
     may_have_locks: bool,
+    locks: Option<Peekable<Pairs<'a>>>,
+    locks_found: usize,
 }
 
 /// What lies at one key.
@@ -68,7 +73,7 @@ impl<'a> Walk<'a> {
         Walk {
             reader,
             span: span.clone(),
-            may_have_locks: true,
+            may_have_locks: true, locks: None, locks_found: 0,
             versions: Versions::new(reader, &span.start, versions_end(&span.end)),
         }
     }
@@ -85,7 +90,7 @@ impl<'a> Walk<'a> {
     /// # Errors
     /// The store's.
     pub fn find(&mut self, key: &[u8]) -> Result<Found, MvccError> {
-        let lock = if self.may_have_locks { self.reader.get(Keyspace::Locks, key)? } else { None };
+let lock = self.lock(key)?;
         let newest = match self.versions.at(key)? {
             None => None,
             Some((found, value)) => {
@@ -95,6 +100,33 @@ impl<'a> Walk<'a> {
         };
         Ok(Found { lock, newest })
     }
+
+    /// As `find`, for the lock alone.
+    ///
+    /// # Errors
+    /// The store's.
+    pub fn lock(&mut self, key: &[u8]) -> Result<Option<Bytes>, MvccError> {
+        if !self.may_have_locks {
+            return Ok(None);
+        }
+        if let Some(locks) = &mut self.locks {
+            for _ in 0..STEPS_BEFORE_SEEK {
+                match locks.next_if(|row| !matches!(row, Ok((next, _)) if &next[..] > key)).transpose()? {
+                    Some((passed, _)) if &passed[..] < key => {}
+                    row => return Ok(row.map(|(_, lock)| lock)),
+                }
+            }
+            (self.locks, self.locks_found) = (None, 0);
+        }
+
+        let lock = self.reader.get(Keyspace::Locks, key)?;
+        self.locks_found += usize::from(lock.is_some());
+        if self.locks_found == LOCKS_BEFORE_WALK {
+            self.locks = Some(self.reader.range(Keyspace::Locks, key, &self.span.end, false).peekable());
+        }
+        Ok(lock)
+    }
+
     /// The value of `key`, the one last asked for, at exactly `at`.
     ///
     /// # Errors
@@ -119,6 +151,18 @@ pub(super) mod tests {
         let mut out = kv::key::index_prefix(kv::DomicileId(16), 100, 1);
         kv::encoding::put_u64(&mut out, u64::from(n));
         out.into()
+    }
+
+    #[test]
+    fn a_walk_finds_locks_that_lie_close_together_and_far_apart() {
+        let (store, mut batch) = (MemoryStore::default(), WriteBatch::default());
+        (0..1_000).filter(|n| n % 3 > 0).for_each(|n| batch.put(Keyspace::Locks, &key(n), &key(n)));
+        store.write(&[&batch]).unwrap();
+
+        let mut walk = Walk::new(&store, &Span::new(key(0), key(1_000)));
+        for n in (0..1_000).filter(|n| n % 300 < 200 && n % 7 > 0) {
+            assert_eq!(walk.lock(&key(n)).unwrap(), (n % 3 > 0).then(|| key(n)));
+        }
     }
 
     proptest! {

@@ -44,7 +44,7 @@ impl Directory {
         for pair in reader.range(Keyspace::Locks, PAGES, &[], false) {
             let (row, value) = pair?;
             let Some(id) = Page::id_of(&row) else { continue };
-            let page = IntentPage::parse(&value).and_then(|page| Page::new(id, page));
+            let page = IntentPage::parse(&crate::compress::expand(&value)?).and_then(|page| Page::new(id, page));
             let page = page.ok_or_else(|| StoreError::Corrupt(format!("page {id} of intents")))?;
             directory.insert(directory.layer_for(&page), Arc::new(page));
         }

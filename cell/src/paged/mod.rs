@@ -3,7 +3,7 @@
 //! A row in the LSM and its tombstone cost more than all else that a loaded row needs, and an intent lives for seconds.
 //!
 //! ```text
-//! keyspace locks   ff ff ff ff, page id, 0  ->  the page
+//! keyspace locks   ff ff ff ff, page id, 0  ->  the page, compressed
 //!                  ff ff ff ff, page id, 1  ->  a bit for each of its intents that has been deleted or replaced
 //! memory           the directory: first and last key of each page
 //! ```

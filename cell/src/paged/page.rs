@@ -1,5 +1,6 @@
 //! One page: what memory holds of it, and its two rows.
 
+use crate::compress::{compress, expand};
 use crate::seam::{StateReader, StoreError};
 use kv::{
     Bytes, Key,
@@ -48,7 +49,7 @@ impl Page {
     }
 
     pub fn put(&self, value: &[u8], batch: &mut WriteBatch) {
-        batch.put(Keyspace::Locks, &self.row(CONTENT), value);
+        batch.put(Keyspace::Locks, &self.row(CONTENT), &compress(value));
     }
 
     pub fn content(&self, value: Bytes) -> Content {
@@ -61,7 +62,7 @@ impl Page {
         let gone = reader.get(Keyspace::Locks, &self.row(GONE))?;
         let Some(value) = reader.get(Keyspace::Locks, &self.row(CONTENT))? else { return Ok(None) };
 
-        let mut content = self.content(value);
+        let mut content = self.content(expand(&value)?);
         content.gone.iter_mut().zip(gone.unwrap_or_default()).for_each(|(bits, stored)| *bits = stored);
         Ok(Some(content))
     }

@@ -117,7 +117,7 @@ impl Applying {
         Ok(())
     }
 
-    fn command(&mut self, index: u64, c: Command, run: &mut Run) -> Result<(), ApplyError> {
+    fn command(&mut self, index: u64, mut c: Command, run: &mut Run) -> Result<(), ApplyError> {
         if c.version != COMMAND_VERSION {
             return Err(ApplyError::Version { index, got: c.version });
         }
@@ -138,6 +138,7 @@ impl Applying {
             run.effects.push(Effect::Decided(place, Fate::Dropped));
             return Ok(());
         }
+crate::compress::expand_command(&mut c).map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
         let batch = decode_writes(index, &c.writes)?;
         invariants::command(&c, &self.descriptor).map_err(broken)?;
 
