@@ -49,7 +49,8 @@ fn take_length(bytes: &[u8]) -> Option<(usize, &[u8])> {
 /// Whether a command is large, and holds what only replicas of release 0.5 are sent.
 pub(crate) fn suits(command: &Command) -> bool {
     let bytes = command.writes.len() + command.blocks.iter().map(|block| block.entries.len()).sum::<usize>();
-    let has_pages = || WriteIter::new(&command.writes).flatten().any(|write| IntentPage::of(&write).is_some());
+    let has_pages =
+        || WriteIter::new(&command.writes).flatten().any(|write| IntentPage::of(&write).is_some());
     bytes >= COMMAND_BYTES_MIN && (!command.blocks.is_empty() || has_pages())
 }
 

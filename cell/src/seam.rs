@@ -60,6 +60,11 @@ pub trait StateReader: Send + Sync {
         seek_version(self, key, at)
     }
 
+    /// Whether a span, which is no point, may hold a lock of another transaction than `own`. It costs one seek.
+    fn may_have_locks(&self, span: &kv::Span, _own: kv::TxnId) -> Result<bool, StoreError> {
+        Ok(self.first(Keyspace::Locks, &span.start, &span.end)?.is_some())
+    }
+
     /// Whether the span certainly has no version above `since`, without a scan. Writes that are under way may be missed.
     fn is_unwritten_since(&self, _span: &kv::Span, _since: Timestamp, _now: Timestamp) -> bool {
         false

@@ -64,8 +64,10 @@ impl WriteBatch {
         self.len += 1;
     }
 
-/// Makes room for so many more bytes.
-pub fn reserve(&mut self, bytes: usize) { self.bytes.reserve(bytes); }
+    /// Makes room for so many more bytes.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
+    }
 
     fn push_part(&mut self, part: &[u8]) {
         let len =

@@ -62,12 +62,18 @@ impl<'a> IntentPage<'a> {
         IntentPage::parse(write.value.filter(|_| write.keyspace == Keyspace::Locks)?)
     }
 
+    /// # Errors
+    /// The page is corrupt.
+    pub fn txn_id(&self) -> Result<crate::TxnId, DecodeError> {
+        LockRecord::decode_from(self.head)?.txn_id()
+    }
+
     /// Checks that the page names a transaction, and that its writes are whole, sorted and in `span`.
     ///
     /// # Errors
     /// `DecodeError` names what is wrong.
     pub fn check(&self, span: &Span) -> Result<(), DecodeError> {
-        LockRecord::decode_from(self.head)?.txn_id()?;
+        self.txn_id()?;
         crate::write_block::check(self.writes, span)
     }
 

@@ -528,7 +528,7 @@ impl Request {
             Request::Get(r) => Span::point(r.key.clone()),
             Request::Presence(r) => Span::point(r.key.clone()),
             Request::Scan(r) => r.span.clone(),
-Request::LockRows(r) => r.span.clone(),
+            Request::LockRows(r) => r.span.clone(),
             Request::WriteBlock(r) => r.span.clone(),
             Request::Put(r) => Span::point(r.key.clone()),
             Request::Delete(r) => Span::point(r.key.clone()),
@@ -583,7 +583,8 @@ Request::LockRows(r) => r.span.clone(),
             Request::Conclude(r) => r.step() != Step::Announce,
             Request::Put(_)
             | Request::Delete(_)
-            | Request::WriteBlock(_) | Request::LockRows(_)
+            | Request::WriteBlock(_)
+            | Request::LockRows(_)
             | Request::ConditionalPut(_)
             | Request::Increment(_)
             | Request::EndTxn(_)

@@ -77,12 +77,18 @@ impl Coordinator {
         }
 
         let bytes = state.buffer.packed.fresh_bytes;
-let held_bytes = limits.held_bytes / if state.buffer.is_stream { STREAM_HELD_DIVISOR } else { 1 };
+        let held_bytes = limits.held_bytes / if state.buffer.is_stream { STREAM_HELD_DIVISOR } else { 1 };
         let is_kept = bytes < limits.flush_bytes
             || (bytes < held_bytes
                 && !state.footprint.has_intents()
                 && state.buffer.may_grow(&self.services.large_buffers));
-        if !is_kept { Due::BeginFlush } else if state.sequences.last().is_multiple_of(WRITES_PER_YIELD) { Due::Yield } else { Due::Nothing }
+        if !is_kept {
+            Due::BeginFlush
+        } else if state.sequences.last().is_multiple_of(WRITES_PER_YIELD) {
+            Due::Yield
+        } else {
+            Due::Nothing
+        }
     }
 
     /// Whether packed writes must be sent at the end of this statement. Small statements do not add to them for long: each value

@@ -7,7 +7,7 @@ use crate::{
     view::View,
 };
 use kv::{
-    Reply, Key, Reply, Request, Span, key,
+    Key, Reply, Request, Span, key,
     mvcc::LockStrength,
     reply::GetReply,
     request::{Get, LockRows, Scan, WaitPolicy},
@@ -51,7 +51,12 @@ impl Coordinator {
         Ok(found)
     }
 
-    pub async fn lock_unchanged(self: &Arc<Self>, mut keys: Vec<Key>, strength: LockStrength, view: View) -> Result<bool, TxnError> {
+    pub async fn lock_unchanged(
+        self: &Arc<Self>,
+        mut keys: Vec<Key>,
+        strength: LockStrength,
+        view: View,
+    ) -> Result<bool, TxnError> {
         if keys.len() < UNCHANGED_ROWS_MIN || !self.allows_fast_writes() {
             return Ok(false);
         }
@@ -63,11 +68,13 @@ impl Coordinator {
             let span = Span::new(Key::copy_from_slice(&keys[0]), key::next(&keys[keys.len() - 1]));
             Request::LockRows(LockRows { span, keys: keys.to_vec(), lock })
         };
-        let requests: Vec<_> = keys.chunk_by(|a, b| key::domicile_of(a) == key::domicile_of(b)).map(of_domicile).collect();
+        let requests: Vec<_> =
+            keys.chunk_by(|a, b| key::domicile_of(a) == key::domicile_of(b)).map(of_domicile).collect();
 
         let limits = BatchLimits { untracked: requests.len(), ..BatchLimits::default() };
         let replies = self.read(requests, limits, true, WaitPolicy::Block, view).await?.replies;
-        let counts = replies.iter().map(|r| if let Some(Reply::Done(done)) = &r.reply { done.count } else { 0 });
+        let counts =
+            replies.iter().map(|r| if let Some(Reply::Done(done)) = &r.reply { done.count } else { 0 });
         Ok(counts.sum::<u64>() == keys.len() as u64)
     }
 

@@ -101,10 +101,10 @@ impl Packed {
             }
             WriteKind::Increment => unreachable!("a numbered commit flushes packed writes first"),
         };
-self.append(BlockWrite { key: &write.key, sequence: write.sequence, action }, check, write.tag);
-}
+        self.append(BlockWrite { key: &write.key, sequence: write.sequence, action }, check, write.tag);
+    }
 
-pub fn append(&mut self, write: BlockWrite<'_>, check: Option<Check>, tag: u64) {
+    pub fn append(&mut self, write: BlockWrite<'_>, check: Option<Check>, tag: u64) {
         let lane = self.lanes.entry(lane_of(write.key)).or_default();
         let offset = u32::try_from(lane.bytes.len()).expect("the buffer is flushed far below 4 GiB");
         write.encode(&mut lane.bytes);

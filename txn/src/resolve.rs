@@ -65,8 +65,11 @@ pub async fn resolve_intents(sender: &dyn Sender, intents: Vec<ResolveIntent>) -
         todo.sort_by(|a, b| a.span.cmp(&b.span));
         let requests = todo.iter().cloned().map(Request::ResolveIntent);
         let reply = sender.send(BatchRequest::new(header.clone(), requests)).await?;
-// A range that stops short has the intents of a large write.
-header.is_background |= reply.replies.iter().any(|r| matches!(&r.reply, Some(Reply::Done(done)) if done.resume.is_some()));
+        // A range that stops short has the intents of a large write.
+        header.is_background |= reply
+            .replies
+            .iter()
+            .any(|r| matches!(&r.reply, Some(Reply::Done(done)) if done.resume.is_some()));
         let resumed = todo.into_iter().zip(reply.replies).filter_map(|(intent, reply)| match reply.reply {
             Some(Reply::Done(done)) => done.resume.map(|span| ResolveIntent { span, ..intent }),
             _ => None,

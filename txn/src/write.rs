@@ -9,7 +9,13 @@ use crate::{
     state::Requirement,
     view::View,
 };
-use kv::{Bytes, Key, KvError, error::TxnAborted, mvcc::LockStrength, request::WaitPolicy, write_block::{Action, BlockWrite}};
+use kv::{
+    Bytes, Key, KvError,
+    error::TxnAborted,
+    mvcc::LockStrength,
+    request::WaitPolicy,
+    write_block::{Action, BlockWrite},
+};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Conditions that are looked at before their writes are sent; a statement with more sends the writes at once.

@@ -155,11 +155,8 @@ impl<S: StateStore> StateStore for CachedStore<S> {
 
     fn ingest(&self, block: &Block) -> Result<(), StoreError> {
         self.store.ingest(block).map_err(|e| self.fail(e))?;
-        for (key, version) in block.iter() {
-            txn::background::step();
-            self.last_writes.note(key, block.at);
-            self.newest.note(key, block.at, Some(version));
-        }
+        block.iter().for_each(|(key, _)| self.last_writes.note(key, block.at));
+        self.newest.note_block(block);
         Ok(())
     }
 

@@ -123,9 +123,11 @@ impl NewestVersions {
         let Some((page_key, slot)) = page::locate(key) else { return false };
         let mut shard = self.shard(&page_key).lock();
         shard.writes += 1;
-let is_here = shard.entries.contains_key(&page_key); if is_here {
+        let is_here = shard.entries.contains_key(&page_key);
+        if is_here {
             shard.change(&page_key, |entry| entry.page.note(slot, at, version));
-        } is_here
+        }
+        is_here
     }
 
     /// As `note` for each version of a block, with one look for the keys of a page that is not here.

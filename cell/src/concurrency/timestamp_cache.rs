@@ -139,7 +139,7 @@ impl TimestampCache {
         }
         self.current.max.forward(at);
         let mark = ReadMark { at, txn };
-self.top = self.top.merge(mark);
+        self.top = self.top.merge(mark);
         if span.is_point() {
             self.current.add_point(&span.start, mark);
         } else if span.start < span.end {

@@ -10,7 +10,10 @@ use kv::{KvError, Reply, mvcc::LockRecord, reply::DoneReply, request::LockRows};
 impl Evaluator<'_> {
     pub(super) fn lock_rows(&mut self, r: &LockRows) -> Result<Reply, Stop> {
         let (txn, input, strength) = (self.txn()?, self.input, self.strength(r.lock));
-        if !r.keys.is_sorted_by(|a, b| a < b) || !r.keys.iter().all(|key| r.span.contains(key)) || r.span.is_point() {
+        if !r.keys.is_sorted_by(|a, b| a < b)
+            || !r.keys.iter().all(|key| r.span.contains(key))
+            || r.span.is_point()
+        {
             return Err(KvError::invalid("rows to lock do not ascend, or leave their span").into());
         }
 

@@ -282,7 +282,7 @@ impl<'a> Evaluator<'a> {
             Request::Put(r) => self.put(index, &r.key, Some(r.value.clone()), r.sequence),
             Request::Delete(r) => self.put(index, &r.key, None, r.sequence),
             Request::ConditionalPut(r) => self.conditional_put(index, r),
-Request::LockRows(r) => self.lock_rows(r),
+            Request::LockRows(r) => self.lock_rows(r),
             Request::WriteBlock(r) => self.write_block(index, r),
             Request::Increment(r) => self.increment(index, r),
             Request::EndTxn(r) if r.one_phase && r.status == TxnStatus::Committed as i32 => {

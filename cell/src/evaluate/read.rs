@@ -13,7 +13,6 @@ use crate::{
 };
 use kv::{
     Bytes, Key, KvError, Reply,
-    command::Keyspace,
     error::TxnRetry,
     mvcc::LockStrength,
     reply::{DoneReply, GetReply, ScanReply},
@@ -188,17 +187,21 @@ impl<'a> Evaluator<'a> {
         Ok(Reply::Done(DoneReply { count: 0, resume }))
     }
 
-    /// Whether a span has no intent, and its table no later version. Only at a leaseholder do latches keep writes away meanwhile.
+    /// Whether a span has no intent of others, and its table no later version. Only at a leaseholder do latches keep writes away meanwhile.
     fn is_untouched(&self, r: &Refresh) -> Result<bool, Stop> {
-        let (input, span) = (self.input, &r.span);
+        Ok(self.is_unwritten_since(&r.span, r.from)?
+            && !self.input.reader.may_have_locks(&r.span, self.txn()?.id).map_err(Self::bad_row)?)
+    }
+
+    pub(super) fn is_unwritten_since(&self, span: &kv::Span, since: kv::Timestamp) -> Result<bool, Stop> {
+        let input = self.input;
         // The store knows only the writes since it was opened, and earlier writers may have had fast clocks.
         let offset_ns = input.uncertainty_limit.wall_ns.saturating_sub(self.txn()?.start_ts.wall_ns);
         let latest = input.now.add_ns(offset_ns.saturating_mul(3));
 
         Ok(span.start < span.end
             && !input.lease_start.is_zero()
-            && input.reader.is_unwritten_since(span, r.from, latest)
-            && input.reader.first(Keyspace::Locks, &span.start, &span.end).map_err(Self::bad_row)?.is_none())
+            && input.reader.is_unwritten_since(span, since, latest))
     }
 }
 

@@ -53,23 +53,33 @@ impl Evaluator<'_> {
         self.check_lock_table(block, txn)?;
         let mut walk = Walk::new(self.input.reader, &block.span);
         let is_free = walk.is_free().map_err(Self::bad_row)?;
+        // Then no version can be in the way of a write without a condition.
+        let is_settled = self.is_unwritten_since(&block.span, self.input.write_ts.prev())?;
 
-let mut versions = BlockBuilder::default();
-match self.input.mode { Mode::Version => versions = BlockBuilder::with_capacity(block.writes.len()),
-Mode::Intent => self.workspace.reserve(block.writes.len() / 32 * 33), }
+        let mut versions = BlockBuilder::default();
+        match self.input.mode {
+            Mode::Version => versions = BlockBuilder::with_capacity(block.writes.len()),
+            Mode::Intent => self.workspace.reserve(block.writes.len() / 32 * 33),
+        }
         let mut pass = Pass { index, txn, page: Vec::new(), versions, conflicts: Vec::new(), too_new: None };
         let (mut writes, mut of_key) = (block.iter().peekable(), Vec::new());
         while pass.conflicts.len() < CONFLICTS_MAX
             && let Some(write) = writes.next()
         {
-txn::background::step();
+            txn::background::step();
             of_key.push(write);
             if writes.peek().is_some_and(|next| next.key == write.key) {
                 continue;
             }
 
-            let found =
-                if is_free { Found::default() } else { walk.find(write.key).map_err(Self::bad_row)? };
+            let is_blind = !matches!(of_key[0].action, Action::Conditional { .. });
+            let found = if is_free {
+                Found::default()
+            } else if is_settled && is_blind {
+                Found { lock: walk.lock(write.key).map_err(Self::bad_row)?, newest: None }
+            } else {
+                walk.find(write.key).map_err(Self::bad_row)?
+            };
             match found.lock {
                 Some(lock) => self.write_locked(&mut pass, &of_key, lock, found.newest.as_ref())?,
                 None => self.write_unlocked(&mut pass, &of_key, found.newest.as_ref()),

@@ -127,7 +127,7 @@ fn validate_request(request: &Request) -> Result<(), KvError> {
         Request::RangeInfo(r) => (&r.key, None),
         Request::LookupRange(r) => (&r.key, None),
         Request::Ingest(r) => (&r.span.start, Some(&r.span.end)),
-Request::LockRows(r) => (&r.span.start, Some(&r.span.end)),
+        Request::LockRows(r) => (&r.span.start, Some(&r.span.end)),
         Request::WriteBlock(r) => (&r.span.start, Some(&r.span.end)),
         Request::Collect(r) => (&r.span.start, Some(&r.span.end)),
         Request::Task(_) => return Err(KvError::invalid("a task is for a cell, not for a range")),

@@ -89,7 +89,7 @@ pub fn resolve(
                 out.resume = Some(Span::new(key, span.end.clone()));
                 break;
             }
-txn::background::step();
+            txn::background::step();
             passed += usize::from(!take(key, bytes, left)?);
         }
     }

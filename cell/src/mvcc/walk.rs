@@ -73,7 +73,9 @@ impl<'a> Walk<'a> {
         Walk {
             reader,
             span: span.clone(),
-            may_have_locks: true, locks: None, locks_found: 0,
+            may_have_locks: true,
+            locks: None,
+            locks_found: 0,
             versions: Versions::new(reader, &span.start, versions_end(&span.end)),
         }
     }
@@ -90,7 +92,7 @@ impl<'a> Walk<'a> {
     /// # Errors
     /// The store's.
     pub fn find(&mut self, key: &[u8]) -> Result<Found, MvccError> {
-let lock = self.lock(key)?;
+        let lock = self.lock(key)?;
         let newest = match self.versions.at(key)? {
             None => None,
             Some((found, value)) => {

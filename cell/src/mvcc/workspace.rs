@@ -74,8 +74,10 @@ impl<'a> Workspace<'a> {
         });
     }
 
-/// Makes room for so many more bytes of writes.
-pub fn reserve(&mut self, bytes: usize) { self.batch.reserve(bytes); }
+    /// Makes room for so many more bytes of writes.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.batch.reserve(bytes);
+    }
 
     /// Adds an encoded page of intents, unless it is empty.
     pub fn put_page(&mut self, value: &[u8]) {

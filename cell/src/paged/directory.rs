@@ -44,7 +44,8 @@ impl Directory {
         for pair in reader.range(Keyspace::Locks, PAGES, &[], false) {
             let (row, value) = pair?;
             let Some(id) = Page::id_of(&row) else { continue };
-            let page = IntentPage::parse(&crate::compress::expand(&value)?).and_then(|page| Page::new(id, page));
+            let page =
+                IntentPage::parse(&crate::compress::expand(&value)?).and_then(|page| Page::new(id, page));
             let page = page.ok_or_else(|| StoreError::Corrupt(format!("page {id} of intents")))?;
             directory.insert(directory.layer_for(&page), Arc::new(page));
         }
@@ -58,6 +59,14 @@ impl Directory {
     pub fn candidates(&self, key: &[u8]) -> impl Iterator<Item = &Arc<Page>> {
         let reaching = self.layers.iter().filter_map(move |layer| layer.reaching(key));
         reaching.filter(move |page| page.first <= key && page.may_have(key))
+    }
+
+    /// Whether a page of another transaction than `own` meets `span`.
+    pub fn has_others(&self, span: &kv::Span, own: kv::TxnId) -> bool {
+        self.layers.iter().any(|layer| {
+            let pages = layer.0.range(span.start.clone()..).map(|(_, page)| page);
+            pages.take_while(|page| page.first < span.end).any(|page| page.txn != Some(own))
+        })
     }
 
     /// Gives the page an id and a place; `None` at the bounds.

@@ -100,6 +100,12 @@ impl<S: Deref<Target: StateReader> + Send + Sync> StateReader for Paged<S> {
         self.inner.is_unwritten_since(span, since, now)
     }
 
+    fn may_have_locks(&self, span: &kv::Span, own: kv::TxnId) -> Result<bool, StoreError> {
+        let has_pages =
+            self.directory(Keyspace::Locks).is_some_and(|directory| directory.has_others(span, own));
+        Ok(has_pages || self.inner.may_have_locks(span, own)?)
+    }
+
     fn version(&self, key: &[u8], at: Timestamp) -> Result<Option<StoredVersion>, StoreError> {
         self.inner.version(key, at)
     }

@@ -18,6 +18,7 @@ const KEYS_PER_FILTER_WORD: usize = 4;
 
 pub(super) struct Page {
     pub id: u64,
+    pub txn: Option<kv::TxnId>,
     pub first: Key,
     pub last: Key,
     count: usize,
@@ -36,7 +37,14 @@ impl Page {
     pub fn new(id: u64, page: IntentPage<'_>) -> Option<Page> {
         let first = Key::copy_from_slice(page.intents().next()?.key);
         let (at, last) = page.intents().enumerate().last()?;
-        Some(Page { id, first, last: Key::copy_from_slice(last.key), count: at + 1, filter: OnceLock::new() })
+        Some(Page {
+            id,
+            txn: page.txn_id().ok(),
+            first,
+            last: Key::copy_from_slice(last.key),
+            count: at + 1,
+            filter: OnceLock::new(),
+        })
     }
 
     /// The id of the page whose content lies at `row`.

@@ -19,7 +19,10 @@ fn page(keys: impl IntoIterator<Item = u8>, sequence: u32) -> Vec<u8> {
     for key in keys {
         BlockWrite { key: &[key], sequence, action: Action::Put(&[key]) }.encode(&mut writes);
     }
-    intent_page::encode(&LockRecord::default(), &writes)
+    intent_page::encode(
+        &LockRecord { txn_id: vec![sequence as u8 % 2; 16].into(), ..Default::default() },
+        &writes,
+    )
 }
 
 fn view(reader: &dyn StateReader, start: u8) -> (Vec<Option<Bytes>>, [Vec<Pair>; 3]) {
@@ -75,6 +78,11 @@ proptest! {
             prop_assert_eq!(view(&store, start), view(&model, start));
             prop_assert_eq!(view(&*earlier.0, start), view(&*earlier.1, start));
             earlier = (store.snapshot(), model.snapshot());
+
+            let (span, own) = (kv::Span::new(vec![start], vec![start + 5]), kv::TxnId([0; 16]));
+            let mut locks = model.range(Keyspace::Locks, &span.start, &span.end, false).map(|row| row.unwrap().1);
+            let is_own = |lock| LockRecord::decode_shared(lock).and_then(|lock| lock.txn_id()) == Ok(own);
+            prop_assert!(store.may_have_locks(&span, own).unwrap() || locks.all(is_own));
         }
 
         delete_all(&store);

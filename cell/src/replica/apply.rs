@@ -138,7 +138,8 @@ impl Applying {
             run.effects.push(Effect::Decided(place, Fate::Dropped));
             return Ok(());
         }
-crate::compress::expand_command(&mut c).map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
+        crate::compress::expand_command(&mut c)
+            .map_err(|e| ApplyError::Decode { index, why: e.to_string() })?;
         let batch = decode_writes(index, &c.writes)?;
         invariants::command(&c, &self.descriptor).map_err(broken)?;
 

@@ -101,7 +101,7 @@ pub(super) fn command(command: &Command, range: &RangeDescriptor) -> Result<(), 
         }
         Some(Change::Descriptor(_) | Change::Lease(_)) | None => {}
     }
-if command.is_compressed { Ok(()) } else { writes(&command.writes, &range.span) }
+    if command.is_compressed { Ok(()) } else { writes(&command.writes, &range.span) }
 }
 
 fn writes(flat: &Bytes, span: &Span) -> Result<(), Violation> {

@@ -5,7 +5,8 @@
 
 use super::{Replica, fault::Suspect, invariants, proposals::Fate};
 use crate::raft::{ClientWriteError, ClientWriteResult, ProgressResponder};
-use crate::{compress,
+use crate::{
+    compress,
     execute::{Applied, Proposal, ProposeError},
     raft::{Data, Types},
 };
@@ -109,16 +110,18 @@ impl Replica {
             change,
             bytes_delta,
             collect_below,
-            blocks, is_compressed: false,
+            blocks,
+            is_compressed: false,
         };
         let _wait = watch::begin(Kind::Proposal, self.range_id);
         let block_bytes: usize = command.blocks.iter().map(|block| block.entries.len()).sum();
         let _in_flight = self.proposals.begin(command.writes.len() + block_bytes);
-if compress::suits(&command) {
-    // Later checks cannot look into it.
-    self.check_proposal(&Command { lease_index: u64::MAX, ..command.clone() }).map_err(ProposeError::NotApplied)?;
-    compress::compress_command(&mut command);
-}
+        if compress::suits(&command) {
+            // Later checks cannot look into it.
+            self.check_proposal(&Command { lease_index: u64::MAX, ..command.clone() })
+                .map_err(ProposeError::NotApplied)?;
+            compress::compress_command(&mut command);
+        }
 
         self.shared.counters.proposals.fetch_add(1, Ordering::Relaxed);
         let until = Instant::now() + LEADERSHIP_WAIT;

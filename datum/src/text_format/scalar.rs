@@ -53,7 +53,8 @@ pub fn parse_i16(text: &str) -> Result<i16, DatumError> {
 /// # Errors
 /// As `parse_i16`.
 pub fn parse_i32(text: &str) -> Result<i32, DatumError> {
-    text.parse().or_else(|_| i32::try_from(parse_integer(text, "integer")?).map_err(|_| range(text, "integer")))
+    text.parse()
+        .or_else(|_| i32::try_from(parse_integer(text, "integer")?).map_err(|_| range(text, "integer")))
 }
 /// # Errors
 /// As `parse_i16`.
@@ -132,11 +133,13 @@ pub fn bpchar_input(text: &str, typmod: i32) -> Result<Datum, DatumError> {
 fn pad(text: &str, typmod: i32) -> Datum {
     let missing = (typmod - 4).max(0) as usize;
     let missing = missing.saturating_sub(text.chars().count());
-    if missing == 0 { return Datum::text(text); }
+    if missing == 0 {
+        return Datum::text(text);
+    }
 
-let mut padded = " ".repeat(text.len() + missing);
-padded.replace_range(..text.len(), text);
-Datum::text(padded)
+    let mut padded = " ".repeat(text.len() + missing);
+    padded.replace_range(..text.len(), text);
+    Datum::text(padded)
 }
 /// Where the `n`th character ends, if there are more than `n`.
 pub(crate) fn nth_char(text: &str, typmod: i32) -> Option<usize> {

@@ -67,7 +67,8 @@ impl Session {
             attempt += 1;
             self.use_tables(&compiled.plan, &catalog.snapshot).await?;
             let txn = self.transaction();
-            txn.begin_statement(); txn.expect_stream();
+            txn.begin_statement();
+            txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             let job = CopyJob {
                 scope: scope.as_ref(),
@@ -81,7 +82,10 @@ impl Session {
                 ctx,
                 txn,
                 rows: 0,
-pending: Vec::new(), input: Vec::new(), values: Vec::new(), is_in_place: positions.iter().copied().eq(0..codec.columns_len()),
+                pending: Vec::new(),
+                input: Vec::new(),
+                values: Vec::new(),
+                is_in_place: positions.iter().copied().eq(0..codec.columns_len()),
                 pending_bytes: 0,
                 together: if asks_policies(&plan.generated) { ASKED_TOGETHER } else { 1 },
             };
@@ -298,7 +302,7 @@ impl CopyJob<'_> {
         }
     }
     async fn row(&mut self, record: &Record, line: u64) -> SqlResult<()> {
-self.input.clear();
+        self.input.clear();
         for (at, (name, ty)) in self.columns.iter().enumerate() {
             if at == record.len() {
                 let text = format!("missing data for column \"{name}\"");
@@ -318,16 +322,22 @@ self.input.clear();
                 },
             };
             let value = value.map_err(|e| self.name_field(e.into(), record, at, line, name))?;
-self.input.push(value);
+            self.input.push(value);
         }
 
-let mut row = std::mem::take(&mut self.values);
-loop { match self.evaluate(&mut row) { Ok(()) => break,
+        let mut row = std::mem::take(&mut self.values);
+        loop {
+            match self.evaluate(&mut row) {
+                Ok(()) => break,
                 Err(DatumError::SequenceEmpty(id)) => Box::pin(self.session.fetch_block(id)).await?,
                 Err(e) => return Err(e.into()),
             }
         }
-if self.plan.generated.is_empty() { self.write(&mut row).await?; self.values = row; return Ok(()); }
+        if self.plan.generated.is_empty() {
+            self.write(&mut row).await?;
+            self.values = row;
+            return Ok(());
+        }
 
         self.pending.push((line, row));
         self.pending_bytes +=
@@ -390,7 +400,10 @@ if self.plan.generated.is_empty() { self.write(&mut row).await?; self.values = r
     fn evaluate(&self, row: &mut Vec<Datum>) -> Result<(), DatumError> {
         let env = Env { ctx: self.ctx, params: &[], slots: &[] };
         row.clear();
-        for value in &self.plan.values { row.push(eval(value, &self.input, env)?); } Ok(())
+        for value in &self.plan.values {
+            row.push(eval(value, &self.input, env)?);
+        }
+        Ok(())
     }
 
     fn name_field(&self, e: SqlError, record: &Record, at: usize, line: u64, column: &str) -> SqlError {

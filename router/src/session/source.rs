@@ -4,9 +4,9 @@ use futures::StreamExt;
 use parking_lot::Mutex;
 use tables::compiled::pipeline::Cursor;
 use tables::error::{SqlError, SqlResult};
+use tables::query::{RowBatch, RowStream};
 use tokio::task::JoinSet;
 use tracing::Instrument;
-use tables::query::{RowBatch, RowStream};
 
 /// Pulled batch by batch.
 pub enum Source {
@@ -21,7 +21,10 @@ pub enum Source {
 
 impl Source {
     /// As `next`, in a task that runs beside `work`. The error of `work` comes first, and ends the source.
-    pub async fn next_beside(&mut self, work: impl Future<Output = SqlResult<()>>) -> SqlResult<Option<RowBatch>> {
+    pub async fn next_beside(
+        &mut self,
+        work: impl Future<Output = SqlResult<()>>,
+    ) -> SqlResult<Option<RowBatch>> {
         let (mut source, mut reading) = (std::mem::replace(self, Source::Rows(None)), JoinSet::new());
         reading.spawn(async move { (source.next().await, source) }.in_current_span());
         // A thread keeps the task that it has spawned last to itself. This one frees the reader for another thread.
@@ -38,7 +41,6 @@ impl Source {
         *self = source;
         rows
     }
-
 
     /// The next rows; `None` at the end.
     ///

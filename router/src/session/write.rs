@@ -46,21 +46,25 @@ impl Session {
 
         let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
         let written: SqlResult<()> = async {
-let mut next = source.next().await?;
-while let Some(batch) = next {
-    // Checks of foreign keys change what the statement's reads see, and a stream reads ahead by itself.
-    let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN && scope.is_none() && matches!(source, Source::Cursor(_));
-    let written = write.run(&cx, batch, &mut progress, &mut returned).map_err(|e| with_given_values(e, &bound.prepared.statement.kind));
-    if reads_ahead {
-        next = Box::pin(source.next_beside(written)).await?;
-        continue;
-    }
+            let mut next = source.next().await?;
+            while let Some(batch) = next {
+                // Checks of foreign keys change what the statement's reads see, and a stream reads ahead by itself.
+                let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN
+                    && scope.is_none()
+                    && matches!(source, Source::Cursor(_));
+                let written = write
+                    .run(&cx, batch, &mut progress, &mut returned)
+                    .map_err(|e| with_given_values(e, &bound.prepared.statement.kind));
+                if reads_ahead {
+                    next = Box::pin(source.next_beside(written)).await?;
+                    continue;
+                }
 
-    written.await?;
+                written.await?;
                 if let Some(scope) = &scope {
                     progress.changes.sift(scope).await?;
                 }
-next = source.next().await?;
+                next = source.next().await?;
             }
             progress.moved.write(&cx.txn).await?;
             Ok(())

@@ -93,10 +93,12 @@ impl Pipeline {
                     at = input;
                 }
                 RelKind::Values(rows) => break Source::Values(rows.clone()),
-RelKind::TableFunction { calls, ordinality: false } => match &calls[..] {
-[SetCall { function: SetFunction::Table(function), args, .. }] => break Source::Function(function, args.clone()),
-_ => return Ok(None),
-},
+                RelKind::TableFunction { calls, ordinality: false } => match &calls[..] {
+                    [SetCall { function: SetFunction::Table(function), args, .. }] => {
+                        break Source::Function(function, args.clone());
+                    }
+                    _ => return Ok(None),
+                },
                 RelKind::Scan(scan) => match ScanOp::compile(scan, tables)? {
                     Some(op) => break Source::Scan(Box::new(op)),
                     None => return Ok(None),
@@ -128,7 +130,7 @@ _ => return Ok(None),
         stages
             && match &self.source {
                 Source::Values(rows) => rows.iter().flatten().all(is_compilable),
-Source::Function(_, args) => args.iter().all(is_compilable),
+                Source::Function(_, args) => args.iter().all(is_compilable),
                 Source::Scan(s) => s.filter.iter().chain(&s.limit).all(is_compilable),
             }
     }
@@ -305,7 +307,9 @@ impl Cursor {
             let mut batch = RowBatch::new();
             let read = match &pipeline.source {
                 Source::Values(rows) => self.values(&pipeline, rows, &mut batch),
-Source::Function(function, args) => Box::pin(self.function_rows(&pipeline, function, args, &mut batch)).await,
+                Source::Function(function, args) => {
+                    Box::pin(self.function_rows(&pipeline, function, args, &mut batch)).await
+                }
                 Source::Scan(op) if self.search.is_some() => {
                     Box::pin(self.searched_page(&pipeline, op, &mut batch)).await
                 }
@@ -463,8 +467,11 @@ Source::Function(function, args) => Box::pin(self.function_rows(&pipeline, funct
                     break;
                 }
 
-let keys = || chosen.iter().map(|row| row.0.clone()).collect();
-if self.txn.lock_unchanged(keys(), lock.strength).await? { granted.append(&mut chosen); continue; }
+                let keys = || chosen.iter().map(|row| row.0.clone()).collect();
+                if self.txn.lock_unchanged(keys(), lock.strength).await? {
+                    granted.append(&mut chosen);
+                    continue;
+                }
                 for (key, value) in get(&self.txn, keys(), &of_rows, Some(lock)).await? {
                     if op.admits(codec, &key, &value, &mut full, env)? {
                         granted.push((key, value));

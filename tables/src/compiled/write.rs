@@ -133,7 +133,13 @@ impl TableCodec {
         self.write_mirror(txn, Some(row), None).await
     }
 
-    async fn take_out(&self, txn: &Transaction, index: &IndexEntry, key: &[u8], row: &[Datum]) -> SqlResult<()> {
+    async fn take_out(
+        &self,
+        txn: &Transaction,
+        index: &IndexEntry,
+        key: &[u8],
+        row: &[Datum],
+    ) -> SqlResult<()> {
         if index.is_filling && matches!(Box::pin(self.look(txn, index, key, row)).await?, Present::Other) {
             return Ok(());
         }
@@ -186,10 +192,11 @@ impl TableCodec {
             self.primary().check_region(new)?;
         }
 
-let (mut old_key, mut entry) = (Vec::with_capacity(ENTRY_BYTES), Vec::with_capacity(ENTRY_BYTES));
-let copy = Bytes::copy_from_slice;
+        let (mut old_key, mut entry) = (Vec::with_capacity(ENTRY_BYTES), Vec::with_capacity(ENTRY_BYTES));
+        let copy = Bytes::copy_from_slice;
         for (tag, index) in self.indexes.iter().enumerate() {
-            old_key.clear(); index.codec.encode_key_into(old, &mut old_key)?;
+            old_key.clear();
+            index.codec.encode_key_into(old, &mut old_key)?;
             if index.state == ElementState::DeleteOnly {
                 txn.write_entry(&old_key, EntryWrite::Delete).await?;
                 continue;
@@ -200,7 +207,11 @@ let copy = Bytes::copy_from_slice;
                     Present::Nothing => None,
                     Present::Own(value) => Some(value),
                     Present::Other => {
-                        return Err(self.unique_violation(tag as u64, &copy(&old_key), &EvalContext::default()));
+                        return Err(self.unique_violation(
+                            tag as u64,
+                            &copy(&old_key),
+                            &EvalContext::default(),
+                        ));
                     }
                 };
                 Box::pin(txn.cput(copy(new_key), copy(new_value), expected, tag as u64)).await?;
@@ -246,7 +257,9 @@ let copy = Bytes::copy_from_slice;
         old: Option<&[Datum]>,
         new: Option<&[Datum]>,
     ) -> SqlResult<()> {
-if self.mirrors.is_empty() { return Ok(()); }
+        if self.mirrors.is_empty() {
+            return Ok(());
+        }
 
         let mut change = RowChange { before: old.map(Into::into), after: new.map(Into::into) };
         let mut source = self;
@@ -259,7 +272,11 @@ if self.mirrors.is_empty() { return Ok(()); }
 }
 
 /// The key and the value of a row's entry, in `buffer`.
-fn encode_entry<'b>(index: &IndexEntry, row: &[Datum], buffer: &'b mut Vec<u8>) -> SqlResult<(&'b [u8], &'b [u8])> {
+fn encode_entry<'b>(
+    index: &IndexEntry,
+    row: &[Datum],
+    buffer: &'b mut Vec<u8>,
+) -> SqlResult<(&'b [u8], &'b [u8])> {
     buffer.clear();
     index.codec.encode_key_into(row, buffer)?;
     let key_len = buffer.len();

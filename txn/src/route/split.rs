@@ -24,7 +24,8 @@ pub fn is_divisible(request: &Request) -> bool {
         | Request::Refresh(_)
         | Request::ResolveIntent(_)
         | Request::Ingest(_)
-        | Request::WriteBlock(_) | Request::LockRows(_)
+        | Request::WriteBlock(_)
+        | Request::LockRows(_)
         | Request::Collect(_) => !request.span().is_point(),
         _ => false,
     }
@@ -63,7 +64,10 @@ pub fn with_span(request: &Request, span: Span) -> Request {
         Request::Refresh(r) => r.span = span,
         Request::ResolveIntent(r) => r.span = span,
         Request::Ingest(r) => *r = r.within(&span),
-Request::LockRows(r) => { r.keys.retain(|key| span.contains(key)); r.span = span; }
+        Request::LockRows(r) => {
+            r.keys.retain(|key| span.contains(key));
+            r.span = span;
+        }
         Request::WriteBlock(r) => *r = r.within(&span),
         Request::Collect(r) => r.span = span,
         _ => {}

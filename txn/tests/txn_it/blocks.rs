@@ -128,6 +128,10 @@ async fn rows_are_locked_together_only_if_all_are_free_and_unchanged() {
 
     split(&db, row(16, 370)).await;
     for (n, is_free) in [(49, true), (300, false), (333, true), (369, false), (370, false)] {
-        assert_eq!(begin(&db).get_for_update(row(16, n), WaitPolicy::Error).await.is_ok(), is_free, "row {n}");
+        assert_eq!(
+            begin(&db).get_for_update(row(16, n), WaitPolicy::Error).await.is_ok(),
+            is_free,
+            "row {n}"
+        );
     }
 }

@@ -10,7 +10,13 @@ const BATCH_ROWS: usize = 256;
 
 impl Cursor {
     /// Takes the function's next rows through the stages.
-    pub(super) async fn function_rows(&mut self, pipeline: &Pipeline, function: &TableFunction, args: &[Scalar], out: &mut RowBatch) -> SqlResult<()> {
+    pub(super) async fn function_rows(
+        &mut self,
+        pipeline: &Pipeline,
+        function: &TableFunction,
+        args: &[Scalar],
+        out: &mut RowBatch,
+    ) -> SqlResult<()> {
         let (params, slots, ctx) = (self.params.clone(), self.slots.clone(), self.ctx.clone());
         let env = Env { ctx: &ctx, params: &params, slots: &slots };
         if matches!(self.state, State::Calling(_)) {
