@@ -7,27 +7,30 @@
 //! [`persist`]: crate::seam::StateStore::persist
 
 pub(crate) mod directory;
+mod options;
 mod journal;
 mod backlog;
 mod brake;
 mod in_place;
 mod rows;
+mod snapshot;
 mod tables;
 
 pub use directory::{make_private_directory, room_at};
+pub use options::StoreOptions;
 
 use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError};
 use bytes::Bytes;
 use directory::Directory;
-use fjall::{
-    AbstractTree, Database, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable, SeqNo, Slice,
-    config::FilterPolicy,
-};
+use fjall::{AbstractTree, Database, OwnedWriteBatch, PersistMode, SeqNo, Slice};
 use kv::command::{Keyspace, WriteBatch};
 use std::{
     ops::Bound,
     path::Path,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 use txn::watch::{self, Kind};
@@ -38,71 +41,6 @@ pub const STATE_FORMAT: u32 = 1;
 const COPY_BYTES_MAX: usize = 1024;
 /// How long `open` waits for the threads of an earlier instance in this process to let go of fjall's own lock.
 const OPEN_RETRIES: u32 = 50;
-
-/// Sizes. Memory is about the caches plus twice `memtable_bytes` under load.
-#[derive(Clone, Debug)]
-pub struct StoreOptions {
-    /// Block cache.
-    pub cache_bytes: u64,
-    /// For the `CachedStore` in front of this store.
-    pub row_cache_bytes: u64,
-    /// Memtable of the keyspace of versions; the others get a quarter.
-    pub memtable_bytes: u64,
-    /// Threads that flush and compact; at least 1. The first of several only flushes, and spins while a compaction waits for
-    /// one of the others. So there must be one thread, or more than compactions run at a time.
-    pub worker_threads: usize,
-    /// Journals may take this much before cold keyspaces are flushed; at least 64 MiB.
-    pub journal_bytes_max: u64,
-    /// Open tables.
-    pub open_files_max: usize,
-}
-
-impl Default for StoreOptions {
-    fn default() -> Self {
-        StoreOptions {
-            cache_bytes: 128 << 20,
-            row_cache_bytes: 256 << 20,
-            memtable_bytes: 64 << 20,
-            worker_threads: 6,
-            journal_bytes_max: 512 << 20,
-            open_files_max: 900,
-        }
-    }
-}
-
-impl StoreOptions {
-    /// Sizes for a process that may take `bytes` for its caches and what is not saved yet; 0: the default.
-    pub fn within(bytes: u64) -> Self {
-        const LEAST: u64 = 4 << 20;
-        if bytes == 0 {
-            return Self::default();
-        }
-        let memtable_bytes = (bytes / 8).clamp(LEAST, 256 << 20);
-        let cache_bytes = (bytes.saturating_sub(3 * memtable_bytes) / 2).max(LEAST);
-        StoreOptions { cache_bytes, row_cache_bytes: cache_bytes, memtable_bytes, ..Self::default() }
-    }
-
-    /// These sizes, lowered so that journals and flushes fit a disk of `total_bytes`.
-    pub fn on_disk_of(self, total_bytes: u64) -> Self {
-        StoreOptions {
-            memtable_bytes: self.memtable_bytes.min((total_bytes / 64).max(4 << 20)),
-            journal_bytes_max: self.journal_bytes_max.min((total_bytes / 16).max(64 << 20)),
-            ..self
-        }
-    }
-
-    /// For several cells in one process that together stay small.
-    pub fn small() -> Self {
-        StoreOptions {
-            cache_bytes: 8 << 20,
-            row_cache_bytes: 4 << 20,
-            memtable_bytes: 8 << 20,
-            worker_threads: 1,
-            journal_bytes_max: 64 << 20,
-            open_files_max: 100,
-        }
-    }
-}
 
 /// The product's state store.
 pub struct FjallStore {
@@ -115,6 +53,8 @@ pub struct FjallStore {
     journal: in_place::JournalUse,
     /// When a block last became a table.
     last_table: parking_lot::Mutex<Option<std::time::Instant>>,
+    /// No batch with a lower sequence number is still being inserted.
+    whole_below: AtomicU64,
     directory: Directory,
     torn_bytes: u64,
     journal_bytes_max: u64,
@@ -181,23 +121,8 @@ impl FjallStore {
             }
         }
         let database = Self::open_database(&data, options)?;
-        let open = |keyspace: Keyspace| {
-            let memtable = if keyspace == Keyspace::Versions {
-                options.memtable_bytes
-            } else {
-                options.memtable_bytes / 4
-            };
-            let create = || {
-                let options =
-                    KeyspaceCreateOptions::default().manual_journal_persist(true).max_memtable_size(memtable);
-                // A version is found by a range read, which no bloom filter helps.
-                if keyspace == Keyspace::Versions {
-                    options.filter_policy(FilterPolicy::disabled())
-                } else {
-                    options
-                }
-            };
-            database.keyspace(name(keyspace), create).map_err(store_error)
+        let open = |keyspace| {
+            database.keyspace(name(keyspace), || options.of_keyspace(keyspace)).map_err(store_error)
         };
         let [versions, locks, markers, local, store] = Keyspace::ALL.map(open);
         let keyspaces = [versions?, locks?, markers?, local?, store?];
@@ -208,6 +133,7 @@ impl FjallStore {
             registering: Default::default(),
             journal: Default::default(),
             last_table: Default::default(),
+            whole_below: AtomicU64::new(0),
             directory,
             torn_bytes,
             journal_bytes_max: options.journal_bytes_max,
@@ -255,7 +181,12 @@ impl FjallStore {
             }
         }
         let _no_table = self.registering.read_recursive();
-        batch.commit().map_err(|e| self.poison(store_error(e)))
+        let lowest_seqno = self.database().seqno();
+        batch.commit().map_err(|e| self.poison(store_error(e)))?;
+        if len > 0 {
+            self.whole_below.fetch_max(lowest_seqno + 1, Ordering::SeqCst);
+        }
+        Ok(())
     }
 
     fn sync(&self) -> Result<(), StoreError> {
@@ -314,7 +245,7 @@ impl StateReader for FjallStore {
 
 impl StateStore for FjallStore {
     fn snapshot(&self) -> Box<dyn StateReader> {
-        Box::new(FjallSnapshot { snapshot: self.database().snapshot(), keyspaces: self.keyspaces.clone() })
+        Box::new(self.whole_snapshot())
     }
     fn write(&self, batches: &[&WriteBatch]) -> Result<(), StoreError> {
         self.write_waiting(batches)
@@ -355,28 +286,6 @@ impl Drop for FjallStore {
         if let Err(e) = clean.and_then(|()| self.directory.mark_clean()) {
             tracing::warn!(error = %e, "state store was not closed cleanly");
         }
-    }
-}
-
-struct FjallSnapshot {
-    snapshot: fjall::Snapshot,
-    keyspaces: [fjall::Keyspace; 5],
-}
-
-impl StateReader for FjallSnapshot {
-    fn get(&self, keyspace: Keyspace, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let found = self.snapshot.get(&self.keyspaces[keyspace as usize], key);
-        Ok(found.map_err(|e| read_error(keyspace, e))?.map(bytes))
-    }
-    fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
-        if is_empty_range(start, end) {
-            return Box::new(std::iter::empty());
-        }
-        boxed(
-            keyspace,
-            self.snapshot.range::<&[u8], _>(&self.keyspaces[keyspace as usize], bounds(start, end)),
-            reverse,
-        )
     }
 }
 

@@ -239,3 +239,28 @@ fn the_store_tells_its_backlog_before_it_halts_writers() {
     assert!(store.backlog().unwrap().starts_with("3 memtables of versions"));
     put(&store, Keyspace::Versions, b"key", b"is still taken");
 }
+
+#[test]
+fn a_snapshot_shows_no_half_of_a_batch_when_a_compaction_ends() {
+    const ROWS: u32 = 50_000;
+    let dir = tempfile::tempdir().unwrap();
+    let store = open(dir.path());
+    let mut batch = WriteBatch::default();
+    (0..=ROWS).for_each(|n| batch.put(Keyspace::Versions, &n.to_be_bytes(), b"row"));
+    let has = |reader: &dyn StateReader, n: u32| {
+        reader.get(Keyspace::Versions, &n.to_be_bytes()).unwrap().is_some()
+    };
+
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| store.write(&[&batch]).unwrap());
+        while !has(&store, 0) && !writer.is_finished() {
+            std::thread::yield_now();
+        }
+
+        // What lsm-tree does when it installs a new version of a tree.
+        let supervisor = &store.database().supervisor;
+        supervisor.snapshot_tracker.publish(supervisor.seqno.next());
+        let snapshot = store.snapshot();
+        assert!(has(&*snapshot, 0) && has(&*snapshot, ROWS));
+    });
+}

@@ -1,0 +1,92 @@
+//! The sizes of a store, and how fjall lays out each keyspace.
+
+use fjall::{
+    CompressionType, KeyspaceCreateOptions,
+    config::{BlockSizePolicy, CompressionPolicy, FilterPolicy},
+};
+use kv::command::Keyspace;
+
+/// Versions are mostly read many at a time: by scans, and for a page of the cache.
+const VERSIONS_BLOCK_BYTES: u32 = 8 << 10;
+
+/// Sizes. Memory is about the caches plus twice `memtable_bytes` under load.
+#[derive(Clone, Debug)]
+pub struct StoreOptions {
+    /// Block cache.
+    pub cache_bytes: u64,
+    /// For the `CachedStore` in front of this store.
+    pub row_cache_bytes: u64,
+    /// Memtable of the keyspace of versions; the others get a quarter.
+    pub memtable_bytes: u64,
+    /// Threads that flush and compact; at least 1. The first of several only flushes, and spins while a compaction waits for
+    /// one of the others. So there must be one thread, or more than compactions run at a time.
+    pub worker_threads: usize,
+    /// Journals may take this much before cold keyspaces are flushed; at least 64 MiB.
+    pub journal_bytes_max: u64,
+    /// Open tables.
+    pub open_files_max: usize,
+}
+
+impl Default for StoreOptions {
+    fn default() -> Self {
+        StoreOptions {
+            cache_bytes: 128 << 20,
+            row_cache_bytes: 256 << 20,
+            memtable_bytes: 64 << 20,
+            worker_threads: 6,
+            journal_bytes_max: 512 << 20,
+            open_files_max: 900,
+        }
+    }
+}
+
+impl StoreOptions {
+    /// Sizes for a process that may take `bytes` for its caches and what is not saved yet; 0: the default.
+    pub fn within(bytes: u64) -> Self {
+        const LEAST: u64 = 4 << 20;
+        if bytes == 0 {
+            return Self::default();
+        }
+        let memtable_bytes = (bytes / 8).clamp(LEAST, 256 << 20);
+        let cache_bytes = (bytes.saturating_sub(3 * memtable_bytes) / 2).max(LEAST);
+        StoreOptions { cache_bytes, row_cache_bytes: cache_bytes, memtable_bytes, ..Self::default() }
+    }
+
+    /// These sizes, lowered so that journals and flushes fit a disk of `total_bytes`.
+    pub fn on_disk_of(self, total_bytes: u64) -> Self {
+        StoreOptions {
+            memtable_bytes: self.memtable_bytes.min((total_bytes / 64).max(4 << 20)),
+            journal_bytes_max: self.journal_bytes_max.min((total_bytes / 16).max(64 << 20)),
+            ..self
+        }
+    }
+
+    /// For several cells in one process that together stay small.
+    pub fn small() -> Self {
+        StoreOptions {
+            cache_bytes: 8 << 20,
+            row_cache_bytes: 4 << 20,
+            memtable_bytes: 8 << 20,
+            worker_threads: 1,
+            journal_bytes_max: 64 << 20,
+            open_files_max: 100,
+        }
+    }
+
+    /// fjall stores these when it makes the keyspace, and ignores them at later starts.
+    pub(super) fn of_keyspace(&self, keyspace: Keyspace) -> KeyspaceCreateOptions {
+        // Also level 0 is compressed: the tables of a load move down without being written again.
+        let options = KeyspaceCreateOptions::default()
+            .manual_journal_persist(true)
+            .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
+
+        match keyspace {
+            // A version is found by a range read, which no bloom filter helps.
+            Keyspace::Versions => options
+                .max_memtable_size(self.memtable_bytes)
+                .data_block_size_policy(BlockSizePolicy::all(VERSIONS_BLOCK_BYTES))
+                .filter_policy(FilterPolicy::disabled()),
+            _ => options.max_memtable_size(self.memtable_bytes / 4),
+        }
+    }
+}
