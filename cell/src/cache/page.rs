@@ -11,6 +11,8 @@ use smallvec::SmallVec;
 const SLOT_MASK: u8 = 63;
 /// A larger version is left to the store.
 const VERSION_BYTES_MAX: usize = 2 << 10;
+/// A page has this fraction of its bytes to spare, so that an update seldom moves it.
+const SPARE_DIVISOR: usize = 8;
 /// A load gives up after so many rows, so many bytes, or so many replaced versions in a row.
 const LOAD_ROWS_MAX: usize = 256;
 const LOAD_BYTES_MAX: usize = 32 << 10;
@@ -51,7 +53,8 @@ impl Page {
         let mut last = first.clone();
         last[first.len() - 1] |= SLOT_MASK;
 
-        let (mut page, mut passed) = (Page::default(), 0u64);
+        let (mut page, mut passed) =
+            (Page { rows: Vec::with_capacity(LOAD_BYTES_MAX), ..Page::default() }, 0u64);
         let (mut bytes, mut replaced) = (0, 0);
         for (rows, row) in
             store.range(Keyspace::Versions, first, &mvcc::after_versions(&last), false).enumerate()
@@ -76,8 +79,9 @@ impl Page {
         }
 
         page.known |= !passed;
-        page.rows.shrink_to_fit();
-        Ok(page)
+        let mut rows = Vec::with_capacity(page.rows.len() + page.rows.len() / SPARE_DIVISOR);
+        rows.extend_from_slice(&page.rows);
+        Ok(Page { rows, ..page })
     }
 
     /// The newest version of the slot's key, or that it has none; `None`: the page does not know.
@@ -165,7 +169,7 @@ impl Page {
             let new_total = total + start + len - end;
             if new_total > self.rows.capacity() {
                 // A page that fills doubles. A row that grows takes only a little spare room.
-                let spare = if start == end { total } else { total / 8 };
+                let spare = if start == end { total } else { total / SPARE_DIVISOR };
                 self.rows.reserve_exact(new_total - total + spare);
             }
 
