@@ -7,7 +7,7 @@ use crate::{
     view::View,
 };
 use kv::{
-    Key, Reply, Request, Span, key,
+    BatchRequest, Key, KvError, Reply, Request, Span, key,
     mvcc::LockStrength,
     reply::GetReply,
     request::{Get, LockRows, Scan, WaitPolicy},
@@ -16,6 +16,9 @@ use std::sync::Arc;
 
 /// Fewer rows are locked one by one, so that a new leaseholder hears of their locks.
 const UNCHANGED_ROWS_MIN: usize = 64;
+
+/// About as many pages as a range remembers the locks of.
+const PAGES_AHEAD_MAX: usize = 500;
 
 /// A lock on one key, which may be absent, or on the rows of a span.
 #[derive(Clone, Debug)]
@@ -76,6 +79,49 @@ impl Coordinator {
         let counts =
             replies.iter().map(|r| if let Some(Reply::Done(done)) = &r.reply { done.count } else { 0 });
         Ok(counts.sum::<u64>() == keys.len() as u64)
+    }
+
+    pub async fn lock_ahead(
+        self: &Arc<Self>,
+        span: Span,
+        strength: LockStrength,
+        page_rows: u64,
+    ) -> Result<(), TxnError> {
+        self.state.lock().footprint.lock(span.clone(), false);
+        let mut rest = Some(span);
+        for _ in 0..PAGES_AHEAD_MAX {
+            let Some(span) = rest else { break };
+            let now = self.services.clock.now().to_timestamp();
+            let mut header = {
+                let state = self.state.lock();
+                state.usable()?;
+                self.header(&state, state.sequences.read_at(), WaitPolicy::Block)?
+            };
+            // Nobody looks at the rows, so a range may read them at any time. The transaction does not learn at which.
+            (header.keys_max, header.without_values, header.can_forward_read_ts) = (page_rows, true, true);
+            if let Some(txn) = &mut header.txn {
+                txn.write_ts.forward(now);
+                txn.read_ts = txn.write_ts;
+            }
+
+            let scan = self.request_for(&LockRequest { span: span.clone(), strength, is_read: false });
+            rest = match self.services.sender.send(BatchRequest::new(header, [scan])).await {
+                Ok(mut reply) => match reply.replies.pop().and_then(|r| r.reply) {
+                    Some(Reply::Scan(page)) => page.resume,
+                    _ => None,
+                },
+                // A scan over several ranges is not moved. It has taken its locks, so the next one passes.
+                Err(KvError::WriteTooOld(newer)) => {
+                    self.services.clock.reach(newer.actual.next()).await;
+                    Some(span)
+                }
+                Err(error) => {
+                    self.undecided(&error);
+                    return Err(error.into());
+                }
+            };
+        }
+        Ok(())
     }
 
     fn request_for(&self, wanted: &LockRequest) -> Request {

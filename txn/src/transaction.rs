@@ -198,6 +198,18 @@ impl Transaction {
         Box::pin(self.inner.lock_unchanged(keys, strength, self.view)).await
     }
 
+    /// Locks the rows of the rest of a locking scan, and then moves the reads to the present. Beside busy writers, each page would
+    /// otherwise meet a newer row and refresh all pages before it.
+    pub async fn lock_ahead(
+        &self,
+        rest: Span,
+        strength: LockStrength,
+        page_rows: u64,
+    ) -> Result<(), TxnError> {
+        self.inner.lock_ahead(rest, strength, page_rows).await?;
+        self.refresh("others have written among the rows that it has read").await
+    }
+
     /// Says that all cells know the strengths below `Exclusive`. Until then every locking read locks exclusively.
     pub fn allow_weak_locks(&self) {
         self.inner.state.lock().has_weak_locks = true;

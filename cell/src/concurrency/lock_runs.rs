@@ -76,6 +76,9 @@ impl LockRuns {
 
     /// Beyond the bounds the locks are not remembered, for a refresh proves the reads anyway.
     pub fn add(&mut self, keys: Arc<SortedKeys>, holder: Holder) {
+        // A scan that has met a newer row comes again.
+        self.0.retain(|run| run.holder != holder || run.keys != keys);
+
         let bytes = self.0.iter().map(|run| run.keys.bytes.len()).sum::<usize>() + keys.bytes.len();
         if self.0.len() < RUNS_MAX && bytes <= RUN_BYTES_MAX {
             let held = keys.places.len();

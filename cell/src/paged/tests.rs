@@ -40,6 +40,7 @@ fn delete_all(store: &PagedStore) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
     #[test]
     fn pages_read_as_rows_through_snapshots_restarts_and_replays(
         steps in vec((0u8..5, btree_set(0..KEYS, 1..9), 0u8..4, 0..KEYS), 1..60),

@@ -16,6 +16,7 @@ mod drivers;
 mod foreign_key_regions;
 mod foreign_keys;
 mod known_places;
+mod large_statements;
 mod leaks;
 mod long_read;
 mod monitoring;

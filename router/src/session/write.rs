@@ -44,6 +44,10 @@ impl Session {
         let cx = WriteContext { eval, params: bound.params.clone(), slots, txn, row_ids };
         let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
 
+        if let Source::Cursor(cursor) = &mut source {
+            cursor.expect_all_rows();
+        }
+
         let (mut progress, mut returned) = (Progress::new(changes), RowBatch::new());
         let written: SqlResult<()> = async {
             let mut next = source.next().await?;

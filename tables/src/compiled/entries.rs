@@ -26,6 +26,8 @@ const PAGE_ROWS_FIRST: u64 = 128;
 const PAGE_ROWS_MAX: u64 = 4_096;
 /// Bytes of one page of a scan.
 const PAGE_BYTES_MAX: u64 = 1 << 20;
+/// After so many pages that have met newer rows, a statement that takes all rows locks the others ahead.
+const OVERTAKEN_PAGES_MAX: u32 = 3;
 /// Keys of one multi-get.
 const GET_KEYS_MAX: usize = 512;
 
@@ -55,6 +57,8 @@ pub struct Entries {
     are_far: bool,
     /// The next page of spans comes from the nearest region alone.
     near_first: bool,
+    /// Pages that have moved the read timestamp; `None`: the reader may stop early.
+    overtaken: Option<u32>,
     values: Values,
 }
 
@@ -124,7 +128,18 @@ impl Entries {
         }
         let are_far = lanes.iter().any(|lane| !lane.region.is_empty() && lane.region != home);
         let (page_rows, guard, values) = (PAGE_ROWS_FIRST, None, Values::All);
-        Entries { lanes, reverse, ordered, apart, page_rows, guard, are_far, near_first: false, values }
+        Entries {
+            lanes,
+            reverse,
+            ordered,
+            apart,
+            page_rows,
+            guard,
+            are_far,
+            near_first: false,
+            overtaken: None,
+            values,
+        }
     }
     /// Leaves other columns than these where they are.
     pub fn with_columns(mut self, columns: &ColumnIds) -> Entries {
@@ -152,6 +167,11 @@ impl Entries {
         Entries { near_first: is_near && !self.ordered && limit <= PAGE_ROWS_FIRST, ..self }
     }
 
+    /// Tells that the reader takes all entries.
+    pub fn exhaustive(self) -> Entries {
+        Entries { overtaken: Some(0), ..self }
+    }
+
     pub fn guarded(self, guard: Option<Guard>) -> Entries {
         Entries { guard, ..self }
     }
@@ -172,8 +192,18 @@ impl Entries {
                 let Some(span) = lane.spans.pop_front() else { return Ok(None) };
                 let limits = limits(self.reverse, self.page_rows, &self.values, options);
                 self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);
+                let read_ts = txn.read_ts();
                 let page = txn.scan(span, limits).await?;
                 if let Some(rest) = page.resume {
+                    if let (Some(pages), Some(lock)) = (&mut self.overtaken, options.lock_spans)
+                        && lock.wait == kv::request::WaitPolicy::Block
+                        && txn.read_ts() > read_ts
+                    {
+                        *pages += 1;
+                        if pages.is_multiple_of(OVERTAKEN_PAGES_MAX) {
+                            Box::pin(txn.lock_ahead(rest.clone(), lock.strength, PAGE_ROWS_MAX)).await?;
+                        }
+                    }
                     lane.spans.push_front(rest);
                 }
                 let entries = page.rows.into_iter().map(|r| (r.key, r.value)).collect();

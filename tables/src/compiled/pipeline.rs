@@ -229,6 +229,8 @@ pub struct Cursor {
     scan_left: u64,
     /// Rows after which the caller stops.
     expected: u64,
+    /// The caller is known to take all rows.
+    is_exhaustive: bool,
     /// The error that follows the rows which were given out last.
     failure: Option<SqlError>,
     search: Option<Search>,
@@ -267,6 +269,7 @@ impl Cursor {
             limits: Vec::new(),
             scan_left: u64::MAX,
             expected: u64::MAX,
+            is_exhaustive: false,
             failure: None,
             search: None,
         }
@@ -275,6 +278,11 @@ impl Cursor {
     /// Tells that the caller wants only the first row, so that reads stay near if they can.
     pub fn expect_one_row(&mut self) {
         self.expected = 1;
+    }
+
+    /// Tells that the caller takes all rows, so that they may be locked ahead.
+    pub fn expect_all_rows(&mut self) {
+        self.is_exhaustive = true;
     }
 
     /// The next rows; `None` at the end.
@@ -360,6 +368,8 @@ impl Cursor {
                 row_count(op.limit.as_ref(), env, u64::MAX, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT)?;
             let limits = self.limits.iter().map(|(skip, left)| skip.saturating_add(*left));
             let limit = limits.fold(self.scan_left.min(self.expected), u64::min);
+            let entries =
+                if self.is_exhaustive && limit == u64::MAX { entries.exhaustive() } else { entries };
             self.state = State::Reading(Some(entries.limited(limit, home)));
         }
         if self.limits.iter().any(|l| l.1 == 0) || self.scan_left == 0 {
