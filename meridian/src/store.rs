@@ -24,6 +24,7 @@ pub fn open(dir: &Path, state: &StoreOptions, log: LogOptions) -> anyhow::Result
     let store = FjallStore::open(&dir.join("state"), state).with_context(place)?;
     let state = CachedStore::new(store, state.row_cache_bytes);
     let log = RaftEngineLog::open(&dir.join("log"), log).with_context(place)?;
+    log.complete_on_runtime().with_context(place)?;
     Stores::load(Arc::new(state), Arc::new(log), SystemClock.wall_ns() / 1_000_000).with_context(place)
 }
 

@@ -17,6 +17,7 @@
 //! over `kill -9` too.
 
 pub(crate) mod bounds;
+mod completions;
 mod files;
 mod group;
 mod fetch;
@@ -28,6 +29,7 @@ use crate::{
     store::directory::Directory,
 };
 use bytes::Bytes;
+use completions::Completions;
 use group::Group;
 use kv::RangeId;
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -37,7 +39,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     path::Path,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     thread::JoinHandle,
@@ -144,6 +146,7 @@ struct Inner {
     poisoned: Mutex<Option<String>>,
     next_submission: AtomicU64,
     cached_bytes: AtomicUsize,
+completions: OnceLock<Completions>,
 }
 
 /// The product's log store.
@@ -193,6 +196,7 @@ impl RaftEngineLog {
             poisoned: Mutex::new(None),
             next_submission: AtomicU64::new(1),
             cached_bytes: AtomicUsize::new(0),
+completions: OnceLock::new(),
         });
         let spawn = |name: &'static str, run: fn(&Inner)| {
             let inner = inner.clone();
@@ -201,6 +205,17 @@ impl RaftEngineLog {
         };
         let threads = vec![spawn("log-writer", writer::run)?, spawn("log-purge", purge)?];
         Ok(RaftEngineLog { inner, threads, directory })
+    }
+
+    /// Lets the current runtime, if there is one, call every `done`. For a log that has had no submission yet.
+    ///
+    /// # Errors
+    /// The operating system has no pipe to give.
+    pub fn complete_on_runtime(&self) -> std::io::Result<()> {
+        if tokio::runtime::Handle::try_current().is_ok() && std::env::var_os("MERIDIAN_TRY_NO_PIPE").is_none() {
+            drop(self.inner.completions.set(Completions::start()?));
+        }
+        Ok(())
     }
 
     /// Bytes of entries in memory; for metrics.

@@ -264,3 +264,47 @@ fn log_journals_and_reserve_leave_half_of_any_disk_for_rows() {
         assert!(log + 2 * state.journal_bytes_max + reserve <= disk / 2, "{disk}");
     }
 }
+
+#[tokio::test]
+async fn the_runtime_gets_every_completion_in_order() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(dir.path());
+    log.complete_on_runtime().unwrap();
+
+    let (sender, mut completed) = tokio::sync::mpsc::unbounded_channel();
+    for n in 0..2_000 {
+        let sender = sender.clone();
+        let done = move |_| sender.send((n, std::thread::current().id())).unwrap();
+        log.submit(RangeId(1), vec![], Box::new(done));
+        tokio::task::yield_now().await;
+    }
+    drop((log, sender));
+
+    for n in 0..2_000 {
+        assert_eq!(completed.recv().await, Some((n, std::thread::current().id())));
+    }
+}
+
+#[tokio::test]
+async fn files_that_are_used_again_hold_what_was_synced_after_a_crash() {
+    let dir = tempfile::tempdir().unwrap();
+    let origin = dir.path().join("origin");
+    let options = LogOptions { file_bytes: 30_000, purge_bytes: 90_000, ..LogOptions::default() };
+    let log = RaftEngineLog::open(&origin, options.clone()).unwrap();
+    let data = |index: u64| vec![index as u8; 1_000 + (index as usize * 977) % 5_000];
+
+    for index in 1..=130 {
+        append(&log, 1, index, data(index)).await;
+        if index % 13 != 0 {
+            continue;
+        }
+        submit(&log, RangeId(1), vec![LogChange::PurgeThrough { through: index - 12 }]).await.unwrap().unwrap();
+        log.inner.purge_by(Engine::purge_expired_files);
+
+        let crashed = dir.path().join(index.to_string());
+        copy_as_on_disk(&origin, &crashed);
+        let found = RaftEngineLog::open(&crashed, options.clone()).unwrap().read(RangeId(1), 1, 200, usize::MAX);
+        assert!(found.unwrap().into_iter().map(|entry| entry.data).eq((index - 11..=index).map(data)), "{index}");
+    }
+    assert!(!origin.join("data/0000000000000001.raftlog").exists(), "the first file has a new name");
+}

@@ -1,6 +1,6 @@
 //! The thread that writes: everything queued goes into one batch with one sync.
 
-use super::{Inner, group::Operation};
+use super::{Inner, completions, group::Operation};
 use crate::{
     panics,
     seam::{LogDone, StoreError},
@@ -47,12 +47,14 @@ pub(super) fn run(inner: &Inner) {
         if let Err(e) = &written {
             inner.poison("log-writer", e.to_string());
         }
-        for item in items {
-            if item.bytes > 0 {
-                synced.push_back((item.group, item.submission));
-            }
-            (item.done)(written.clone().and(item.result));
+
+        synced.extend(items.iter().filter(|item| item.bytes > 0).map(|item| (item.group, item.submission)));
+        let completed = items.into_iter().map(|item| (item.done, written.clone().and(item.result)));
+        match inner.completions.get() {
+            Some(runtime) => runtime.send(completed),
+            None => completions::run(completed),
         }
+
         if written.is_ok() {
             let full = |synced: &VecDeque<_>| {
                 synced.len() > SYNCED_MAX
