@@ -71,7 +71,7 @@ impl Planted {
 pub fn raft_config(faults: &Faults) -> Arc<raft::Config> {
     let mut config = raft::config();
     if faults.few_notifications() {
-        Arc::make_mut(&mut config).notification_channel_size = Some(1_024);
+        Arc::make_mut(&mut config).notification_channel_size = Some(400);
     }
     config
 }

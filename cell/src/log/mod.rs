@@ -146,7 +146,7 @@ struct Inner {
     poisoned: Mutex<Option<String>>,
     next_submission: AtomicU64,
     cached_bytes: AtomicUsize,
-completions: OnceLock<Completions>,
+    completions: OnceLock<Completions>,
 }
 
 /// The product's log store.
@@ -196,7 +196,7 @@ impl RaftEngineLog {
             poisoned: Mutex::new(None),
             next_submission: AtomicU64::new(1),
             cached_bytes: AtomicUsize::new(0),
-completions: OnceLock::new(),
+            completions: OnceLock::new(),
         });
         let spawn = |name: &'static str, run: fn(&Inner)| {
             let inner = inner.clone();
@@ -212,7 +212,8 @@ completions: OnceLock::new(),
     /// # Errors
     /// The operating system has no pipe to give.
     pub fn complete_on_runtime(&self) -> std::io::Result<()> {
-        if tokio::runtime::Handle::try_current().is_ok() && std::env::var_os("MERIDIAN_TRY_NO_PIPE").is_none() {
+        if tokio::runtime::Handle::try_current().is_ok() && std::env::var_os("MERIDIAN_TRY_NO_PIPE").is_none()
+        {
             drop(self.inner.completions.set(Completions::start()?));
         }
         Ok(())

@@ -298,13 +298,20 @@ async fn files_that_are_used_again_hold_what_was_synced_after_a_crash() {
         if index % 13 != 0 {
             continue;
         }
-        submit(&log, RangeId(1), vec![LogChange::PurgeThrough { through: index - 12 }]).await.unwrap().unwrap();
+        submit(&log, RangeId(1), vec![LogChange::PurgeThrough { through: index - 12 }])
+            .await
+            .unwrap()
+            .unwrap();
         log.inner.purge_by(Engine::purge_expired_files);
 
         let crashed = dir.path().join(index.to_string());
         copy_as_on_disk(&origin, &crashed);
-        let found = RaftEngineLog::open(&crashed, options.clone()).unwrap().read(RangeId(1), 1, 200, usize::MAX);
-        assert!(found.unwrap().into_iter().map(|entry| entry.data).eq((index - 11..=index).map(data)), "{index}");
+        let found =
+            RaftEngineLog::open(&crashed, options.clone()).unwrap().read(RangeId(1), 1, 200, usize::MAX);
+        assert!(
+            found.unwrap().into_iter().map(|entry| entry.data).eq((index - 11..=index).map(data)),
+            "{index}"
+        );
     }
     assert!(!origin.join("data/0000000000000001.raftlog").exists(), "the first file has a new name");
 }

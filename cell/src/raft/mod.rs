@@ -54,11 +54,14 @@ pub(crate) async fn start(
     log: log::GroupLog,
     machine: machine::Machine,
 ) -> Result<(Raft, Proposer), Fatal> {
-    runtime::in_one_task(Box::pin(async {
-        let pace = network.pace.clone();
-        let raft = Raft::new(network.from_replica.0, config, network, log, machine).await?;
-        Ok((raft.clone(), proposer::start(raft, pace)))
-    }))
+    runtime::in_one_task(
+        network.pace.first_slot(),
+        Box::pin(async {
+            let pace = network.pace.clone();
+            let raft = Raft::new(network.from_replica.0, config, network, log, machine).await?;
+            Ok((raft.clone(), proposer::start(raft, pace)))
+        }),
+    )
     .await
 }
 
@@ -162,21 +165,23 @@ pub const SEED_INDEX: u64 = 10;
 pub const SEED_TERM: u64 = 1;
 
 /// Time between two heartbeats of a leader, milliseconds.
-pub const HEARTBEAT_MS: u64 = 500;
+pub const HEARTBEAT_MS: u64 = 2 * runtime::TICK.as_millis() as u64;
+/// A heartbeat is due this much earlier, so that it does not miss its tick after a late one.
+const HEARTBEAT_SLACK_MS: u64 = 20;
 /// A follower that hears nothing for a time between these two asks for votes, milliseconds.
 pub const ELECTION_MIN_MS: u64 = 1_200;
 pub const ELECTION_MAX_MS: u64 = 2_000;
 /// Entries in one append message.
 const PAYLOAD_ENTRIES_MAX: u64 = 128;
-/// A group's task writes to its own channel of notifications, and hangs for ever if that is full. A timer adds ten a second
-/// while the task waits for the disk, so this outlasts a sync of 110 minutes. Unused places take no memory.
+/// A group's task writes to its own channel of notifications, and hangs for ever if that is full. A timer adds four a second
+/// while the task waits for the disk, so this outlasts a sync of four hours. Unused places take no memory.
 const NOTIFICATIONS_MAX: u64 = 65_536;
 
 /// The configuration of every group.
 pub fn config() -> Arc<Config> {
     let config = Config {
         cluster_name: "meridian".to_owned(),
-        heartbeat_interval: HEARTBEAT_MS,
+        heartbeat_interval: HEARTBEAT_MS - HEARTBEAT_SLACK_MS,
         election_timeout_min: ELECTION_MIN_MS,
         election_timeout_max: ELECTION_MAX_MS,
         max_payload_entries: PAYLOAD_ENTRIES_MAX,

@@ -92,6 +92,10 @@ impl Pace {
         self.cell.round_trips.lock().entry(store).or_default().clone()
     }
 
+    pub(super) fn first_slot(&self) -> Instant {
+        self.cell.first_slot
+    }
+
     pub(super) fn end_of_slot(&self, now: Instant) -> Instant {
         let used_ns = (now - self.cell.first_slot).as_nanos() % SLOT.as_nanos();
         now + (SLOT - Duration::from_nanos(used_ns as u64))

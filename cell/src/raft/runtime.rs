@@ -21,23 +21,27 @@ use std::{
     task::{Poll, Wake, Waker},
     time::Duration,
 };
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 
 /// Passes over its ready tasks after which a group lets others run.
 const PASSES_MAX: usize = 16;
+
+/// All groups of a cell tick at the same moments, so an idle cell wakes seldom and its heartbeats share frames.
+pub(super) const TICK: Duration = Duration::from_millis(250);
 
 type Task = BoxFuture<'static, ()>;
 
 tokio::task_local! {
     /// The tasks that the running group has spawned and not polled yet.
     static SPAWNED: RefCell<Vec<Task>>;
+    static FIRST_TICK: Instant;
 }
 
 /// Runs `start`. What it spawns begins when it returns, and shares one task with everything that is spawned from there.
-pub(super) async fn in_one_task<F: Future>(start: F) -> F::Output {
+pub(super) async fn in_one_task<F: Future>(first_tick: Instant, start: F) -> F::Output {
     let collect = async { (start.await, SPAWNED.with(RefCell::take)) };
     let (started, tasks) = SPAWNED.scope(RefCell::default(), collect).await;
-    tokio::spawn(SPAWNED.scope(RefCell::new(tasks), drive()));
+    tokio::spawn(SPAWNED.scope(RefCell::new(tasks), FIRST_TICK.scope(first_tick, drive())));
     started
 }
 
@@ -84,7 +88,7 @@ async fn drive() {
                 }
             }
         }
-        outer.waker().wake_by_ref();
+        proto::frames::wake_last(outer.waker());
         Poll::Pending
     })
     .await;
@@ -99,7 +103,7 @@ pub enum JoinError {
     Cancelled,
 }
 
-/// tokio, except for where tasks run.
+/// tokio, except for where tasks run and when they tick.
 #[derive(Debug)]
 pub struct GroupRuntime(TokioRuntime);
 
@@ -135,8 +139,16 @@ impl AsyncRuntime for GroupRuntime {
         TokioRuntime::sleep(duration)
     }
 
+    /// openraft calls it for its next tick, and for a pause of a microsecond between two syncs.
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        TokioRuntime::sleep_until(deadline)
+        let mut sleep = TokioRuntime::sleep_until(deadline);
+        if sleep.deadline() > Instant::now() + Duration::from_micros(1)
+            && let Ok(first) = FIRST_TICK.try_with(|first| *first)
+        {
+            let after_ns = (sleep.deadline() - first).as_nanos().next_multiple_of(TICK.as_nanos());
+            sleep = tokio::time::sleep_until(first + Duration::from_nanos(after_ns as u64));
+        }
+        sleep
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(after: Duration, future: F) -> Self::Timeout<R, F> {
@@ -174,7 +186,7 @@ mod tests {
 
     #[tokio::test]
     async fn tasks_and_their_children_share_one_task_and_survive_a_panic() {
-        let (broken, parent) = in_one_task(async {
+        let (broken, parent) = in_one_task(Instant::now(), async {
             let parent = async { (task::id(), GroupRuntime::spawn(async { task::id() }).await.unwrap()) };
             (GroupRuntime::spawn(async { panic!("planted") }), GroupRuntime::spawn(parent))
         })
@@ -187,7 +199,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn no_wake_up_from_another_thread_is_lost() {
-        let (first, mut last) = in_one_task(async {
+        let (first, mut last) = in_one_task(Instant::now(), async {
             let (first, mut last) = mpsc::channel(1);
             for _ in 0..3 {
                 let (to, next) = mpsc::channel(1);

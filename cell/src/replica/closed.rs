@@ -17,7 +17,7 @@ use std::{
 use tokio::time::Instant;
 
 /// What is closed in the future is known to the furthest replica after this time: a quorum over oceans for the write before it
-/// (100 ms), the time between two messages (100 ms), the message's way (100 ms), and slack (50 ms). It is also what a commit
+/// (100 ms), the time between two messages (100 ms), the message's way (100 ms), and slack (50 ms, 16 of them for `raft::pace`). It is also what a commit
 /// in a GLOBAL domicile waits, together with the greatest offset between clocks.
 const REPLICATION_NS: u64 = 350_000_000;
 
