@@ -42,6 +42,7 @@ use std::{
         Arc, OnceLock,
         atomic::{AtomicU64, AtomicUsize, Ordering},
     },
+    task::{Wake, Waker},
     thread::JoinHandle,
     time::Duration,
 };
@@ -131,6 +132,16 @@ struct Queue {
     closing: bool,
 }
 
+/// Wakes the writer.
+#[derive(Default)]
+struct Filled(Condvar);
+
+impl Wake for Filled {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
+}
+
 struct Inner {
     engine: Engine,
     id: fetch::EngineId,
@@ -138,7 +149,7 @@ struct Inner {
     groups: RwLock<BTreeMap<RangeId, Arc<Mutex<Group>>>>,
     queue: Mutex<Queue>,
     /// Something is queued, or the log closes.
-    filled: Condvar,
+    filled: Arc<Filled>,
     /// Bytes of the items in the queue.
     queued_bytes: AtomicUsize,
     /// Wakes the purging thread when the log closes.
@@ -190,7 +201,7 @@ impl RaftEngineLog {
             options,
             groups: RwLock::new(groups),
             queue: Mutex::default(),
-            filled: Condvar::new(),
+            filled: Arc::default(),
             queued_bytes: AtomicUsize::new(0),
             purge: (Mutex::new(false), Condvar::new()),
             poisoned: Mutex::new(None),
@@ -273,7 +284,14 @@ impl Inner {
         self.queued_bytes.fetch_add(item.bytes, Ordering::Relaxed);
         queue.items.push_back(item);
         drop(queue);
-        self.filled.notify_one();
+
+        // Other groups that are ready on this thread join the same sync.
+        static DEFERS: OnceLock<bool> = OnceLock::new();
+        if *DEFERS.get_or_init(|| std::env::var_os("MERIDIAN_TRY_NO_DEFER").is_none()) {
+            proto::frames::wake_last(&Waker::from(self.filled.clone()));
+        } else {
+            self.filled.0.notify_one();
+        }
     }
 }
 
@@ -358,7 +376,7 @@ impl Drop for RaftEngineLog {
     /// Writes what is queued, then stops.
     fn drop(&mut self) {
         self.inner.queue.lock().closing = true;
-        self.inner.filled.notify_all();
+        self.inner.filled.0.notify_all();
         *self.inner.purge.0.lock() = true;
         self.inner.purge.1.notify_all();
         for thread in self.threads.drain(..) {

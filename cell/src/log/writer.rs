@@ -77,7 +77,7 @@ fn next(inner: &Inner) -> Option<Vec<Item>> {
         if queue.closing {
             return None;
         }
-        inner.filled.wait(&mut queue);
+        inner.filled.0.wait(&mut queue);
     }
     let mut items = Vec::with_capacity(queue.items.len());
     let mut bytes = 0;
