@@ -7,14 +7,16 @@ use super::shortcut::Shortcut;
 use super::transaction::Block;
 use super::{Session, planning};
 use crate::signals::Demand;
-use crate::wire::{Bind, Wire, backend, frontend::format_at};
+use crate::wire::{AfterBind, Bind, Wire, backend, frontend::format_at};
 use datum::{Datum, SqlType, TypeId};
 use planner::parse::ast::StatementKind;
 use planner::plan::PlanKind;
+use std::borrow::Cow;
 use std::sync::Arc;
 use tables::activity::listing::{CursorRow, StatementRow};
 use tables::compiled::Compiled;
 use tables::error::{SqlError, SqlResult, SqlState, cancelled};
+use tables::rights::Allowed;
 
 /// Portals of one session at most.
 const PORTALS_MAX: usize = 1_000;
@@ -105,27 +107,13 @@ impl Session {
                 self.shared.catalog().allow(compiled)?
             }
         };
-        let catalog = self.shared.catalog();
 
         let types = &compiled.plan.parameters;
-        if bind.params_len() != types.len() {
-            return Err(SqlError::protocol(format!(
-                "bind message supplies {} parameters, but prepared statement \"{}\" requires {}",
-                bind.params_len(),
-                bind.statement,
-                types.len()
-            )));
-        }
-        if bind.param_formats.len() > 1 && bind.param_formats.len() != bind.params_len() {
-            return Err(SqlError::protocol(format!(
-                "bind message has {} parameter formats but {} parameters",
-                bind.param_formats.len(),
-                bind.params_len()
-            )));
-        }
-        let shown = self.shown(&compiled).await?;
-        self.keep_shape(&bind.statement, &shown.fields)?;
-        let columns = shown.fields.len();
+        check_parameters(&bind, types)?;
+        let inner = if shortcut.is_some() { None } else { Some(self.shown(&compiled).await?) };
+        let fields = inner.as_ref().map_or(&compiled.fields, |inner| &inner.fields);
+        self.keep_shape(&bind.statement, fields)?;
+        let columns = fields.len();
         if bind.result_formats.len() > 1 && bind.result_formats.len() != columns {
             return Err(SqlError::protocol(format!(
                 "bind message has {} result formats but query has {columns} columns",
@@ -135,36 +123,80 @@ impl Session {
         let params = self.params(&bind, types, shortcut.as_deref())?;
 
         self.count_execution(&bind.statement);
+        backend::bind_complete(&mut wire.out);
+
+        let bound = Bound { prepared, params, formats: bind.result_formats };
+        if shortcut.is_some()
+            && bind.portal.is_empty()
+            && let Some(after) = wire.take_execution()
+        {
+            if after == AfterBind::DescribeAndExecute {
+                describe_rows(wire, &compiled, &bound.formats);
+            }
+            return self.execute_at_once(wire, bound, compiled).await;
+        }
+
         let listed = (!bind.portal.is_empty()).then(|| {
             self.shared.cursors.add(CursorRow {
                 name: bind.portal.clone(),
-                statement: prepared.statement.text.clone(),
+                statement: bound.prepared.statement.text.clone(),
                 created_micros: self.now_micros(),
                 ..Default::default()
             })
         });
-        let portal = Portal {
-            view: self.portal_view(&compiled.plan),
+        let view = self.portal_view(&compiled.plan);
+        let portal = Portal { view, _listed: listed, ..self.portal(bound, compiled, PortalState::Ready) };
+        self.portals.insert(bind.portal, portal);
+        Ok(())
+    }
+
+    /// Executes what has just been bound to the unnamed portal. A portal is made only if a block keeps it afterwards.
+    async fn execute_at_once(
+        &mut self,
+        wire: &mut Wire,
+        bound: Bound,
+        compiled: Allowed<Arc<Compiled>>,
+    ) -> SqlResult<()> {
+        self.portals.remove("");
+        let mode = self.begin_execution(wire, &bound.prepared, 0);
+        self.run(wire, &bound, mode).await?;
+
+        if self.in_block() {
+            let portal = self.portal(bound, compiled, PortalState::Done);
+            self.portals.insert(String::new(), portal);
+        }
+        Ok(())
+    }
+
+    fn portal(&self, bound: Bound, compiled: Allowed<Arc<Compiled>>, state: PortalState) -> Portal {
+        let Bound { prepared, params, formats } = bound;
+        let (catalog, savepoints) = (self.shared.catalog(), Some(self.savepoints_len()));
+        Portal {
             prepared,
             catalog,
             compiled,
             params,
-            formats: bind.result_formats,
-            state: PortalState::Ready,
+            formats,
+            state,
+            view: None,
             hold: false,
-            savepoints: Some(self.savepoints_len()),
-            _listed: listed,
-        };
-        self.portals.insert(bind.portal, portal);
-        backend::bind_complete(&mut wire.out);
-        Ok(())
+            savepoints,
+            _listed: None,
+        }
     }
 
     fn params(&self, bind: &Bind, types: &[SqlType], shortcut: Option<&Shortcut>) -> SqlResult<Arc<[Datum]>> {
         if types.is_empty() {
             return Ok(Arc::default());
         }
-        let ctx = shortcut.map_or_else(|| self.eval_context(), |shortcut| self.eval_context_by(shortcut));
+        // Numbers, strings and Booleans need no reading of the clock, as 'today' does.
+        let is_timeless = types.iter().all(|ty| matches!(ty.id.category(), 'N' | 'S' | 'B'));
+        let ctx = match shortcut {
+            Some(shortcut) if is_timeless => Cow::Borrowed(&shortcut.eval),
+            Some(shortcut) => Cow::Owned(self.eval_context_by(shortcut, self.now_micros())),
+            None => Cow::Owned(self.eval_context()),
+        };
+
         let mut out = Vec::with_capacity(types.len());
         for (at, ty) in types.iter().enumerate() {
             let value = match bind.param(at) {
@@ -217,12 +249,8 @@ impl Session {
         if !portal {
             self.keep_shape(name, &shown.fields)?;
         }
-        if shown.fields.is_empty() && !matches!(shown.plan.kind, PlanKind::Query(_)) {
-            backend::no_data(&mut wire.out);
-        } else {
-            let formats = self.portals.get(name).filter(|_| portal).map_or(&[][..], |p| &p.formats);
-            backend::row_description(&mut wire.out, &shown.fields, |at| format_at(formats, at));
-        }
+        let formats = self.portals.get(name).filter(|_| portal).map_or(&[][..], |p| &p.formats);
+        describe_rows(wire, &shown, formats);
         Ok(())
     }
 
@@ -239,6 +267,18 @@ impl Session {
             _ => return Ok(compiled.clone()),
         };
         self.plan(&inner).await
+    }
+
+    /// Begins an implicit block, unless the statement is a transaction by itself.
+    fn begin_execution(&mut self, wire: &Wire, prepared: &Prepared, rows_max: usize) -> Mode {
+        let autocommit = self.txn.block == Block::None && rows_max == 0 && wire.next_is_sync();
+        if self.txn.block == Block::None && !autocommit && !is_control(prepared) {
+            self.begin_block(Block::Implicit);
+        }
+        if autocommit {
+            self.txn.read_only = self.shared.settings.lock().derived().default_read_only;
+        }
+        Mode { describe: false, rows_max, autocommit, discard: false }
     }
 
     pub(super) async fn execute(&mut self, wire: &mut Wire, name: &str, rows_max: usize) -> SqlResult<()> {
@@ -267,21 +307,15 @@ impl Session {
             }
             PortalState::Ready => {}
         }
-        let autocommit = self.txn.block == Block::None && rows_max == 0 && wire.next_is_sync();
-        if self.txn.block == Block::None && !autocommit && !is_control(&portal.prepared) {
-            self.begin_block(Block::Implicit);
-        }
-        if autocommit {
-            self.txn.read_only = self.shared.settings.lock().derived().default_read_only;
-        }
+
+        let mode = self.begin_execution(wire, &portal.prepared, rows_max);
         let bound = Bound {
             prepared: portal.prepared.clone(),
             params: portal.params.clone(),
             formats: std::mem::take(&mut portal.formats),
         };
         self.txn.opening = portal.view.take();
-        let suspended =
-            self.run(wire, &bound, Mode { describe: false, rows_max, autocommit, discard: false }).await?;
+        let suspended = self.run(wire, &bound, mode).await?;
         portal.formats = bound.formats;
         if let Some(s) = suspended {
             portal.compiled = s.compiled.clone();
@@ -295,6 +329,33 @@ impl Session {
             self.portals.insert(name.to_owned(), portal);
         }
         Ok(())
+    }
+}
+
+fn check_parameters(bind: &Bind, types: &[SqlType]) -> SqlResult<()> {
+    if bind.params_len() != types.len() {
+        return Err(SqlError::protocol(format!(
+            "bind message supplies {} parameters, but prepared statement \"{}\" requires {}",
+            bind.params_len(),
+            bind.statement,
+            types.len()
+        )));
+    }
+    if bind.param_formats.len() > 1 && bind.param_formats.len() != bind.params_len() {
+        return Err(SqlError::protocol(format!(
+            "bind message has {} parameter formats but {} parameters",
+            bind.param_formats.len(),
+            bind.params_len()
+        )));
+    }
+    Ok(())
+}
+
+fn describe_rows(wire: &mut Wire, shown: &Compiled, formats: &[i16]) {
+    if shown.fields.is_empty() && !matches!(shown.plan.kind, PlanKind::Query(_)) {
+        backend::no_data(&mut wire.out);
+    } else {
+        backend::row_description(&mut wire.out, &shown.fields, |at| format_at(formats, at));
     }
 }
 

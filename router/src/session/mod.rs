@@ -93,6 +93,8 @@ pub struct Session {
     shared: Arc<SessionShared>,
     /// The number of the present attempt at the statement.
     attempt: u32,
+    /// When the statement began.
+    statement_micros: i64,
     /// So many transactions will not defer the locks of their schema changes.
     cautious_txns: u8,
     /// As whom statements run. `load_catalog` takes it from the settings.
@@ -179,6 +181,7 @@ impl Session {
             handle,
             shared,
             attempt: 1,
+            statement_micros: now,
             cautious_txns: 0,
 
             user_id,

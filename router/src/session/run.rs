@@ -99,7 +99,8 @@ impl Session {
     ) -> SqlResult<Option<Box<Suspended>>> {
         let started = Instant::now();
         let block_start = self.in_block().then_some(self.txn.start_micros);
-        self.shared.activity.lock().run(&bound.prepared.statement.text, self.now_micros(), block_start);
+        self.statement_micros = self.now_micros();
+        self.shared.activity.lock().run(&bound.prepared.statement.text, self.statement_micros, block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
         let result = self.run_guarded(wire, bound, mode, timed_from).await;

@@ -49,12 +49,13 @@ impl Session {
                 return self.select_one(wire, bound, mode, shortcut, single).await;
             }
             Work::Row(single) => {
-                let eval = self.eval_context_by(shortcut);
+                let eval = self.eval_context_by(shortcut, self.statement_micros);
                 let row = self.read_one(shortcut, single, env(bound, &eval)).await?;
                 (Source::Rows(row.map(|row| vec![row])), eval)
             }
             Work::Rows(pipeline) => {
-                let (eval, txn) = (self.eval_context_by(shortcut), self.open_short(shortcut).await?);
+                let (eval, txn) =
+                    (self.eval_context_by(shortcut, self.statement_micros), self.open_short(shortcut).await?);
                 let cursor =
                     Cursor::new(pipeline.clone(), bound.params.clone(), Arc::default(), eval.clone(), txn);
                 (Source::Cursor(Box::new(cursor)), eval)
@@ -79,7 +80,8 @@ impl Session {
         shortcut: &Shortcut,
         single: &SingleRow,
     ) -> SqlResult<Finished> {
-        let (eval, fields) = (self.eval_context_by(shortcut), &shortcut.compiled.fields);
+        let (eval, fields) =
+            (self.eval_context_by(shortcut, self.statement_micros), &shortcut.compiled.fields);
         if mode.describe {
             backend::row_description(&mut wire.out, fields, |at| format_at(&bound.formats, at));
         }

@@ -27,7 +27,8 @@ pub(super) struct Shortcut {
     pub since: kv::Timestamp,
     /// Of the statements of this kind.
     pub counter: IntCounter,
-    eval: EvalContext,
+    /// Its times are those of an earlier statement.
+    pub eval: EvalContext,
 }
 
 /// What a short statement does.
@@ -129,9 +130,8 @@ impl Session {
         self.loading.wanted.lacks.is_empty().then(|| Arc::new(shortcut))
     }
 
-    /// As `eval_context`.
-    pub(super) fn eval_context_by(&self, shortcut: &Shortcut) -> EvalContext {
-        let now = self.now_micros();
+    /// As `eval_context`, for a statement that begins at `now`.
+    pub(super) fn eval_context_by(&self, shortcut: &Shortcut, now: i64) -> EvalContext {
         EvalContext {
             statement_micros: now,
             transaction_micros: self.transaction_micros(now),

@@ -13,7 +13,7 @@ pub mod socket;
 pub mod startup;
 
 pub use frontend::{Bind, Frontend};
-pub use socket::{Socket, Wire, WireError};
+pub use socket::{AfterBind, Socket, Wire, WireError};
 
 /// Longest message that a client may send in the query phase, bytes.
 pub const MESSAGE_BYTES_MAX: usize = 256 << 20;

@@ -17,6 +17,15 @@ use tokio_rustls::server::TlsStream;
 /// Bytes of buffer that a connection keeps between statements; what a big message needed beyond is given back.
 const BUFFER_BYTES_KEPT: usize = 256 << 10;
 const SYNC: &[u8] = b"S\0\0\0\x04";
+const DESCRIBE_UNNAMED_PORTAL: &[u8] = b"D\0\0\0\x06P\0";
+const EXECUTE_ALL_OF_UNNAMED_PORTAL: &[u8] = b"E\0\0\0\x09\0\0\0\0\0";
+
+/// How most drivers go on after a Bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AfterBind {
+    Execute,
+    DescribeAndExecute,
+}
 
 /// Why the connection cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -174,6 +183,17 @@ impl Wire {
         self.take_frame(MESSAGE_BYTES_MAX)?.map(|(kind, frame)| Frontend::decode(kind, frame)).transpose()
     }
 
+    /// Takes the next messages out of the buffer if they ask for all rows of the unnamed portal.
+    pub fn take_execution(&mut self) -> Option<AfterBind> {
+        let (after, rest) = match self.read.strip_prefix(DESCRIBE_UNNAMED_PORTAL) {
+            Some(rest) => (AfterBind::DescribeAndExecute, rest),
+            None => (AfterBind::Execute, &self.read[..]),
+        };
+        let taken = self.read.len() - rest.strip_prefix(EXECUTE_ALL_OF_UNNAMED_PORTAL)?.len();
+        self.read.advance(taken);
+        Some(after)
+    }
+
     /// Whether the next message is a Sync that is in the buffer already.
     pub fn next_is_sync(&self) -> bool {
         self.read.starts_with(SYNC)
@@ -309,5 +329,26 @@ impl Wire {
     /// Closes the stream in order (TLS close_notify).
     pub async fn shutdown(&mut self) {
         let _ = self.socket.shutdown().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn take(buffered: &[u8]) -> (Option<AfterBind>, usize) {
+        let mut wire = Wire::new(Socket::Memory(tokio::io::duplex(1).0));
+        wire.read.extend_from_slice(buffered);
+        (wire.take_execution(), wire.read.len())
+    }
+
+    #[test]
+    fn only_a_whole_execution_of_all_rows_is_taken() {
+        let both = [DESCRIBE_UNNAMED_PORTAL, EXECUTE_ALL_OF_UNNAMED_PORTAL].concat();
+        assert_eq!(take(&[&both, SYNC].concat()), (Some(AfterBind::DescribeAndExecute), SYNC.len()));
+        assert_eq!(take(EXECUTE_ALL_OF_UNNAMED_PORTAL), (Some(AfterBind::Execute), 0));
+
+        (0..both.len()).for_each(|cut| assert_eq!(take(&both[..cut]), (None, cut)));
+        assert_eq!(take(b"E\0\0\0\x09\0\0\0\0\x01"), (None, 10), "one row");
     }
 }

@@ -21,9 +21,16 @@ pub struct Registry {
 
 struct Transaction {
     pid: i32,
-    held: BTreeMap<Use, Held>,
+    /// Sorted. Most transactions have two or three.
+    held: Vec<(Use, Held)>,
     /// It neither reads nor commits above this, so it counts no longer afterwards.
     ends: Timestamp,
+}
+
+impl Transaction {
+    fn find(&self, used: &Use) -> Result<usize, usize> {
+        self.held.binary_search_by_key(used, |(held, _)| *held)
+    }
 }
 
 struct Held {
@@ -51,7 +58,7 @@ impl Registry {
     /// Gives the transaction's number, which is not 0.
     pub fn begin(&mut self, pid: i32) -> u64 {
         self.last_number += 1;
-        let transaction = Transaction { pid, held: BTreeMap::new(), ends: Timestamp::MAX };
+        let transaction = Transaction { pid, held: Vec::new(), ends: Timestamp::MAX };
         self.transactions.insert(self.last_number, transaction);
         self.last_number
     }
@@ -84,19 +91,28 @@ impl Registry {
 
     /// Whether the transaction holds a use by `version` or an older one.
     pub fn holds(&self, number: u64, used: &Use, version: u64) -> bool {
-        let held = self.transactions.get(&number).and_then(|transaction| transaction.held.get(used));
+        let held = self
+            .transactions
+            .get(&number)
+            .and_then(|transaction| Some(&transaction.held[transaction.find(used).ok()?].1));
         held.is_some_and(|held| held.version <= version)
     }
 
     pub fn held(&self, number: u64) -> impl Iterator<Item = &Use> {
-        self.transactions.get(&number).into_iter().flat_map(|transaction| transaction.held.keys())
+        self.transactions
+            .get(&number)
+            .into_iter()
+            .flat_map(|transaction| &transaction.held)
+            .map(|(used, _)| used)
     }
 
     pub fn hold(&mut self, number: u64, uses: &[Use], version: u64) {
         let Some(transaction) = self.transactions.get_mut(&number) else { return };
         for used in uses {
-            let held = transaction.held.entry(*used).or_insert(Held { version, awaited: Timestamp::ZERO });
-            held.version = held.version.min(version);
+            match transaction.find(used) {
+                Ok(at) => transaction.held[at].1.version = transaction.held[at].1.version.min(version),
+                Err(at) => transaction.held.insert(at, (*used, Held { version, awaited: Timestamp::ZERO })),
+            }
         }
     }
 
