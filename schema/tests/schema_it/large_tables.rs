@@ -33,7 +33,7 @@ fn a_migration_that_has_updated_a_large_table_keeps_its_fence_and_holds_up_no_ot
             timeout(PATIENCE, quick.lines("CREATE TABLE other ()")).await.expect("the counter is free");
             assert_eq!(quick.lines("INSERT INTO t VALUES (3, 3) RETURNING *").await, ["3|3|7"]);
         });
-        assert_eq!(quick.lines("SELECT v FROM t ORDER BY id").await, ["10", "20", "3"]);
+        assert_eq!(quick.lines("SELECT v FROM t ORDER BY id LIMIT 9").await, ["10", "20", "3"]);
     });
 }
 
@@ -41,7 +41,7 @@ fn a_migration_that_has_updated_a_large_table_keeps_its_fence_and_holds_up_no_ot
 fn a_migration_that_has_lost_its_fence_finds_the_row_that_slipped_in() {
     in_peace(ONE_REGION, async |world| {
         let (slow, quick) = slow_and_quick(world).await;
-        slow.lines("BEGIN; SELECT v FROM t; ALTER TABLE t DROP v").await;
+        slow.lines("BEGIN; SELECT v FROM t LIMIT 9; ALTER TABLE t DROP v").await;
 
         let slip_in = async {
             sleep(PATIENCE).await;
