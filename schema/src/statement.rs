@@ -64,6 +64,11 @@ impl Statement<'_> {
 
             schema.take_back_abandoned(self.desk.db).await?;
             let mut edit = Editor::open(self.desk, self.txn, self.session, schema.clone(), run);
+            if self.alters_unbound_table(&edit) {
+                self.txn.rollback_to(start)?;
+                break;
+            }
+
             let writes = self.txn.savepoint_keeping_locks();
             let ran = self.run_once(&mut edit).await;
             let has_lacked = edit.load_lacking().await?;
@@ -137,6 +142,21 @@ impl Statement<'_> {
         edit.check_distinct_names()?;
         edit.lock_or_defer().await?;
         self.desk.policies.provide(edit.snapshot(), Reader::Transaction(self.txn)).await
+    }
+
+    /// Whether a newer catalog has brought a table to alter that the binder has not seen, or not in this form.
+    fn alters_unbound_table(&self, edit: &Editor<'_>) -> bool {
+        let bound = &self.session.catalog;
+        let Ddl::AlterTable { name, .. } = self.ddl else { return false };
+        if edit.run.committed.version == bound.snapshot.version {
+            return false;
+        }
+
+        let [old, new] = [&**bound, &edit.catalog].map(|catalog| {
+            let (_, id) = catalog.find_relation(name).ok()??;
+            catalog.snapshot.loaded(id)
+        });
+        new.is_some_and(|new| old.is_none_or(|old| old.id != new.id || !binds_alike(old, new)))
     }
 
     /// Whether the binder has checked the statement's types and expressions against an object that has changed since.

@@ -110,3 +110,16 @@ fn a_new_key_and_a_writer_of_a_duplicate_never_both_succeed() {
         }
     });
 }
+
+#[test]
+fn a_table_that_was_not_announced_is_bound_before_it_is_altered() {
+    in_peace(ONE_REGION, async |world| {
+        let (first, second) = (world.connect(0, "first").await, world.connect(1, "second").await);
+        for n in 0..8 {
+            // A router that has just joined the roster does not know whom to tell.
+            world.router(0).0.services().catalog.lease().unwrap().release().await.unwrap();
+            first.lines(&format!("CREATE TABLE t{n} (a int)")).await;
+            assert_eq!(second.refusal(&format!("ALTER TABLE t{n} ADD CHECK (b > 0)")).await, "42703");
+        }
+    });
+}
