@@ -21,6 +21,8 @@ use std::{
 
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// So many batches are worth a write, even if more are coming.
+const GATHER_CALLS_MAX: usize = 16;
 
 pub(super) struct Task {
     target: Target,
@@ -30,13 +32,11 @@ pub(super) struct Task {
     pending: BTreeMap<u64, (TrafficClass, Waiter)>,
     /// Calls that were queued when the task last put off a write.
     gathered: usize,
-    gathered_max: usize,
 }
 
 impl Task {
     pub(super) fn new(target: Target, queue: Arc<Queue>, link: Arc<Link>) -> Task {
-        let gathered_max = if std::env::var_os("MERIDIAN_TRY_GATHER").is_some() { 16 } else { 0 };
-        Task { target, queue, link, pending: BTreeMap::new(), gathered: 0, gathered_max }
+        Task { target, queue, link, pending: BTreeMap::new(), gathered: 0 }
     }
 
     /// Must be a task of its own, because the queue keeps its first waker.
@@ -89,17 +89,10 @@ impl Task {
             self.hand_out(frame);
         }
 
-        let queued = self.queue.count();
-        if connection.has_room()
-            && queued > self.gathered
-            && queued < self.gathered_max
-            && queued + self.pending.len() > 1
-        {
-            self.gathered = queued;
+        if connection.has_room() && self.gathers_on() {
             wake_last(cx.waker());
             return Poll::Pending;
         }
-        self.gathered = 0;
 
         self.push_abandoned(connection);
         self.push_calls(connection);
@@ -113,6 +106,18 @@ impl Task {
             return Poll::Ready(Ok(()));
         }
         Poll::Pending
+    }
+
+    /// Whether the write waits for another pass of the runtime. The runtime looks at its sockets just before it wakes this task, and
+    /// the sessions that it has found there have not run yet. A pass that brings no call ends the wait, and a lone call never waits.
+    fn gathers_on(&mut self) -> bool {
+        let queued = self.queue.count();
+        let gathers_on = self.target.class == Class::Kv
+            && (self.gathered + 1..GATHER_CALLS_MAX).contains(&queued)
+            && queued + self.pending.len() > 1;
+
+        self.gathered = if gathers_on { queued } else { 0 };
+        gathers_on
     }
 
     fn hand_out(&mut self, frame: Frame) {
