@@ -4,7 +4,7 @@
 //! apply of range 1 --.
 //! apply of range 2 ---+--> StateWriter's thread: one write of all that waits, then every answer
 //! apply of range n --'
-//! syncs, snapshots, removals --> Blocking::run: a thread of tokio's pool for each call
+//! large writes, syncs, snapshots, removals --> Blocking::run: a thread of tokio's pool for each call
 //! ```
 //! A small write that touches only memory needs no thread. The simulator does everything in place, so a seed decides the order of all writes.
 
@@ -21,6 +21,8 @@ use txn::watch;
 const JOBS_MAX: usize = 1_024;
 /// Bytes at which a write takes no further job.
 const WRITE_BYTES_MAX: usize = 4 << 20;
+/// A write of so many bytes is background work, and small ones do not queue behind it.
+const LARGE_WRITE_BYTES_MIN: usize = 512 << 10;
 
 /// Where work runs that may wait for the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,6 +93,11 @@ impl StateWriter {
     pub(crate) async fn write(&self, batches: Vec<WriteBatch>) -> Result<(), StoreError> {
         let borrowed: Vec<_> = batches.iter().collect();
         let Some(jobs) = &self.jobs else { return self.state.write(&borrowed) };
+        if batches.iter().map(|batch| batch.as_bytes().len()).sum::<usize>() >= LARGE_WRITE_BYTES_MIN {
+            let state = self.state.clone();
+            let write = move || state.write(&batches.iter().collect::<Vec<_>>());
+            return Blocking::Threads.run(|| txn::background::paced(write)).await;
+        }
         if let Some(written) = self.state.try_write(&borrowed) {
             return written;
         }

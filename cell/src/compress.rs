@@ -33,11 +33,14 @@ pub(crate) fn expand(packed: &[u8]) -> Result<Bytes, DecodeError> {
 
 fn try_expand(packed: &[u8]) -> Option<Vec<u8>> {
     let (len, mut rest) = take_length(packed).filter(|(len, _)| len / RATIO_MAX <= packed.len())?;
-    let mut plain = vec![0; len];
-    for chunk in plain.chunks_mut(CHUNK_BYTES) {
+    let mut plain = Vec::with_capacity(len);
+    for start in (0..len).step_by(CHUNK_BYTES) {
+        plain.resize(len.min(start + CHUNK_BYTES), 0);
+        let chunk = &mut plain[start..];
         let (packed, after) = take_length(rest).and_then(|(len, rest)| rest.split_at_checked(len))?;
         lz4_flex::block::decompress_into(packed, chunk).ok().filter(|len| *len == chunk.len())?;
         rest = after;
+        txn::background::offer_core();
     }
     rest.is_empty().then_some(plain)
 }

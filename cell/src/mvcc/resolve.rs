@@ -96,6 +96,7 @@ pub fn resolve(
 
     workspace.put_ascending(versions, outcome.commit_ts);
     for (key, len, lock) in found {
+        txn::background::step();
         let is_changed = match lock {
             Some(lock) => resolve_lock(workspace, &key, *lock, len, outcome)?,
             None => {

@@ -29,6 +29,7 @@ impl PagedStore {
         let _alone = self.changing.lock();
         let mut change = Change::default();
         for write in batches.iter().flat_map(|batch| batch.iter()) {
+            txn::background::step();
             let write = write.map_err(|e| StoreError::Corrupt(format!("write batch: {e}")))?;
             if let Some(page) = IntentPage::of(&write) {
                 change.settle_singles(self)?;
@@ -96,6 +97,7 @@ impl<'a> Change<'a> {
                 let end = rest.partition_point(|single| page.last >= single.write.key);
                 self.take_out(store, page, &mut rest[start..end])?;
                 rest = &mut rest[end..];
+                txn::background::offer_core();
             }
         }
 

@@ -19,6 +19,9 @@ use kv::{
 use prost::Message;
 use std::sync::Arc;
 
+/// Entries of so many bytes, which may be compressed, take too long for a worker of the runtime.
+const LARGE_RUN_BYTES_MIN: usize = 128 << 10;
+
 /// A committed entry that this build cannot apply: the replica stops by name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
@@ -95,6 +98,23 @@ impl Applying {
             membership: local.membership.clone(),
         }
     }
+
+    /// Decides what a run of entries does, without changing anything yet.
+    pub(super) fn judge(&self, entries: &[Entry]) -> Result<(Applying, Run), ApplyError> {
+        let (mut next, mut run) = (self.clone(), Run::default());
+
+        // openraft may ask again for what a former run has written.
+        for entry in entries.iter().skip_while(|entry| entry.log_id.index <= self.applied.log_id().index) {
+            let broken = |why| ApplyError::Violation { index: entry.log_id.index, why };
+            invariants::entry_follows(&entry.log_id, &next.applied.log_id()).map_err(broken)?;
+            next.entry(entry, &mut run)?;
+        }
+
+        let index = next.applied.log_id().index;
+        invariants::advances(self, &next).map_err(|why| ApplyError::Violation { index, why })?;
+        Ok((next, run))
+    }
+
     /// Judges one entry.
     ///
     /// # Errors
@@ -198,6 +218,14 @@ impl Applying {
         run.batches.push(run.local);
         (run.batches, run.effects)
     }
+}
+
+pub(super) fn is_large(entries: &[Entry]) -> bool {
+    let bytes = |entry: &Entry| match &entry.payload {
+        EntryPayload::Normal(data) => data.0.len(),
+        _ => 0,
+    };
+    entries.iter().map(bytes).sum::<usize>() >= LARGE_RUN_BYTES_MIN
 }
 
 fn decode_writes(index: u64, bytes: &[u8]) -> Result<WriteBatch, ApplyError> {

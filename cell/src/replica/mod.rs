@@ -500,7 +500,7 @@ impl Replica {
     async fn apply_run(&self, entries: Vec<Entry>) -> io::Result<()> {
         let Some(last) = entries.last().map(RaftEntry::log_id) else { return Ok(()) };
         let count = entries.len() as u64;
-        let (next, mut run) = self.judge(&entries).map_err(|e| self.apply_failed(e))?;
+        let (next, mut run) = self.judge(entries).await.map_err(|e| self.apply_failed(e))?;
         if !run.blocks.is_empty() {
             let small = self.store_blocks(std::mem::take(&mut run.blocks)).await?;
             run.batches.splice(..0, small);
@@ -531,21 +531,13 @@ impl Replica {
         Ok(())
     }
 
-    /// Decides what a run of entries does, without changing anything yet.
-    fn judge(&self, entries: &[Entry]) -> Result<(Applying, Run), ApplyError> {
-        let before = self.applying.lock();
-        let (mut next, mut run) = (before.clone(), Run::default());
-
-        // openraft may ask again for what a former run has written.
-        for entry in entries.iter().skip_while(|entry| entry.index() <= before.applied.log_id().index) {
-            let broken = |why| ApplyError::Violation { index: entry.index(), why };
-            invariants::entry_follows(&entry.log_id, &next.applied.log_id()).map_err(broken)?;
-            next.entry(entry, &mut run)?;
+    /// Judges a large run as background work: its commands are expanded and checked row by row.
+    async fn judge(&self, entries: Vec<Entry>) -> Result<(Applying, Run), ApplyError> {
+        let before = self.applying.lock().clone();
+        if !apply::is_large(&entries) {
+            return before.judge(&entries);
         }
-
-        let index = next.applied.log_id().index;
-        invariants::advances(&before, &next).map_err(|why| ApplyError::Violation { index, why })?;
-        Ok((next, run))
+        self.shared.blocking.run(move || txn::background::paced(|| before.judge(&entries))).await
     }
 
     fn apply_failed(&self, why: impl std::fmt::Display) -> io::Error {
