@@ -85,6 +85,9 @@ pub struct Question {
     /// Only uses count for which a step of a job waits.
     #[prost(bool, tag = 6)]
     pub only_awaited: bool,
+    /// The switch of a job waits for these uses, of any version.
+    #[prost(bool, tag = 190)]
+    pub is_for_job: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

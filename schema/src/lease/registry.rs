@@ -127,7 +127,7 @@ impl Registry {
         let open = self.transactions.iter_mut().filter(|(number, t)| **number != except && now <= t.ends);
         let users = open.filter_map(|(&number, transaction)| {
             let (used, held) = transaction.held.iter_mut().find(|(used, held)| counts(used, held))?;
-            if question.version != 0 {
+            if question.version != 0 || question.is_for_job {
                 held.awaited = now;
             }
             Some(User { router_id: 0, number, pid: transaction.pid, object_id: used.id })

@@ -83,6 +83,10 @@ impl Waiter {
         Waiter { lock_timeout: self.lock_timeout.into_iter().chain(limit).min(), ..self.clone() }
     }
 
+    pub(crate) fn has_client(&self) -> bool {
+        self.pid != 0
+    }
+
     pub fn lock_timeout(&self) -> Option<Duration> {
         self.lock_timeout
     }

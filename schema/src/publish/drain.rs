@@ -34,7 +34,9 @@ pub async fn older_users(lease: &Lease, mut question: Question, wait: &Wait<'_>)
 /// Until those who use the objects now have ended; others may come meanwhile. Gives the time that the last round took.
 pub async fn present_users(lease: &Lease, uses: &[Use], wait: &Wait<'_>) -> SqlResult<Duration> {
     let _watched = watch::begin(Kind::OldCatalog, "the users of what it changes");
-    let (question, started) = (Question { uses: uses.to_vec(), ..Default::default() }, Instant::now());
+    let question =
+        Question { uses: uses.to_vec(), is_for_job: !wait.waiter.has_client(), ..Default::default() };
+    let started = Instant::now();
     let mut present = ask::all(lease, &question, wait.waiter.own).await?.users;
     loop {
         let asked = Instant::now();

@@ -123,3 +123,30 @@ fn a_table_that_was_not_announced_is_bound_before_it_is_altered() {
         }
     });
 }
+
+#[test]
+fn a_reader_that_holds_up_the_switch_of_a_job_cannot_wait_for_that_job() {
+    in_peace(ONE_REGION, async |world| {
+        world.tuning.lock().options = Some(|_, options| options.small_table_rows_max = 0);
+        world.router(0).1.end();
+        world.start_router(0, 1);
+        let (changer, reader) = (world.connect(0, "changer").await, world.connect(1, "reader").await);
+
+        // The reader begins before each step of the job in turn, and at last after its end.
+        for ms in (0..).step_by(8) {
+            changer.lines(&format!("DROP TABLE IF EXISTS t; {TABLE}")).await;
+            let read_and_alter = async {
+                sleep(Duration::from_millis(ms)).await;
+                reader.lines("BEGIN; SELECT v FROM t WHERE id = 1").await;
+                sleep(SETTLE).await;
+                let altered = reader.run("ALTER TABLE t ADD w int").await;
+                reader.lines("ROLLBACK").await;
+                altered
+            };
+            match tokio::join!(changer.lines("ALTER TABLE t ALTER v TYPE bigint"), read_and_alter).1 {
+                Ok(_) => return assert_ne!(ms, 0),
+                Err(error) => assert_eq!(error.code, "40P01", "after {ms} ms"),
+            }
+        }
+    });
+}
