@@ -20,9 +20,6 @@ const STEPS_PER_LOOK: u32 = 32;
 const YIELDED_PER_WORKED_MAX: u32 = 3;
 const YIELDED_AHEAD: Duration = Duration::from_millis(5);
 
-static TRIED: std::sync::LazyLock<u32> = std::sync::LazyLock::new(|| {
-    std::env::var("MERIDIAN_TRY_YIELD").ok().and_then(|n| n.parse().ok()).unwrap_or(YIELDED_PER_WORKED_MAX)
-});
 static USES_THREADS: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
@@ -113,7 +110,7 @@ pub fn offer_core() {
     let Some(pace) = PACE.get() else { return };
     let now = Instant::now();
     let worked = (now - pace.began).saturating_sub(pace.yielded);
-    if now - pace.slice_began < SLICE || pace.yielded > worked * *TRIED + YIELDED_AHEAD {
+    if now - pace.slice_began < SLICE || pace.yielded > worked * YIELDED_PER_WORKED_MAX + YIELDED_AHEAD {
         return;
     }
 
