@@ -31,7 +31,7 @@ async fn large_statements_see_each_other_and_name_their_duplicates() {
     run(&client, "begin; update t set v = 1 where id % 3 = 0; savepoint s; delete from t where v + 0 = 0")
         .await;
     assert_eq!(rows(&client, TOTALS).await, "10000 10000");
-    run(&client, "rollback to s; update t set id = id + 1, u = u + 1, v = 2 * v; commit").await;
+    run(&client, "rollback to s; update t set id = id + 1, v = 2 * v; update t set u = u + 1; commit").await;
     assert_eq!(rows(&client, TOTALS).await, "30000 20000");
     assert_eq!(rows(&client, "select count(*) from t where v = 2").await, "10000");
     assert_eq!(rows(&client, "select id from t where u = 7920").await, "2");
