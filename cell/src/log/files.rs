@@ -77,7 +77,7 @@ impl FileSystem for Files {
         Ok(BlockWriter {
             plain: file.plain.clone(),
             cached: File::options().read(true).write(true).open(&file.path)?,
-            direct: open_direct(&file.path).filter(|_| std::env::var_os("MERIDIAN_TRY_NO_DIRECT").is_none()),
+            direct: open_direct(&file.path),
             offset: 0,
             size,
             fresh_from: size,

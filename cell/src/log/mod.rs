@@ -223,8 +223,7 @@ impl RaftEngineLog {
     /// # Errors
     /// The operating system has no pipe to give.
     pub fn complete_on_runtime(&self) -> std::io::Result<()> {
-        if tokio::runtime::Handle::try_current().is_ok() && std::env::var_os("MERIDIAN_TRY_NO_PIPE").is_none()
-        {
+        if tokio::runtime::Handle::try_current().is_ok() {
             drop(self.inner.completions.set(Completions::start()?));
         }
         Ok(())
@@ -286,12 +285,7 @@ impl Inner {
         drop(queue);
 
         // Other groups that are ready on this thread join the same sync.
-        static DEFERS: OnceLock<bool> = OnceLock::new();
-        if *DEFERS.get_or_init(|| std::env::var_os("MERIDIAN_TRY_NO_DEFER").is_none()) {
-            proto::frames::wake_last(&Waker::from(self.filled.clone()));
-        } else {
-            self.filled.0.notify_one();
-        }
+        proto::frames::wake_last(&Waker::from(self.filled.clone()));
     }
 }
 

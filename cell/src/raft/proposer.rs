@@ -37,10 +37,9 @@ fn has_round_under_way(metrics: &Metrics) -> bool {
 async fn run(raft: Raft, pace: Arc<Pace>, mut queue: mpsc::Receiver<Queued>) {
     let mut metrics = raft.metrics();
     let (mut began, mut chosen_until, mut distance) = (Instant::now(), Instant::now(), Distance::Far);
-    let gates = std::env::var_os("MERIDIAN_TRY_NO_GATE").is_none();
 
     while let Some(first) = queue.recv().await {
-        if distance == Distance::Near && gates {
+        if distance == Distance::Near {
             let committed = async {
                 while has_round_under_way(&metrics.borrow_and_update()) && metrics.changed().await.is_ok() {}
             };
