@@ -7,10 +7,15 @@
 
 use std::{
     cell::Cell,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    task::{Context, Poll, Wake, Waker},
     time::{Duration, Instant},
 };
-use tokio::{runtime::Handle, sync::oneshot};
+use tokio::sync::Notify;
 
 /// Work offers its core after this long.
 const SLICE: Duration = Duration::from_micros(60);
@@ -59,10 +64,10 @@ pub fn use_threads() {
 
 /// Runs `work` and waits for it. Once begun, it goes on if the caller is dropped.
 pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    if !USES_THREADS.load(Relaxed) {
-        return work();
-    }
+    if USES_THREADS.load(Relaxed) { run_on_thread(work).await } else { work() }
+}
 
+async fn run_on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(|| paced(work)).await {
         Ok(value) => value,
         Err(e) if e.is_panic() => std::panic::resume_unwind(e.into_panic()),
@@ -80,19 +85,40 @@ pub fn paced<T>(work: impl FnOnce() -> T) -> T {
 /// Like [`run`], for a future that computes between its waits. It is dropped soon after the caller is.
 pub async fn drive<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
     let work = Box::pin(work);
-    if !USES_THREADS.load(Relaxed) {
-        return work.await;
-    }
+    if USES_THREADS.load(Relaxed) { poll_on_threads(work).await } else { work.await }
+}
 
-    let (_waiting, abandoned) = oneshot::channel::<()>();
-    let work = async move {
-        tokio::select! {
-            biased;
-            _ = abandoned => None,
-            value = work => Some(value),
-        }
-    };
-    run(move || Handle::current().block_on(work)).await.expect("the caller still waits")
+/// Takes a thread for each poll, and none for the waits between them. The pool is bounded, and what `work` waits for, such as the
+/// apply of its command, may need a thread of it too.
+async fn poll_on_threads<F>(mut work: Pin<Box<F>>) -> F::Output
+where
+    F: Future + Send + 'static,
+    F::Output: Send + 'static,
+{
+    let woken = Arc::new(Woken::default());
+    loop {
+        let waker = Waker::from(woken.clone());
+        let poll = move || {
+            let polled = work.as_mut().poll(&mut Context::from_waker(&waker));
+            (work, polled)
+        };
+        work = match run_on_thread(poll).await {
+            (_, Poll::Ready(value)) => return value,
+            (unfinished, Poll::Pending) => unfinished,
+        };
+
+        woken.0.notified().await;
+    }
+}
+
+/// Keeps a wake-up that comes during a poll for the wait after it.
+#[derive(Default)]
+struct Woken(Notify);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
 }
 
 /// Loops over rows call this for each row, while they hold no lock. Outside background work it does nothing.
@@ -117,4 +143,27 @@ pub fn offer_core() {
     std::thread::yield_now();
     let slice_began = Instant::now();
     PACE.set(Some(Pace { slice_began, yielded: pace.yielded + (slice_began - now), ..pace }));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_that_waits_leaves_its_thread_to_what_it_waits_for() {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .max_blocking_threads(1)
+            .enable_time()
+            .build()
+            .unwrap();
+        let work = Box::pin(async {
+            tokio::task::yield_now().await;
+            run_on_thread(|| 7u8).await
+        });
+
+        let outcome = runtime
+            .block_on(async { tokio::time::timeout(Duration::from_secs(30), poll_on_threads(work)).await });
+        runtime.shutdown_background();
+        assert_eq!(outcome.ok(), Some(7));
+    }
 }
