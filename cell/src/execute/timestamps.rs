@@ -17,6 +17,7 @@ impl Executor {
         let looks = |request: &Request| match request {
             // What a transaction has read must be compared with all that came after.
             Request::Refresh(r) => Some(r.from.min(passage.read_ts)),
+            Request::Stage(r) => r.read_at.iter().copied().min(),
             // A transaction that is too old must be able to end, and what it has left to be resolved.
             Request::EndTxn(_)
             | Request::Conclude(_)

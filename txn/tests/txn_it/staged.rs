@@ -29,9 +29,16 @@ struct World {
 
 impl World {
     async fn start() -> World {
+        World::keeping_versions_for(Duration::from_secs(4 * 3_600)).await
+    }
+
+    async fn keeping_versions_for(collect_after: Duration) -> World {
         let stores = Mutex::new(Vec::new());
-        let cells =
-            Cells::start_configured(&[16], 0, |config| stores.lock().push(config.state.clone())).await;
+        let cells = Cells::start_configured(&[16], 0, |config| {
+            config.collect_after = collect_after;
+            stores.lock().push(config.state.clone());
+        })
+        .await;
         split(&cells.db(), row(16, 100)).await;
         World { cells, stores: stores.into_inner() }
     }
@@ -88,6 +95,13 @@ async fn updater(db: &Db, keys: &[Key]) -> Transaction {
     let txn = begin(db);
     add_one(&txn, keys).await;
     txn
+}
+
+/// The lock is lost, as with its leaseholder.
+async fn lose_lock(db: &Db, txn: &Transaction, key: &Key) {
+    let (span, txn_id) = (Span::point(key.clone()), txn.id().0.to_vec().into());
+    let unlock = ResolveIntent { span, txn_id, status: TxnStatus::Pending as i32, ..Default::default() };
+    db.send(vec![Request::ResolveIntent(unlock)], 0).await.unwrap();
 }
 
 fn is_second_part(request: &Request) -> bool {
@@ -219,10 +233,7 @@ async fn every_way_to_commit_finds_that_a_deferred_read_has_changed() {
         let start = txn.savepoint_keeping_locks();
         add_one(&txn, &keys[..1]).await;
 
-        // The lock is lost, as with its leaseholder.
-        let (span, txn_id) = (Span::point(keys[0].clone()), txn.id().0.to_vec().into());
-        let unlock = ResolveIntent { span, txn_id, status: TxnStatus::Pending as i32, ..Default::default() };
-        db.send(vec![Request::ResolveIntent(unlock)], 0).await.unwrap();
+        lose_lock(&db, &txn, &keys[0]).await;
         updater(&db, &keys).await.commit().await.unwrap();
         add_one(&txn, &keys[1..]).await;
 
@@ -239,4 +250,25 @@ async fn every_way_to_commit_finds_that_a_deferred_read_has_changed() {
         assert_eq!(txn.commit().await.err().map(|e| e.kind()), Some(TxnErrorKind::Restart), "{way}");
         assert_eq!(world.values(&keys).await, [1, 1], "{way}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_staged_commit_does_not_bring_back_a_row_whose_deletion_was_collected() {
+    let world = World::keeping_versions_for(Duration::from_secs(2 * 60)).await;
+    let (db, keys) = (world.db().await, pair(1));
+    updater(&db, &keys[..1]).await.commit().await.unwrap();
+
+    let txn = updater(&db, &keys[..1]).await;
+    lose_lock(&db, &txn, &keys[0]).await;
+    let deleter = begin(&db);
+    deleter.delete(keys[0].clone()).await.unwrap();
+    deleter.commit().await.unwrap();
+    sleep(Duration::from_secs(6 * 60)).await;
+
+    // A newer row moves the read timestamp to the present, past the deferred read.
+    updater(&db, &keys[1..]).await.commit().await.unwrap();
+    add_one(&txn, &keys[1..]).await;
+
+    assert!(matches!(txn.commit().await, Err(TxnError::BelowCollection { .. })));
+    assert_eq!(world.values(&keys).await, [0, 1]);
 }
