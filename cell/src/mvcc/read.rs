@@ -125,12 +125,12 @@ pub fn get_concluded(
     record: &kv::reply::TxnReply,
     at: &ReadAt<'_>,
 ) -> Result<Option<Bytes>, MvccError> {
-    let version = match lock_of(reader, key)?.and_then(|lock| concluded_version(&lock, record)) {
-        Some(version) if version.0 <= at.limit() => Some(version),
-        _ => version_at(reader, key, at.limit())?,
-    };
+    let concluded = lock_of(reader, key)?.and_then(|lock| concluded_version(&lock, record));
+    let concluded = concluded.filter(|(ts, _)| *ts <= at.limit());
 
-    let Some((ts, value)) = version else { return Ok(None) };
+    // An index fill writes past intents, so a stored version may be the newer one.
+    let versions = version_at(reader, key, at.limit())?.into_iter().chain(concluded);
+    let Some((ts, value)) = versions.max_by_key(|(ts, _)| *ts) else { return Ok(None) };
     check_version(key, ts, at)?;
     Ok(value)
 }

@@ -294,7 +294,11 @@ pub fn scan(
                     let passes =
                         |r: &&TxnReply| !at.newest || (lock.vote_key.is_some() && r.write_ts <= at.read_ts);
                     let record = asked.as_ref().and_then(|(_, r)| r.as_ref()).filter(passes);
+                    // An index fill writes past intents, so a stored version may be the newer one.
+                    let stored_at = version.as_ref().map(|(ts, _)| *ts);
+                    let is_replaced = record.is_some_and(|r| stored_at > Some(r.write_ts));
                     match record.map(|r| left_behind(lock, r, at)).transpose()?.flatten() {
+                        Some(Left::Value(_)) if is_replaced => {}
                         Some(Left::Value(value)) => own = Some(value),
                         Some(Left::Nothing) => {}
                         None => {
