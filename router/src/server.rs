@@ -19,7 +19,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tables::VirtualCatalog;
 use tables::activity::statistics::Statistics;
-use tables::compiled::modify::RowIds;
+use tables::compiled::row_ids::RowIds;
 use tables::policy::Monitor;
 use tables::query::QueryRunner;
 use tokio::io::DuplexStream;
@@ -285,7 +285,8 @@ impl Router {
         metrics: Arc<Metrics>,
         options: RouterOptions,
     ) -> Router {
-        let row_ids = Arc::new(RowIds::new(options.router_id, db.clock().clone()));
+        let row_ids =
+            Arc::new(RowIds::new(options.router_id, db.entropy().below(u64::MAX), db.clock().clone()));
         let started_micros = SessionShared::micros(db.clock().now().wall_ns);
         let first_session = db.entropy().below(1 << PID_SESSION_BITS) as u32;
         metrics.caches.lock().extend(catalog.cache().map(Arc::downgrade));

@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use tables::SessionCatalog;
 use tables::activity::Encryption;
 use tables::activity::listing::{CursorRow, Listing, StatementRow};
-use tables::compiled::modify::RowIds;
+use tables::compiled::row_ids::RowIds;
 use tables::error::{SqlResult, SqlState};
 use tables::rights::{Allowed, SequenceId};
 use tables::sequence::Sequences;

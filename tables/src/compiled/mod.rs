@@ -7,6 +7,7 @@ pub mod entries;
 pub mod eval;
 pub mod foreign_key;
 pub mod generate;
+pub mod row_ids;
 pub mod modify;
 pub mod pipeline;
 pub mod rewrite;

@@ -4,6 +4,7 @@
 use super::eval::{Env, eval, passes};
 use super::foreign_key::Changes;
 use super::generate::compute;
+use super::row_ids::RowIds;
 use super::row_locks::{Rekeyed, read_to_update};
 use super::table::{TableCodec, Tables};
 use super::travel::Travel;
@@ -33,38 +34,6 @@ pub struct WriteContext {
 impl WriteContext {
     fn env(&self) -> Env<'_> {
         Env { ctx: &self.eval, params: &self.params, slots: &self.slots }
-    }
-}
-
-/// Makes ids for rows of tables without a primary key: unique over the cluster, roughly in order of time.
-///
-/// ```text
-/// 0 | 48 bits: units of 10 microseconds since 1970 | 15 bits: router
-/// ```
-pub struct RowIds {
-    router: u64,
-    last: std::sync::atomic::AtomicU64,
-    clock: Arc<txn::Clock>,
-}
-
-impl RowIds {
-    pub fn new(router_id: u64, clock: Arc<txn::Clock>) -> RowIds {
-        RowIds { router: router_id & 0x7FFF, last: std::sync::atomic::AtomicU64::new(0), clock }
-    }
-    pub fn next(&self) -> i64 {
-        self.after(self.clock.now().wall_ns / 10_000)
-    }
-
-    /// As `next`, without a look at the clock: for the further rows of a statement that has called `next`.
-    pub fn following(&self) -> i64 {
-        self.after(0)
-    }
-
-    fn after(&self, now: u64) -> i64 {
-        use std::sync::atomic::Ordering::Relaxed;
-        let step = |last: u64| Some(now.max(last + 1));
-        let last = self.last.fetch_update(Relaxed, Relaxed, step).unwrap_or_else(|last| last);
-        ((now.max(last + 1) << 15 | self.router) & i64::MAX as u64) as i64
     }
 }
 
