@@ -6,6 +6,7 @@
 //! Invariant: nothing is written beyond the size that raft-engine has allocated. It would not cut that off when it closes the
 //! file, and would take it for corruption at the next start.
 
+use crate::store::directory::open_direct;
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
 use std::{
     fs::File,
@@ -85,17 +86,6 @@ impl FileSystem for Files {
             tail_ends_at: None,
         })
     }
-}
-
-#[cfg(target_os = "linux")]
-fn open_direct(path: &Path) -> Option<File> {
-    use rustix::fs::{Mode, OFlags, open};
-    open(path, OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC, Mode::empty()).ok().map(File::from)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn open_direct(_: &Path) -> Option<File> {
-    None
 }
 
 /// Appends in whole blocks. What lies behind its offset may become zeros.

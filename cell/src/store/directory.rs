@@ -58,6 +58,18 @@ pub fn room_at(path: &Path) -> Result<Room, StoreError> {
     Ok(Room { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
 }
 
+/// Opens a file for writes that pass by the page cache. `None`: the file system refuses them.
+#[cfg(target_os = "linux")]
+pub(crate) fn open_direct(path: &Path) -> Option<File> {
+    use rustix::fs::{Mode, OFlags, open};
+    open(path, OFlags::WRONLY | OFlags::DIRECT | OFlags::CLOEXEC, Mode::empty()).ok().map(File::from)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn open_direct(_: &Path) -> Option<File> {
+    None
+}
+
 /// Takes away the rights that an earlier release or Kubernetes' `fsGroup` gave to others. A directory of another owner, or on a
 /// file system without modes, is used all the same.
 fn tighten(path: &Path) {
