@@ -264,8 +264,11 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
         change_people(&client)
     );
 
-    // Killed while an index is built: whoever takes the job up is of the region, too.
-    let build = async move { there.batch_execute("create index again on notes_us (body, mark)").await };
+    // Killed while an open writer holds up the build of an index: whoever takes the job up is of the region, too.
+    let writer = place.connect("us-east").await;
+    run(&writer, "begin; delete from notes_us where mark = ''").await;
+    let build =
+        async move { there.batch_execute("create index concurrently on notes_us (body, mark)").await };
     let building = tokio::spawn(build);
     becomes_true(&root, "select bool_or(state = 'running') from meridian_catalog.jobs").await;
     place.cluster.restart();

@@ -4,6 +4,8 @@ use crate::demo::Demo;
 use crate::sql::run;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
+use std::time::Duration;
+use workload::postgres::connect;
 
 /// Where metrics are declared. A demo does not show all: it has no operator, and a metric with labels appears with its first value.
 const DECLARED_IN: [&str; 3] = ["src/metrics.rs", "../router/src/metrics.rs", "../operator/src/metrics.rs"];
@@ -20,11 +22,33 @@ fn is_name(word: &&str) -> bool {
     word.starts_with("meridian_") && word.chars().all(|c| c.is_ascii_lowercase() || c == '_')
 }
 
+fn has_measured(scraped: &str, kind: &str) -> bool {
+    let series = format!("meridian_wait_seconds_count{{kind=\"{kind}\"}} ");
+    scraped.lines().find_map(|line| line.strip_prefix(&series)).is_some_and(|count| count != "0")
+}
+
+/// Only a request that meets another one waits for a latch, so a reader and a writer race for a row.
+async fn race_until_a_latch_is_awaited(demo: &Demo) {
+    let (reader, writer) = (connect(&demo.url).await.unwrap(), connect(&demo.url).await.unwrap());
+    let race = async {
+        while !has_measured(&get(demo, "/metrics"), "latch") {
+            let reads = async {
+                for _ in 0..20 {
+                    run(&reader, "select v from t where id = 1").await;
+                }
+            };
+            tokio::join!(reads, run(&writer, "update t set v = v + 1 where id = 1"));
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), race).await.expect("a latch is measured");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_manual_lists_every_metric_and_no_other() {
     let demo = Demo::start();
-    let client = workload::postgres::connect(&demo.url).await.unwrap();
-    run(&client, "create table t (id int primary key); insert into t values (1)").await;
+    let client = connect(&demo.url).await.unwrap();
+    run(&client, "create table t (id int primary key, v int); insert into t values (1, 0)").await;
+    race_until_a_latch_is_awaited(&demo).await;
     let scraped = get(&demo, "/metrics");
     let manual = std::fs::read_to_string("../docs/monitoring.md").unwrap();
 
@@ -44,9 +68,7 @@ async fn the_manual_lists_every_metric_and_no_other() {
     }
 
     for kind in ["log_sync", "proposal", "latch", "lease", "catalog"] {
-        let series = format!("meridian_wait_seconds_count{{kind=\"{kind}\"}} ");
-        let count = scraped.lines().find_map(|line| line.strip_prefix(&series));
-        assert!(count.is_some_and(|count| count != "0"), "no {kind} was measured");
+        assert!(has_measured(&scraped, kind), "no {kind} was measured");
     }
     assert!(get(&demo, "/healthz").ends_with("ok\n"));
 }
