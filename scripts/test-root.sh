@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tests that need root: three cells, each on a file system of its own on a loop device.
-#   power loss on all three at once, by the file system's shutdown ioctl: what was not synced is gone after the next mount
+#   power loss on all three at once, by the file system's shutdown ioctl: what was not synced is gone after the next mount.
+#     The disks lie on a file system that is shut down too. It plays their volatile cache, in which direct writes wait for a flush.
 #   the same with syncs turned off, which must lose rows: the test of the test
 #   a disk that fills up: an alarm, then writes are refused and reads go on, until there is room
 # Makes and removes its own loop devices and mounts, also after a failure.
@@ -20,25 +21,27 @@ kill_all() { for name in router cell1 cell2 cell3; do kill -9 "$(pid $name)" 2>/
 gone() { for name in router cell1 cell2 cell3; do ! kill -0 "$(pid $name)" 2>/dev/null || return 1; done; }
 # Every thread has stopped: no system call is under way any more.
 still() { ! grep -L '^State:.*(stopped)' /proc/"$(pid cell1)"/task/*/status /proc/"$(pid cell2)"/task/*/status /proc/"$(pid cell3)"/task/*/status | grep -q .; }
-unmount() { for n in 1 2 3; do umount "$dir/cell$n" || return 1; done; }
+mounts=("$dir"/cell{1,2,3} "$work/disks")
+unmount() { for mount in "${mounts[@]}"; do ! mountpoint -q "$mount" || umount "$mount" || return 1; done; }
 cleanup() {
   kill_all 2>/dev/null
   jobs -p | xargs -r kill -9 2>/dev/null || true
   wait 2>/dev/null
-  for n in 1 2 3; do mountpoint -q "$dir/cell$n" && { umount "$dir/cell$n" || umount -l "$dir/cell$n"; }; done
+  for mount in "${mounts[@]}"; do mountpoint -q "$mount" && { umount "$mount" || umount -l "$mount"; }; done
   rm -rf "$work"
 }
 trap cleanup EXIT
 on_fail "$dir"/{cell1,cell2,cell3,router}.log
 
 # The loop device goes with its mount. Journal commits are rare, so that nothing is saved by one that came by chance.
-mount_all() { for n in 1 2 3; do mount -o loop,commit=300 "$work/disk$n" "$dir/cell$n"; done; }
-for n in 1 2 3; do
-  mkdir -p "$dir/cell$n"
-  truncate -s 3G "$work/disk$n"
-  mkfs.ext4 -q -F "$work/disk$n"
-done
-mount_all
+mount_image() { mount -o loop,commit=300 "$1" "$2"; }
+mount_cells() { for n in 1 2 3; do mount_image "$work/disks/$n" "$dir/cell$n"; done; }
+make_image() { truncate -s "$2" "$1" && mkfs.ext4 -q -F "$1"; }
+mkdir -p "${mounts[@]}"
+make_image "$work/disks.img" 10G
+mount_image "$work/disks.img" "$work/disks"
+for n in 1 2 3; do make_image "$work/disks/$n" 3G; done
+mount_cells
 start() {
   scripts/three-cells.sh start "$dir" >"$work/urls" || fail "three cells and a router start"
   url=$(sed -n 's/^router postgresql/postgresql/p' "$work/urls")
@@ -60,13 +63,14 @@ lose_power() {
   # about one in two hundred reports success and has saved nothing.
   for name in cell1 cell2 cell3; do kill -STOP "$(pid $name)"; done
   until_true "the cells stand still" 20 still
-  for n in 1 2 3; do xfs_io -x -c shutdown "$dir/cell$n" & shutdowns[n]=$!; done
-  for n in 1 2 3; do wait "${shutdowns[n]}" || fail "the file system of cell$n shuts down"; done
+  # The disks go first, because a file system that shuts down flushes its disk once more.
+  for mount in "$work/disks" "$dir"/cell{1,2,3}; do xfs_io -x -c shutdown "$mount" || fail "$mount shuts down"; done
   kill_all
   wait 2>/dev/null || true
   until_true "all processes are gone" 20 gone
   until_true "the file systems are unmounted" 20 unmount
-  mount_all
+  mount_image "$work/disks.img" "$work/disks"
+  mount_cells
   unset MERIDIAN_UNSAFE_SKIP_SYNC
   grep -hE '^[0-9]+$' "$work"/acked[0-9]* >"$work/acked" || true
   acknowledged=$(wc -l <"$work/acked")
