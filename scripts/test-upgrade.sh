@@ -80,11 +80,24 @@ all_serve() { # CHANGER NAME
   done
   is "$2; all processes serve, and the accounts balance" "4|2000" \
     "$(on "$1" "select count(*), (select sum(balance) from accounts) from $table where note = 'kept'")"
+  large_statements "$1" "$2"
+}
+
+# These go as blocks once the upgrade is finished. Until then every release must be able to apply and read them.
+large_statements() { # CHANGER NAME
+  local table=large_$round name
+  on "$1" "create table $table (id int primary key, v int)" &&
+    on "$1" "insert into $table select n, -n from generate_series(1, 3000) n" &&
+    on "$1" "create unique index on $table (v)" &&
+    on "$1" "begin; delete from $table where id > 1500; update $table set v = -v; commit" || fail "$2: large statements"
+  for name in "${processes[@]}"; do
+    [ "$(on "$name" "select count(*), sum(id) from $table where v > 0")" = "1500|1125750" ] || fail "$2: $name reads what large statements wrote"
+  done
 }
 
 # What the previous release would misread.
 gated=()
-[ "$from" = 0.3 ] || gated+=("grant pg_monitor to keeper")
+[[ $from != 0.[12] ]] || gated+=("grant pg_monitor to keeper")
 [ "$from" != 0.1 ] || gated+=(
   "create table children (id int primary key, parent int references parents)"
   "alter table parents alter column size type bigint"
@@ -121,13 +134,13 @@ roll "$old" router cell3 cell2 cell1
 # --- the old release leaves two jobs unfinished: an index that can be built, and one that cannot
 on router "create table sound (id int primary key, v int); insert into sound values (1, 1), (2, 2);
   create table twins (id int primary key, v int); insert into twins values (1, 1), (2, 1)"
-job() { on cell1 "select $1 from meridian_catalog.jobs where description like 'create unique index on $2 %'"; }
+job() { on cell1 "select $1 from meridian_catalog.jobs where description like 'create unique index% on $2 %'"; }
 job_is() { [ "$(job state "$1")" = "$2" ]; }
 for table in sound twins; do
   # The jobs wait for the frozen router, so the pause reaches them in time.
   on router "select from $table" >/dev/null
   kill -STOP "$(pid router)"
-  on cell1 "create unique index on $table (v)" 2>/dev/null &
+  on cell1 "create unique index concurrently on $table (v)" 2>/dev/null &
   until_true "the job on $table runs" 60 job_is $table running
   on cell1 "pause job $(job id $table)"
   until_true "the job on $table is paused" 60 job_is $table paused
@@ -148,7 +161,7 @@ kill -CONT "$(pid router)"
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
 shut_out="$from.0 does not fit a cluster of version $to"
 ask_old_router() {
-  if [ "$from" = 0.3 ]; then
+  if [[ $from != 0.[12] ]]; then
     # Its log-in can time out before the reason reaches the client.
     timeout 40 psql "$(url router)" -X -c "select * from parents" || ! cat "$dir/router.log"
   else
