@@ -2,17 +2,21 @@
 
 import argparse
 import itertools
+import os
 import re
 import subprocess
 import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from random import randrange
 from statistics import median
 
 import psycopg
 
 WAN_MS = 50
+REST_S = 3
+REST_WAIT_S = 120
 TABLE = "create table {t} (id int primary key, a int, b int)"
 INDEXES = ["create index on {t} (a)", "create index on {t} (b)"]
 # One round, in this order. Each string is a message of its own.
@@ -100,6 +104,21 @@ def p99_of_reads(reader, rows, is_over):
     return sorted(times)[len(times) * 99 // 100]
 
 
+def await_rest():
+    """Waits until the machine is idle, so that no server still digests what came before."""
+
+    def busy_ticks():
+        user, nice, system = map(int, Path("/proc/stat").read_text().split()[1:4])
+        return user + nice + system
+
+    for _ in range(REST_WAIT_S // REST_S):
+        before = busy_ticks()
+        time.sleep(REST_S)
+        if busy_ticks() - before < 0.15 * REST_S * os.sysconf("SC_CLK_TCK"):
+            return
+    print(f"the machine is still at work after {REST_WAIT_S} s")
+
+
 def index(options):
     print(f"\n{f'an index on {options.rows} rows':28} alone_s  with_reader_s  p99_before_ms  p99_during_ms  p99_ratio")
     alone = {}
@@ -107,12 +126,15 @@ def index(options):
         client, reader = connect(url), psycopg.connect(url, autocommit=True)
         load(client, options.rows)
 
-        # The first turn lets the server digest the load.
-        for seconds in 15, 5:
+        await_rest()
+        alone[name] = timed_ms(client.execute, "create index on big (a)") / 1000
+        await_rest()
+
+        # The first turn warms the caches.
+        for seconds in 10, 5:
             end = time.monotonic() + seconds
             before = p99_of_reads(reader, options.rows, lambda: time.monotonic() > end)
 
-        alone[name] = timed_ms(client.execute, "create index on big (a)") / 1000
         with ThreadPoolExecutor() as pool:
             build = pool.submit(timed_ms, client.execute, "create index on big (a)")
             during = p99_of_reads(reader, options.rows, build.done)
