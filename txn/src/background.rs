@@ -18,12 +18,15 @@ use std::{
 use tokio::sync::Notify;
 
 /// Work offers its core after this long.
-const SLICE: Duration = Duration::from_micros(60);
+const SLICE: Duration = Duration::from_micros(30);
 /// Steps between two looks at the clock.
 const STEPS_PER_LOOK: u32 = 32;
-/// Work gives way for at most so many times as long as it has run, plus `YIELDED_AHEAD`.
-const YIELDED_PER_WORKED_MAX: u32 = 3;
-const YIELDED_AHEAD: Duration = Duration::from_millis(5);
+/// Work gives way to statements for at most so many times as long as it has run, plus `CEDED_AHEAD`.
+const CEDED_PER_WORKED_MAX: u32 = 9;
+const CEDED_AHEAD: Duration = Duration::from_millis(5);
+/// A core that comes back sooner has probably gone to other background work. If that counted, such threads would use up each
+/// other's patience, and then keep statements waiting.
+const CEDED_MIN: Duration = Duration::from_micros(500);
 
 static USES_THREADS: AtomicBool = AtomicBool::new(false);
 
@@ -37,7 +40,9 @@ thread_local! {
 struct Pace {
     began: Instant,
     slice_began: Instant,
+    /// The time without a core after offers, and the part of it that went to statements.
     yielded: Duration,
+    ceded: Duration,
 }
 
 /// Marks the work of its thread as background work, for as long as it lives.
@@ -46,7 +51,7 @@ pub struct Paced(());
 impl Paced {
     pub fn begin() -> Paced {
         let began = Instant::now();
-        PACE.set(Some(Pace { began, slice_began: began, yielded: Duration::ZERO }));
+        PACE.set(Some(Pace { began, slice_began: began, yielded: Duration::ZERO, ceded: Duration::ZERO }));
         Paced(())
     }
 }
@@ -136,13 +141,15 @@ pub fn offer_core() {
     let Some(pace) = PACE.get() else { return };
     let now = Instant::now();
     let worked = (now - pace.began).saturating_sub(pace.yielded);
-    if now - pace.slice_began < SLICE || pace.yielded > worked * YIELDED_PER_WORKED_MAX + YIELDED_AHEAD {
+    if now - pace.slice_began < SLICE || pace.ceded > worked * CEDED_PER_WORKED_MAX + CEDED_AHEAD {
         return;
     }
 
     std::thread::yield_now();
     let slice_began = Instant::now();
-    PACE.set(Some(Pace { slice_began, yielded: pace.yielded + (slice_began - now), ..pace }));
+    let away = slice_began - now;
+    let ceded = if away > CEDED_MIN { pace.ceded + away } else { pace.ceded };
+    PACE.set(Some(Pace { slice_began, yielded: pace.yielded + away, ceded, ..pace }));
 }
 
 #[cfg(test)]
