@@ -57,8 +57,8 @@ async fn a_repeated_statement_answers_as_the_first_time() {
         &long,
     ];
     for query in queries {
-        for end in ["", "limit 1", "limit 0", "limit -1", "limit null", "offset 1", "for update skip locked"]
-        {
+        // The lock is shared, because that of the previous execution may be freed only after the next one has begun.
+        for end in ["", "limit 1", "limit 0", "limit -1", "limit null", "offset 1", "for share skip locked"] {
             let sql = format!("{query} {end}");
             let first = outcome(&client, &sql).await;
             assert_eq!(outcome(&client, &sql).await, first, "{sql}");
