@@ -107,19 +107,23 @@ until_true "writes come back when there is room" 20 sql "$url" "insert into fill
 ok "writes come back when there is room"
 
 # --- the test of the test
-scripts/three-cells.sh stop "$dir"
-export MERIDIAN_UNSAFE_SKIP_SYNC=1
-start
-grep -q "NOTHING IS SYNCED" "$dir/cell1.log" || fail "cells that do not sync say so"
-lose_power 500
-[ "$acknowledged" -ge 490 ] || fail "only $acknowledged rows were acknowledged"
-# The logs may have lost more than the states, so that no replica can bring the others up to date: then nothing is back.
-if timeout 45 scripts/three-cells.sh start "$dir" >/dev/null 2>&1 && there=$(PGCONNECT_TIMEOUT=10 timeout 20 psql "$url" -X -A -t -q -c "select id from acked" 2>/dev/null); then
-  missing=$(sort "$work/acked" | comm -23 - <(sort <<<"$there") | wc -l)
-else
-  missing=$acknowledged
-fi
+# The state's own syncs flush the whole disk. One that comes just before the loss saves the log too, so a round may lose nothing.
+for round in $(seq 8); do
+  scripts/three-cells.sh stop "$dir"
+  export MERIDIAN_UNSAFE_SKIP_SYNC=1
+  start
+  grep -q "NOTHING IS SYNCED" "$dir/cell1.log" || fail "cells that do not sync say so"
+  lose_power 500
+  [ "$acknowledged" -ge 490 ] || fail "only $acknowledged rows were acknowledged"
+  # The logs may have lost more than the states, so that no replica can bring the others up to date: then nothing is back.
+  if timeout 45 scripts/three-cells.sh start "$dir" >/dev/null 2>&1 && there=$(PGCONNECT_TIMEOUT=10 timeout 20 psql "$url" -X -A -t -q -c "select id from acked" 2>/dev/null); then
+    missing=$(sort "$work/acked" | comm -23 - <(sort <<<"$there") | wc -l)
+  else
+    missing=$acknowledged
+  fi
+  [ "$missing" -eq 0 ] || break
+done
 [ "$missing" -gt 0 ] || fail "without syncs no row was lost: the test shows nothing"
-ok "without syncs $missing of $acknowledged acknowledged rows are lost: the test bites"
+ok "without syncs $missing of $acknowledged acknowledged rows are lost in round $round: the test bites"
 kill_all
 echo "root tests: $passed passed, 0 failed"
