@@ -5,7 +5,7 @@
 #   the same with syncs turned off, which must lose rows: the test of the test
 #   a disk that fills up: an alarm, then writes are refused and reads go on, until there is room
 # Makes and removes its own loop devices and mounts, also after a failure.
-#   ROUNDS (3)  losses of power
+#   ROUNDS (6)  losses of power
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "this needs root: sudo make test-root" >&2; exit 1; }
@@ -77,7 +77,7 @@ lose_power() {
 }
 
 start
-for round in $(seq 1 "${ROUNDS:-3}"); do
+for round in $(seq 1 "${ROUNDS:-6}"); do
   lose_power 500
   [ "$acknowledged" -ge 490 ] || fail "only $acknowledged rows were acknowledged"
   start
@@ -108,7 +108,7 @@ ok "writes come back when there is room"
 
 # --- the test of the test
 # The state's own syncs flush the whole disk. One that comes just before the loss saves the log too, so a round may lose nothing.
-for round in $(seq 8); do
+for round in $(seq 20); do
   scripts/three-cells.sh stop "$dir"
   export MERIDIAN_UNSAFE_SKIP_SYNC=1
   start
