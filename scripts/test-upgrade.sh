@@ -161,7 +161,7 @@ kill -CONT "$(pid router)"
 is "finishing again changes nothing" "the cluster is at version $to" "$(admin upgrade finish)"
 shut_out="$from.0 does not fit a cluster of version $to"
 ask_old_router() {
-  if [[ $from != 0.[12] ]]; then
+  if [ "$from" = 0.3 ]; then
     # Its log-in can time out before the reason reaches the client.
     timeout 40 psql "$(url router)" -X -c "select * from parents" || ! cat "$dir/router.log"
   else

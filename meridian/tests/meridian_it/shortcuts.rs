@@ -9,6 +9,8 @@ const TABLES: &str = "create table t (id int primary key, v int, name text uniqu
     insert into t values (1, 10, 'a'), (2, 0, null);
     create table pair (a text, b int, v int, primary key (a, b));
     insert into pair values ('x', 1, 5), ('x', 2, 6)";
+/// A query's locks are freed after its answer. A write waits for them, and its commit frees its own before it answers.
+const OUTWAIT_LOCKS: &str = "update t set v = v; update pair set v = v";
 const READ: &str = "select v from t where id = 1";
 
 /// Rows and count, or the SQLSTATE.
@@ -57,12 +59,15 @@ async fn a_repeated_statement_answers_as_the_first_time() {
         &long,
     ];
     for query in queries {
-        // The lock is shared, because that of the previous execution may be freed only after the next one has begun.
-        for end in ["", "limit 1", "limit 0", "limit -1", "limit null", "offset 1", "for share skip locked"] {
+        for end in ["", "limit 1", "limit 0", "limit -1", "limit null", "offset 1", "for update skip locked"]
+        {
             let sql = format!("{query} {end}");
+            run(&client, OUTWAIT_LOCKS).await;
             let first = outcome(&client, &sql).await;
+            run(&client, OUTWAIT_LOCKS).await;
             assert_eq!(outcome(&client, &sql).await, first, "{sql}");
 
+            run(&client, OUTWAIT_LOCKS).await;
             run(&client, "begin").await;
             assert_eq!(outcome(&client, &sql).await, first, "in a block: {sql}");
             run(&client, "commit").await;
