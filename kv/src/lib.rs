@@ -19,6 +19,7 @@ pub mod lease;
 pub mod mvcc;
 pub mod outline;
 pub mod reply;
+pub mod program;
 pub mod request;
 pub mod ingest;
 pub mod write_block;

@@ -87,6 +87,9 @@ pub struct ScanReply {
     /// What was not scanned because a limit was met.
     #[prost(message, optional, tag = "2")]
     pub resume: Option<Span>,
+    /// What the header's program has made of the rows, which are then left out. Absent: the cell has not run it.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub output: Option<Bytes>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct DoneReply {

@@ -4,6 +4,7 @@ use crate::{
     Bytes, ClockTimestamp, Key, Span, Timestamp, Txn,
     descriptor::ReplicaChange,
     mvcc::LockStrength,
+    program::Program,
     staged::{Conclude, Stage, Step},
     task::Task,
     transaction::{SequenceRange, TxnStatus},
@@ -92,6 +93,10 @@ pub struct Header {
     /// answers with whole rows.
     #[prost(message, optional, tag = "21")]
     pub columns: Option<ColumnIds>,
+    /// The batch is one scan without a lock, and the sender wants this program's output in place of the rows. It reads only
+    /// `columns` and the keys. One range answers; what lies beyond it comes as the resume span.
+    #[prost(message, optional, tag = "22")]
+    pub program: Option<Program>,
     /// With `WaitPolicy::Skip`, a locking scan also leaves out the rows that were written after the read timestamp.
     #[prost(bool, tag = "60")]
     pub skips_newer: bool,

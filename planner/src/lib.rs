@@ -14,6 +14,7 @@ pub mod plan;
 pub mod policy;
 pub mod rules;
 pub mod scalar;
+pub mod statistics;
 pub mod view;
 
 pub use bind::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};

@@ -1,6 +1,7 @@
 //! What the planner asks of the catalog. Synchronous: the router answers from the catalog that it holds in memory, at one
 //! version for the whole of a statement.
 
+use crate::statistics::TableStatistics;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::{EnumTypes, SqlType, TypeId};
 use std::sync::Arc;
@@ -88,8 +89,8 @@ pub trait CatalogView {
     fn policy_module(&self, _name: &str) -> Option<u32> {
         None
     }
-    /// An estimate of the rows of a table; `None`: not known.
-    fn row_estimate(&self, _table_id: u32) -> Option<u64> {
+    /// What the last ANALYZE of a table has found; `None`: nothing is known.
+    fn statistics(&self, _table_id: u32) -> Option<Arc<TableStatistics>> {
         None
     }
 }

@@ -205,7 +205,7 @@ impl Db {
         let request = Request::Scan(Scan { span, reverse: options.reverse, lock: 0 });
         let mut reply = self.send_single(header, vec![request]).await?;
         match reply.replies.pop().and_then(|r| r.reply) {
-            Some(Reply::Scan(r)) => Ok(ScanPage { rows: r.rows, resume: r.resume }),
+            Some(Reply::Scan(r)) => Ok(ScanPage { rows: r.rows, resume: r.resume, output: r.output }),
             _ => Err(wrong_reply()),
         }
     }

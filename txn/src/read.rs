@@ -7,8 +7,9 @@ use crate::{
     view::View,
 };
 use kv::{
-    BatchReply, Header, Key, KvError, Reply, Request, Span,
+    BatchReply, Bytes, Header, Key, KvError, Reply, Request, Span,
     mvcc::LockStrength,
+    program::Program,
     reply::{GetReply, Row},
     request::{ColumnIds, Get, Scan, WaitPolicy},
 };
@@ -54,6 +55,8 @@ pub struct ScanPage {
     pub rows: Vec<Row>,
     /// What is left; `None`: nothing.
     pub resume: Option<Span>,
+    /// What the cell has made of the rows by `Values::Program`. Absent: the rows have come instead.
+    pub output: Option<Bytes>,
 }
 
 /// What is wanted of the values that are read. What the transaction itself has written may come whole.
@@ -65,6 +68,8 @@ pub enum Values {
     None,
     /// They are rows of a table, and other columns stay where they are.
     Columns(ColumnIds),
+    /// As `Columns`, and the cell may answer with the program's output instead. Only for one scan without a lock.
+    Program(ColumnIds, Program),
 }
 
 impl Values {
@@ -74,6 +79,10 @@ impl Values {
             Values::All => {}
             Values::None => header.without_values = true,
             Values::Columns(columns) => header.columns = Some(columns.clone()),
+            Values::Program(columns, program) => {
+                header.columns = Some(columns.clone());
+                header.program = Some(program.clone());
+            }
         }
     }
 }
@@ -201,7 +210,9 @@ impl Coordinator {
         // Only a span with an end can be resumed.
         let asked = asked.iter().map(|span| Span::new(span.start.clone(), span.end_key())).collect();
         let mut pages = self.scan_at_ranges(asked, options, view).await?;
-        pages.extend(unreached.iter().map(|span| ScanPage { rows: Vec::new(), resume: Some(span.clone()) }));
+        pages.extend(
+            unreached.iter().map(|span| ScanPage { resume: Some(span.clone()), ..ScanPage::default() }),
+        );
         Ok(pages)
     }
 
@@ -218,7 +229,9 @@ impl Coordinator {
 
         let reply = self.read(requests.collect(), limits, lock != LockStrength::None, wait, view).await?;
         let pages = reply.replies.into_iter().map(|r| match r.reply {
-            Some(Reply::Scan(scan)) => Ok(ScanPage { rows: scan.rows, resume: scan.resume }),
+            Some(Reply::Scan(scan)) => {
+                Ok(ScanPage { rows: scan.rows, resume: scan.resume, output: scan.output })
+            }
             _ => Err(KvError::bug("a scan was not answered by rows").into()),
         });
         pages.collect()

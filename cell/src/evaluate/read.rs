@@ -143,7 +143,7 @@ impl<'a> Evaluator<'a> {
         if !self.input.header.shows_values() {
             scanned.rows.iter_mut().for_each(|row| row.value = Bytes::new());
         }
-        Ok(Reply::Scan(ScanReply { rows: scanned.rows, resume: scanned.resume }))
+        Ok(Reply::Scan(ScanReply { rows: scanned.rows, resume: scanned.resume, output: None }))
     }
 
     /// Stops short in a long span; `execute::refresh` goes on from there.

@@ -56,6 +56,7 @@ use kv::{
     Timestamp,
     command::WriteBatch,
     error::{Message, RangeNotFound},
+    program::ProgramRunner,
     request::{AdminSplit, Header, Increment},
     travel::TravelPolicy,
 };
@@ -163,6 +164,8 @@ pub struct CellConfig {
     pub sleep_after: Duration,
     /// Says which rows may leave their region; `None`: all.
     pub travel: Option<Arc<dyn TravelPolicy>>,
+    /// Runs the programs that ride in scans. Without it, the cell answers with rows.
+    pub programs: Option<Arc<dyn ProgramRunner>>,
     /// Runs parts of transactions of other regions; `None`: they are refused.
     pub task_host: Option<Arc<txn::TaskHost>>,
 }
@@ -208,6 +211,7 @@ impl CellConfig {
             collect_every: collect::EVERY,
             sleep_after: idle::SLEEP_AFTER,
             travel: None,
+            programs: None,
             task_host: None,
         }
     }

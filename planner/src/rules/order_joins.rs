@@ -173,7 +173,7 @@ impl Rules<'_, '_> {
         let rows = match &rel.kind {
             RelKind::Values(rows) => rows.len() as f64,
             RelKind::Scan(s) => {
-                let all = self.binder.view.row_estimate(s.table.id).map_or(TABLE_ROWS, |n| n as f64);
+                let all = self.binder.view.statistics(s.table.id).map_or(TABLE_ROWS, |known| known.rows);
                 let passing = s.filter.iter().map(selectivity).product::<f64>();
                 let point = s.filter.as_ref().is_some_and(|f| super::choose_index::is_point(s, f));
                 if point { 1.0 } else { all * passing }

@@ -99,7 +99,7 @@ impl Distributor {
                 gathered.add(&[], BatchReply { replies: Vec::new(), ..reply })?;
             }
             let reply = match request {
-                Request::Scan(_) => Reply::Scan(ScanReply { rows, resume: rest }),
+                Request::Scan(_) => Reply::Scan(ScanReply { rows, resume: rest, output: None }),
                 _ => Reply::Done(kv::reply::DoneReply { count: 0, resume: rest }),
             };
             gathered.add_reply(index, reply);
@@ -115,7 +115,7 @@ impl Distributor {
         mut left: Limits,
         gathered: &mut Gathered,
     ) -> Result<(), KvError> {
-        let unread = |scan: &Request| ScanReply { rows: Vec::new(), resume: Some(scan.span()) };
+        let unread = |scan: &Request| ScanReply { rows: Vec::new(), resume: Some(scan.span()), output: None };
         let mut pages: Vec<ScanReply> = scans.iter().map(unread).collect();
 
         while !left.met && pages.iter().any(|page| page.resume.is_some()) {

@@ -272,7 +272,7 @@ mod tests {
     }
     fn rows(keys: &[&'static str]) -> Reply {
         let row = |k: &&'static str| Row { key: Key::from_static(k.as_bytes()), value: Bytes::new() };
-        Reply::Scan(ScanReply { rows: keys.iter().map(row).collect(), resume: None })
+        Reply::Scan(ScanReply { rows: keys.iter().map(row).collect(), resume: None, output: None })
     }
     fn reply(parts: Vec<Reply>) -> BatchReply {
         BatchReply { replies: parts.into_iter().map(Into::into).collect(), ..Default::default() }

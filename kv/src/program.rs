@@ -1,0 +1,38 @@
+//! Programs that ride in a scan: the cell that has the rows filters and aggregates them, and answers with the output.
+//!
+//! A program and its output are opaque here. A cell that does not know a program's version answers with rows, as the releases
+//! without programs do, and the gateway runs the program itself.
+
+use crate::{Bytes, reply::Row};
+
+/// What to compute from the rows of a scan.
+#[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
+pub struct Program {
+    /// Of the code and of the output. Gateway and cell must agree on it exactly.
+    #[prost(uint32, tag = "1")]
+    pub version: u32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub code: Bytes,
+}
+
+/// Runs programs for a cell, which knows no tables.
+pub trait ProgramRunner: Send + Sync {
+    /// Begins one answer. `None`: this binary cannot run the program.
+    fn start(&self, program: &Program) -> Option<Box<dyn ProgramRun>>;
+}
+
+/// One answer in the making. It only computes, and may take milliseconds for each call.
+pub trait ProgramRun: Send {
+    /// Takes the next rows, in the scan's order. The output covers every row that was fed.
+    fn feed(&mut self, rows: &[Row]) -> Appetite;
+    /// The output. An error of the program, such as a division by zero, is part of it.
+    fn finish(self: Box<Self>) -> Bytes;
+}
+
+/// Whether a run takes further rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Appetite {
+    More,
+    /// Its output has reached its budget, or it has failed.
+    Enough,
+}
