@@ -3,7 +3,12 @@
 //! A program and its output are opaque here. A cell that does not know a program's version answers with rows, as the releases
 //! without programs do, and the gateway runs the program itself.
 
-use crate::{Bytes, reply::Row};
+use crate::{
+    BatchRequest, Bytes, KvError, Request,
+    mvcc::LockStrength,
+    reply::Row,
+    request::{RequestUnion, Scan},
+};
 
 /// What to compute from the rows of a scan.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
@@ -35,4 +40,17 @@ pub enum Appetite {
     More,
     /// Its output has reached its budget, or it has failed.
     Enough,
+}
+
+/// The scan of a batch that carries a program.
+///
+/// # Errors
+/// `InvalidRequest`: the batch is anything but one scan without a lock.
+pub fn scan_of(batch: &BatchRequest) -> Result<&Scan, KvError> {
+    match &batch.requests[..] {
+        [RequestUnion { request: Some(Request::Scan(scan)) }] if scan.lock == LockStrength::None as i32 => {
+            Ok(scan)
+        }
+        _ => Err(KvError::invalid("a program rides only in a batch of one scan without a lock")),
+    }
 }

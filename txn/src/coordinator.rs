@@ -150,7 +150,11 @@ impl Coordinator {
     }
     /// The gate for requests that may move the read timestamp: alone and allowed to, or with others and not.
     pub async fn enter(&self) -> Gate<'_> {
-        let first = self.options.start.is_none() && self.state.lock().may_forward();
+        let first = self.options.start.is_none() && {
+            let state = self.state.lock();
+            // The scan of one part would keep all others waiting, for as long as a program runs.
+            state.may_forward() && state.scan_parts <= 1
+        };
         if first && let Ok(alone) = self.read_gate.try_write() {
             return Gate::Alone(alone);
         }

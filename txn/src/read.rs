@@ -183,6 +183,26 @@ impl Coordinator {
         pages.pop().ok_or_else(|| KvError::bug("a scan was not answered").into())
     }
 
+    pub async fn parts(self: &Arc<Self>, span: Span, view: View) -> Result<Vec<Span>, TxnError> {
+        let (is_written, timeout_ms) = {
+            let state = self.state.lock();
+            state.usable()?;
+            let timeout_ms = if view.is_of_current_statement(&state) { state.timeout_ms()? } else { 0 };
+            (state.buffer.touches(&span, view.sequence(&state)), timeout_ms)
+        };
+        if is_written {
+            self.flush().await?;
+        }
+
+        let parts = if span.is_point() {
+            vec![span]
+        } else {
+            self.services.sender.cut_by_ranges(span, timeout_ms).await?
+        };
+        self.state.lock().scan_parts += parts.len();
+        Ok(parts)
+    }
+
     pub async fn scan_many(
         self: &Arc<Self>,
         spans: &[Span],

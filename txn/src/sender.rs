@@ -2,7 +2,7 @@
 
 use crate::Cost;
 use async_trait::async_trait;
-use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, StoreId};
+use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Span, StoreId};
 use std::sync::Arc;
 
 /// Sends a batch to where its spans live. `route::Router` of this crate implements it over a `CellTransport`; the
@@ -23,6 +23,14 @@ pub trait Sender: Send + Sync {
     /// Where the range of `key` ends, if that is known without asking and a staged commit may go there.
     fn end_of_part(&self, _key: &kv::Key) -> Option<kv::Key> {
         None
+    }
+
+    /// Cuts a span of one domicile where its ranges are thought to end. A sender that knows no ranges leaves it whole.
+    ///
+    /// # Errors
+    /// As `send`, of a look-up that took more than `timeout_ms` (0: the sender's own bound).
+    async fn cut_by_ranges(&self, span: Span, _timeout_ms: u64) -> Result<Vec<Span>, KvError> {
+        Ok(vec![span])
     }
 
     /// See `Db::missing_regions`. A sender that knows no regions misses none.

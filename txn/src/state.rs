@@ -91,6 +91,8 @@ pub(crate) struct State {
     pub statement_presences: SpanSet,
     /// Keys that were read at a timestamp of their own, the oldest first: see `deferred`.
     pub deferred: Vec<(kv::Key, Timestamp)>,
+    /// Parts that were handed out to be scanned at the same time.
+    pub scan_parts: usize,
     /// Whether all cells know the strengths below `Exclusive`.
     pub has_weak_locks: bool,
     pub statement_start: Savepoint,
@@ -129,6 +131,7 @@ impl State {
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             deferred: Vec::new(),
+            scan_parts: 0,
             has_weak_locks: false,
             statement_start: Savepoint { sequence: 0, layer: None },
             statement: 0,

@@ -238,6 +238,14 @@ impl Transaction {
         self.inner.scan_many(spans, options, self.view).await
     }
 
+    /// Cuts a span of one domicile at the borders of its ranges, for scans that run at the same time. The parts ascend, cover the span
+    /// exactly and are bounded in number; the borders may be stale. A domicile that hides its keys from here comes in one part.
+    ///
+    /// Own writes in the span are flushed, so a scan of a part may be dropped. It must not be left unpolled: see `driven`.
+    pub async fn parts(&self, span: Span) -> Result<Vec<Span>, TxnError> {
+        self.inner.parts(span, self.view).await
+    }
+
     /// Writes a value whatever is there. Buffered; sent when the buffer is full, at `flush`, or with the commit.
     pub async fn put(&self, key: impl Into<Key>, value: impl Into<Bytes>) -> Result<(), TxnError> {
         self.inner.write(key.into(), WriteKind::Put(value.into()), 0).await

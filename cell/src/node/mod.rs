@@ -12,6 +12,7 @@
 //!                                                        retire:   replicas that are no members any more
 //!                                                        stop:     leases given away, then the end
 //! reads from elsewhere  -> travel, before the executor
+//! scans with a program  -> programs, around the executor
 //! a wrong clock         -> fence                         idle, roll_call: ranges that sleep
 //! ```
 
@@ -24,6 +25,7 @@ mod idle;
 pub mod maintain;
 mod outsiders;
 pub mod persist;
+mod programs;
 pub mod publish;
 pub mod reserve;
 mod restart;
@@ -33,6 +35,7 @@ mod stop;
 mod travel;
 
 pub use crate::blocking::Blocking;
+pub use programs::ProgramLimits;
 
 use crate::{
     concurrency::{Concurrency, Pusher, SenderPusher},
@@ -71,7 +74,10 @@ use std::{
     },
     time::Duration,
 };
-use tokio::{sync::Notify, task::JoinHandle};
+use tokio::{
+    sync::{Notify, Semaphore},
+    task::JoinHandle,
+};
 use txn::Sender;
 
 /// How long a message waits for its replica to be born by the apply of a split (DEPENDENCIES 1.5).
@@ -166,6 +172,7 @@ pub struct CellConfig {
     pub travel: Option<Arc<dyn TravelPolicy>>,
     /// Runs the programs that ride in scans. Without it, the cell answers with rows.
     pub programs: Option<Arc<dyn ProgramRunner>>,
+    pub program_limits: ProgramLimits,
     /// Runs parts of transactions of other regions; `None`: they are refused.
     pub task_host: Option<Arc<txn::TaskHost>>,
 }
@@ -212,6 +219,7 @@ impl CellConfig {
             sleep_after: idle::SLEEP_AFTER,
             travel: None,
             programs: None,
+            program_limits: ProgramLimits::default(),
             task_host: None,
         }
     }
@@ -303,6 +311,7 @@ pub(crate) struct Inner {
     publish_now: Notify,
     closing: closing::Closing,
     homes: travel::Homes,
+    program_turns: Arc<Semaphore>,
     disk_level: Mutex<DiskLevel>,
     disk_free_bytes: AtomicU64,
     disk_used_bytes: AtomicU64,
@@ -353,6 +362,7 @@ impl Cell {
                 publish_now: Notify::new(),
                 closing: closing::Closing::default(),
                 homes: travel::Homes::default(),
+                program_turns: Arc::new(Semaphore::new(config.program_limits.turns_max)),
                 disk_level: Mutex::default(),
                 disk_free_bytes: AtomicU64::new(u64::MAX),
                 disk_used_bytes: AtomicU64::new(0),
@@ -582,7 +592,7 @@ impl Inner {
         });
     }
 
-    async fn handle(self: Arc<Self>, batch: BatchRequest) -> Result<BatchReply, KvError> {
+    async fn handle(self: Arc<Self>, mut batch: BatchRequest) -> Result<BatchReply, KvError> {
         if self.is_stopping() {
             return Err(KvError::NotServing(Message::new(format!("{} is stopping", self.config.store_id))));
         }
@@ -604,10 +614,14 @@ impl Inner {
         if let Some(fault) = slot.replica.fault() {
             return Err(KvError::NotServing(Message::new(fault)));
         }
+        let run = self.start_program(&mut batch)?;
         if !batch.iter().any(Request::is_admin) {
             self.check_travel(&batch).await?;
             let columns = batch.header.columns.clone().filter(|_| batch.header.shows_values());
-            let reply = slot.evaluate(batch).await;
+            let reply = match run {
+                Some(run) => Box::pin(self.clone().run_program(slot.clone(), batch, run)).await,
+                None => slot.evaluate(batch).await,
+            };
             return match reply.and_then(|reply| self.trim(reply, columns.as_ref())) {
                 Err(KvError::Corrupt(m)) => {
                     // What does not read back here may do so elsewhere: this replica ends, and the others go on.

@@ -32,6 +32,10 @@ impl Inner {
             }
         }
         let in_meta: Vec<bool> = batch.iter().map(|r| may_be_meta(&r.span().start)).collect();
+        if in_meta.contains(&true) {
+            // Addressing rows can be concealed, and what a program has made of them cannot.
+            batch.header.program = None;
+        }
         let mut reply = self.send_whole(batch).await.map_err(conceal_error)?;
         (reply.range, reply.lease) = (None, None);
         for (reply, in_meta) in reply.replies.iter_mut().zip(in_meta) {

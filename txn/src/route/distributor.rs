@@ -18,6 +18,9 @@ use parking_lot::Mutex;
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 use tokio::time::Instant;
 
+/// Parts into which a span is cut at most. The last one holds all further ranges.
+const PARTS_MAX: usize = 256;
+
 /// What a distributor must know of its process.
 #[derive(Clone, Debug)]
 pub struct RouteOptions {
@@ -99,6 +102,7 @@ impl Distributor {
         let (mut out, mut at, end) = (Vec::new(), span.start.clone(), span.end_key());
         while at < end {
             let (until, store) = match self.target(&call, &at).await? {
+                _ if out.len() + 1 == PARTS_MAX => (end.clone(), StoreId(0)),
                 Target::Gateway(_) => (end.clone(), StoreId(0)),
                 Target::Range(r) => {
                     let until = r.range.span.end.clone().min(end.clone());
@@ -239,6 +243,11 @@ impl Sender for Distributor {
         self.cached_end(key)
     }
 
+    async fn cut_by_ranges(&self, span: Span, timeout_ms: u64) -> Result<Vec<Span>, KvError> {
+        check_bounds(&span)?;
+        Ok(self.parts(&span, timeout_ms).await?.into_iter().map(|(part, _)| part).collect())
+    }
+
     async fn missing_regions(&self, among: &[String]) -> Vec<String> {
         self.outages.missing_among(among).await
     }
@@ -290,6 +299,11 @@ impl Distributor {
 
     async fn distribute(&self, call: Call, batch: BatchRequest) -> Result<BatchReply, KvError> {
         self.await_clock(&call, &batch.header).await?;
+        if batch.header.program.is_some() {
+            batch.iter().try_for_each(check_span)?;
+            return self.send_program(&call, &batch.header, kv::program::scan_of(&batch)?).await;
+        }
+
         let header = batch.header;
         let requests = batch
             .requests
@@ -321,9 +335,12 @@ pub(super) fn pieces_of(requests: &[Request]) -> Vec<Piece> {
     requests.iter().enumerate().map(|(index, r)| Piece { index, request: r.clone() }).collect()
 }
 
-/// A span must lie in one domicile: keys of two never go to one place.
 fn check_span(request: &Request) -> Result<(), KvError> {
-    let span = request.span();
+    check_bounds(&request.span())
+}
+
+/// A span must lie in one domicile: keys of two never go to one place.
+fn check_bounds(span: &Span) -> Result<(), KvError> {
     let start = kv::key::domicile_of(&span.start).map_err(|e| KvError::invalid(e.to_string()))?;
     if !span.is_point() && (span.start >= span.end || span.end > kv::key::domicile_span(start).end) {
         return Err(KvError::invalid(format!("span {span} is empty or leaves its domicile")));

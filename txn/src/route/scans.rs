@@ -1,5 +1,6 @@
 //! Scans under one limit: one message for each range, one range after the other, until the limit is met.
 //! Scans are served in their own order, so a range gets several messages if they are not sorted.
+//! A scan with a program goes to its first range only.
 
 use super::{
     distributor::{Distributor, Sent, Target, pieces_of},
@@ -7,8 +8,9 @@ use super::{
     split::{self, Gathered, Piece},
 };
 use kv::{
-    BatchReply, Header, KvError, Reply, Request,
+    BatchReply, Header, KvError, Reply, Request, Span,
     reply::{ReplyUnion, ScanReply},
+    request::Scan,
 };
 
 /// What is left of a batch's limits.
@@ -68,16 +70,7 @@ impl Distributor {
             let reverse = matches!(request, Request::Scan(s) if s.reverse);
             let (mut rest, mut rows) = (Some(whole.clone()), Vec::new());
             while let Some(span) = rest.clone().filter(|_| !left.met) {
-                let target = if reverse && !span.is_point() {
-                    self.target_before(call, &span).await?
-                } else {
-                    self.target(call, &span.start).await?
-                };
-                let part = match &target {
-                    Target::Range(r) => span.intersect(&r.range.span),
-                    Target::Gateway(d) => span.intersect(&d.span()),
-                };
-                let Some(part) = part else { continue }; // the cache changed below us
+                let (target, part) = self.first_part(call, &span, reverse).await?;
                 let piece = [Piece { index, request: split::with_span(request, part.clone()) }];
                 let Sent::Reply(mut reply) =
                     self.send_to(call, &target, &left.header(header), &piece).await?
@@ -105,6 +98,46 @@ impl Distributor {
             gathered.add_reply(index, reply);
         }
         Ok(())
+    }
+
+    /// Lets one range answer a scan with a program. Outputs are opaque, so those of two ranges could not be joined; and with one
+    /// range asked, that range may still move the read timestamp.
+    pub(super) async fn send_program(
+        &self,
+        call: &Call,
+        header: &Header,
+        scan: &Scan,
+    ) -> Result<BatchReply, KvError> {
+        loop {
+            let (target, part) = self.first_part(call, &scan.span, scan.reverse).await?;
+            let piece = [Piece { index: 0, request: Request::Scan(Scan { span: part.clone(), ..*scan }) }];
+            let Sent::Reply(mut reply) = self.send_to(call, &target, header, &piece).await? else { continue };
+
+            let [ReplyUnion { reply: Some(Reply::Scan(page)) }] = &mut reply.replies[..] else {
+                return Err(KvError::bug("a scan was not answered by rows"));
+            };
+            page.resume = split::resume_of(&scan.span, scan.reverse, page.resume.as_ref(), &part);
+            return Ok(BatchReply { range: None, lease: None, ..reply });
+        }
+    }
+
+    /// Who gets the beginning of a scan of `span`, and how much of it.
+    async fn first_part(&self, call: &Call, span: &Span, reverse: bool) -> Result<(Target, Span), KvError> {
+        loop {
+            let target = if reverse && !span.is_point() {
+                self.target_before(call, span).await?
+            } else {
+                self.target(call, &span.start).await?
+            };
+            let part = match &target {
+                Target::Range(r) => span.intersect(&r.range.span),
+                Target::Gateway(d) => span.intersect(&d.span()),
+            };
+            // Otherwise the cache has changed meanwhile.
+            if let Some(part) = part {
+                return Ok((target, part));
+            }
+        }
     }
 
     async fn send_scans(
