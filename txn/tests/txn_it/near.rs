@@ -49,7 +49,7 @@ fn process(cells: &Cells, store: u64) -> (Db, Arc<Witness>) {
     (cells.db_in(&format!("r{store}"), witness.clone()), witness)
 }
 
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     let begun = Instant::now();
     while !holds().await {
         assert!(begun.elapsed() < Duration::from_secs(30), "{what}");

@@ -15,7 +15,7 @@ use txn::{Db, ScanOptions, Transaction, TxnError, TxnOptions, Values};
 
 /// Lets nothing go but keys and the last column, and remembers what it was asked.
 #[derive(Default)]
-struct Guard(Mutex<Vec<Journey>>);
+pub struct Guard(Mutex<Vec<Journey>>);
 
 impl TravelPolicy for Guard {
     fn check(&self, journey: Journey) -> Answer<'_> {
