@@ -1,68 +1,93 @@
-//! Plans as text, in the tree form of PostgreSQL's EXPLAIN. Golden tests read it, too.
+//! Plans as a tree of nodes, which print as PostgreSQL's EXPLAIN does. Golden tests read the text, too.
+
+mod expression;
+mod node;
+mod scan;
+
+pub use expression::show;
+pub use node::{Actual, Node, Value};
 
 use crate::eval::{Env, computed_regions};
 use crate::plan::*;
 use crate::rules::for_each_rel_mut;
-use crate::scalar::{RowComparison, Scalar};
+use crate::scalar::Scalar;
 use crate::view::TableRef;
 use datum::EvalContext;
+use expression::list;
+use scan::alias;
 use std::fmt::Write;
 
-/// The lines of EXPLAIN.
+/// Whether nodes carry the planner's estimates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Costs {
+    Shown,
+    Hidden,
+}
+
+/// Sees each operator of the plan with its finished node, and may add to the node.
+pub type Hook<'a> = &'a mut dyn FnMut(&Rel, &mut Node);
+
+/// The lines of EXPLAIN (COSTS OFF).
 pub fn explain(plan: &Plan) -> Vec<String> {
-    let mut out = Vec::new();
-    match &plan.kind {
-        PlanKind::Query(rel) => tree(rel, 0, &mut out),
+    tree(plan, Costs::Hidden, &mut |_, _| {}).text()
+}
+
+/// The nodes of a plan. Slots and common table expressions are the last children of the root.
+pub fn tree(plan: &Plan, costs: Costs, hook: Hook<'_>) -> Node {
+    let mut of = |rel: &Rel| operator(rel, costs, hook);
+    let mut root = match &plan.kind {
+        PlanKind::Query(rel) => of(rel),
         PlanKind::Insert(i) => {
-            out.push(format!("Insert on {}", i.table.descriptor.name));
-            match &i.on_conflict {
-                Some(OnConflict { action: ConflictAction::Nothing, .. }) => {
-                    out.push("  Conflict Resolution: NOTHING".into())
-                }
-                Some(_) => out.push("  Conflict Resolution: UPDATE".into()),
+            let mut node = write("Insert", &i.table, of(&i.source));
+            match i.on_conflict.as_ref().map(|conflict| &conflict.action) {
+                Some(ConflictAction::Nothing) => node.add("Conflict Resolution", "NOTHING"),
+                Some(_) => node.add("Conflict Resolution", "UPDATE"),
                 None => {}
             }
-            computed(&i.generated, &i.table, &i.columns, &mut out);
-            tree(&i.source, 1, &mut out);
+            computed(&i.generated, &i.table, &i.columns, &mut node);
+            node
         }
         PlanKind::Update(u) => {
-            out.push(format!("Update on {}", u.table.descriptor.name));
-            let sets: Vec<String> = u
-                .assignments
-                .iter()
-                .map(|(i, e)| {
-                    let name = u.table.descriptor.column(u.columns[*i]).map_or("?", |c| &c.name);
-                    format!("{name} = {}", show(e, &names(&u.source)))
-                })
-                .collect();
-            out.push(format!("  Set: {}", sets.join(", ")));
-            computed(&u.generated, &u.table, &u.columns, &mut out);
-            tree(&u.source, 1, &mut out);
+            let mut node = write("Update", &u.table, of(&u.source));
+            let set = |(i, e): &(usize, Scalar)| {
+                let name = u.table.descriptor.column(u.columns[*i]).map_or("?", |c| &c.name);
+                format!("{name} = {}", show(e, &names(&u.source)))
+            };
+            node.add("Set", list(&u.assignments.iter().map(set).collect::<Vec<_>>()));
+            computed(&u.generated, &u.table, &u.columns, &mut node);
+            node
         }
-        PlanKind::Delete(d) => {
-            out.push(format!("Delete on {}", d.table.descriptor.name));
-            tree(&d.source, 1, &mut out);
-        }
-        PlanKind::CopyTo(c) => {
-            out.push("Copy".into());
-            tree(&c.source, 1, &mut out);
-        }
+        PlanKind::Delete(d) => write("Delete", &d.table, of(&d.source)),
+        PlanKind::CopyTo(c) => Node { children: vec![of(&c.source)], ..Node::new("Copy") },
         PlanKind::CopyFrom(c) => {
-            out.push(format!("Copy into {}", c.table.descriptor.name));
-            computed(&c.generated, &c.table, &c.columns, &mut out);
+            let mut node = Node::default();
+            node.name("Copy", format!("Copy into {}", c.table.descriptor.name));
+            computed(&c.generated, &c.table, &c.columns, &mut node);
+            node
         }
-        PlanKind::Explain(e) => return explain(&e.statement),
-        PlanKind::Empty | PlanKind::Ddl(_) | PlanKind::Session(_) => out.push("Utility Statement".into()),
+        PlanKind::Explain(e) => return tree(&e.statement, costs, hook),
+        PlanKind::Empty | PlanKind::Ddl(_) | PlanKind::Session(_) => Node::new("Utility Statement"),
+    };
+
+    let slots = plan.slots.iter().zip(1..).map(|(s, i)| (format!("InitPlan {i} ({:?})", s.kind), &s.rel));
+    for (name, rel) in slots.chain(plan.ctes.iter().map(|c| (format!("CTE {}", c.name), &c.rel))) {
+        let node = Node { subplan: Some(name), ..of(rel) };
+        if let (Some((cost, _)), Some((before, _))) = (&mut root.estimate, node.estimate) {
+            cost.startup_ns += before.total_ns;
+            cost.total_ns += before.total_ns;
+        }
+        root.children.push(node);
     }
-    for (i, s) in plan.slots.iter().enumerate() {
-        out.push(format!("  InitPlan {} ({:?})", i + 1, s.kind));
-        tree(&s.rel, 2, &mut out);
-    }
-    for c in &plan.ctes {
-        out.push(format!("  CTE {}", c.name));
-        tree(&c.rel, 2, &mut out);
-    }
-    out
+    root
+}
+
+fn write(operation: &str, table: &TableRef, source: Node) -> Node {
+    let estimate = source.estimate.map(|(cost, _)| (Cost { width_bytes: 0.0, ..cost }, 0.0));
+    let mut node = Node { estimate, children: vec![source], ..Node::default() };
+    node.name("ModifyTable", format!("{operation} on {}", table.descriptor.name));
+    node.field("Operation", operation);
+    node.field("Relation Name", table.descriptor.name.as_str());
+    node
 }
 
 /// The plan with regions in place of what they are computed from, where that is known without running it.
@@ -85,31 +110,31 @@ pub fn with_regions(plan: &Plan, ctx: &EvalContext) -> Plan {
 }
 
 /// What a write fills beyond what it is given.
-fn computed(generated: &[Generated], table: &TableRef, columns: &[u32], out: &mut Vec<String>) {
+fn computed(generated: &[Generated], table: &TableRef, columns: &[u32], node: &mut Node) {
     let name = |id: &u32| table.descriptor.column(*id).map_or_else(|| "?".to_owned(), |c| c.name.clone());
     let row: Vec<String> = columns.iter().map(name).collect();
     for g in generated {
-        out.push(format!("  Generated: {} = {}", row[g.column], show(&g.value, &row)));
+        node.add("Generated", format!("{} = {}", row[g.column], show(&g.value, &row)));
     }
 }
 fn names(rel: &Rel) -> Vec<String> {
     rel.columns.iter().map(|c| c.name.to_string()).collect()
 }
-fn line(depth: usize, text: &str, out: &mut Vec<String>) {
-    let arrow = if depth == 0 { String::new() } else { format!("{}->  ", "  ".repeat(depth * 3 - 2)) };
-    out.push(format!("{arrow}{text}"));
-}
-fn note(depth: usize, text: String, out: &mut Vec<String>) {
-    out.push(format!("{}{text}", " ".repeat(if depth == 0 { 2 } else { depth * 6 + 2 })));
-}
-fn list(items: &[String]) -> String {
-    items.join(", ")
+
+fn operator(rel: &Rel, costs: Costs, hook: Hook<'_>) -> Node {
+    let mut node = Node::default();
+    describe(rel, &mut node);
+    node.estimate = (costs == Costs::Shown).then_some((rel.cost, rel.rows));
+    node.children = rel.inputs().into_iter().map(|input| operator(input, costs, hook)).collect();
+    hook(rel, &mut node);
+    node
 }
 
-fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
+/// Gives a node the title and the properties of one operator.
+fn describe(rel: &Rel, node: &mut Node) {
     let inputs: Vec<String> = rel.inputs().into_iter().flat_map(names).collect();
     let s = |e: &Scalar| show(e, &inputs);
-    let keys = |ks: &[SortKey]| -> String {
+    let keys = |ks: &[SortKey]| -> Vec<String> {
         let one = |k: &SortKey| {
             let nulls = match (k.descending, k.nulls_first) {
                 (false, true) => " NULLS FIRST",
@@ -118,38 +143,41 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
             };
             format!("{}{}{nulls}", s(&k.expr), if k.descending { " DESC" } else { "" })
         };
-        ks.iter().map(one).collect::<Vec<_>>().join(", ")
+        ks.iter().map(one).collect()
     };
     match &rel.kind {
         RelKind::Values(rows) if rows.len() == 1 => {
-            line(depth, "Result", out);
+            *node = Node::new("Result");
             if !rows[0].is_empty() {
-                note(depth, format!("Output: {}", list(&rows[0].iter().map(s).collect::<Vec<_>>())), out);
+                node.add("Output", Value::List(rows[0].iter().map(s).collect()));
             }
         }
-        RelKind::Values(rows) => line(depth, &format!("Values Scan ({} rows)", rows.len()), out),
-        RelKind::Scan(scan) => scan_lines(scan, depth, out),
+        RelKind::Values(rows) => node.name("Values Scan", format!("Values Scan ({} rows)", rows.len())),
+        RelKind::Scan(scan) => scan::describe(scan, node),
         RelKind::VirtualScan(v) => {
-            line(depth, &format!("Virtual Scan on {}.{}{}", v.schema, v.name, alias(&v.alias, &v.name)), out);
+            let title = format!("Virtual Scan on {}.{}{}", v.schema, v.name, alias(&v.alias, &v.name));
+            node.name("Virtual Scan", title);
+            node.field("Relation Name", &*v.name);
+            node.field("Alias", &*v.alias);
             if let Some(f) = &v.filter {
                 let fetch: Vec<String> = v.fetch.iter().map(|i| format!("#{i}")).collect();
-                note(depth, format!("Filter: {}", show(f, &fetch)), out);
+                node.add("Filter", show(f, &fetch));
             }
         }
         RelKind::TableFunction { calls, .. } => {
             let calls: Vec<String> = calls.iter().map(|c| set_call(c, &inputs)).collect();
-            line(depth, &format!("Function Scan: {}", list(&calls)), out);
+            node.name("Function Scan", format!("Function Scan: {}", list(&calls)));
         }
         RelKind::Filter { predicate, .. } => {
-            line(depth, "Filter", out);
-            note(depth, format!("Filter: {}", s(predicate)), out);
+            *node = Node::new("Filter");
+            node.add("Filter", s(predicate));
         }
         RelKind::Project { exprs, .. } => {
-            line(depth, "Project", out);
-            note(depth, format!("Output: {}", list(&exprs.iter().map(s).collect::<Vec<_>>())), out);
+            *node = Node::new("Project");
+            node.add("Output", Value::List(exprs.iter().map(s).collect()));
         }
         RelKind::ProjectSet { exprs, .. } => {
-            line(depth, "ProjectSet", out);
+            *node = Node::new("ProjectSet");
             let items: Vec<String> = exprs
                 .iter()
                 .map(|e| match e {
@@ -157,7 +185,7 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
                     ProjectItem::Set(c) => set_call(c, &inputs),
                 })
                 .collect();
-            note(depth, format!("Output: {}", list(&items)), out);
+            node.add("Output", Value::List(items));
         }
         RelKind::Join(j) => {
             let kind = match j.kind {
@@ -167,23 +195,26 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
                 JoinKind::Semi => " Semi",
                 JoinKind::Anti => " Anti",
             };
-            let text = match j.strategy {
+            let (name, title) = match j.strategy {
                 JoinStrategy::Hash { build_left } => {
-                    format!("Hash{kind} Join (build {})", if build_left { "left" } else { "right" })
+                    let side = if build_left { "left" } else { "right" };
+                    node.field("Build Side", side);
+                    ("Hash Join", format!("Hash{kind} Join (build {side})"))
                 }
-                JoinStrategy::Merge => format!("Merge{kind} Join"),
-                JoinStrategy::Nested => format!("Nested Loop{kind}"),
-                JoinStrategy::Lookup => format!("Lookup{kind} Join"),
+                JoinStrategy::Merge => ("Merge Join", format!("Merge{kind} Join")),
+                JoinStrategy::Nested => ("Nested Loop", format!("Nested Loop{kind}")),
+                JoinStrategy::Lookup => ("Lookup Join", format!("Lookup{kind} Join")),
             };
-            line(depth, &text, out);
+            node.name(name, title);
+            node.field("Join Type", format!("{:?}", j.kind));
             let (l, r) = (names(&j.left), names(&j.right));
             if !j.on.is_empty() {
                 let on: Vec<String> =
                     j.on.iter().map(|k| format!("{} = {}", show(&k.left, &l), show(&k.right, &r))).collect();
-                note(depth, format!("Cond: {}", on.join(" AND ")), out);
+                node.add("Cond", on.join(" AND "));
             }
             if let Some(f) = &j.residual {
-                note(depth, format!("Join Filter: {}", s(f)), out);
+                node.add("Join Filter", s(f));
             }
         }
         RelKind::Apply(a) => {
@@ -196,18 +227,20 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
                 ApplyKind::Quantified { all: false, .. } => "Any",
                 ApplyKind::Quantified { .. } => "All",
             };
-            line(depth, &format!("Apply {kind}"), out);
+            node.name("Apply", format!("Apply {kind}"));
+            node.field("Apply Type", kind);
             match &a.kind {
                 ApplyKind::Lateral { on: Some(e), .. } | ApplyKind::Quantified { test: e, .. } => {
-                    note(depth, format!("Cond: {}", s(e)), out);
+                    node.add("Cond", s(e));
                 }
                 _ => {}
             }
         }
         RelKind::Aggregate(a) => {
-            line(depth, if a.groups.is_empty() { "Aggregate" } else { "HashAggregate" }, out);
+            node.name("Aggregate", if a.groups.is_empty() { "Aggregate" } else { "HashAggregate" });
+            node.field("Strategy", if a.groups.is_empty() { "Plain" } else { "Hashed" });
             if !a.groups.is_empty() {
-                note(depth, format!("Group Key: {}", list(&a.groups.iter().map(s).collect::<Vec<_>>())), out);
+                node.add("Group Key", Value::List(a.groups.iter().map(s).collect()));
             }
             let calls: Vec<String> = a
                 .calls
@@ -228,24 +261,17 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
                 })
                 .collect();
             if !calls.is_empty() {
-                note(depth, format!("Calls: {}", list(&calls)), out);
+                node.add("Calls", list(&calls));
             }
         }
         RelKind::Window(w) => {
-            line(depth, "WindowAgg", out);
-            note(
-                depth,
-                format!(
-                    "Partition: {}; Order: {}",
-                    list(&w.partition.iter().map(s).collect::<Vec<_>>()),
-                    keys(&w.order)
-                ),
-                out,
-            );
+            *node = Node::new("WindowAgg");
+            let partition = list(&w.partition.iter().map(s).collect::<Vec<_>>());
+            node.add("Partition", format!("{partition}; Order: {}", list(&keys(&w.order))));
         }
         RelKind::Sort { keys: ks, fetch, .. } => {
-            line(depth, if fetch.is_some() { "Top-N Sort" } else { "Sort" }, out);
-            note(depth, format!("Sort Key: {}", keys(ks)), out);
+            node.name("Sort", if fetch.is_some() { "Top-N Sort" } else { "Sort" });
+            node.add("Sort Key", Value::List(keys(ks)));
         }
         RelKind::Limit { limit, offset, .. } => {
             let mut text = "Limit".to_string();
@@ -255,30 +281,26 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
             if let Some(o) = offset {
                 let _ = write!(text, " Offset {}", s(o));
             }
-            line(depth, &text, out);
+            node.name("Limit", text);
         }
-        RelKind::Distinct { .. } => line(depth, "HashAggregate (distinct)", out),
+        RelKind::Distinct { .. } => node.name("Aggregate", "HashAggregate (distinct)"),
         RelKind::DistinctOn { keys, .. } => {
-            line(depth, "Unique", out);
-            note(depth, format!("Key: {}", list(&keys.iter().map(s).collect::<Vec<_>>())), out);
+            *node = Node::new("Unique");
+            node.add("Key", list(&keys.iter().map(s).collect::<Vec<_>>()));
         }
         RelKind::SetOp { op, all, .. } => {
-            line(depth, &format!("{op:?}{}", if *all { " All" } else { "" }), out);
+            let title = format!("{op:?}{}", if *all { " All" } else { "" });
+            node.field("Command", title.as_str());
+            node.name("SetOp", title);
         }
-        RelKind::CteScan { cte, .. } => line(depth, &format!("CTE Scan {}", cte + 1), out),
+        RelKind::CteScan { cte, .. } => node.name("CTE Scan", format!("CTE Scan {}", cte + 1)),
         RelKind::Recursive { all, .. } => {
-            line(depth, if *all { "Recursive Union" } else { "Recursive Union (distinct)" }, out);
+            node.name("Recursive Union", if *all { "Recursive Union" } else { "Recursive Union (distinct)" });
         }
-        RelKind::WorkingTable { .. } => line(depth, "WorkTable Scan", out),
-    }
-    for input in rel.inputs() {
-        tree(input, depth + 1, out);
+        RelKind::WorkingTable { .. } => *node = Node::new("WorkTable Scan"),
     }
 }
 
-fn alias(alias: &str, name: &str) -> String {
-    if alias == name { String::new() } else { format!(" {alias}") }
-}
 fn set_call(c: &SetCall, inputs: &[String]) -> String {
     let args: Vec<String> = c.args.iter().map(|a| show(a, inputs)).collect();
     match c.function {
@@ -286,223 +308,9 @@ fn set_call(c: &SetCall, inputs: &[String]) -> String {
         SetFunction::Scalar => list(&args),
     }
 }
-fn scan_lines(scan: &Scan, depth: usize, out: &mut Vec<String>) {
-    let t = &scan.table.descriptor;
-    let index = scan.index();
-    let label = alias(&scan.alias, &t.name);
-    let full = scan.spans.iter().all(|s| s.columns.is_empty());
-    let back = if scan.reverse { " Backward" } else { "" };
-    let index_name = index.map_or("?", |i| i.name.as_str());
-    let lock = if scan.lock.is_some() { " (locking)" } else { "" };
-    let text = if full && scan.index_id == t.primary.id && !scan.ordered {
-        format!("Seq Scan on {}{label}{lock}", t.name)
-    } else {
-        let only = if scan.index_join || scan.index_id == t.primary.id { "" } else { " Only" };
-        format!("Index{only} Scan{back} using {index_name} on {}{label}{lock}", t.name)
-    };
-    line(depth, &text, out);
-    let fetch: Vec<String> =
-        scan.fetch.iter().map(|id| t.column(*id).map_or("?".into(), |c| c.name.clone())).collect();
-    let condition = |span: &IndexSpan| {
-        let columns = index.into_iter().flat_map(|i| i.key_columns());
-        let name = |id: u32| t.column(id).map_or("?", |c| &c.name);
-        let shown =
-            |(_, k): &(_, catalog::IndexColumn)| index.is_some_and(|i| i.shard_column_id != k.column_id);
-        let keys = span.columns.iter().zip(columns).filter(shown);
-        let parts: Vec<String> = keys.map(|(c, k)| constraint(name(k.column_id), c)).collect();
-        parts.join(" AND ")
-    };
-    // Of a shard alone there is nothing to say here.
-    let conditions: Vec<String> = scan.spans.iter().map(condition).filter(|c| !c.is_empty()).collect();
-    if !conditions.is_empty() {
-        note(depth, format!("Index Cond: {}", conditions.join(" OR ")), out);
-    }
-    if index.is_some_and(|i| i.shard_column_id != 0) {
-        note(depth, format!("Shards: {}", shards(scan)), out);
-    }
-    if let Some(index) = index.filter(|i| !i.partitions.is_empty()) {
-        note(depth, format!("Regions: {}", regions(scan, index)), out);
-    }
-    if let Some(f) = &scan.filter {
-        note(depth, format!("Filter: {}", show(f, &fetch)), out);
-    }
-    if let Some(l) = &scan.limit {
-        note(depth, format!("Limit: {}", show(l, &fetch)), out);
-    }
-}
 
-/// What is said of one column of an index.
-fn constraint(name: &str, c: &ColumnConstraint) -> String {
-    let v = |e: &Scalar| show(e, &[]);
-    match c {
-        ColumnConstraint::Equal(e) => format!("{name} = {}", v(e)),
-        ColumnConstraint::In(l) => format!("{name} IN ({})", list(&l.iter().map(v).collect::<Vec<_>>())),
-        ColumnConstraint::InArray(a) => format!("{name} = ANY ({})", v(a)),
-        ColumnConstraint::Prefix(e) => format!("{name} ^@ {}", v(e)),
-        ColumnConstraint::IsNull => format!("{name} IS NULL"),
-        c if c.is_not_null() => format!("{name} IS NOT NULL"),
-        ColumnConstraint::Range { low, high } => {
-            let mut parts = Vec::new();
-            if let Some((e, i)) = low {
-                parts.push(format!("{name} >{} {}", if *i { "=" } else { "" }, v(e)));
-            }
-            if let Some((e, i)) = high {
-                parts.push(format!("{name} <{} {}", if *i { "=" } else { "" }, v(e)));
-            }
-            parts.join(" AND ")
-        }
-    }
-}
-/// In how many shards a scan looks.
-fn shards(scan: &Scan) -> String {
-    let named = |s: &IndexSpan| match s.columns.first()? {
-        ColumnConstraint::In(list) => Some(list.len()),
-        _ => Some(1),
-    };
-    match scan.spans.iter().map(named).sum::<Option<usize>>() {
-        None | Some(0) => "all".to_owned(),
-        Some(1) => "one".to_owned(),
-        Some(several) => format!("{several} at most"),
-    }
-}
-/// Where a scan of rows that say their region looks, and how.
-fn regions(scan: &Scan, index: &catalog::IndexDescriptor) -> String {
-    let column = scan.table.descriptor.column(index.region_column_id).map_or("?", |c| &c.name);
-    let mut chosen: Vec<String> = Vec::new();
-    for region in scan.spans.iter().flat_map(|s| &s.region) {
-        let each = match region {
-            ColumnConstraint::In(values) if values.is_empty() => vec!["none".to_owned()],
-            // Several rows may live in one.
-            ColumnConstraint::In(values) => {
-                values.iter().map(|v| format!("{column} = {}", show(v, &[]))).collect()
-            }
-            _ => vec![constraint(column, region)],
-        };
-        for one in each {
-            if !chosen.contains(&one) {
-                chosen.push(one);
-            }
-        }
-    }
-    if !chosen.is_empty() {
-        return chosen.join(" OR ");
-    }
-    let all: Vec<&str> = index.partitions.iter().map(|p| p.region.as_str()).collect();
-    let is_point = |s: &IndexSpan| {
-        let pinned = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);
-        s.columns.len() == index.key_columns().count() && s.columns.iter().all(pinned)
-    };
-    // A key that names its region is a different one in each.
-    let is_named = index.columns.iter().any(|c| c.column_id == index.region_column_id);
-    let how = if index.unique && !is_named && scan.spans.iter().all(is_point) {
-        "the nearest first, the others for what is not there"
-    } else {
-        "at once"
-    };
-    format!("{} ({how})", all.join(", "))
-}
-
-/// An expression as SQL, with the names of its row's columns.
-pub fn show(e: &Scalar, row: &[String]) -> String {
-    let s = |e: &Scalar| show(e, row);
-    let all = |es: &[Scalar]| list(&es.iter().map(|e| show(e, row)).collect::<Vec<_>>());
-    match e {
-        Scalar::Const { value, ty } => {
-            if value.is_null() {
-                return format!("NULL::{ty}");
-            }
-            let text = datum::text_format::output(value, ty.id, &EvalContext::default());
-            match value {
-                datum::Datum::Int2(_)
-                | datum::Datum::Int4(_)
-                | datum::Datum::Int8(_)
-                | datum::Datum::Numeric(_) => text,
-                datum::Datum::Bool(b) => b.to_string(),
-                _ => format!("'{}'::{ty}", text.replace('\'', "''")),
-            }
-        }
-        Scalar::Column { index, .. } => row.get(*index).cloned().unwrap_or_else(|| format!("#{index}")),
-        Scalar::Outer { level, index, .. } => format!("outer{level}.{index}"),
-        Scalar::Param { index, .. } => format!("${}", index + 1),
-        Scalar::Slot { index, .. } => format!("(InitPlan {})", index + 1),
-        Scalar::Call { function, args, .. } => format!("{}({})", function.name, all(args)),
-        Scalar::Operator { operator, args, .. } => match args.as_slice() {
-            [l, r] => format!("({} {} {})", s(l), operator.name, s(r)),
-            _ => format!("({} {})", operator.name, all(args)),
-        },
-        Scalar::Cast { arg, ty, .. }
-        | Scalar::CastViaText { arg, ty }
-        | Scalar::CastArray { arg, ty, .. }
-        | Scalar::Typmod { arg, ty, .. }
-        | Scalar::Relabel { arg, ty } => format!("{}::{ty}", s(arg)),
-        Scalar::And(args) => format!("({})", args.iter().map(s).collect::<Vec<_>>().join(" AND ")),
-        Scalar::Or(args) => format!("({})", args.iter().map(s).collect::<Vec<_>>().join(" OR ")),
-        Scalar::Not(arg) => format!("(NOT {})", s(arg)),
-        Scalar::IsNull { arg, negated } => {
-            format!("({} IS {}NULL)", s(arg), if *negated { "NOT " } else { "" })
-        }
-        Scalar::IsBool { arg, value, negated } => {
-            let what = value.map_or("UNKNOWN".into(), |b| b.to_string().to_uppercase());
-            format!("({} IS {}{what})", s(arg), if *negated { "NOT " } else { "" })
-        }
-        Scalar::IsDistinct { left, right, negated, .. } => {
-            format!("({} IS {}DISTINCT FROM {})", s(left), if *negated { "NOT " } else { "" }, s(right))
-        }
-        Scalar::Case { whens, otherwise, .. } => {
-            let mut text = "CASE".to_string();
-            for (c, r) in whens {
-                let _ = write!(text, " WHEN {} THEN {}", s(c), s(r));
-            }
-            format!("{text} ELSE {} END", s(otherwise))
-        }
-        Scalar::Coalesce { args, .. } => format!("COALESCE({})", all(args)),
-        Scalar::NullIf { left, right, .. } => format!("NULLIF({}, {})", s(left), s(right)),
-        Scalar::MinMax { greatest, args, .. } => {
-            format!("{}({})", if *greatest { "GREATEST" } else { "LEAST" }, all(args))
-        }
-        Scalar::InList { operator, all: every, arg, list: items } => {
-            let word = if *every { "ALL" } else { "ANY" };
-            format!("({} {} {word} ({}))", s(arg), operator.name, all(items))
-        }
-        Scalar::Quantified { operator, all: every, arg, array } => {
-            format!("({} {} {} ({}))", s(arg), operator.name, if *every { "ALL" } else { "ANY" }, s(array))
-        }
-        Scalar::Array { items, .. } => format!("ARRAY[{}]", all(items)),
-        Scalar::Subscript { array, index, .. } => format!("{}[{}]", s(array), s(index)),
-        Scalar::Slice { array, lower, upper, .. } => {
-            let bound = |b: &Option<Box<Scalar>>| b.as_ref().map_or(String::new(), |b| show(b, row));
-            format!("{}[{}:{}]", s(array), bound(lower), bound(upper))
-        }
-        Scalar::Let { value, body } => format!("({} WITH operand = {})", s(body), s(value)),
-        Scalar::Operand { .. } => "operand".into(),
-        Scalar::Row(items) | Scalar::WholeRow { fields: items, .. } => format!("ROW({})", all(items)),
-        Scalar::SetPart { array, lower, value, .. } => format!("{} [{}] := {}", s(array), s(lower), s(value)),
-        Scalar::Field { arg, index, .. } => format!("({}).f{}", s(arg), index + 1),
-        Scalar::RowCompare { comparison, left, right, .. } => {
-            let op = match comparison {
-                RowComparison::Equal => "=",
-                RowComparison::NotEqual => "<>",
-                RowComparison::Less => "<",
-                RowComparison::LessEqual => "<=",
-                RowComparison::Greater => ">",
-                RowComparison::GreaterEqual => ">=",
-            };
-            format!("(ROW({}) {op} ROW({}))", all(left), all(right))
-        }
-        Scalar::Subquery(_) => "(SubPlan)".into(),
-        Scalar::Placeholder { index, .. } => format!("?{index}"),
-    }
-}
-
-impl std::fmt::Debug for Scalar {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&show(self, &[]))
-    }
-}
 impl std::fmt::Debug for Rel {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let mut out = Vec::new();
-        tree(self, 0, &mut out);
-        f.write_str(&out.join("\n"))
+        f.write_str(&operator(self, Costs::Hidden, &mut |_, _| {}).text().join("\n"))
     }
 }

@@ -29,8 +29,19 @@ pub struct Column {
 pub struct Rel {
     pub kind: RelKind,
     pub columns: Vec<Column>,
-    /// A guess.
+    /// An estimate, for one run of the operator.
     pub rows: f64,
+    pub cost: Cost,
+}
+
+/// What the planner expects one run of an operator to take, with its inputs.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Cost {
+    /// Until the first row.
+    pub startup_ns: f64,
+    pub total_ns: f64,
+    /// Of an average row.
+    pub width_bytes: f64,
 }
 
 #[derive(Clone)]
@@ -662,6 +673,8 @@ pub struct Explain {
     pub costs: bool,
     /// EXPLAIN (DISTSQL).
     pub distsql: bool,
+    /// FORMAT JSON.
+    pub json: bool,
     pub statement: Plan,
 }
 
@@ -705,11 +718,11 @@ impl Plan {
 
 impl Rel {
     pub fn new(kind: RelKind, columns: Vec<Column>) -> Rel {
-        Rel { kind, columns, rows: 0.0 }
+        Rel { kind, columns, rows: 0.0, cost: Cost::default() }
     }
     /// One row without columns.
     pub fn one_row() -> Rel {
-        Rel { kind: RelKind::Values(vec![Vec::new()]), columns: Vec::new(), rows: 1.0 }
+        Rel { rows: 1.0, ..Rel::new(RelKind::Values(vec![Vec::new()]), Vec::new()) }
     }
 
     /// Yields these of its columns, followed by computed ones.

@@ -109,7 +109,7 @@ impl Binder<'_> {
             StatementKind::Update(u) => PlanKind::Update(Box::new(self.update(u)?)),
             StatementKind::Delete(d) => PlanKind::Delete(Box::new(self.delete(d)?)),
             StatementKind::Copy(c) => self.copy(c)?,
-            StatementKind::Explain { analyze, verbose, costs, distsql, statement } => {
+            StatementKind::Explain { analyze, verbose, costs, distsql, json, statement } => {
                 let inner = bind(statement, self.view, types)?;
                 self.parameters = inner.parameters.iter().map(|t| Some(*t)).collect();
                 PlanKind::Explain(Box::new(Explain {
@@ -117,6 +117,7 @@ impl Binder<'_> {
                     verbose: *verbose,
                     costs: *costs,
                     distsql: *distsql,
+                    json: *json,
                     statement: inner,
                 }))
             }

@@ -34,6 +34,7 @@ pub enum StatementKind {
         verbose: bool,
         costs: bool,
         distsql: bool,
+        json: bool,
         statement: Box<Statement>,
     },
     /// EXPLAIN RESIDENCY FOR module [(column, ...)] ON table.

@@ -156,6 +156,7 @@ impl Parser<'_> {
             return self.explain_residency();
         }
         let (mut analyze, mut verbose, mut costs, mut distsql) = (false, false, true, false);
+        let mut json = false;
         if self.is_punct('(') && !self.is_query_ahead() {
             self.pos += 1;
             loop {
@@ -178,7 +179,8 @@ impl Parser<'_> {
                     "costs" => costs = on,
                     "distsql" => distsql = on,
                     "buffers" | "timing" | "summary" | "settings" | "wal" => {}
-                    "format" if value.as_deref() == Some("text") => {}
+                    "format" if value.as_deref() == Some("text") => json = false,
+                    "format" if value.as_deref() == Some("json") => json = true,
                     "format" => {
                         let what = format!("EXPLAIN (FORMAT {})", value.unwrap_or_default().to_uppercase());
                         return Err(PlanError::not_supported(what).at(at));
@@ -198,7 +200,7 @@ impl Parser<'_> {
             verbose = self.eat("verbose");
         }
         let statement = Box::new(self.inner_statement()?);
-        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, statement })
+        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, json, statement })
     }
 }
 

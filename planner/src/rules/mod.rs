@@ -391,8 +391,8 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     if let PlanKind::Explain(e) = &plan.kind {
         plan.access = e.statement.access.clone();
         plan.versions = e.statement.versions.clone();
-        let name = "QUERY PLAN".into();
-        plan.columns = vec![Column { id: 0, name, ty: datum::TypeId::TEXT.plain(), source: None }];
+        let ty = if e.json { TypeId::JSON } else { TypeId::TEXT };
+        plan.columns = vec![Column { id: 0, name: "QUERY PLAN".into(), ty: ty.plain(), source: None }];
     }
     plan.road = road(&plan);
     Ok(plan)

@@ -81,7 +81,7 @@ fn pull_up(rel: Rel, outer: &HashSet<usize>) -> (Rel, Vec<Scalar>) {
             j.left = left;
             (Rel::new(RelKind::Join(j), columns), pulled)
         }
-        kind => (Rel { kind, columns, rows: rel.rows }, vec![]),
+        kind => (Rel::new(kind, columns), vec![]),
     }
 }
 /// What EXISTS does not look at.

@@ -5,6 +5,7 @@ use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
+use planner::explain::Value;
 use planner::parse::ast::StatementKind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 use txn::RegionCost;
 
 impl Session {
-    /// Lines to come after the plan. A statement that is a transaction by itself has committed by then, and the commit is part
+    /// What comes after the plan. A statement that is a transaction by itself has committed by then, and the commit is part
     /// of what is told; in a block its writes are sent now, to the same end.
     ///
     /// # Errors
@@ -23,7 +24,7 @@ impl Session {
         wire: &mut Wire,
         bound: &Bound,
         mode: Mode,
-    ) -> SqlResult<Vec<String>> {
+    ) -> SqlResult<Vec<(String, Value)>> {
         let inner = match &bound.prepared.statement.kind {
             StatementKind::Explain { statement, .. } => statement.as_ref(),
             _ => return Err(SqlError::internal("EXPLAIN of nothing")),
@@ -52,10 +53,11 @@ impl Session {
             txn.flush().await.map_err(|e| self.name_conflict(e.into()))?;
         }
         let ms = started.elapsed().as_secs_f64() * 1e3;
+        let rows = tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0.0);
         Ok(vec![
-            format!("rows: {}", tag.rsplit(' ').next().unwrap_or("0")),
-            format!("regions: {}", regions(&measure.so_far(), txn.gateway_region())),
-            format!("Execution Time: {ms:.3} ms"),
+            ("rows".into(), Value::count(rows)),
+            ("regions".into(), regions(&measure.so_far(), txn.gateway_region()).into()),
+            ("Execution Time".into(), Value::milliseconds(ms)),
         ])
     }
 }

@@ -9,6 +9,7 @@
 //! write        INSERT, UPDATE and DELETE, once their source is open
 //! analyze      EXPLAIN ANALYZE
 //! check        CHECK TABLE
+//! explain      the rows of EXPLAIN, as text or JSON
 //! forecast     EXPLAIN of a schema change
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
@@ -34,6 +35,7 @@ pub mod activity;
 mod analyze;
 mod check;
 mod extended;
+mod explain;
 mod forecast;
 mod as_of;
 mod backends;

@@ -22,7 +22,7 @@ use tables::SessionCatalog;
 use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, CompiledKind, Reader};
 use tables::error::{Retry, Severity, SqlError, SqlResult, SqlState};
-use tables::query::{QueryContext, RowBatch};
+use tables::query::QueryContext;
 use tables::rights::Allowed;
 use tables::rights::row_details::with_given_values;
 use tokio::time::Instant;
@@ -403,16 +403,7 @@ impl Session {
                 Ok(Finished::tag(tag))
             }
             (PlanKind::Explain(e), _) => {
-                let mut lines = match &e.statement.kind {
-                    PlanKind::Ddl(ddl) if schema::is_explainable(ddl) && !e.analyze => {
-                        Box::pin(self.forecast(&catalog, &bound.prepared.statement.text, ddl)).await?
-                    }
-                    _ => self.explain(e)?,
-                };
-                if e.analyze {
-                    lines.extend(self.analyze(wire, bound, mode).await?);
-                }
-                let rows: RowBatch = lines.iter().map(|l| vec![Datum::text(catalog.name_types(l))]).collect();
+                let rows = Box::pin(self.explain(wire, e, bound, &catalog, mode)).await?;
                 let (source, verb) = (Source::Rows(Some(rows)), Verb::Fixed("EXPLAIN".to_owned()));
                 let given = self.give_rows(wire, &compiled, bound, mode, &ctx, source, verb).await;
                 // What has committed is not run again.
@@ -615,21 +606,6 @@ impl Session {
                 session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
         }
         Ok((outcome.tag, outcome.catalog_changed))
-    }
-
-    fn explain(&self, explain: &planner::plan::Explain) -> SqlResult<Vec<String>> {
-        let plan = &planner::with_regions(&explain.statement, &self.eval_context());
-        let rel = match &plan.kind {
-            PlanKind::Query(rel) => Some(rel.as_ref()),
-            PlanKind::Insert(p) => Some(&p.source),
-            PlanKind::Update(p) => Some(&p.source),
-            PlanKind::Delete(p) => Some(&p.source),
-            _ => None,
-        };
-        match rel.filter(|_| explain.distsql) {
-            Some(rel) => Ok(self.services.runner.explain(plan, rel)),
-            None => Ok(planner::explain(plan)),
-        }
     }
 
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {

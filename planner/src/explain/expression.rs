@@ -1,0 +1,107 @@
+//! Expressions as SQL.
+
+use crate::scalar::{RowComparison, Scalar};
+use datum::EvalContext;
+use std::fmt::Write;
+
+pub(super) fn list(items: &[String]) -> String {
+    items.join(", ")
+}
+
+/// An expression as SQL, with the names of its row's columns.
+pub fn show(e: &Scalar, row: &[String]) -> String {
+    let s = |e: &Scalar| show(e, row);
+    let all = |es: &[Scalar]| list(&es.iter().map(|e| show(e, row)).collect::<Vec<_>>());
+    match e {
+        Scalar::Const { value, ty } => {
+            if value.is_null() {
+                return format!("NULL::{ty}");
+            }
+            let text = datum::text_format::output(value, ty.id, &EvalContext::default());
+            match value {
+                datum::Datum::Int2(_)
+                | datum::Datum::Int4(_)
+                | datum::Datum::Int8(_)
+                | datum::Datum::Numeric(_) => text,
+                datum::Datum::Bool(b) => b.to_string(),
+                _ => format!("'{}'::{ty}", text.replace('\'', "''")),
+            }
+        }
+        Scalar::Column { index, .. } => row.get(*index).cloned().unwrap_or_else(|| format!("#{index}")),
+        Scalar::Outer { level, index, .. } => format!("outer{level}.{index}"),
+        Scalar::Param { index, .. } => format!("${}", index + 1),
+        Scalar::Slot { index, .. } => format!("(InitPlan {})", index + 1),
+        Scalar::Call { function, args, .. } => format!("{}({})", function.name, all(args)),
+        Scalar::Operator { operator, args, .. } => match args.as_slice() {
+            [l, r] => format!("({} {} {})", s(l), operator.name, s(r)),
+            _ => format!("({} {})", operator.name, all(args)),
+        },
+        Scalar::Cast { arg, ty, .. }
+        | Scalar::CastViaText { arg, ty }
+        | Scalar::CastArray { arg, ty, .. }
+        | Scalar::Typmod { arg, ty, .. }
+        | Scalar::Relabel { arg, ty } => format!("{}::{ty}", s(arg)),
+        Scalar::And(args) => format!("({})", args.iter().map(s).collect::<Vec<_>>().join(" AND ")),
+        Scalar::Or(args) => format!("({})", args.iter().map(s).collect::<Vec<_>>().join(" OR ")),
+        Scalar::Not(arg) => format!("(NOT {})", s(arg)),
+        Scalar::IsNull { arg, negated } => {
+            format!("({} IS {}NULL)", s(arg), if *negated { "NOT " } else { "" })
+        }
+        Scalar::IsBool { arg, value, negated } => {
+            let what = value.map_or("UNKNOWN".into(), |b| b.to_string().to_uppercase());
+            format!("({} IS {}{what})", s(arg), if *negated { "NOT " } else { "" })
+        }
+        Scalar::IsDistinct { left, right, negated, .. } => {
+            format!("({} IS {}DISTINCT FROM {})", s(left), if *negated { "NOT " } else { "" }, s(right))
+        }
+        Scalar::Case { whens, otherwise, .. } => {
+            let mut text = "CASE".to_string();
+            for (c, r) in whens {
+                let _ = write!(text, " WHEN {} THEN {}", s(c), s(r));
+            }
+            format!("{text} ELSE {} END", s(otherwise))
+        }
+        Scalar::Coalesce { args, .. } => format!("COALESCE({})", all(args)),
+        Scalar::NullIf { left, right, .. } => format!("NULLIF({}, {})", s(left), s(right)),
+        Scalar::MinMax { greatest, args, .. } => {
+            format!("{}({})", if *greatest { "GREATEST" } else { "LEAST" }, all(args))
+        }
+        Scalar::InList { operator, all: every, arg, list: items } => {
+            let word = if *every { "ALL" } else { "ANY" };
+            format!("({} {} {word} ({}))", s(arg), operator.name, all(items))
+        }
+        Scalar::Quantified { operator, all: every, arg, array } => {
+            format!("({} {} {} ({}))", s(arg), operator.name, if *every { "ALL" } else { "ANY" }, s(array))
+        }
+        Scalar::Array { items, .. } => format!("ARRAY[{}]", all(items)),
+        Scalar::Subscript { array, index, .. } => format!("{}[{}]", s(array), s(index)),
+        Scalar::Slice { array, lower, upper, .. } => {
+            let bound = |b: &Option<Box<Scalar>>| b.as_ref().map_or(String::new(), |b| show(b, row));
+            format!("{}[{}:{}]", s(array), bound(lower), bound(upper))
+        }
+        Scalar::Let { value, body } => format!("({} WITH operand = {})", s(body), s(value)),
+        Scalar::Operand { .. } => "operand".into(),
+        Scalar::Row(items) | Scalar::WholeRow { fields: items, .. } => format!("ROW({})", all(items)),
+        Scalar::SetPart { array, lower, value, .. } => format!("{} [{}] := {}", s(array), s(lower), s(value)),
+        Scalar::Field { arg, index, .. } => format!("({}).f{}", s(arg), index + 1),
+        Scalar::RowCompare { comparison, left, right, .. } => {
+            let op = match comparison {
+                RowComparison::Equal => "=",
+                RowComparison::NotEqual => "<>",
+                RowComparison::Less => "<",
+                RowComparison::LessEqual => "<=",
+                RowComparison::Greater => ">",
+                RowComparison::GreaterEqual => ">=",
+            };
+            format!("(ROW({}) {op} ROW({}))", all(left), all(right))
+        }
+        Scalar::Subquery(_) => "(SubPlan)".into(),
+        Scalar::Placeholder { index, .. } => format!("?{index}"),
+    }
+}
+
+impl std::fmt::Debug for Scalar {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&show(self, &[]))
+    }
+}

@@ -1,0 +1,131 @@
+//! What EXPLAIN says of a scan: its index, spans, shards and regions.
+
+use super::expression::{list, show};
+use super::node::Node;
+use crate::plan::*;
+use crate::scalar::Scalar;
+
+pub(super) fn alias(alias: &str, name: &str) -> String {
+    if alias == name { String::new() } else { format!(" {alias}") }
+}
+
+pub(super) fn describe(scan: &Scan, node: &mut Node) {
+    let t = &scan.table.descriptor;
+    let index = scan.index();
+    let label = alias(&scan.alias, &t.name);
+    let full = scan.spans.iter().all(|s| s.columns.is_empty());
+    let back = if scan.reverse { " Backward" } else { "" };
+    let index_name = index.map_or("?", |i| i.name.as_str());
+    let lock = if scan.lock.is_some() { " (locking)" } else { "" };
+    if full && scan.index_id == t.primary.id && !scan.ordered {
+        node.name("Seq Scan", format!("Seq Scan on {}{label}{lock}", t.name));
+    } else {
+        let only = if scan.index_join || scan.index_id == t.primary.id { "" } else { " Only" };
+        let kind = format!("Index{only} Scan");
+        node.name(&kind, format!("{kind}{back} using {index_name} on {}{label}{lock}", t.name));
+        node.field("Scan Direction", if scan.reverse { "Backward" } else { "Forward" });
+        node.field("Index Name", index_name);
+    }
+    node.field("Relation Name", t.name.as_str());
+    node.field("Alias", &*scan.alias);
+
+    let fetch: Vec<String> =
+        scan.fetch.iter().map(|id| t.column(*id).map_or("?".into(), |c| c.name.clone())).collect();
+    let condition = |span: &IndexSpan| {
+        let columns = index.into_iter().flat_map(|i| i.key_columns());
+        let name = |id: u32| t.column(id).map_or("?", |c| &c.name);
+        let shown =
+            |(_, k): &(_, catalog::IndexColumn)| index.is_some_and(|i| i.shard_column_id != k.column_id);
+        let keys = span.columns.iter().zip(columns).filter(shown);
+        let parts: Vec<String> = keys.map(|(c, k)| constraint(name(k.column_id), c)).collect();
+        parts.join(" AND ")
+    };
+    // Of a shard alone there is nothing to say here.
+    let conditions: Vec<String> = scan.spans.iter().map(condition).filter(|c| !c.is_empty()).collect();
+    if !conditions.is_empty() {
+        node.add("Index Cond", conditions.join(" OR "));
+    }
+    if index.is_some_and(|i| i.shard_column_id != 0) {
+        node.add("Shards", shards(scan));
+    }
+    if let Some(index) = index.filter(|i| !i.partitions.is_empty()) {
+        node.add("Regions", regions(scan, index));
+    }
+    if let Some(f) = &scan.filter {
+        node.add("Filter", show(f, &fetch));
+    }
+    if let Some(l) = &scan.limit {
+        node.add("Limit", show(l, &fetch));
+    }
+}
+
+/// What is said of one column of an index.
+fn constraint(name: &str, c: &ColumnConstraint) -> String {
+    let v = |e: &Scalar| show(e, &[]);
+    match c {
+        ColumnConstraint::Equal(e) => format!("{name} = {}", v(e)),
+        ColumnConstraint::In(l) => format!("{name} IN ({})", list(&l.iter().map(v).collect::<Vec<_>>())),
+        ColumnConstraint::InArray(a) => format!("{name} = ANY ({})", v(a)),
+        ColumnConstraint::Prefix(e) => format!("{name} ^@ {}", v(e)),
+        ColumnConstraint::IsNull => format!("{name} IS NULL"),
+        c if c.is_not_null() => format!("{name} IS NOT NULL"),
+        ColumnConstraint::Range { low, high } => {
+            let mut parts = Vec::new();
+            if let Some((e, i)) = low {
+                parts.push(format!("{name} >{} {}", if *i { "=" } else { "" }, v(e)));
+            }
+            if let Some((e, i)) = high {
+                parts.push(format!("{name} <{} {}", if *i { "=" } else { "" }, v(e)));
+            }
+            parts.join(" AND ")
+        }
+    }
+}
+/// In how many shards a scan looks.
+fn shards(scan: &Scan) -> String {
+    let named = |s: &IndexSpan| match s.columns.first()? {
+        ColumnConstraint::In(list) => Some(list.len()),
+        _ => Some(1),
+    };
+    match scan.spans.iter().map(named).sum::<Option<usize>>() {
+        None | Some(0) => "all".to_owned(),
+        Some(1) => "one".to_owned(),
+        Some(several) => format!("{several} at most"),
+    }
+}
+/// Where a scan of rows that say their region looks, and how.
+fn regions(scan: &Scan, index: &catalog::IndexDescriptor) -> String {
+    let column = scan.table.descriptor.column(index.region_column_id).map_or("?", |c| &c.name);
+    let mut chosen: Vec<String> = Vec::new();
+    for region in scan.spans.iter().flat_map(|s| &s.region) {
+        let each = match region {
+            ColumnConstraint::In(values) if values.is_empty() => vec!["none".to_owned()],
+            // Several rows may live in one.
+            ColumnConstraint::In(values) => {
+                values.iter().map(|v| format!("{column} = {}", show(v, &[]))).collect()
+            }
+            _ => vec![constraint(column, region)],
+        };
+        for one in each {
+            if !chosen.contains(&one) {
+                chosen.push(one);
+            }
+        }
+    }
+    if !chosen.is_empty() {
+        return chosen.join(" OR ");
+    }
+    let all: Vec<&str> = index.partitions.iter().map(|p| p.region.as_str()).collect();
+    let is_point = |s: &IndexSpan| {
+        let pinned = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);
+        s.columns.len() == index.key_columns().count() && s.columns.iter().all(pinned)
+    };
+    // A key that names its region is a different one in each.
+    let is_named = index.columns.iter().any(|c| c.column_id == index.region_column_id);
+    let how = if index.unique && !is_named && scan.spans.iter().all(is_point) {
+        "the nearest first, the others for what is not there"
+    } else {
+        "at once"
+    };
+    format!("{} ({how})", all.join(", "))
+}

@@ -1,0 +1,51 @@
+//! The rows of EXPLAIN: a line of text each, or one document of JSON.
+
+use super::Session;
+use super::run::{Bound, Mode};
+use crate::wire::Wire;
+use datum::Datum;
+use planner::PlanKind;
+use planner::explain::{Costs, Value};
+use planner::plan::Explain;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::SqlResult;
+use tables::query::RowBatch;
+
+impl Session {
+    /// # Errors
+    /// As the statement, if it is run or forecast.
+    pub(super) async fn explain(
+        &mut self,
+        wire: &mut Wire,
+        explain: &Explain,
+        bound: &Bound,
+        catalog: &Arc<SessionCatalog>,
+        mode: Mode,
+    ) -> SqlResult<RowBatch> {
+        let mut plan = planner::with_regions(&explain.statement, &self.eval_context());
+        let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
+        let mut root = planner::explain::tree(&plan, costs, &mut |_, _| {});
+        let summary = if explain.analyze { self.analyze(wire, bound, mode).await? } else { Vec::new() };
+
+        // Lines that stand in place of the tree.
+        let lines = match &explain.statement.kind {
+            PlanKind::Ddl(ddl) if schema::is_explainable(ddl) => {
+                Some(self.forecast(catalog, &bound.prepared.statement.text, ddl).await?)
+            }
+            _ if explain.distsql && !explain.json => {
+                plan.kind.source_mut().cloned().map(|rel| self.services.runner.explain(&plan, &rel))
+            }
+            _ => None,
+        };
+
+        if explain.json {
+            lines.into_iter().for_each(|lines| root.add("Forecast", Value::List(lines)));
+            root.rewrite(&|text| catalog.name_types(text).to_string());
+            return Ok(vec![vec![Datum::Json(root.json(&summary).into())]]);
+        }
+        let summary = summary.iter().map(|(name, value)| format!("{name}: {value}"));
+        let lines = lines.unwrap_or_else(|| root.text()).into_iter().chain(summary);
+        Ok(lines.map(|line| vec![Datum::text(catalog.name_types(&line))]).collect())
+    }
+}
