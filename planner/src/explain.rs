@@ -173,6 +173,7 @@ fn tree(rel: &Rel, depth: usize, out: &mut Vec<String>) {
                 }
                 JoinStrategy::Merge => format!("Merge{kind} Join"),
                 JoinStrategy::Nested => format!("Nested Loop{kind}"),
+                JoinStrategy::Interval => format!("Interval{kind} Join"),
                 JoinStrategy::Lookup => format!("Lookup{kind} Join"),
             };
             line(depth, &text, out);

@@ -8,6 +8,7 @@ pub mod bind;
 pub mod error;
 pub mod eval;
 pub mod explain;
+pub mod interval;
 pub mod needs;
 pub mod parse;
 pub mod plan;

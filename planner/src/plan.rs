@@ -290,6 +290,8 @@ pub enum JoinStrategy {
     Merge,
     /// Every pair.
     Nested,
+    /// Holds the right side sorted and searches it for each left row, by `on` and by what `interval::find` finds in `residual`.
+    Interval,
     /// The right side is a `Scan` whose spans name the left row as `Outer { level: 1 }`; `on` is already proved by the spans.
     Lookup,
 }
