@@ -204,6 +204,7 @@ fn describe(rel: &Rel, node: &mut Node) {
                 JoinStrategy::Merge => ("Merge Join", format!("Merge{kind} Join")),
                 JoinStrategy::Nested => ("Nested Loop", format!("Nested Loop{kind}")),
                 JoinStrategy::Lookup => ("Lookup Join", format!("Lookup{kind} Join")),
+                JoinStrategy::Interval => ("Interval Join", format!("Interval{kind} Join")),
             };
             node.name(name, title);
             node.field("Join Type", format!("{:?}", j.kind));
