@@ -100,3 +100,10 @@ pub struct Aggregate {
     /// Given the actual argument types (for anyelement).
     pub create: fn(&[TypeId]) -> Box<dyn Accumulator>,
 }
+
+impl Aggregate {
+    /// Whether its state holds every value, so that it grows with the rows and depends on their order.
+    pub fn keeps_values(&self) -> bool {
+        crate::aggregates::collect::AGGREGATES.iter().any(|collector| collector.oid == self.oid)
+    }
+}

@@ -19,6 +19,7 @@
 //! Invariant: no encoding of a type is a proper prefix of another of the same type. The bytes are on disk: a golden test
 //! pins them.
 
+use crate::numeric::Small;
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use core::net::IpAddr;
 use num_bigint::{BigInt, BigUint, Sign};
@@ -81,6 +82,30 @@ pub fn encode(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
     encode_body(out, ty, datum);
 }
 
+/// Appends what `encode` appends for this text.
+pub fn encode_text(out: &mut Vec<u8>, ty: TypeId, text: &str) {
+    out.push(VALUE);
+    put_text(out, ty, text);
+}
+
+/// Appends what `encode` appends for this numeric.
+pub fn encode_small_numeric(out: &mut Vec<u8>, small: Small) {
+    out.push(VALUE);
+    if small.digits == 0 {
+        return out.push(NUMERIC_ZERO);
+    }
+
+    let mut text = [0; 19];
+    let (mut start, mut rest) = (text.len(), small.digits.unsigned_abs());
+    while rest > 0 {
+        start -= 1;
+        text[start] = b'0' + (rest % 10) as u8;
+        rest /= 10;
+    }
+    let sign = if small.digits < 0 { Sign::Minus } else { Sign::Plus };
+    put_digits(out, sign, &text[start..], small.scale.into());
+}
+
 /// Appends one column, descending: the complement of `encode`.
 pub fn encode_descending(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
     let start = out.len();
@@ -127,10 +152,7 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
             out.extend_from_slice(&bits.to_be_bytes());
         }
         Datum::Numeric(n) => put_numeric(out, n),
-        Datum::Text(s) => {
-            let s = if ty == TypeId::BPCHAR { s.trim_end_matches(' ') } else { s };
-            put_bytes(out, s.as_bytes());
-        }
+        Datum::Text(s) => put_text(out, ty, s),
         Datum::Bytea(b) => put_bytes(out, b),
         // Not of an index: json has no order. Grouping by the text is what is left.
         Datum::Json(s) => put_bytes(out, s.as_bytes()),
@@ -171,6 +193,11 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
     }
 }
 
+fn put_text(out: &mut Vec<u8>, ty: TypeId, text: &str) {
+    let text = if ty == TypeId::BPCHAR { text.trim_end_matches(' ') } else { text };
+    put_bytes(out, text.as_bytes());
+}
+
 fn put_bytes(out: &mut Vec<u8>, v: &[u8]) {
     let mut rest = v;
     while let Some(at) = rest.iter().position(|&b| b == 0) {
@@ -192,10 +219,14 @@ fn put_numeric(out: &mut Vec<u8>, n: &Numeric) {
     if digits.sign() == Sign::NoSign {
         return out.push(NUMERIC_ZERO);
     }
-    let negative = digits.sign() == Sign::Minus;
+    put_digits(out, digits.sign(), digits.magnitude().to_str_radix(10).as_bytes(), scale);
+}
+
+/// Appends a finite numeric other than zero; `text` is its coefficient in decimal digits.
+fn put_digits(out: &mut Vec<u8>, sign: Sign, text: &[u8], scale: u16) {
+    let negative = sign == Sign::Minus;
     out.push(if negative { NUMERIC_NEGATIVE } else { NUMERIC_POSITIVE });
     let start = out.len();
-    let text = digits.magnitude().to_str_radix(10);
     // value = 0.d1d2d3... * 10^exponent
     let exponent = text.len() as i64 - i64::from(scale);
     if exponent.abs() <= EXPONENT_SHORT_MAX {
@@ -204,7 +235,8 @@ fn put_numeric(out: &mut Vec<u8>, n: &Numeric) {
         out.push(if exponent > 0 { EXPONENT_HIGH } else { EXPONENT_LOW });
         out.extend_from_slice(&((exponent as i32 as u32) ^ (1 << 31)).to_be_bytes());
     }
-    for pair in text.trim_end_matches('0').as_bytes().chunks(2) {
+    let zeros = text.iter().rev().take_while(|digit| **digit == b'0').count();
+    for pair in text[..text.len() - zeros].chunks(2) {
         let low = pair.get(1).map_or(0, |b| b - b'0');
         out.push((pair[0] - b'0') * 10 + low + 1);
     }

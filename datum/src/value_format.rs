@@ -11,6 +11,7 @@
 //! ```
 //! A form never changes under its tag: a new form gets a new tag. The bytes are on disk: a golden test pins them.
 
+use crate::numeric::{SMALL_SCALE_MAX, Small};
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use num_bigint::BigInt;
 use num_traits::ToPrimitive;
@@ -192,6 +193,21 @@ pub fn decode(input: &mut &[u8]) -> Result<Datum, DatumError> {
 /// `CorruptEncoding`: the data is damaged.
 pub fn skip(input: &mut &[u8]) -> Result<(), DatumError> {
     skip_nested(input, DEPTH_MAX)
+}
+
+/// Appends what `encode` appends for this numeric.
+#[inline]
+pub fn encode_small_numeric(out: &mut Vec<u8>, small: Small) {
+    out.extend_from_slice(&[NUMERIC_SMALL, small.scale]);
+    put_varint(out, zigzag(small.digits));
+}
+
+/// Reads the bytes of exactly one value, if it is a numeric that fits a `Small`.
+#[inline]
+pub fn small_numeric(encoded: &[u8]) -> Option<Small> {
+    let [NUMERIC_SMALL, scale @ 0..=SMALL_SCALE_MAX, varint @ ..] = encoded else { return None };
+    let digits = varint.iter().rev().fold(0, |high, byte| high << 7 | u64::from(byte & 0x7F));
+    Some(Small { digits: unzigzag(digits), scale: *scale })
 }
 
 fn zigzag(v: i64) -> u64 {

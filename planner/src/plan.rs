@@ -349,6 +349,14 @@ impl AggregateCall {
     pub fn scalars_mut(&mut self) -> impl Iterator<Item = &mut Scalar> {
         self.args.iter_mut().chain(&mut self.filter).chain(self.order_by.iter_mut().map(|k| &mut k.expr))
     }
+
+    /// Whether parts of the input can be aggregated apart, into states of bounded size that merge in any order.
+    ///
+    /// Sums of floats count as such, as in PostgreSQL, though their last digits depend on the order.
+    pub fn can_be_partial(&self) -> bool {
+        let AggregateFunction::Registered(function) = self.function else { return false };
+        !self.distinct && self.order_by.is_empty() && !function.keeps_values()
+    }
 }
 
 #[derive(Clone)]

@@ -22,7 +22,7 @@ pub mod send;
 pub mod session;
 pub mod string;
 pub mod string_any;
-pub(crate) mod text;
+pub mod text;
 pub mod uuid;
 
 use crate::TypeId;

@@ -49,7 +49,7 @@ pub(crate) fn byte_of(text: &str, index: usize) -> usize {
 ///
 /// # Errors
 /// `SubstringError`: a negative count.
-pub(crate) fn substring(text: &str, start: i32, count: Option<i32>) -> Result<&str, DatumError> {
+pub fn substring(text: &str, start: i32, count: Option<i32>) -> Result<&str, DatumError> {
     let (from, to) = window(start, count)?;
     let from = byte_of(text, from);
     let rest = &text[from..];

@@ -1,15 +1,18 @@
 //! PostgreSQL's numeric: any precision, NaN and the infinities, and a display scale that is part of the value.
 //!
 //! `mod` compares and inspects, `text` reads and prints, `arithmetic` is exact, `transcendental` chooses result scales as
-//! PostgreSQL does, `convert` goes to and from other types and modifiers, `wire` is the binary format.
+//! PostgreSQL does, `convert` goes to and from other types and modifiers, `wire` is the binary format, and `small` computes
+//! in machine words.
 
 mod arithmetic;
 mod convert;
+mod small;
 mod text;
 mod transcendental;
 mod wire;
 
 pub use convert::{from_datum, typmod, typmod_parts};
+pub use small::{SMALL_SCALE_MAX, Small};
 
 use num_bigint::{BigInt, Sign};
 use num_traits::{Signed, ToPrimitive, Zero};
