@@ -4,6 +4,7 @@
 
 use crate::column::{self, Form};
 use crate::scope::Row;
+use crate::vector::{Values, Vector, all_rows};
 use arrow::array::{Array, BinaryBuilder};
 use arrow::datatypes::{DataType, Schema};
 use arrow::record_batch::RecordBatch;
@@ -95,6 +96,7 @@ impl PhysicalExpr for KeyExpr {
     }
     fn evaluate(&self, batch: &RecordBatch) -> DfResult<ColumnarValue> {
         let values = self.arg.evaluate(batch)?.into_array(batch.num_rows())?;
+        let values = Vector::read(values.as_ref(), self.ty, &all_rows(values.len()))?;
         let mut out = BinaryBuilder::with_capacity(values.len(), values.len() * 10);
         let mut bytes = Vec::new();
         for i in 0..values.len() {
@@ -103,7 +105,13 @@ impl PhysicalExpr for KeyExpr {
                 continue;
             }
             bytes.clear();
-            key::encode(&mut bytes, self.target, &convert(self.target, column::read(&values, i, self.ty)?));
+            match &values.values {
+                Values::Numeric(smalls) => key::encode_small_numeric(&mut bytes, smalls[i]),
+                Values::Text(texts) => key::encode_text(&mut bytes, self.target, texts[i]),
+                _ => {
+                    key::encode(&mut bytes, self.target, &convert(self.target, values.datum(i).into_owned()))
+                }
+            }
             out.append_value(&bytes);
         }
         Ok(ColumnarValue::Array(Arc::new(out.finish())))

@@ -3,7 +3,7 @@
 //! ```text
 //! Rel --lower--> ExecutionPlan --execute--> Arrow batches --> rows of datums
 //! ```
-//! Filters, projections, sorts and joins are DataFusion's, with expressions that call the planner's evaluator; what needs
+//! Filters, projections, sorts and joins are DataFusion's, with expressions of our own (`vector`); what needs
 //! PostgreSQL's semantics to the letter (aggregates, windows, set operations, `Apply`, ...) are row operators of our own
 //! inside the same plan (`rows::RowExec`). A plan is lowered for each execution, when parameters and slots are known.
 
@@ -23,6 +23,8 @@ mod scope;
 mod set;
 mod set_functions;
 mod source;
+mod spill;
+mod vector;
 mod window;
 
 pub use engine::Engine;

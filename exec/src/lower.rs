@@ -162,10 +162,7 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                 limited(s.clone(), only(inputs), skip, left, ties.clone())
             })
         }
-        RelKind::Distinct { input } => {
-            let row = types(input);
-            scope.node("Distinct", rel, &[input], move |i| set::distinct(s.clone(), only(i), row.clone()))
-        }
+        RelKind::Distinct { input } => aggregate::lower_distinct(rel, input, scope),
         RelKind::DistinctOn { input, keys } => {
             let keys = keys.clone();
             scope.node("DistinctOn", rel, &[input], move |inputs| {

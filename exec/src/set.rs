@@ -1,6 +1,7 @@
-//! DISTINCT and the set operations, by keys: of equal rows the first printed form stays.
+//! The set operations, by keys: of equal rows the first printed form stays.
 
 use crate::ExecError;
+use crate::aggregate::distinct;
 use crate::key::row_key;
 use crate::lower::only;
 use crate::rows::{RowStream, each, later};
@@ -8,27 +9,10 @@ use crate::scope::Scope;
 use datum::SqlType;
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::SetOpKind;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 /// Bytes of a hash entry beside its key, an estimate.
 const ENTRY_BYTES: usize = 48;
-
-pub(crate) fn distinct(scope: Scope, input: RowStream, types: Vec<SqlType>) -> RowStream {
-    let mut seen = HashSet::new();
-    let mut charge = scope.charge("distinct");
-    each(input, move |mut batch| {
-        let mut bytes = 0;
-        batch.retain(|row| {
-            let key = row_key(row, &types);
-            let len = key.len() + ENTRY_BYTES;
-            let new = seen.insert(key);
-            bytes += if new { len } else { 0 };
-            new
-        });
-        charge.grow(bytes)?;
-        Ok(batch)
-    })
-}
 
 pub(crate) fn set_op(
     scope: Scope,
@@ -39,7 +23,7 @@ pub(crate) fn set_op(
 ) -> RowStream {
     if op == SetOpKind::Union {
         let rows = stream::iter(inputs).flatten().boxed();
-        return if all { rows } else { distinct(scope, rows, types) };
+        return if all { rows } else { distinct(scope, rows, &types) };
     }
     let right = inputs.pop();
     let left = only(inputs);
@@ -80,6 +64,6 @@ pub(crate) fn set_op(
                 Ok::<_, ExecError>(batch)
             }
         });
-        Ok(if all { paired } else { distinct(scope, paired, types) })
+        Ok(if all { paired } else { distinct(scope, paired, &types) })
     })
 }

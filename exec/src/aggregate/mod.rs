@@ -1,0 +1,96 @@
+//! Aggregates and DISTINCT over batches of columns, with DISTINCT, ORDER BY, FILTER and grouping sets as PostgreSQL has them.
+//!
+//! ```text
+//! batch --inputs--> vectors --keys--> number of each row's group --states--> a column of states for each call
+//!                                \--overflow--> files, for later passes
+//! ```
+//! Groups come out in the order of their first rows, unless some were spilled.
+
+#![cfg_attr(not(test), expect(dead_code, unused_imports, reason = "no scan aggregates in part yet"))]
+
+mod table;
+mod inputs;
+mod keys;
+mod states;
+mod sums;
+mod extremes;
+mod groups;
+mod overflow;
+mod passes;
+mod operator;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use groups::Groups;
+
+use crate::ExecError;
+use crate::lower::{Node, types};
+use crate::rows::RowStream;
+use crate::scope::{Row, Scope};
+use datum::SqlType;
+use futures::{StreamExt, TryStreamExt};
+use groups::Feed;
+use inputs::Evaluator;
+use operator::{GroupExec, Input};
+use passes::{Block, Definition, Emission, Output};
+use planner::Scalar;
+use planner::plan::{AggregateRel, Rel};
+use std::sync::Arc;
+
+pub(crate) fn lower(rel: &Rel, a: &AggregateRel, scope: &Scope) -> Result<Node, ExecError> {
+    lower_over("Aggregate", rel, &a.input, aggregation(a, Feed::Arguments), scope)
+}
+
+/// Merges rows of `Groups::into_states`, any number for each group, into the output of `a`. Its input is not run.
+///
+/// # Errors
+/// `Internal` if `a` has grouping sets or a call that cannot be partial.
+pub(crate) fn lower_final(
+    rel: &Rel,
+    a: &AggregateRel,
+    scope: &Scope,
+    states: impl Fn() -> RowStream + Send + Sync + 'static,
+) -> Result<Node, ExecError> {
+    if a.sets.is_some() || !a.calls.iter().all(|call| call.can_be_partial()) {
+        return Err(ExecError::Internal("this aggregate cannot be computed in parts".into()));
+    }
+    let (definition, input) = (aggregation(a, Feed::PartialStates), Input::States(Arc::new(states)));
+    Ok(GroupExec::plan("FinalAggregate", definition, input, &types(rel), scope))
+}
+
+pub(crate) fn lower_distinct(rel: &Rel, input: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    lower_over("Distinct", rel, input, distinction(&types(input)), scope)
+}
+
+/// DISTINCT for an operator that works on rows.
+pub(crate) fn distinct(scope: Scope, input: RowStream, types: &[SqlType]) -> RowStream {
+    let to_rows = |Output { len, columns }| -> Vec<Row> {
+        (0..len).map(|row| columns.iter().map(|column| column.datum(row).into_owned()).collect()).collect()
+    };
+    passes::run(Arc::new(distinction(types)), scope, input.map_ok(Block::Rows).boxed())
+        .map_ok(to_rows)
+        .boxed()
+}
+
+fn lower_over(
+    name: &'static str,
+    rel: &Rel,
+    input: &Rel,
+    definition: Definition,
+    scope: &Scope,
+) -> Result<Node, ExecError> {
+    let evaluator = Evaluator::new(&definition.groups, &definition.calls, &types(input));
+    let input = Input::Plan(crate::lower::lower(input, scope)?, Arc::new(evaluator));
+    Ok(GroupExec::plan(name, definition, input, &types(rel), scope))
+}
+
+fn aggregation(a: &AggregateRel, feed: Feed) -> Definition {
+    let (groups, sets, calls) = (a.groups.clone(), a.sets.clone(), a.calls.clone());
+    Definition { groups, sets, calls, feed, emission: Emission::AtEnd }
+}
+
+/// DISTINCT groups by all columns and has no calls.
+fn distinction(types: &[SqlType]) -> Definition {
+    let groups = types.iter().enumerate().map(|(index, ty)| Scalar::column(index, *ty)).collect();
+    Definition { groups, sets: None, calls: Vec::new(), feed: Feed::Arguments, emission: Emission::AtOnce }
+}

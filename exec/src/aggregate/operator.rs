@@ -1,0 +1,131 @@
+//! An aggregate as a node of a DataFusion plan.
+
+use super::inputs::Evaluator;
+use super::passes::{self, Block, Definition, Output};
+use crate::lower::Node;
+use crate::rows::RowStream;
+use crate::scope::Scope;
+use crate::{ExecError, column};
+use arrow::datatypes::SchemaRef;
+use arrow::record_batch::{RecordBatch, RecordBatchOptions};
+use datafusion_common::Result as DfResult;
+use datafusion_common::tree_node::TreeNodeRecursion;
+use datafusion_execution::{SendableRecordBatchStream, TaskContext};
+use datafusion_physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr};
+use datafusion_physical_plan::execution_plan::{Boundedness, EmissionType};
+use datafusion_physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion_physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use datum::SqlType;
+use futures::{StreamExt, TryStreamExt};
+use std::fmt;
+use std::sync::Arc;
+
+#[derive(Clone)]
+pub(super) enum Input {
+    Plan(Node, Arc<Evaluator>),
+    /// Opens a stream of rows of `Groups::into_states`.
+    States(Arc<dyn Fn() -> RowStream + Send + Sync>),
+}
+
+#[derive(Clone)]
+pub(super) struct GroupExec {
+    name: &'static str,
+    definition: Arc<Definition>,
+    input: Input,
+    types: Arc<[SqlType]>,
+    scope: Scope,
+    properties: Arc<PlanProperties>,
+}
+
+impl GroupExec {
+    /// `types` are those of its output.
+    pub fn plan(
+        name: &'static str,
+        definition: Definition,
+        input: Input,
+        types: &[SqlType],
+        scope: &Scope,
+    ) -> Node {
+        let properties = Arc::new(PlanProperties::new(
+            EquivalenceProperties::new(column::schema(types)),
+            Partitioning::UnknownPartitioning(1),
+            EmissionType::Both,
+            Boundedness::Bounded,
+        ));
+        let (definition, types, scope) = (Arc::new(definition), types.into(), scope.clone());
+        Arc::new(GroupExec { name, definition, input, types, scope, properties })
+    }
+}
+
+fn to_batch(
+    schema: &SchemaRef,
+    types: &[SqlType],
+    output: Result<Output, ExecError>,
+) -> DfResult<RecordBatch> {
+    let Output { len, columns } = output?;
+    let columns = columns.iter().zip(types).map(|(vector, ty)| vector.to_array(ty.id));
+    let options = RecordBatchOptions::new().with_row_count(Some(len));
+    Ok(RecordBatch::try_new_with_options(schema.clone(), columns.collect::<Result<_, _>>()?, &options)?)
+}
+
+impl fmt::Debug for GroupExec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+impl DisplayAs for GroupExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+impl ExecutionPlan for GroupExec {
+    fn name(&self) -> &str {
+        "GroupExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Node> {
+        match &self.input {
+            Input::Plan(child, _) => vec![child],
+            Input::States(_) => Vec::new(),
+        }
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DfResult<TreeNodeRecursion>,
+    ) -> DfResult<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(self: Arc<Self>, mut children: Vec<Node>) -> DfResult<Node> {
+        let mut node = Arc::unwrap_or_clone(self);
+        if let (Input::Plan(child, _), Some(new)) = (&mut node.input, children.pop()) {
+            *child = new;
+        }
+        Ok(Arc::new(node))
+    }
+
+    fn execute(&self, _: usize, task: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        let blocks = match &self.input {
+            Input::Plan(child, evaluator) => {
+                let (batches, evaluator) = (child.execute(0, task)?, evaluator.clone());
+                batches
+                    .map_ok(move |batch| Block::Columns(batch, evaluator.clone()))
+                    .map_err(self.scope.fail())
+                    .boxed()
+            }
+            Input::States(open) => open().map_ok(Block::Rows).boxed(),
+        };
+
+        let (schema, types) = (self.schema(), self.types.clone());
+        let outputs = passes::run(self.definition.clone(), self.scope.clone(), blocks);
+        let batches = outputs.map(move |output| to_batch(&schema, &types, output));
+        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
+    }
+}
