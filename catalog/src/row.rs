@@ -18,6 +18,12 @@
 //! A row is a slice of datums by position in `TableDescriptor::columns`. NULL columns are left out of a value unless the
 //! column has a `missing_value`, which an absent column reads as.
 
+mod column;
+mod layout;
+
+pub use column::FixedKeyPlace;
+pub use layout::Layout;
+
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use datum::{Datum, EnumType, TypeId, key, value_format};
 use kv::{Bytes, DomicileId, Key, Span};
@@ -482,6 +488,7 @@ fn put_varint(out: &mut Vec<u8>, mut v: u32) {
     out.push(v as u8);
 }
 
+#[inline]
 fn take_varint(input: &mut &[u8]) -> Option<u32> {
     let mut out = 0u32;
     for shift in (0..32).step_by(7) {

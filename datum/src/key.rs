@@ -25,7 +25,8 @@ use core::net::IpAddr;
 use num_bigint::{BigInt, BigUint, Sign};
 use std::sync::Arc;
 
-const VALUE: u8 = 0x01;
+/// The tag of an ascending column that is not NULL.
+pub const VALUE: u8 = 0x01;
 const NULL: u8 = 0x02;
 const END: u8 = 0x00;
 /// Ends a text. Without it, the key of a text is a prefix of the keys of all texts that begin with that text.
@@ -130,6 +131,13 @@ pub fn decode(ty: TypeId, input: &mut &[u8]) -> Result<Datum, DatumError> {
 /// As `decode`.
 pub fn decode_descending(ty: TypeId, input: &mut &[u8]) -> Result<Datum, DatumError> {
     read(ty, &mut Reader { input, mask: 0xFF })
+}
+
+/// The number in the body of an ascending column of an integer type, a date or a timestamp: 2, 4 or 8 bytes.
+#[inline]
+pub fn integer(body: &[u8]) -> i64 {
+    let flipped = body.iter().fold(0, |high, byte| high << 8 | u64::from(*byte));
+    flipped.wrapping_sub(1 << (8 * body.len() - 1)) as i64
 }
 
 fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {

@@ -11,6 +11,8 @@
 //! ```
 //! A form never changes under its tag: a new form gets a new tag. The bytes are on disk: a golden test pins them.
 
+pub mod peek;
+
 use crate::numeric::{SMALL_SCALE_MAX, Small};
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use num_bigint::BigInt;

@@ -1,20 +1,18 @@
-//! The door: runs a part of a plan, slots first, and describes how it would run.
+//! The door: runs a part of a plan, slots first.
 
 use crate::output::lower_output;
 use crate::rows::{self, RowStream};
 use crate::scope::{Run, Scope};
-use crate::source::{BoxError, ScanEnv, ScanSource};
 use crate::{ExecContext, ExecError};
-use async_trait::async_trait;
 use datafusion_execution::TaskContext;
 use datafusion_execution::config::SessionConfig;
 use datafusion_execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion_execution::memory_pool::FairSpillPool;
 use datafusion_execution::runtime_env::RuntimeEnvBuilder;
 use datum::Datum;
-use futures::stream::{self, BoxStream};
+use futures::stream;
 use futures::{StreamExt, TryStreamExt};
-use planner::plan::{Plan, Rel, RelKind, Scan, SlotKind, VirtualScan};
+use planner::plan::{Plan, Rel, RelKind, SlotKind};
 use planner::rules::for_each_scalar_mut;
 use planner::{Scalar, rules};
 use std::collections::{HashMap, HashSet};
@@ -64,39 +62,6 @@ impl Engine {
         });
         Ok(until.boxed())
     }
-
-    /// The physical operators, one a line, inputs indented. Bounds that come from parameters are not shown.
-    pub fn explain(plan: &Arc<Plan>, rel: &Rel) -> Vec<String> {
-        let ctx = ExecContext {
-            params: vec![Datum::Null; plan.parameters.len()].into(),
-            eval: datum::EvalContext::default(),
-            source: Arc::new(NotRun),
-            memory_limit_bytes: usize::MAX,
-            spill_directory: None,
-            cancel: Default::default(),
-        };
-        let lines = || -> Result<Vec<String>, ExecError> {
-            let task = task(&ctx)?;
-            let ctes = plan.ctes.iter().map(|_| OnceCell::new()).collect();
-            let slots = vec![Datum::Null; plan.slots.len()].into();
-            let physical = lower_output(rel, &scope(plan, &ctx, slots, &ctes, &task))?;
-            let text = datafusion_physical_plan::displayable(physical.as_ref()).indent(false).to_string();
-            Ok(text.lines().map(str::to_string).collect())
-        };
-        lines().unwrap_or_else(|e| vec![e.to_string()])
-    }
-}
-
-/// The source of a plan that is only described.
-struct NotRun;
-#[async_trait]
-impl ScanSource for NotRun {
-    fn scan(&self, _: Arc<Scan>, _: ScanEnv) -> BoxStream<'static, Result<Vec<Vec<Datum>>, BoxError>> {
-        stream::empty().boxed()
-    }
-    async fn virtual_scan(&self, _: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError> {
-        Ok(Vec::new())
-    }
 }
 
 fn scope(
@@ -107,7 +72,7 @@ fn scope(
     task: &Arc<TaskContext>,
 ) -> Scope {
     let run = Run { plan: plan.clone(), ctx: ctx.clone(), slots, ctes: ctes.clone(), task: task.clone() };
-    Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new() }
+    Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() }
 }
 
 fn task(ctx: &ExecContext) -> Result<Arc<TaskContext>, ExecError> {

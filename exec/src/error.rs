@@ -11,6 +11,9 @@ pub enum ExecError {
     /// The client's to mend.
     #[error(transparent)]
     Datum(#[from] DatumError),
+    /// A stored row does not read back, or is newer than the statement's catalog.
+    #[error(transparent)]
+    Catalog(#[from] catalog::CatalogError),
     /// Of the `ScanSource`, as it was given: downcast it.
     #[error("{0}")]
     Source(Arc<dyn Error + Send + Sync>),
@@ -50,6 +53,12 @@ impl ExecError {
             DataFusionError::ResourcesExhausted(_) => ExecError::MemoryExceeded { limit_bytes },
             other => ExecError::Internal(other.to_string()),
         }
+    }
+}
+
+impl From<arrow::error::ArrowError> for ExecError {
+    fn from(e: arrow::error::ArrowError) -> ExecError {
+        ExecError::Internal(e.to_string())
     }
 }
 

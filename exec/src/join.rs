@@ -2,7 +2,7 @@
 
 use crate::ExecError;
 use crate::key::{common, key_expr};
-use crate::lower::{Node, lower as lower_rel, only, types};
+use crate::lower::{Node, only, types};
 use crate::rows::{RowStream, later};
 use crate::scalar::{over_used, physical};
 use crate::scope::{Row, Scope};
@@ -28,7 +28,7 @@ pub(crate) fn lower(rel: &Rel, j: &Join, scope: &Scope) -> Result<Node, ExecErro
     if j.null_aware && j.kind == JoinKind::Anti {
         return not_in(rel, j, scope);
     }
-    let (left, right) = (lower_rel(&j.left, scope)?, lower_rel(&j.right, scope)?);
+    let (left, right) = crate::key_filters::lower_sides(j, scope)?;
     let (lt, rt) = (types(&j.left), types(&j.right));
     let row: Vec<SqlType> = lt.iter().chain(&rt).copied().collect();
     let (mut on, mut rest) = (Vec::new(), Vec::new());

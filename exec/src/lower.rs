@@ -14,6 +14,7 @@ use datafusion_physical_plan::sorts::sort::SortExec;
 use datum::{Datum, SqlType};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::*;
+use planner::program::Chain;
 use planner::rules::node_scalars_mut;
 use planner::{Scalar, eval_in};
 use std::sync::Arc;
@@ -51,7 +52,11 @@ pub(crate) fn only(mut inputs: Vec<RowStream>) -> RowStream {
 }
 
 /// A count of rows; `None`: no bound.
-fn row_count(scope: &Scope, s: Option<&Scalar>, negative: ExecError) -> Result<Option<usize>, ExecError> {
+pub(crate) fn row_count(
+    scope: &Scope,
+    s: Option<&Scalar>,
+    negative: ExecError,
+) -> Result<Option<usize>, ExecError> {
     let Some(s) = s else { return Ok(None) };
     match scope.eval(s, &[])? {
         Datum::Null => Ok(None),
@@ -62,6 +67,10 @@ fn row_count(scope: &Scope, s: Option<&Scalar>, negative: ExecError) -> Result<O
 /// # Errors
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    if let Some(chain) = Chain::ending_in(rel) {
+        return crate::scan::lower(rel, &chain, scope);
+    }
+
     let s = scope.clone();
     match &rel.kind {
         RelKind::Values(rows) => {
@@ -142,17 +151,8 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
         RelKind::Aggregate(a) => aggregate::lower(rel, a, scope),
         RelKind::Window(w) => window::lower(rel, w, scope),
         RelKind::Sort { input, keys, fetch } => {
-            let (child, row) = (lower(input, scope)?, types(input));
             let fetch = row_count(scope, fetch.as_ref(), ExecError::NegativeLimit)?;
-            let key = |k: &SortKey| {
-                let ty = k.expr.ty().id;
-                let options = SortOptions { descending: k.descending, nulls_first: k.nulls_first };
-                PhysicalSortExpr::new(key::key_expr(physical(&k.expr, &row, scope), ty, ty), options)
-            };
-            Ok(match LexOrdering::new(keys.iter().map(key)) {
-                Some(order) => Arc::new(SortExec::new(order, child).with_fetch(fetch)),
-                None => child,
-            })
+            Ok(sorted(lower(input, scope)?, &types(input), keys, fetch, scope))
         }
         RelKind::Limit { input, limit, offset, ties } => {
             let left = row_count(scope, limit.as_ref(), ExecError::NegativeLimit)?;
@@ -225,6 +225,25 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     }
 }
 
+/// Sorts rows of `types`. `fetch`: only so many are wanted.
+pub(crate) fn sorted(
+    input: Node,
+    types: &[SqlType],
+    keys: &[SortKey],
+    fetch: Option<usize>,
+    scope: &Scope,
+) -> Node {
+    let key = |k: &SortKey| {
+        let ty = k.expr.ty().id;
+        let options = SortOptions { descending: k.descending, nulls_first: k.nulls_first };
+        PhysicalSortExpr::new(key::key_expr(physical(&k.expr, types, scope), ty, ty), options)
+    };
+    match LexOrdering::new(keys.iter().map(key)) {
+        Some(order) => Arc::new(SortExec::new(order, input).with_fetch(fetch)),
+        None => input,
+    }
+}
+
 /// The rows of a common table expression, which its first reader computes.
 ///
 /// A task does the work and the waiting: an operator may stop polling one reader while it waits for another.
@@ -234,7 +253,8 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
         return Ok(held.clone());
     }
 
-    let top = Scope { run: scope.run.clone(), outer: Vec::new(), working: Vec::new() };
+    let top =
+        Scope { run: scope.run.clone(), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() };
     let task = AbortOnDropHandle::new(tokio::spawn(async move {
         let rel = &top.run.plan.ctes.get(cte).ok_or_else(missing)?.rel;
         top.run.ctes[cte].get_or_try_init(|| Box::pin(top.collect(rel))).await.cloned()
@@ -243,7 +263,7 @@ async fn common_table(scope: &Scope, cte: usize) -> Result<Materialised, ExecErr
 }
 
 /// The scan with values in place of outer rows.
-fn without_outer(rel: &Rel, scan: &Scan, scope: &Scope) -> Result<Scan, ExecError> {
+pub(crate) fn without_outer(rel: &Rel, scan: &Scan, scope: &Scope) -> Result<Scan, ExecError> {
     if scope.outer.is_empty() {
         return Ok(scan.clone());
     }

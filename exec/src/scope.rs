@@ -1,5 +1,6 @@
 //! What every operator of one execution shares, and the outer rows that a subplan sees.
 
+use crate::key_filters::Promise;
 use crate::rows::RowStream;
 use crate::{ExecContext, ExecError};
 use datafusion_execution::TaskContext;
@@ -36,6 +37,8 @@ pub(crate) struct Scope {
     pub outer: Vec<Arc<[Datum]>>,
     /// Rows of the last round of the recursions that this is in, by their numbers.
     pub working: Vec<(usize, Arc<Vec<Row>>)>,
+    /// Of the hash joins on whose probe sides this lies.
+    pub key_filters: Vec<Promise>,
 }
 
 /// Memory that one operator is charged for; given back when it is dropped.
@@ -72,14 +75,14 @@ impl Scope {
         let mut outer = Vec::with_capacity(self.outer.len() + 1);
         outer.push(row);
         outer.extend(self.outer.iter().cloned());
-        Scope { run: self.run.clone(), outer, working: self.working.clone() }
+        Scope { run: self.run.clone(), outer, working: self.working.clone(), key_filters: Vec::new() }
     }
     /// The scope of a recursion's next round.
     pub fn with_working(&self, number: usize, rows: Arc<Vec<Row>>) -> Scope {
         let mut working = self.working.clone();
         working.retain(|w| w.0 != number);
         working.push((number, rows));
-        Scope { run: self.run.clone(), outer: self.outer.clone(), working }
+        Scope { run: self.run.clone(), outer: self.outer.clone(), working, key_filters: Vec::new() }
     }
     pub fn with_env<R>(&self, f: impl FnOnce(&Env<'_>) -> R) -> R {
         let outer: Vec<&[Datum]> = self.outer.iter().map(|r| r.as_ref()).collect();

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use datum::{Datum, EvalContext};
 use futures::stream::BoxStream;
 use planner::plan::{Scan, VirtualScan};
+use planner::program::{Order, Piece};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -23,6 +24,8 @@ pub struct ScanEnv {
 pub trait ScanSource: Send + Sync {
     /// Rows of `Scan::output`, after spans, filter, lock and limit. Dropping the stream ends the scan.
     fn scan(&self, scan: Arc<Scan>, env: ScanEnv) -> BoxStream<'static, Result<Vec<Vec<Datum>>, BoxError>>;
+    /// The same spans, for a scan that a program reads (`planner::program::Chain`).
+    fn read(&self, scan: &Scan, env: ScanEnv, order: Order) -> BoxStream<'static, Result<Piece, BoxError>>;
     /// All rows of a virtual table with all its columns; filter and projection are done here.
     ///
     /// # Errors

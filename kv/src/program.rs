@@ -22,8 +22,8 @@ pub struct Program {
 
 /// Runs programs for a cell, which knows no tables.
 pub trait ProgramRunner: Send + Sync {
-    /// Begins one answer. `None`: this binary cannot run the program.
-    fn start(&self, program: &Program) -> Option<Box<dyn ProgramRun>>;
+    /// Begins one answer. `None`: this binary cannot run the program, or it reads other values than those of `columns` (ids).
+    fn start(&self, program: &Program, columns: &[u32]) -> Option<Box<dyn ProgramRun>>;
 }
 
 /// One answer in the making. It only computes, and may take milliseconds for each call.

@@ -128,6 +128,7 @@ impl LocalCluster {
             let mut config = CellConfig {
                 disk_reserve_bytes: DISK_RESERVE_BYTES,
                 travel: Some(policies[&place.region].clone()),
+                programs: Some(Arc::new(crate::programs::Programs)),
                 task_host: Some(crate::sql::task_host(client(
                     senders[&place.region].clone(),
                     &clock,

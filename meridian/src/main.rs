@@ -12,6 +12,7 @@ mod traffic;
 mod clients;
 mod cluster_info;
 mod queries;
+mod programs;
 mod local_relays;
 mod sql;
 mod metrics;

@@ -5,14 +5,16 @@
 use async_trait::async_trait;
 use datum::Datum;
 use exec::{BoxError, Engine, ExecContext, ExecError, ScanEnv, ScanSource};
-use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
 use planner::plan::{Scan, VirtualScan};
+use planner::program::{Order, Piece};
 use planner::{Plan, Rel};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use tables::SessionCatalog;
 use tables::SqlError;
+use tables::compiled::eval::Env;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
@@ -95,9 +97,6 @@ impl QueryRunner for Queries {
         });
         Ok(rows.boxed())
     }
-    fn explain(&self, plan: &Plan, _: &Rel) -> Vec<String> {
-        planner::explain(plan)
-    }
 }
 
 /// The next rows; none at the start, `None` at the end. The session hears of a cancellation also while an operator computes.
@@ -122,6 +121,7 @@ async fn receive(
 fn query_error(error: ExecError) -> QueryError {
     match error {
         ExecError::Datum(e) => QueryError::Datum(e),
+        ExecError::Catalog(e) => QueryError::Catalog(e),
         ExecError::Source(e) => match e.downcast_ref::<SqlError>() {
             Some(sql) => QueryError::Sql(sql.clone()),
             None => QueryError::Internal(e.to_string()),
@@ -156,6 +156,11 @@ impl ScanSource for Rows {
             })
             .boxed(),
         }
+    }
+    fn read(&self, scan: &Scan, env: ScanEnv, order: Order) -> BoxStream<'static, Result<Piece, BoxError>> {
+        let env = Env { ctx: &env.eval, params: &env.params, slots: &env.slots };
+        let pieces = tables::compiled::program::read(scan, env, order, &self.txn);
+        stream::iter([pieces]).try_flatten().map_err(BoxError::from).boxed()
     }
     async fn virtual_scan(&self, scan: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError> {
         // Some of these tables read the cluster, and a look-up of a range that is under way holds up all others of this process.

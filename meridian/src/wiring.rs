@@ -9,6 +9,7 @@ use kv::DomicileId;
 use proto::{Dialer, admin::AdminError, wire};
 use schema::{SeedOptions, seed, set_password, used_domiciles};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 use tables::policy::TravelPolicies;
 use txn::Db;
@@ -99,6 +100,7 @@ impl CellPolicies for CellSettings {
             collect_after: self.collect_after,
             split_bytes: self.split_bytes,
             travel: Some(TravelPolicies::new(db.clone())),
+            programs: Some(Arc::new(crate::programs::Programs)),
             task_host: Some(sql::task_host(db.clone())),
             ..config
         }

@@ -2,10 +2,12 @@
 
 mod expression;
 mod node;
+mod placement;
 mod scan;
 
 pub use expression::show;
 pub use node::{Actual, Node, Value};
+pub use placement::place;
 
 use crate::eval::{Env, computed_regions};
 use crate::plan::*;

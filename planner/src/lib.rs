@@ -13,10 +13,12 @@ pub mod needs;
 pub mod parse;
 pub mod plan;
 pub mod policy;
+pub mod program;
 pub mod rules;
 pub mod scalar;
 pub mod statistics;
 pub mod view;
+pub mod wire;
 
 pub use bind::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use bind::{bind, constant, execute_arguments};

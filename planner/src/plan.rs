@@ -690,6 +690,17 @@ pub struct Explain {
 
 impl PlanKind {
     /// What makes its rows, or those that it writes.
+    pub fn source(&self) -> Option<&Rel> {
+        match self {
+            PlanKind::Query(rel) => Some(rel),
+            PlanKind::Insert(i) => Some(&i.source),
+            PlanKind::Update(u) => Some(&u.source),
+            PlanKind::Delete(d) => Some(&d.source),
+            PlanKind::CopyTo(c) => Some(&c.source),
+            _ => None,
+        }
+    }
+
     pub fn source_mut(&mut self) -> Option<&mut Rel> {
         match self {
             PlanKind::Query(rel) => Some(rel),

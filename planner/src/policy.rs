@@ -3,6 +3,7 @@
 
 use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::{parse_expr, stored::column_names};
+use crate::plan::{Plan, Rel, RelKind};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::TypeId;
 use datum::functions::string_any::quote_ident;
@@ -61,6 +62,22 @@ pub fn used_by(column: &ColumnDescriptor) -> Option<Use> {
 pub fn uses(table: &TableDescriptor) -> impl Iterator<Item = (&ColumnDescriptor, Use)> {
     table.columns.iter().filter_map(|c| Some((c, used_by(c)?)))
 }
+impl Plan {
+    /// Whether a policy says where the rows of one of its scans may go.
+    pub fn reads_by_residency_policy(&self) -> bool {
+        let held = self.slots.iter().map(|slot| &slot.rel).chain(self.ctes.iter().map(|cte| &cte.rel));
+        held.chain(self.kind.source()).any(reads_by_residency_policy)
+    }
+}
+
+fn reads_by_residency_policy(rel: &Rel) -> bool {
+    let RelKind::Scan(scan) = &rel.kind else {
+        return rel.inputs().into_iter().any(reads_by_residency_policy);
+    };
+    let table = &scan.table.descriptor;
+    module_ids(table).next().is_some() && uses(table).any(|(_, used)| used.purpose == Purpose::Region)
+}
+
 /// The policy that is looked at and not followed (MODE MONITOR).
 pub fn watched(table: &TableDescriptor) -> Option<Use> {
     called(table.watched_residency.as_ref()?)

@@ -90,6 +90,4 @@ pub trait QueryRunner: Send + Sync {
         ctx: QueryContext,
         txn: &Transaction,
     ) -> Result<RowStream, QueryError>;
-    /// Lines of EXPLAIN for a part of a plan.
-    fn explain(&self, plan: &Plan, rel: &Rel) -> Vec<String>;
 }

@@ -94,7 +94,8 @@ impl Inner {
         let Some(program) = batch.header.program.take() else { return Ok(None) };
         program::scan_of(batch)?;
         let Some(runner) = &self.config.programs else { return Ok(None) };
-        contained(|| runner.start(&program))
+        let columns = batch.header.columns.as_ref().map_or(&[][..], |columns| &columns.ids);
+        contained(|| runner.start(&program, columns))
     }
 
     /// Answers a scan with the output of `run`.

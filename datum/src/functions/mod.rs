@@ -99,6 +99,12 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
     CHAPTERS.iter().flat_map(|chapter| chapter.iter())
 }
 
+/// Whether a function may ask the session or the catalog for more than the settings in `EvalContext`.
+pub fn asks_session(function: &Function) -> bool {
+    let mut asking = [session::FUNCTIONS, cluster::FUNCTIONS, enums::FUNCTIONS].into_iter().flatten();
+    function.volatility == Volatility::Volatile || asking.any(|other| other.name == function.name)
+}
+
 /// The overloads of a (lower-case) name; empty if there is none.
 pub fn by_name(name: &str) -> &'static [&'static Function] {
     static NAMES: OnceLock<HashMap<&'static str, Vec<&'static Function>>> = OnceLock::new();

@@ -6,8 +6,6 @@
 //! ```
 //! Groups come out in the order of their first rows, unless some were spilled.
 
-#![cfg_attr(not(test), expect(dead_code, unused_imports, reason = "no scan aggregates in part yet"))]
-
 mod table;
 mod inputs;
 mod keys;

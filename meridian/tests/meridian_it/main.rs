@@ -23,6 +23,7 @@ mod monitoring;
 mod online;
 mod policies;
 mod policy_jobs;
+mod programs;
 mod regions;
 mod releases;
 mod row_locks;

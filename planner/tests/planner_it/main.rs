@@ -4,3 +4,4 @@ mod catalog_view;
 mod errors;
 mod oracle;
 mod plans;
+mod programs;

@@ -23,18 +23,19 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         mode: Mode,
     ) -> SqlResult<RowBatch> {
-        let mut plan = planner::with_regions(&explain.statement, &self.eval_context());
+        let plan = planner::with_regions(&explain.statement, &self.eval_context());
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
-        let mut root = planner::explain::tree(&plan, costs, &mut |_, _| {});
+        let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| {
+            if explain.distsql {
+                planner::explain::place(plan.road, rel, node);
+            }
+        });
         let summary = if explain.analyze { self.analyze(wire, bound, mode).await? } else { Vec::new() };
 
         // Lines that stand in place of the tree.
         let lines = match &explain.statement.kind {
             PlanKind::Ddl(ddl) if schema::is_explainable(ddl) => {
                 Some(self.forecast(catalog, &bound.prepared.statement.text, ddl).await?)
-            }
-            _ if explain.distsql && !explain.json => {
-                plan.kind.source_mut().cloned().map(|rel| self.services.runner.explain(&plan, &rel))
             }
             _ => None,
         };

@@ -318,9 +318,6 @@ impl QueryRunner for NoRunner {
     ) -> Result<RowStream, QueryError> {
         Err(QueryError::Unsupported("DataFusion".to_owned()))
     }
-    fn explain(&self, _: &Plan, _: &Rel) -> Vec<String> {
-        Vec::new()
-    }
 }
 
 struct NoVirtuals;

@@ -118,10 +118,6 @@ impl QueryRunner for Absent {
     ) -> Result<RowStream, QueryError> {
         only_compiled()
     }
-
-    fn explain(&self, plan: &Plan, _: &Rel) -> Vec<String> {
-        planner::explain(plan)
-    }
 }
 
 #[async_trait]

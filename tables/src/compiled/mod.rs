@@ -10,6 +10,7 @@ pub mod generate;
 pub mod row_ids;
 pub mod modify;
 pub mod pipeline;
+pub mod program;
 pub mod rewrite;
 mod skip_locked;
 pub mod span;

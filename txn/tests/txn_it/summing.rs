@@ -69,7 +69,7 @@ impl ProgramRun for Summing {
 struct Runner;
 
 impl ProgramRunner for Runner {
-    fn start(&self, program: &Program) -> Option<Box<dyn ProgramRun>> {
+    fn start(&self, program: &Program, _: &[u32]) -> Option<Box<dyn ProgramRun>> {
         let run = Summing { total: Total::default(), enough: number(Some(program.code.clone())) };
         (program.version == VERSION).then(|| Box::new(run) as _)
     }

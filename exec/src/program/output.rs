@@ -1,0 +1,89 @@
+//! What one run of a program has made, and its bytes.
+//!
+//! ```text
+//! rows that passed the filters (varint), then one of:
+//! 0, nothing or batches as an Arrow IPC stream
+//! 1, for each group: the number of its values (varint), and these
+//! ```
+
+use crate::ExecError;
+use crate::scope::Row;
+use arrow::ipc::MetadataVersion;
+use arrow::ipc::reader::StreamReader;
+use arrow::ipc::writer::{IpcWriteOptions, StreamWriter};
+use arrow::record_batch::RecordBatch;
+use datum::value_format::{self, put_varint, take_varint};
+
+const BATCHES: u8 = 0;
+const STATES: u8 = 1;
+/// The least that the format allows, since most outputs are small.
+const ALIGNMENT: usize = 8;
+
+pub struct Output {
+    pub(crate) passed: u64,
+    pub(crate) body: Body,
+}
+
+pub(crate) enum Body {
+    Batches(Vec<RecordBatch>),
+    States(Vec<Row>),
+}
+
+impl Output {
+    /// Never empty.
+    ///
+    /// # Errors
+    /// A fault in this program.
+    pub fn encode(&self) -> Result<Vec<u8>, ExecError> {
+        let mut out = Vec::new();
+        put_varint(&mut out, self.passed);
+        match &self.body {
+            Body::Batches(batches) => {
+                out.push(BATCHES);
+                put_batches(&mut out, batches)?;
+            }
+            Body::States(groups) => {
+                out.push(STATES);
+                for group in groups {
+                    put_varint(&mut out, group.len() as u64);
+                    group.iter().for_each(|value| value_format::encode_named(&mut out, value));
+                }
+            }
+        }
+        Ok(out)
+    }
+
+    pub(crate) fn decode(mut bytes: &[u8]) -> Result<Output, ExecError> {
+        let passed = take_varint(&mut bytes)?;
+        let body = match bytes {
+            [BATCHES] => Body::Batches(Vec::new()),
+            [BATCHES, stream @ ..] => {
+                Body::Batches(StreamReader::try_new(stream, None)?.collect::<Result<_, _>>()?)
+            }
+            [STATES, states @ ..] => Body::States(take_states(states)?),
+            _ => {
+                return Err(ExecError::Internal("a cell has answered with an unknown kind of output".into()));
+            }
+        };
+        Ok(Output { passed, body })
+    }
+}
+
+fn put_batches(out: &mut Vec<u8>, batches: &[RecordBatch]) -> Result<(), ExecError> {
+    let Some(first) = batches.first() else { return Ok(()) };
+    out.reserve(batches.iter().map(RecordBatch::get_array_memory_size).sum());
+
+    let options = IpcWriteOptions::try_new(ALIGNMENT, false, MetadataVersion::V5)?;
+    let mut writer = StreamWriter::try_new_with_options(out, first.schema_ref(), options)?;
+    batches.iter().try_for_each(|batch| writer.write(batch))?;
+    Ok(writer.finish()?)
+}
+
+fn take_states(mut bytes: &[u8]) -> Result<Vec<Row>, ExecError> {
+    let mut groups = Vec::new();
+    while !bytes.is_empty() {
+        let values = (0..take_varint(&mut bytes)?).map(|_| value_format::decode(&mut bytes));
+        groups.push(values.collect::<Result<Row, _>>()?);
+    }
+    Ok(groups)
+}

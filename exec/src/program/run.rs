@@ -1,0 +1,207 @@
+//! Takes blocks of entries through the filters and projections of a program, into its end.
+
+use super::block::{Block, Decoder, batch_of};
+use super::first::First;
+use super::output::{Body, Output};
+use crate::ExecError;
+use crate::aggregate::Groups;
+use crate::key_filters::for_each_hash;
+use crate::scalar::over_used;
+use crate::vector::Expr;
+use arrow::compute::concat_batches;
+use arrow::record_batch::RecordBatch;
+use datum::SqlType;
+use planner::program::{End, Entry, Program};
+use planner::{Env, Scalar};
+use std::sync::Arc;
+
+/// Entries of one block. Its columns stay in the processor's cache.
+const BLOCK_ROWS: usize = 1_024;
+/// Smaller batches are joined before they leave.
+const BATCH_ROWS_MIN: usize = 4_096;
+/// A run has enough once it holds so many bytes of rows, or of groups. One more page of entries may come on top.
+const ROWS_BYTES_MAX: usize = 2 << 20;
+const GROUPS_BYTES_MAX: usize = 8 << 20;
+
+/// A program that is ready to run.
+pub struct Prepared {
+    program: Program,
+    decoder: Decoder,
+    /// Over these of the fetched columns.
+    filter: Option<(Expr, Vec<usize>)>,
+    /// Each with the types that it yields.
+    projections: Vec<(Vec<Expr>, Vec<SqlType>)>,
+    /// Of the rows that reach the end.
+    types: Vec<SqlType>,
+}
+
+impl Prepared {
+    /// # Errors
+    /// The program's layout is malformed.
+    pub fn new(program: Program) -> Result<Prepared, ExecError> {
+        let decoder = Decoder::new(&program)?;
+        let types_of = |fetched: &[usize]| fetched.iter().map(|at| decoder.types[*at]).collect::<Vec<_>>();
+        let filter = program.filter.as_ref().map(|filter| {
+            let (filter, used) = over_used(filter);
+            (Expr::new(&filter, &types_of(&used)), used)
+        });
+
+        let mut types = types_of(&program.output);
+        let mut projections = Vec::new();
+        for scalars in &program.projections {
+            let exprs = scalars.iter().map(|scalar| Expr::new(scalar, &types)).collect();
+            types = scalars.iter().map(Scalar::ty).collect();
+            projections.push((exprs, types.clone()));
+        }
+        Ok(Prepared { program, decoder, filter, projections, types })
+    }
+
+    /// The columns that it reads from the values of entries.
+    pub fn value_ids(&self) -> &[u32] {
+        &self.decoder.value_ids
+    }
+
+    /// Whether rows that pass leave as they are, so that those before a failure are of use.
+    pub(crate) fn yields_rows(&self) -> bool {
+        matches!(self.program.end, End::Rows { .. })
+    }
+
+    fn env(&self) -> Env<'_> {
+        Env { params: &[], slots: &[], outer: &[], ctx: &self.program.settings }
+    }
+
+    /// The rows of a block that pass all filters.
+    fn select(&self, block: &Block<'_>, mut rows: Vec<u32>) -> Result<Vec<u32>, ExecError> {
+        for (fetched, filter) in &self.program.key_filters {
+            let mut kept = Vec::with_capacity(rows.len());
+            for_each_hash(&block.column(*fetched, &rows)?, |at, hash| {
+                if filter.may_hold(hash) {
+                    kept.push(rows[at]);
+                }
+            })?;
+            rows = kept;
+        }
+
+        match &self.filter {
+            Some((filter, used)) if !rows.is_empty() => {
+                let passed = filter.select(&block.batch(used, &rows)?, &self.env())?;
+                Ok(passed.into_iter().map(|at| rows[at as usize]).collect())
+            }
+            _ => Ok(rows),
+        }
+    }
+
+    fn project(&self, mut batch: RecordBatch) -> Result<RecordBatch, ExecError> {
+        for (exprs, types) in &self.projections {
+            let columns =
+                exprs.iter().map(|expr| expr.evaluate(&batch, &self.env())).collect::<Result<_, _>>()?;
+            batch = batch_of(types, columns, batch.num_rows())?;
+        }
+        Ok(batch)
+    }
+}
+
+/// One output in the making.
+pub struct Run {
+    prepared: Arc<Prepared>,
+    passed: u64,
+    sink: Sink,
+}
+
+enum Sink {
+    Rows { batches: Vec<RecordBatch>, size_bytes: usize, limit: u64 },
+    First(First),
+    Groups(Box<Groups>),
+}
+
+impl Run {
+    pub fn new(prepared: Arc<Prepared>) -> Run {
+        let sink = match &prepared.program.end {
+            End::Rows { limit } => Sink::Rows { batches: Vec::new(), size_bytes: 0, limit: *limit },
+            End::First { keys, count } => Sink::First(First::new(keys, *count, &prepared.types)),
+            End::Groups { groups, calls } => {
+                Sink::Groups(Box::new(Groups::new(groups, calls, &prepared.types)))
+            }
+        };
+        Run { prepared, passed: 0, sink }
+    }
+
+    /// Takes all of the entries.
+    ///
+    /// # Errors
+    /// For the client. A run that yields rows then holds those before the one that failed.
+    pub fn feed(&mut self, entries: &[Entry]) -> Result<(), ExecError> {
+        for block in entries.chunks(BLOCK_ROWS) {
+            match self.take(block) {
+                // A limit may end the query before the row that fails.
+                Err(_) if self.prepared.yields_rows() => {
+                    block.chunks(1).try_for_each(|row| self.take(row))?
+                }
+                taken => taken?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether it is time to answer.
+    pub fn has_enough(&self) -> bool {
+        match &self.sink {
+            Sink::Rows { size_bytes, .. } => *size_bytes >= ROWS_BYTES_MAX || self.room() == 0,
+            Sink::First(first) => first.size_bytes() >= ROWS_BYTES_MAX,
+            Sink::Groups(groups) => groups.size_bytes() >= GROUPS_BYTES_MAX,
+        }
+    }
+
+    /// # Errors
+    /// For the client.
+    pub fn finish(self) -> Result<Output, ExecError> {
+        let body = match self.sink {
+            Sink::Rows { batches, .. } => Body::Batches(joined(&batches)?),
+            Sink::First(_) if self.passed == 0 => Body::Batches(Vec::new()),
+            Sink::First(first) => Body::Batches(vec![first.finish()?]),
+            Sink::Groups(groups) => Body::States(groups.into_states()?),
+        };
+        Ok(Output { passed: self.passed, body })
+    }
+
+    /// How many more rows may pass.
+    fn room(&self) -> usize {
+        let Sink::Rows { limit, .. } = self.sink else { return usize::MAX };
+        usize::try_from(limit - self.passed).unwrap_or(usize::MAX)
+    }
+
+    fn take(&mut self, entries: &[Entry]) -> Result<(), ExecError> {
+        if self.room() == 0 {
+            return Ok(());
+        }
+        let prepared = &self.prepared;
+        let block = prepared.decoder.block(entries)?;
+        let mut rows = prepared.select(&block, (0..entries.len() as u32).collect())?;
+        rows.truncate(self.room());
+        if rows.is_empty() {
+            return Ok(());
+        }
+
+        let batch = prepared.project(block.batch(&prepared.program.output, &rows)?)?;
+        self.passed += rows.len() as u64;
+        match &mut self.sink {
+            Sink::Rows { batches, size_bytes, .. } => {
+                *size_bytes += batch.get_array_memory_size();
+                batches.push(batch);
+                Ok(())
+            }
+            Sink::First(first) => first.add(&batch, &prepared.env()),
+            Sink::Groups(groups) => groups.add(&batch, &prepared.env()),
+        }
+    }
+}
+
+fn joined(batches: &[RecordBatch]) -> Result<Vec<RecordBatch>, ExecError> {
+    let mut rows = 0;
+    let is_last_of_run = |batch: &RecordBatch| {
+        rows = if rows >= BATCH_ROWS_MIN { 0 } else { rows } + batch.num_rows();
+        rows >= BATCH_ROWS_MIN
+    };
+    let runs = batches.split_inclusive(is_last_of_run);
+    Ok(runs.map(|run| concat_batches(run[0].schema_ref(), run)).collect::<Result<_, _>>()?)
+}

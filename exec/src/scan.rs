@@ -1,0 +1,140 @@
+//! The gateway's half of a chain (`planner::program::Chain`): it makes the program, sends it, and completes the answers.
+
+use crate::lower::{Node, row_count, sorted, types, without_outer};
+use crate::program::{Body, Output, Prepared, Run};
+use crate::scope::Scope;
+use crate::stream_node::{BatchStream, stream_node};
+use crate::{ExecError, ScanEnv, aggregate, column, key_filters};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use planner::plan::{Rel, Scan};
+use planner::program::{Chain, Demand, Order, Piece, Program, Top, with_values};
+use planner::{Scalar, wire};
+use std::sync::Arc;
+
+/// Lowers `rel`, in which the chain ends.
+pub(crate) fn lower(rel: &Rel, chain: &Chain<'_>, scope: &Scope) -> Result<Node, ExecError> {
+    let count = match chain.top {
+        Top::First { count, .. } => Some(count),
+        Top::Scan | Top::Aggregate(_) => chain.scan.limit.as_ref(),
+    };
+    let count = row_count(scope, count, ExecError::NegativeLimit)?;
+    let reader = Arc::new(Reader::new(chain, count.map(|count| count as u64), scope)?);
+
+    match chain.top {
+        Top::Scan => batches(reader, rel, scope),
+        Top::First { keys, .. } => Ok(sorted(batches(reader, rel, scope)?, &types(rel), keys, count, scope)),
+        Top::Aggregate(a) => aggregate::lower_final(rel, a, scope, move || {
+            let states = reader.outputs().try_filter_map(|output| {
+                std::future::ready(match output.body {
+                    Body::States(states) => Ok(Some(states).filter(|states| !states.is_empty())),
+                    Body::Batches(_) => Err(other_kind()),
+                })
+            });
+            states.boxed()
+        }),
+    }
+}
+
+fn other_kind() -> ExecError {
+    ExecError::Internal("a cell has answered with the output of another program".into())
+}
+
+struct Reader {
+    scope: Scope,
+    scan: Scan,
+    /// Without key filters, whose joins have not run yet.
+    program: Program,
+    awaited: Vec<key_filters::Awaited>,
+    demand: Demand,
+    /// It holds values of rows that a residency policy may forbid the cells to see.
+    stays_here: bool,
+}
+
+impl Reader {
+    fn new(chain: &Chain<'_>, count: Option<u64>, scope: &Scope) -> Result<Reader, ExecError> {
+        let program = chain.program(count.unwrap_or(u64::MAX), scope.run.ctx.eval.clone());
+        let mut program = program.ok_or_else(|| ExecError::Internal("a scan's index is not there".into()))?;
+
+        let mut holds_rows = false;
+        for scalar in program.scalars_mut() {
+            holds_rows |= scalar.any(&mut |part| matches!(part, Scalar::Slot { .. } | Scalar::Outer { .. }));
+            scope.with_env(|env| with_values(scalar, env));
+        }
+
+        let demand = match (chain.top, count) {
+            (Top::Scan, Some(rows)) => Demand::AtMost(rows),
+            (Top::Scan, None) => Demand::Unknown,
+            (Top::First { .. } | Top::Aggregate(_), _) => Demand::All,
+        };
+        Ok(Reader {
+            scope: scope.clone(),
+            scan: without_outer(chain.bottom, chain.scan, scope)?,
+            program,
+            awaited: key_filters::awaited_by(chain.bottom, chain.scan, scope),
+            demand,
+            stays_here: holds_rows && scope.run.plan.reads_by_residency_policy(),
+        })
+    }
+
+    /// Nothing happens before the first poll, by which time the joins above have read their build sides.
+    fn outputs(self: &Arc<Self>) -> BoxStream<'static, Result<Output, ExecError>> {
+        stream::iter([self.clone()]).map(|reader| reader.start()).try_flatten().boxed()
+    }
+
+    fn start(&self) -> Result<BoxStream<'static, Result<Output, ExecError>>, ExecError> {
+        let key_filters = self.awaited.iter().filter_map(key_filters::Awaited::get).collect();
+        let program = Program { key_filters, ..self.program.clone() };
+        let code = if self.stays_here { None } else { wire::encode(&program).map(Into::into) };
+
+        let ctx = &self.scope.run.ctx;
+        let env = ScanEnv {
+            params: ctx.params.clone(),
+            slots: self.scope.run.slots.clone(),
+            eval: ctx.eval.clone(),
+        };
+        let pieces = ctx.source.read(&self.scan, env, Order { code, demand: self.demand });
+
+        let prepared = Arc::new(Prepared::new(program)?);
+        let outputs = pieces.flat_map(move |piece| {
+            stream::iter(match piece {
+                Ok(Piece::Output(bytes)) => vec![Output::decode(&bytes)],
+                Ok(Piece::Entries(entries)) => {
+                    let mut run = Run::new(prepared.clone());
+                    let failure = run.feed(&entries).err();
+                    let is_of_use = failure.is_none() || prepared.yields_rows();
+                    is_of_use.then(|| run.finish()).into_iter().chain(failure.map(Err)).collect()
+                }
+                Err(error) => vec![Err(ExecError::Source(error.into()))],
+            })
+        });
+        Ok(outputs.boxed())
+    }
+}
+
+fn batches(reader: Arc<Reader>, rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    let schema = column::schema(&types(rel));
+    let limit = if let Demand::AtMost(rows) = reader.demand { rows } else { u64::MAX };
+    stream_node("Scan", schema.clone(), scope, move |_| {
+        let schema = schema.clone();
+        let of_output = reader.outputs().map(move |output| match output?.body {
+            Body::Batches(batches) if batches.iter().all(|batch| *batch.schema_ref() == schema) => {
+                Ok(stream::iter(batches).map(Ok))
+            }
+            _ => Err(other_kind()),
+        });
+        at_most(of_output.try_flatten().boxed(), limit)
+    })
+}
+
+/// Asks for nothing after the last row.
+fn at_most(batches: BatchStream, limit: u64) -> BatchStream {
+    let limited = stream::try_unfold((batches, limit), |(mut batches, left)| async move {
+        let next = if left == 0 { None } else { batches.try_next().await? };
+        Ok(next.map(|batch| {
+            let rows = left.min(batch.num_rows() as u64);
+            (batch.slice(0, rows as usize), (batches, left - rows))
+        }))
+    });
+    limited.boxed()
+}

@@ -1,0 +1,96 @@
+//! Which expressions give the same in a cell as in the session, once the gateway has computed what depends on no row.
+
+use crate::eval::{Env, eval_in};
+use crate::rules::is_volatile;
+use crate::scalar::Scalar;
+use datum::{Function, TypeId};
+
+/// How deep the expressions of a program may nest.
+pub(crate) const DEPTH_MAX: usize = 48;
+
+/// A number says how large their results are, so a block of rows could exhaust a cell's memory.
+const UNBOUNDED: [&str; 5] = ["repeat", "lpad", "rpad", "array_fill", "format"];
+
+/// Whether a cell can evaluate it after [`with_values`].
+pub fn is_portable(scalar: &Scalar) -> bool {
+    !is_volatile(scalar) && is_portable_within(scalar, DEPTH_MAX)
+}
+
+fn is_portable_within(scalar: &Scalar, depth: usize) -> bool {
+    if depth == 0 {
+        return false;
+    }
+    !reads_row(scalar)
+        || needs_no_session(scalar) && scalar.children().into_iter().all(|c| is_portable_within(c, depth - 1))
+}
+
+/// Replaces what depends on no row by its value. What fails stays, because no row may ever reach it.
+pub fn with_values(scalar: &mut Scalar, env: &Env<'_>) {
+    if scalar.as_const().is_some() {
+        return;
+    }
+    if !reads_row(scalar)
+        && let Ok(value) = eval_in(scalar, &[], env)
+    {
+        *scalar = Scalar::constant(value, scalar.ty());
+        return;
+    }
+    scalar.for_each_child_mut(&mut |child| with_values(child, env));
+}
+
+fn reads_row(scalar: &Scalar) -> bool {
+    scalar.any(&mut |part| matches!(part, Scalar::Column { .. } | Scalar::Operand { .. }))
+}
+
+/// Of one node, without its operands. The wire format has exactly these nodes.
+pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
+    let is_known = match scalar {
+        Scalar::Const { .. } | Scalar::Column { .. } => return true,
+        Scalar::Call { function, .. } => is_self_contained(function),
+        Scalar::CastViaText { ty, .. } => !ty.id.element().unwrap_or(ty.id).is_enum(),
+        Scalar::Operator { .. }
+        | Scalar::Cast { .. }
+        | Scalar::Relabel { .. }
+        | Scalar::CastArray { .. }
+        | Scalar::Typmod { .. }
+        | Scalar::And(_)
+        | Scalar::Or(_)
+        | Scalar::Not(_)
+        | Scalar::IsNull { .. }
+        | Scalar::IsBool { .. }
+        | Scalar::IsDistinct { .. }
+        | Scalar::Case { .. }
+        | Scalar::Let { .. }
+        | Scalar::Operand { .. }
+        | Scalar::Coalesce { .. }
+        | Scalar::NullIf { .. }
+        | Scalar::MinMax { .. }
+        | Scalar::InList { .. }
+        | Scalar::Quantified { .. }
+        | Scalar::Array { .. }
+        | Scalar::Subscript { .. }
+        | Scalar::RowCompare { .. } => true,
+        Scalar::Outer { .. }
+        | Scalar::Param { .. }
+        | Scalar::Slot { .. }
+        | Scalar::Slice { .. }
+        | Scalar::SetPart { .. }
+        | Scalar::Row(_)
+        | Scalar::WholeRow { .. }
+        | Scalar::Field { .. }
+        | Scalar::Subquery(_)
+        | Scalar::Placeholder { .. } => false,
+    };
+    let mut types = scalar.children().into_iter().chain([scalar]).map(|part| part.ty().id);
+    is_known && !types.any(may_print_names)
+}
+
+fn is_self_contained(function: &Function) -> bool {
+    !datum::functions::asks_session(function) && !UNBOUNDED.contains(&function.name)
+}
+
+/// Without a session these print as numbers, and nothing fails.
+fn may_print_names(ty: TypeId) -> bool {
+    let ty = ty.element().unwrap_or(ty);
+    ty.is_reg() || ty == TypeId::RECORD
+}
