@@ -80,7 +80,7 @@ fn measure_scans(store: &dyn StateReader) -> Result<(), Box<dyn Error>> {
     println!("iterator over {rows} versions: {:?}", began.elapsed());
 
     let at = ReadAt { read_ts: UPDATED, uncertainty_limit: UPDATED, txn: None, newest: false };
-    let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: &|_| Ok(None), ended: &|_| None };
+    let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
     let (began, mut rest) = (Instant::now(), Some(Span::new(key(0), key(ROWS))));
     while let Some(span) = rest {
         rest = scan(store, &span, false, &at, &mut Limits::new(4_096, 0), &locks)?.resume;

@@ -44,6 +44,7 @@ pub fn is_tombstone(version: &[u8]) -> Result<bool, DecodeError> {
 ///
 /// # Errors
 /// `DecodeError` if it is shorter than a timestamp: the store is corrupt.
+#[inline]
 pub fn split_version_key(bytes: &[u8]) -> Result<(&[u8], Timestamp), DecodeError> {
     let at = bytes.len().checked_sub(Timestamp::ENCODED_LEN).ok_or(DecodeError::Length {
         what: "version key",
@@ -84,6 +85,7 @@ pub fn decode_version(bytes: &Bytes) -> Result<Option<Bytes>, DecodeError> {
 ///
 /// # Errors
 /// As `decode_version`.
+#[inline]
 pub fn into_value(mut version: Bytes) -> Result<Option<Bytes>, DecodeError> {
     let head = match version.first() {
         Some(&TAG_TOMBSTONE) if version.len() == 1 => return Ok(None),

@@ -89,6 +89,7 @@ impl Timestamp {
     }
     /// # Errors
     /// `DecodeError` if `bytes` is not 12 long.
+    #[inline]
     pub fn decode(bytes: &[u8]) -> Result<Self, crate::DecodeError> {
         if bytes.len() != Self::ENCODED_LEN {
             return Err(crate::DecodeError::Length {

@@ -8,7 +8,7 @@ use crate::{
     },
     mvcc::{
         Conflict, MvccError, ReadAt, presence, read, resolve,
-        scan::{self, ScanLocks},
+        scan::{self, Held, ScanLocks},
     },
 };
 use kv::{
@@ -116,12 +116,14 @@ impl<'a> Evaluator<'a> {
             is_left_out
         };
         // The latch keeps new holders out, so one look spares one for each row.
-        let is_free = strength.covers(LockStrength::Share)
-            && self.input.txn.is_some_and(|txn| !self.input.locks.has_others(&r.span, txn.id));
-        let held = |key: &Key| if is_free { Ok(None) } else { self.row_conflict(key, strength) };
+        let is_free = strength == LockStrength::None
+            || strength.covers(LockStrength::Share)
+                && self.input.txn.is_some_and(|txn| !self.input.locks.has_others(&r.span, txn.id));
+        let row_conflict = |key: &Key| self.row_conflict(key, strength);
+        let held: Option<Held<'_>> = if is_free { None } else { Some(&row_conflict) };
         let ended = |id| self.ended(id);
         let skips_newer = self.skips() && self.input.header.skips_newer;
-        let locks = ScanLocks { skip: &skip, skips_newer, held: &held, ended: &ended };
+        let locks = ScanLocks { skip: &skip, skips_newer, held, ended: &ended };
         let mut scanned =
             scan::scan(&self.workspace, &r.span, r.reverse, &self.read_under(strength), &mut limits, &locks)
                 .map_err(|e| self.stop(e, strength))?;

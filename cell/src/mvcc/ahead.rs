@@ -23,17 +23,24 @@ pub(super) struct Ahead<'a> {
     rows: Option<Pairs<'a>>,
     read: VecDeque<Stored>,
     wanted: usize,
+    /// Rows after which the scan will probably end; 0: not known.
+    expected: usize,
 }
 
 impl<'a> Ahead<'a> {
     pub fn new(rows: Pairs<'a>) -> Ahead<'a> {
-        Ahead { rows: Some(rows), read: VecDeque::new(), wanted: FIRST }
+        Ahead { rows: Some(rows), read: VecDeque::new(), wanted: FIRST, expected: 0 }
+    }
+    /// Reads no further ahead than `rows`, until the scan asks for more.
+    pub fn expect(&mut self, rows: usize) {
+        self.expected = rows;
     }
     /// # Errors
     /// The store's.
     pub fn peek(&mut self) -> Result<Option<&Stored>, MvccError> {
         if self.read.is_empty() {
-            self.read(self.wanted)?;
+            self.read(if self.expected == 0 { self.wanted } else { self.wanted.min(self.expected) })?;
+            self.expected = self.expected.saturating_sub(self.read.len());
             self.wanted = (2 * self.wanted).min(ROWS_MAX);
         }
         Ok(self.read.front())
@@ -47,6 +54,10 @@ impl<'a> Ahead<'a> {
         let (next, after) = (self.read.front()?, self.read.get(1)?);
         if next.key != after.key && wanted(next) { self.read.pop_front() } else { None }
     }
+    /// The first and the last of the rows that have been read.
+    pub fn ends(&self) -> Option<[&Stored; 2]> {
+        Some([self.read.front()?, self.read.back()?])
+    }
     /// The last row that has been read, if others may follow.
     pub fn last(&self) -> Option<&Stored> {
         self.rows.as_ref().and_then(|_| self.read.back())
@@ -56,9 +67,10 @@ impl<'a> Ahead<'a> {
     /// # Errors
     /// The store's.
     pub fn read(&mut self, wanted: usize) -> Result<(), MvccError> {
+        let Some(rows) = &mut self.rows else { return Ok(()) };
         let mut bytes = 0;
         while self.read.len() < wanted && bytes < BYTES_MAX {
-            let Some(row) = self.rows.as_mut().and_then(Iterator::next) else {
+            let Some(row) = rows.next() else {
                 self.rows = None;
                 break;
             };

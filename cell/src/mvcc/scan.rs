@@ -46,6 +46,10 @@ impl Limits {
     pub fn is_spent(&self) -> bool {
         self.keys == Some(0) || (self.any && self.bytes == Some(0))
     }
+    /// Whether a row of `len` bytes fits and leaves room for another.
+    fn has_room_after(&self, len: usize) -> bool {
+        self.keys.is_none_or(|left| left > 1) && self.bytes.is_none_or(|left| left > len as u64)
+    }
     /// Whether a row of `len` bytes still fits; counts it if so.
     pub fn admit(&mut self, len: usize) -> bool {
         let len = len as u64;
@@ -63,14 +67,17 @@ impl Limits {
     }
 }
 
+/// Asks what else is in the way of locking a row that could be read.
+pub type Held<'a> = &'a dyn Fn(&Key) -> Result<Option<Conflict>, MvccError>;
+
 /// How a scan treats rows that others have locked.
 pub struct ScanLocks<'a> {
     /// Says whether a row that another has locked is left out (SKIP LOCKED).
     pub skip: &'a dyn Fn(&Conflict) -> bool,
     /// Whether a locking scan leaves out the rows that were written after its timestamp.
     pub skips_newer: bool,
-    /// Asks what else is in the way of locking a row that could be read.
-    pub held: &'a dyn Fn(&Key) -> Result<Option<Conflict>, MvccError>,
+    /// `None`: nothing can be in the way but the locks in the store.
+    pub held: Option<Held<'a>>,
     /// How a transaction has ended, if that is known here: its intents are read as what they will become.
     pub ended: &'a dyn Fn(TxnId) -> Option<TxnReply>,
 }
@@ -128,9 +135,13 @@ struct Scan<'a, 'b> {
 }
 
 impl<'a, 'b> Scan<'a, 'b> {
-    fn new(reader: &'a dyn StateReader, span: &'b Span, reverse: bool) -> Self {
+    fn new(reader: &'a dyn StateReader, span: &'b Span, reverse: bool, limits: &Limits) -> Self {
         let end = versions_end(&span.end);
-        let versions = Ahead::new(reader.range(Keyspace::Versions, &span.start, &end, reverse));
+        let mut versions = Ahead::new(reader.range(Keyspace::Versions, &span.start, &end, reverse));
+        if let Some(keys) = limits.keys {
+            // One more shows that the last key has no further version.
+            versions.expect(usize::try_from(keys).unwrap_or(usize::MAX).saturating_add(1));
+        }
         let none: Pairs<'_> = Box::new(std::iter::empty());
         Scan { reader, span, end, reverse, versions, locks: none.peekable(), unlooked: Some(span.clone()) }
     }
@@ -158,6 +169,33 @@ impl<'a, 'b> Scan<'a, 'b> {
             self.unlooked = later;
             self.locks = self.reader.range(Keyspace::Locks, &soon.start, &soon.end, self.reverse).peekable();
         }
+    }
+    /// Takes the rows ahead that need no decision: no lock is near, the key has one version, the read sees it, and it does not
+    /// meet a limit. Bounds and locks are looked at once for all of them.
+    fn take_plain(
+        &mut self,
+        read_ts: Timestamp,
+        limits: &mut Limits,
+        rows: &mut Vec<Row>,
+    ) -> Result<(), MvccError> {
+        let is_clear = |row: &Stored| {
+            self.span.contains(&row.key) && self.unlooked.as_ref().is_none_or(|left| !left.contains(&row.key))
+        };
+        if self.locks.peek().is_some()
+            || !self.versions.ends().is_some_and(|ends| ends.into_iter().all(is_clear))
+        {
+            return Ok(());
+        }
+
+        while let Some(Stored { key, version, .. }) = self.versions.next_single(|next| {
+            next.at <= read_ts && limits.has_room_after(next.key.len() + next.version.len())
+        }) {
+            if let Some(value) = mvcc::into_value(version)? {
+                limits.admit(key.len() + value.len());
+                rows.push(Row { key, value });
+            }
+        }
+        Ok(())
     }
     /// The next key, its lock, and its newest version at or below `limit`.
     fn next(
@@ -277,10 +315,15 @@ pub fn scan(
         out.resume = Some(span.clone());
         return Ok(out);
     }
-    let mut scan = Scan::new(reader, span, reverse);
+    let mut scan = Scan::new(reader, span, reverse, limits);
     // Intents of one transaction lie together: it is asked about once.
     let mut asked: Option<(Bytes, Option<TxnReply>)> = None;
-    while let Some((key, lock, version)) = scan.next(at.limit())? {
+    loop {
+        if locks.held.is_none() {
+            scan.take_plain(at.read_ts, limits, &mut out.rows)?;
+        }
+        let Some((key, lock, version)) = scan.next(at.limit())? else { break };
+
         let mut own = None;
         let mut conflict = None;
         if let Some(lock) = &lock {
@@ -325,8 +368,8 @@ pub fn scan(
                 value
             }
         };
-        if conflict.is_none() && value.is_some() {
-            conflict = (locks.held)(&key)?;
+        if let Some(held) = locks.held.filter(|_| conflict.is_none() && value.is_some()) {
+            conflict = held(&key)?;
         }
         if let Some(conflict) = conflict {
             if (locks.skip)(&conflict) {
@@ -371,6 +414,7 @@ mod tests {
     use crate::seam::{StateStore, StoreError};
     use kv::command::WriteBatch;
     use parking_lot::Mutex;
+    use proptest::prelude::*;
 
     /// Remembers where locks were looked for.
     struct Watched(MemoryStore, Mutex<Vec<Span>>);
@@ -399,7 +443,7 @@ mod tests {
         let whole = Span::new(key(0), key(1_000));
         let read_ts = Timestamp::new(2, 0);
         let at = ReadAt { read_ts, uncertainty_limit: read_ts, txn: None, newest: false };
-        let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: &|_| Ok(None), ended: &|_| None };
+        let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
         for (reverse, near) in [(false, Span::new(key(0), key(100))), (true, Span::new(key(900), key(1_000)))]
         {
             let mut limits = Limits::new(50, 0);
@@ -407,6 +451,42 @@ mod tests {
             assert_eq!(page.rows.len(), 50);
             let looked = std::mem::take(&mut *reader.1.lock());
             assert!(!looked.is_empty() && looked.iter().all(|span| near.contains_span(span)), "{looked:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn rows_that_are_taken_together_are_those_that_are_taken_one_by_one(
+            others in prop::collection::vec((0u16..200, 1u64..12, any::<bool>()), 0..40),
+            intents in prop::collection::vec((0u16..200, 1u64..30), 0..3),
+            (start, end, reverse) in (0u16..80, 80u16..210, any::<bool>()),
+            (keys_max, bytes_max) in (prop_oneof![Just(0), 1u64..150], prop_oneof![Just(0), 1u64..3_000]),
+            (read_ts, uncertain) in (4u64..12, 0u64..2),
+        ) {
+            let (store, mut batch) = (MemoryStore::default(), WriteBatch::default());
+            let loaded = (0..200).map(|n| (n, 3, n % 17 > 0));
+            let versions: std::collections::BTreeMap<_, _> = loaded.chain(others).map(|(n, at, lives)| ((n, at), lives)).collect();
+            for ((n, at), lives) in versions {
+                let version = mvcc::encode_version(lives.then_some(&at.to_be_bytes()[..]));
+                batch.put(Keyspace::Versions, &mvcc::version_key(&key(n), Timestamp::new(at, 0)), &version);
+            }
+            for (n, at) in intents {
+                let (txn_id, strength) = (vec![1; 16].into(), mvcc::LockStrength::Intent as i32);
+                let lock = LockRecord { txn_id, strength, timestamp: Timestamp::new(at, 0), ..Default::default() };
+                batch.put(Keyspace::Locks, &key(n), &lock.encode_to_bytes());
+            }
+            store.write(&[&batch]).unwrap();
+
+            let (read_ts, uncertainty_limit) = (Timestamp::new(read_ts, 0), Timestamp::new(read_ts + uncertain, 0));
+            let at = ReadAt { read_ts, uncertainty_limit, txn: None, newest: false };
+            let outcome = |held| {
+                let locks = ScanLocks { skip: &|_| false, skips_newer: false, held, ended: &|_| None };
+                let mut limits = Limits::new(keys_max, bytes_max);
+                let scanned = scan(&store, &Span::new(key(start), key(end)), reverse, &at, &mut limits, &locks);
+                format!("{scanned:?} {limits:?}")
+            };
+            let one_by_one: Held<'_> = &|_| Ok(None);
+            prop_assert_eq!(outcome(None), outcome(Some(one_by_one)));
         }
     }
 }

@@ -162,8 +162,7 @@ fn check(ops: Vec<Op>) -> Result<(), TestCaseError> {
                 let reads = ReadAt { read_ts: at, uncertainty_limit: at, txn: view, newest: false };
                 let span = Span::new(key(start), key(end));
                 let mut limits = Limits::new(max, 0);
-                let locks =
-                    ScanLocks { skip: &|_| false, skips_newer: false, held: &|_| Ok(None), ended: &|_| None };
+                let locks = ScanLocks { skip: &|_| false, skips_newer: false, held: None, ended: &|_| None };
                 let got = scan::scan(&store, &span, reverse, &reads, &mut limits, &locks);
                 let mut keys: Vec<u8> = (start..end.max(start)).collect();
                 if reverse {
