@@ -2,7 +2,10 @@
 //! statements with reads that lock or do not, writes that are sent at once or with the commit, savepoints; and it dies
 //! now and then with a transaction open or a commit under way.
 
-use crate::cluster::{GLOBAL, HIDDEN, OPEN, Process};
+use crate::{
+    cluster::{GLOBAL, HIDDEN, OPEN, Process},
+    programs::{self, Scans},
+};
 use async_trait::async_trait;
 use kv::{Bytes, DomicileId, Key, Span, key, request::WaitPolicy};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
@@ -54,11 +57,12 @@ pub struct SimClient {
     rng: StdRng,
     /// Whether processes die.
     pub mortal: bool,
+    pub scans: Scans,
 }
 
 impl SimClient {
     pub fn new(make: MakeProcess, seed: u64, mortal: bool) -> SimClient {
-        SimClient { process: make(), make, rng: StdRng::seed_from_u64(seed), mortal }
+        SimClient { process: make(), make, rng: StdRng::seed_from_u64(seed), mortal, scans: Scans::Rows }
     }
     pub fn region(&self) -> &str {
         self.process.region
@@ -145,6 +149,7 @@ enum Statement {
     Get(Key),
     GetForUpdate(Key),
     Scan(Span),
+    Program(Span),
 }
 
 impl Statement {
@@ -164,6 +169,7 @@ impl Statement {
                 }
                 Ok(rows)
             }
+            Statement::Program(span) => programs::scan(txn, span.clone()).await,
         }
     }
 }
@@ -202,7 +208,11 @@ impl workload::Transaction for SimTransaction<'_> {
     }
     async fn scan(&mut self, table: &str, first: i64, last: i64) -> Result<Vec<(i64, i64)>, ClientError> {
         let span = Span::new(cell_key(table, first), cell_key(table, last + 1));
-        let rows = self.statement(Statement::Scan(span)).await?;
+        let read = match self.client.scans {
+            Scans::Rows => Statement::Scan(span),
+            Scans::Programs => Statement::Program(span),
+        };
+        let rows = self.statement(read).await?;
         let cell = |(key, value): &(Key, Bytes)| {
             Ok((number(key.get(key::INDEX_PREFIX_LEN..).unwrap_or_default())?, number(value)?))
         };

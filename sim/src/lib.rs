@@ -10,6 +10,7 @@
 //! load       what clients do and how it is judged: `client`, `ledger`, `past`, `family`, `orphans`, `sessions`
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
+//! programs   a program for scans, and how clients read by it
 //! trace      what happened, as a hash                                 idle       ranges that sleep, domiciles that go
 //! ```
 //! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
@@ -27,6 +28,7 @@ pub mod cluster;
 pub mod planted;
 pub mod strain;
 pub mod recovery;
+pub mod programs;
 pub mod member;
 pub mod boot;
 pub mod conductor;

@@ -4,6 +4,7 @@ use crate::{
     clock::MAX_OFFSET_NS,
     cluster::{Cluster, FIRST_UNCLAIMED},
     disk::{Access, Life, LogOfLife, StateOfLife},
+    programs::{self, Lister},
     wires::Host,
 };
 use async_trait::async_trait;
@@ -70,6 +71,8 @@ impl Cluster {
             seed: self.draw(|r| r.random()),
             collect_after: self.layout.collect_after,
             of_story: self.cell_policies.get().cloned(),
+            lister: (!(host.0 as usize).is_multiple_of(programs::WITHOUT_RUNNER_ONE_IN))
+                .then(|| Lister(self.tally.clone())),
         };
         let parts = NodeParts {
             clock,
@@ -152,6 +155,7 @@ struct Settings {
     seed: u64,
     collect_after: Duration,
     of_story: Option<Arc<dyn CellPolicies>>,
+    lister: Option<Lister>,
 }
 
 impl CellPolicies for Settings {
@@ -169,6 +173,8 @@ impl CellPolicies for Settings {
             collect_after: self.collect_after,
             collect_every: COLLECT_EVERY,
             sleep_after: SLEEP_AFTER,
+            programs: self.lister.clone().map(|lister| Arc::new(lister) as _),
+            program_limits: programs::LIMITS,
             ..config
         }
     }

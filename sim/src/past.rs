@@ -1,7 +1,10 @@
 //! Reads of a moment ago: what a replica near by says must be what the leaseholder says, and the accounts must add up to what
 //! they always do.
 
-use crate::client::{SimClient, cell_key};
+use crate::{
+    client::{SimClient, cell_key},
+    programs::{self, Scans},
+};
 use kv::{Bytes, Key, Span, Timestamp, timestamp::CLOSED_LAG_NS};
 use rand::{RngExt, rngs::StdRng};
 use txn::{ScanOptions, TxnError, TxnErrorKind, TxnOptions};
@@ -25,7 +28,13 @@ async fn read(
     });
     let mut rows = Vec::new();
     for table in tables {
-        let mut rest = Some(Span::new(cell_key(table, 0), cell_key(table, i64::MAX)));
+        let span = Span::new(cell_key(table, 0), cell_key(table, i64::MAX));
+        if follower_read && client.scans == Scans::Programs {
+            rows.extend(programs::scan(&txn, span).await?);
+            continue;
+        }
+
+        let mut rest = Some(span);
         while let Some(span) = rest {
             let page = txn.scan(span, ScanOptions { keys_max: 100, ..Default::default() }).await?;
             rows.extend(page.rows.into_iter().map(|r| (r.key, r.value)));

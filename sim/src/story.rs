@@ -11,6 +11,7 @@ use crate::{
     load::{Load, Work},
     orphans::Checked,
     planted::Planted,
+    programs::Scans,
     recovery::Recovery,
     sessions::Mix,
     steps::Coverage,
@@ -66,6 +67,7 @@ pub struct Options {
     pub planted: Planted,
     pub breakage: Breakage,
     pub strain: Strain,
+    pub scans: Scans,
     /// Virtual time of the faults.
     pub faults_for: Duration,
 }
@@ -79,6 +81,7 @@ impl Default for Options {
             planted: Planted::Nothing,
             breakage: Breakage::Random,
             strain: Strain::None,
+            scans: Scans::Rows,
             faults_for,
         }
     }
@@ -182,7 +185,9 @@ impl Play {
         let present = Arc::new(Mutex::new(None));
         let shown = present.clone();
         let make = move || shown.lock().insert(cluster.process(&*wires, number, region)).clone();
-        (SimClient::new(Box::new(make), seed, number < CLIENTS), present)
+        let mut client = SimClient::new(Box::new(make), seed, number < CLIENTS);
+        client.scans = self.options.scans;
+        (client, present)
     }
     /// The life of a client with work.
     pub async fn work(self, wires: Arc<dyn Wires>, number: u64, seed: u64) {

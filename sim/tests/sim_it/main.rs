@@ -4,6 +4,7 @@ mod regions;
 mod sessions;
 
 use sim::{
+    programs::{self, Scans},
     scenario::{Failure, Options, Planted, Work, run},
     seeds,
     steps::points,
@@ -13,6 +14,8 @@ use sim::{
 const SEEDS: u64 = 32;
 /// Seeds of an ordinary run with foreign keys.
 const FAMILY_SEEDS: u64 = 8;
+/// Seeds of an ordinary run with programs in the scans: one for each turn of `Options::of_mixed`.
+const PROGRAM_SEEDS: u64 = 5;
 /// Seeds within which a planted fault must be found.
 const FOUND_WITHIN: u64 = 30;
 /// Runs of seeds at once.
@@ -85,4 +88,17 @@ fn orphans_of_a_planted_fault_are_found() {
     let seed = (1..=FOUND_WITHIN).find(has_orphans).expect("no seed has counted an orphan");
     println!("found by seed {seed}");
     assert!(run(seed, &sound).unwrap().families.references > 0);
+}
+
+#[test]
+fn seeds_with_programs_count_every_row_once() {
+    let options = |seed| Options { scans: Scans::Programs, ..Options::of_mixed(seed) };
+    let coverage = seeds::run_each(seeds::asked(PROGRAM_SEEDS), &options, THREADS);
+    let coverage = coverage.unwrap_or_else(|failed| panic!("failed seeds: {failed:?}"));
+    assert!(coverage.counts.contains_key(programs::LONG_ANSWERS), "no answer had several pages");
+}
+
+#[test]
+fn a_seed_with_programs_repeats() {
+    seeds::assert_repeats(3, &Options { scans: Scans::Programs, ..Options::default() }).unwrap();
 }

@@ -1,0 +1,94 @@
+//! A program for scans, and how clients read by it.
+//!
+//! Its output lists the rows that it was fed. Audits sum that list, and the other workloads judge it as they judge rows, so a row
+//! that is lost, fed twice or read at another timestamp is found.
+
+use crate::tally::Tally;
+use cell::node::ProgramLimits;
+use futures::future::try_join_all;
+use kv::{
+    Bytes, Key, KvError, Span,
+    program::{Appetite, Program, ProgramRun, ProgramRunner},
+    reply::{Row, ScanReply},
+    request::ColumnIds,
+};
+use prost::Message;
+use std::time::Duration;
+use txn::{ScanOptions, Transaction, TxnError, Values};
+
+/// Tables have few rows here, so pages have fewer.
+pub const LIMITS: ProgramLimits = ProgramLimits {
+    turns_max: 2,
+    first_page_rows: 1,
+    page_rows_max: 3,
+    answer_time: Duration::from_secs(1),
+    answer_scanned_bytes: 1 << 20,
+};
+/// Of so many cells one answers with rows, as the release before does.
+pub const WITHOUT_RUNNER_ONE_IN: usize = 6;
+/// What the tally calls answers of several pages.
+pub const LONG_ANSWERS: &str = "answers of programs with several pages";
+/// Rows after which a run has enough.
+const OUTPUT_ROWS: usize = 6;
+
+/// How the workloads scan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scans {
+    Rows,
+    /// By the program, all parts of a span at once.
+    Programs,
+}
+
+/// The runner of the cells.
+#[derive(Clone)]
+pub struct Lister(pub Tally);
+
+impl ProgramRunner for Lister {
+    fn start(&self, _: &Program) -> Option<Box<dyn ProgramRun>> {
+        Some(Box::new(Listing { list: ScanReply::default(), pages: 0, tally: self.0.clone() }))
+    }
+}
+
+struct Listing {
+    list: ScanReply,
+    pages: usize,
+    tally: Tally,
+}
+
+impl ProgramRun for Listing {
+    fn feed(&mut self, rows: &[Row]) -> Appetite {
+        self.list.rows.extend_from_slice(rows);
+        self.pages += 1;
+        if self.list.rows.len() < OUTPUT_ROWS { Appetite::More } else { Appetite::Enough }
+    }
+
+    fn finish(self: Box<Self>) -> Bytes {
+        if self.pages > 1 {
+            self.tally.count(LONG_ANSWERS);
+        }
+        self.list.encode_to_vec().into()
+    }
+}
+
+/// The rows of a span, in order.
+///
+/// # Errors
+/// As `Transaction::scan`.
+pub async fn scan(txn: &Transaction, span: Span) -> Result<Vec<(Key, Bytes)>, TxnError> {
+    let parts = txn.parts(span).await?;
+    let rows = try_join_all(parts.into_iter().map(|part| scan_part(txn, part))).await?;
+    Ok(rows.into_iter().flatten().map(|row| (row.key, row.value)).collect())
+}
+
+async fn scan_part(txn: &Transaction, part: Span) -> Result<Vec<Row>, TxnError> {
+    let values = Values::Program(ColumnIds::default(), Program::default());
+    let (mut rows, mut rest) = (Vec::new(), Some(part));
+    while let Some(span) = rest {
+        let page = txn.scan(span, ScanOptions { values: values.clone(), ..Default::default() }).await?;
+        let listed = ScanReply::decode(page.output.unwrap_or_default());
+        rows.extend(listed.map_err(|e| KvError::bug(format!("output of a program: {e}")))?.rows);
+        rows.extend(page.rows);
+        rest = page.resume;
+    }
+    Ok(rows)
+}
