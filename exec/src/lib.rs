@@ -23,6 +23,7 @@ mod scope;
 mod set;
 mod set_functions;
 mod source;
+mod spill;
 mod window;
 
 pub use engine::Engine;
