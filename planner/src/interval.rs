@@ -85,6 +85,11 @@ fn comparisons(conjunct: Scalar) -> Vec<(Scalar, Scalar, bool)> {
     if is_volatile(&conjunct) {
         return Vec::new();
     }
+    if let Scalar::Call { function, args, .. } = &conjunct
+        && function.name == "overlaps"
+    {
+        return overlap(args).unwrap_or_default();
+    }
     let Scalar::Operator { operator, args, .. } = conjunct else { return Vec::new() };
     let Ok([a, b]) = <[Scalar; 2]>::try_from(args) else { return Vec::new() };
     match operator.name {
@@ -92,6 +97,24 @@ fn comparisons(conjunct: Scalar) -> Vec<(Scalar, Scalar, bool)> {
         ">" | ">=" => vec![(b, a, operator.name == ">")],
         _ => Vec::new(),
     }
+}
+
+/// `(a, b) OVERLAPS (c, d)` implies that neither period begins after the other's end. Ends may come in either order or be NULL.
+fn overlap(args: &[Scalar]) -> Option<Vec<(Scalar, Scalar, bool)>> {
+    let ty = args.first()?.ty().id;
+    if args.len() != 4 || args.iter().any(|arg| arg.ty().id != ty) {
+        return None;
+    }
+    let less =
+        *datum::operators::by_name("<").iter().find(|less| less.left == Some(ty) && less.right == ty)?;
+    let end = |period: &[Scalar], greatest| Scalar::MinMax {
+        greatest,
+        less,
+        args: period.to_vec(),
+        ty: ty.plain(),
+    };
+    let (first, second) = args.split_at(2);
+    Some(vec![(end(first, false), end(second, true), false), (end(second, false), end(first, true), false)])
 }
 
 /// Whether an expression reads the left side alone (`Some(true)`) or the right side alone.
