@@ -1,28 +1,22 @@
 //! The door: runs a part of a plan, slots first, and describes how it would run.
 
 use crate::output::lower_output;
+use crate::resources::{SharedMemory, task};
 use crate::rows::{self, RowStream};
 use crate::scope::{Run, Scope};
 use crate::source::{BoxError, ScanEnv, ScanSource};
 use crate::{ExecContext, ExecError};
 use async_trait::async_trait;
 use datafusion_execution::TaskContext;
-use datafusion_execution::config::SessionConfig;
-use datafusion_execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
-use datafusion_execution::memory_pool::FairSpillPool;
-use datafusion_execution::runtime_env::RuntimeEnvBuilder;
 use datum::Datum;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use planner::plan::{Plan, Rel, RelKind, Scan, SlotKind, VirtualScan};
 use planner::rules::for_each_scalar_mut;
 use planner::{Scalar, rules};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use tokio::sync::OnceCell;
-
-/// Bytes that one query may spill.
-const SPILL_BYTES_MAX: u64 = 10 << 30;
 
 /// Runs plans. It has no state: all of it is in the context.
 pub struct Engine;
@@ -72,6 +66,7 @@ impl Engine {
             eval: datum::EvalContext::default(),
             source: Arc::new(NotRun),
             memory_limit_bytes: usize::MAX,
+            shared_memory: SharedMemory::new(usize::MAX),
             spill_directory: None,
             cancel: Default::default(),
         };
@@ -108,34 +103,6 @@ fn scope(
 ) -> Scope {
     let run = Run { plan: plan.clone(), ctx: ctx.clone(), slots, ctes: ctes.clone(), task: task.clone() };
     Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new() }
-}
-
-fn task(ctx: &ExecContext) -> Result<Arc<TaskContext>, ExecError> {
-    let mode = match &ctx.spill_directory {
-        Some(d) => DiskManagerMode::Directories(vec![d.clone()]),
-        None => DiskManagerMode::Disabled,
-    };
-    let disk = DiskManagerBuilder::default().with_mode(mode).with_max_temp_directory_size(SPILL_BYTES_MAX);
-    let runtime = RuntimeEnvBuilder::new()
-        .with_disk_manager_builder(disk)
-        .with_memory_pool(Arc::new(FairSpillPool::new(ctx.memory_limit_bytes)))
-        .build_arc()
-        .map_err(|e| ExecError::from_datafusion(&e, ctx.memory_limit_bytes))?;
-    // A sort keeps this much to merge what it spilled: no more than an eighth of what the query has.
-    let config = SessionConfig::new()
-        .with_target_partitions(1)
-        .with_sort_spill_reservation_bytes((ctx.memory_limit_bytes / 8).min(10 << 20));
-    let (none, id) = (HashMap::new(), String::new());
-    Ok(Arc::new(TaskContext::new(
-        None,
-        id,
-        config,
-        none,
-        HashMap::new(),
-        HashMap::new(),
-        HashMap::new(),
-        runtime,
-    )))
 }
 
 /// Slots that `rel` reads, by way of common table expressions too; each after those that it reads itself.

@@ -1,5 +1,6 @@
 //! Why a query failed, and how that comes back through DataFusion unharmed.
 
+use crate::resources::{SHARED_EXHAUSTED, SPILL_BYTES_MAX};
 use datafusion_common::DataFusionError;
 use datum::DatumError;
 use std::error::Error;
@@ -23,6 +24,11 @@ pub enum ExecError {
     NegativeOffset,
     #[error("query needs more than its {limit_bytes} bytes of memory")]
     MemoryExceeded { limit_bytes: usize },
+    #[error("the queries of this process together need more than their {limit_bytes} bytes of memory")]
+    SharedMemoryExceeded { limit_bytes: usize },
+    /// The disk has refused a temporary file, or the query has too many bytes in them.
+    #[error("could not use a temporary file: {0}")]
+    Spill(String),
     #[error("{0} is not supported")]
     Unsupported(String),
     #[error("query cancelled")]
@@ -44,10 +50,23 @@ impl ExecError {
             {
                 return own.clone();
             }
+            if let Some(io) = error.downcast_ref::<std::io::Error>() {
+                return ExecError::Spill(match io.to_string() {
+                    text if text.contains("max_temp_directory_size") => {
+                        format!("the files of the query exceed {SPILL_BYTES_MAX} bytes")
+                    }
+                    text => text,
+                });
+            }
             at = error.source();
         }
         match e.find_root() {
-            DataFusionError::ResourcesExhausted(_) => ExecError::MemoryExceeded { limit_bytes },
+            DataFusionError::ResourcesExhausted(text) => {
+                match text.strip_prefix(SHARED_EXHAUSTED).and_then(|limit| limit.parse().ok()) {
+                    Some(limit_bytes) => ExecError::SharedMemoryExceeded { limit_bytes },
+                    None => ExecError::MemoryExceeded { limit_bytes },
+                }
+            }
             other => ExecError::Internal(other.to_string()),
         }
     }

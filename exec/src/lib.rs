@@ -9,6 +9,7 @@
 
 mod aggregate;
 mod apply;
+mod batches;
 pub mod column;
 mod engine;
 mod error;
@@ -17,6 +18,7 @@ mod key;
 mod lower;
 mod output;
 mod recursive;
+mod resources;
 mod rows;
 mod scalar;
 mod scope;
@@ -28,5 +30,6 @@ mod window;
 
 pub use engine::Engine;
 pub use error::ExecError;
+pub use resources::{SharedMemory, clear_spill_directory};
 pub use rows::RowStream;
-pub use source::{BoxError, ExecContext, ScanEnv, ScanSource};
+pub use source::{BoxError, ExecContext, Lookup, LookupBounds, Matches, ScanEnv, ScanSource};

@@ -46,8 +46,7 @@ pub(crate) struct Charge {
 
 impl Charge {
     pub fn grow(&mut self, bytes: usize) -> Result<(), ExecError> {
-        let limit_bytes = self.limit_bytes;
-        self.reservation.try_grow(bytes).map_err(|_| ExecError::MemoryExceeded { limit_bytes })
+        self.reservation.try_grow(bytes).map_err(|e| ExecError::from_datafusion(&e, self.limit_bytes))
     }
     pub fn rows(&mut self, rows: &[Row]) -> Result<(), ExecError> {
         self.grow(rows.iter().map(|r| row_size(r)).sum())

@@ -1,7 +1,9 @@
 //! What a caller gives to an execution: parameters, session, where rows come from, and bounds.
 
+use crate::resources::SharedMemory;
 use async_trait::async_trait;
 use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use planner::plan::{Scan, VirtualScan};
 use std::path::PathBuf;
@@ -28,6 +30,41 @@ pub trait ScanSource: Send + Sync {
     /// # Errors
     /// As the source says.
     async fn virtual_scan(&self, scan: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError>;
+    /// Prepares a scan whose spans name parameters beyond those of `env`. `None`: each look-up needs a scan of its own.
+    ///
+    /// # Errors
+    /// As the source says.
+    fn lookup(&self, _scan: &Scan, _env: ScanEnv) -> Result<Option<Arc<dyn Lookup>>, BoxError> {
+        Ok(None)
+    }
+    /// Whether the rows of this query may be written to the local disk.
+    ///
+    /// # Errors
+    /// Why not, as the error of a query that needs the disk.
+    fn may_spill(&self) -> Result<(), BoxError> {
+        Ok(())
+    }
+}
+
+/// The rows of one probe. `None`: they are too many to hold, and need a scan.
+pub type Matches = Option<Arc<[Vec<Datum>]>>;
+
+#[derive(Clone, Copy)]
+pub struct LookupBounds {
+    /// A probe with so many rows need not be answered.
+    pub key_rows_max: usize,
+    /// About what the rows of all probes may take.
+    pub bytes_max: usize,
+}
+
+/// A scan that runs for many values of its further parameters at once.
+pub trait Lookup: Send + Sync {
+    /// Each probe has the values of those parameters. Answers the first probes, in their order: one at least, and as many as fit.
+    fn find(
+        self: Arc<Self>,
+        probes: Vec<Vec<Datum>>,
+        bounds: LookupBounds,
+    ) -> BoxFuture<'static, Result<Vec<Matches>, BoxError>>;
 }
 
 /// One execution.
@@ -38,7 +75,9 @@ pub struct ExecContext {
     pub source: Arc<dyn ScanSource>,
     /// Bytes that sorts, joins, groups and materialised rows may hold together.
     pub memory_limit_bytes: usize,
-    /// Where sorts spill to; `None`: they do not.
+    /// What they hold counts here too.
+    pub shared_memory: Arc<SharedMemory>,
+    /// Where operators spill to; `None`: they do not.
     pub spill_directory: Option<PathBuf>,
     /// Cancelled: the stream ends with `Cancelled`.
     pub cancel: CancellationToken,

@@ -96,7 +96,7 @@ pub struct Options {
     /// [default: 512, or a quarter of a disk below 2 GiB]
     #[arg(long, value_name = "MIB")]
     disk_reserve: Option<u64>,
-    /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows; 0: no such bound
+    /// Memory that the process may take, in bytes, about half of it for caches and unsaved rows, a quarter for queries; 0: no such bound
     #[arg(long, value_name = "BYTES", default_value_t = 0)]
     memory: u64,
     /// How long replaced rows can still be read (AS OF, long transactions) before their space is given back, in seconds
@@ -322,6 +322,7 @@ async fn serve_sql(
         traffic: Counted::Everywhere(node.peers.clone()),
         relays: node.peers.clone(),
         spill_directory: Some(options.store.join("spill")),
+        query_memory: crate::queries::shared_memory(options.memory / 4),
     };
     let router_options = RouterOptions {
         router_id: node.cell().map_or(0, |c| c.store_id().0),

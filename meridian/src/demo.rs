@@ -168,6 +168,7 @@ async fn start(
 
     let tls = sql::self_signed_tls()?;
     let relays = LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone());
+    let query_memory = crate::queries::shared_memory(0);
     let mut routers = Vec::new();
     let mut background = Vec::new();
     for ((region, listener), id) in listeners.into_iter().zip(1u64..) {
@@ -178,6 +179,7 @@ async fn start(
             traffic: Counted::Here(cluster.peers.traffic().clone()),
             relays: relays.seen_from(region),
             spill_directory: Some(options.data_dir.join(region).join("spill")),
+            query_memory: query_memory.clone(),
         };
         let router_options = RouterOptions {
             router_id: id,

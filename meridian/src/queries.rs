@@ -4,8 +4,11 @@
 
 use async_trait::async_trait;
 use datum::Datum;
-use exec::{BoxError, Engine, ExecContext, ExecError, ScanEnv, ScanSource};
+use exec::{
+    BoxError, Engine, ExecContext, ExecError, LookupBounds, Matches, ScanEnv, ScanSource, SharedMemory,
+};
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use planner::plan::{Scan, VirtualScan};
 use planner::{Plan, Rel};
@@ -13,6 +16,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use tables::SessionCatalog;
 use tables::SqlError;
+use tables::compiled::confined;
+use tables::compiled::pipeline::lookup::Lookup;
 use tables::query::{QueryContext, QueryError, QueryRunner, RowStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
@@ -20,8 +25,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use txn::Transaction;
 
-/// Memory of one query.
-const MEMORY_BYTES_MAX: usize = 256 << 20;
+/// Memory of all queries of a process that has no bound of its own, and the least of one that has.
+const SHARED_BYTES_DEFAULT: usize = 2 << 30;
+const SHARED_BYTES_MIN: usize = 256 << 20;
 
 /// More than there are cores, so that a few long computations do not hold up the other queries.
 const THREADS: usize = 16;
@@ -50,7 +56,28 @@ enum Sent {
 
 /// Runs queries in this process.
 pub struct Queries {
-    pub spill_directory: Option<PathBuf>,
+    spill_directory: Option<PathBuf>,
+    memory: Arc<SharedMemory>,
+}
+
+impl Queries {
+    /// Removes the files that queries of an earlier start have left: they hold rows.
+    pub fn new(spill_directory: Option<PathBuf>, memory: Arc<SharedMemory>) -> Queries {
+        if let Some(directory) = &spill_directory
+            && let Err(error) = exec::clear_spill_directory(directory)
+        {
+            tracing::warn!(directory = %directory.display(), %error, "cannot remove the files of earlier queries");
+        }
+        Queries { spill_directory, memory }
+    }
+}
+
+/// The pool of a process that can spare `bytes` for its queries; 0: it has no bound.
+pub fn shared_memory(bytes: u64) -> Arc<SharedMemory> {
+    SharedMemory::new(match bytes {
+        0 => SHARED_BYTES_DEFAULT,
+        bytes => usize::try_from(bytes).unwrap_or(usize::MAX).max(SHARED_BYTES_MIN),
+    })
 }
 
 #[async_trait]
@@ -62,16 +89,20 @@ impl QueryRunner for Queries {
         ctx: QueryContext,
         txn: &Transaction,
     ) -> Result<RowStream, QueryError> {
-        let source = Arc::new(Rows { txn: txn.clone(), catalog: ctx.catalog });
+        let (plan, rel) = (plan.clone(), Arc::new(rel.clone()));
+        let spill =
+            SpillCheck { plan: plan.clone(), rel: rel.clone(), query: ctx.clone(), verdict: OnceLock::new() };
+        let source = Arc::new(Rows { txn: txn.clone(), catalog: ctx.catalog, spill });
         let context = ExecContext {
             params: ctx.params,
             eval: ctx.eval,
             source,
-            memory_limit_bytes: MEMORY_BYTES_MAX,
+            memory_limit_bytes: ctx.memory_bytes,
+            shared_memory: self.memory.clone(),
             spill_directory: self.spill_directory.clone(),
             cancel: ctx.cancel,
         };
-        let (plan, rel, cancel) = (plan.clone(), rel.clone(), context.cancel.clone());
+        let cancel = context.cancel.clone();
         let (sender, mut sent) = mpsc::channel(BATCHES_AHEAD);
         let work = threads()?.spawn(async move {
             // A failed send: the session wants no more.
@@ -130,6 +161,8 @@ fn query_error(error: ExecError) -> QueryError {
         ExecError::NegativeLimit => QueryError::NegativeLimit,
         ExecError::NegativeOffset => QueryError::NegativeOffset,
         ExecError::MemoryExceeded { limit_bytes } => QueryError::MemoryExceeded { limit_bytes },
+        ExecError::SharedMemoryExceeded { limit_bytes } => QueryError::SharedMemoryExceeded { limit_bytes },
+        ExecError::Spill(text) => QueryError::Spill(text),
         ExecError::Unsupported(what) => QueryError::Unsupported(what),
         ExecError::Cancelled => QueryError::Cancelled,
         ExecError::Internal(text) => QueryError::Internal(text),
@@ -140,6 +173,15 @@ fn query_error(error: ExecError) -> QueryError {
 struct Rows {
     txn: Transaction,
     catalog: Arc<SessionCatalog>,
+    spill: SpillCheck,
+}
+
+/// Decides whether a query may spill, when it first wants to.
+struct SpillCheck {
+    plan: Arc<Plan>,
+    rel: Arc<Rel>,
+    query: QueryContext,
+    verdict: OnceLock<Result<(), SqlError>>,
 }
 
 #[async_trait]
@@ -163,5 +205,29 @@ impl ScanSource for Rows {
         let rows =
             txn::driven(Box::pin(async move { catalog.virtuals.scan(&schema, &name, &catalog).await })).await;
         rows.map_err(|e| BoxError::from(SqlError::from(e)))
+    }
+    fn lookup(&self, scan: &Scan, env: ScanEnv) -> Result<Option<Arc<dyn exec::Lookup>>, BoxError> {
+        let lookup = Lookup::new(scan, env.params, env.slots, env.eval, self.txn.clone())?;
+        Ok(lookup.map(|lookup| Arc::new(TableLookup(lookup)) as _))
+    }
+    fn may_spill(&self) -> Result<(), BoxError> {
+        let SpillCheck { plan, rel, query, verdict } = &self.spill;
+        let check = || confined::check_spill(plan, rel, query, self.txn.gateway_region());
+        Ok(verdict.get_or_init(check).clone()?)
+    }
+}
+
+struct TableLookup(Lookup);
+
+impl exec::Lookup for TableLookup {
+    fn find(
+        self: Arc<Self>,
+        probes: Vec<Vec<Datum>>,
+        bounds: LookupBounds,
+    ) -> BoxFuture<'static, Result<Vec<Matches>, BoxError>> {
+        let found: BoxFuture<'static, _> = Box::pin(async move {
+            self.0.find(probes, bounds.key_rows_max, bounds.bytes_max).await.map_err(BoxError::from)
+        });
+        Box::pin(txn::driven(found))
     }
 }

@@ -46,9 +46,12 @@ pub struct Options {
     /// Where it stands, such as eu-west
     #[arg(long, default_value = "")]
     region: String,
-    /// Where sorts of large queries spill to; without it they are refused instead
+    /// Where large queries spill to, for this router alone; without it they are refused instead
     #[arg(long)]
     spill_dir: Option<PathBuf>,
+    /// Memory that the process may take, in bytes, half of it for queries; 0: no such bound
+    #[arg(long, value_name = "BYTES", default_value_t = 0)]
+    memory: u64,
     /// Keeps compiled policy modules from one start to the next; nobody else may write there. Without it each start compiles them
     #[arg(long, value_name = "DIR", env = "MERIDIAN_POLICY_CACHE")]
     policy_cache: Option<PathBuf>,
@@ -115,6 +118,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         traffic: Counted::Everywhere(peers.clone()),
         relays: peers.clone(),
         spill_directory: options.spill_dir.clone(),
+        query_memory: crate::queries::shared_memory(options.memory / 2),
     };
     let router_options = RouterOptions {
         // Unlike any other's, also of an earlier start: the leases of that one end by themselves.

@@ -21,8 +21,10 @@ pub const POLICY_CACHE: &str = "policy-cache";
 pub struct Parts {
     pub db: Db,
     pub domiciles: Arc<CatalogDomiciles>,
-    /// Where sorts of large queries spill to.
+    /// Where large queries spill to.
     pub spill_directory: Option<std::path::PathBuf>,
+    /// Of all queries of the process.
+    pub query_memory: Arc<exec::SharedMemory>,
     /// Cells of this process, where all are.
     pub local_cells: Option<LocalCells>,
     pub traffic: Counted,
@@ -37,7 +39,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
         parts.domiciles,
         CatalogOptions::new(options.router_id, options.region.clone()),
     );
-    let queries = Arc::new(Queries { spill_directory: parts.spill_directory });
+    let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
     let cluster = ClusterTables { db: parts.db.clone(), local: parts.local_cells, traffic: parts.traffic };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
@@ -99,6 +101,7 @@ mod tests {
             db: cluster.db(region),
             domiciles: Arc::new(CatalogDomiciles(cluster.domiciles())),
             spill_directory: None,
+            query_memory: crate::queries::shared_memory(0),
             local_cells: Some(cluster.local_cells()),
             traffic: Counted::Here(cluster.peers.traffic().clone()),
             relays: LocalRelays::new(cluster.local_cells()(), cluster.peers.traffic().clone())

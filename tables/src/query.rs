@@ -15,6 +15,9 @@ pub type RowBatch = Vec<Vec<Datum>>;
 /// Rows of a query. Dropping it cancels the query.
 pub type RowStream = BoxStream<'static, Result<RowBatch, QueryError>>;
 
+/// The setting that bounds the memory of one query.
+pub const MEMORY_SETTING: &str = "meridian.query_memory";
+
 /// Why a query failed.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
@@ -33,8 +36,12 @@ pub enum QueryError {
     #[error("OFFSET must not be negative")]
     NegativeOffset,
     /// The query's share of memory is used up.
-    #[error("query needs more than its {limit_bytes} bytes of memory")]
+    #[error("query needs more than its {limit_bytes} bytes of memory ({MEMORY_SETTING})")]
     MemoryExceeded { limit_bytes: usize },
+    #[error("the queries of this server together need more than their {limit_bytes} bytes of memory")]
+    SharedMemoryExceeded { limit_bytes: usize },
+    #[error("could not use a temporary file: {0}")]
+    Spill(String),
     #[error("{0} is not supported")]
     Unsupported(String),
     #[error("query cancelled")]
@@ -55,7 +62,12 @@ impl From<QueryError> for SqlError {
             QueryError::MoreThanOneRow => SqlError::new(SqlState::CARDINALITY_VIOLATION, e.to_string()),
             QueryError::NegativeLimit => SqlError::new(SqlState::INVALID_ROW_COUNT_IN_LIMIT, e.to_string()),
             QueryError::NegativeOffset => SqlError::new(SqlState::INVALID_ROW_COUNT_IN_OFFSET, e.to_string()),
-            QueryError::MemoryExceeded { .. } => SqlError::new(SqlState::OUT_OF_MEMORY, e.to_string()),
+            QueryError::MemoryExceeded { .. } => SqlError::new(SqlState::OUT_OF_MEMORY, e.to_string())
+                .with_hint(format!("Raise {MEMORY_SETTING}.")),
+            QueryError::SharedMemoryExceeded { .. } => SqlError::new(SqlState::OUT_OF_MEMORY, e.to_string())
+                .with_hint("Run fewer large queries at once, or start the server with a larger --memory."),
+            QueryError::Spill(_) => SqlError::new(SqlState::DISK_FULL, e.to_string())
+                .with_hint(format!("Make room in the server's spill directory, or raise {MEMORY_SETTING}.")),
             QueryError::Unsupported(_) => SqlError::unsupported(e.to_string()),
             QueryError::Cancelled => cancelled(),
             QueryError::Sql(e) => e,
@@ -73,6 +85,8 @@ pub struct QueryContext {
     pub catalog: Arc<SessionCatalog>,
     /// Cancelled when the statement is: long loops look at it.
     pub cancel: CancellationToken,
+    /// What its operators may hold together.
+    pub memory_bytes: usize,
 }
 
 /// Runs queries that are not for the compiled road. `exec`, by way of `meridian`.

@@ -162,6 +162,7 @@ parameters! {
     "max_prepared_transactions" = "0", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
+    "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";
     "min_parallel_table_scan_size" = "8MB", BLOCKS, false, "Accepted; of no effect.";
     "parallel_setup_cost" = "1000", COST, false, "Accepted; of no effect.";
     "parallel_tuple_cost" = "0.1", COST, false, "Accepted; of no effect.";

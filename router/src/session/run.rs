@@ -450,6 +450,7 @@ impl Session {
                         eval: ctx.clone(),
                         catalog: catalog.clone(),
                         cancel: token.clone(),
+                        memory_bytes: self.query_memory_bytes(),
                     };
                     let txn = self.transaction();
                     Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
@@ -483,6 +484,7 @@ impl Session {
             eval: ctx.clone(),
             catalog: catalog.clone(),
             cancel: token.clone(),
+            memory_bytes: self.query_memory_bytes(),
         };
         match reader {
             Reader::Pipeline(p) => {
@@ -500,6 +502,10 @@ impl Session {
                 Ok(Source::Stream(parking_lot::Mutex::new(rows)))
             }
         }
+    }
+
+    fn query_memory_bytes(&self) -> usize {
+        self.shared.settings.lock().derived().query_memory_bytes
     }
 
     /// Begins the statement in the transaction, and gives the handle with which it reads.

@@ -25,6 +25,7 @@ pub struct Derived {
     pub idle_session_timeout: Option<Duration>,
     pub connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
+    pub query_memory_bytes: usize,
     pub time_zone: Arc<str>,
     pub date_style: DateStyle,
     pub date_order: DateOrder,
@@ -281,6 +282,7 @@ impl Settings {
                 count: count("tcp_keepalives_count"),
                 user_timeout: timeout("tcp_user_timeout"),
             },
+            query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,

@@ -1,6 +1,7 @@
 //! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
 
 mod function;
+pub mod lookup;
 mod single;
 
 pub use single::SingleRow;

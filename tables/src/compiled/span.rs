@@ -11,7 +11,7 @@ use planner::plan::{ColumnConstraint, IndexSpan};
 const SPANS_MAX: usize = 100_000;
 
 /// What a scan reads of one part of an index: keys that are complete, or spans (never both); sorted, without doubles or overlaps.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub struct Target {
     pub keys: Vec<Key>,
     pub spans: Vec<Span>,

@@ -1,0 +1,286 @@
+//! The hash join: DataFusion's, over as much of the build side as fits into memory.
+//!
+//! ```text
+//! the build side fits          one join
+//! it does not                  both sides are split on disk by their keys, and each pair of files is joined in the same way
+//! splitting does not help      one side is held piece by piece, and the other is read again for each piece
+//! ```
+//! Memory is charged here, before DataFusion sees a row, so that its join never fails halfway.
+
+use super::condition::{Condition, Expr, evaluate};
+use super::join_type;
+use crate::ExecError;
+use crate::batches::{BatchExec, Batches, renamed};
+use crate::lower::Node;
+use crate::resources;
+use crate::scope::Scope;
+use crate::spill::{Partitioner, Spilled};
+use arrow::datatypes::SchemaRef;
+use arrow::record_batch::RecordBatch;
+use datafusion_common::utils::memory::{RecordBatchMemoryCounter, estimate_memory_size};
+use datafusion_common::{DataFusionError, JoinType, NullEquality, Result as DfResult};
+use datafusion_execution::TaskContext;
+use datafusion_execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion_physical_plan::ExecutionPlan;
+use datafusion_physical_plan::joins::{HashJoinExec, PartitionMode};
+use futures::{StreamExt, TryStreamExt, stream};
+use planner::plan::{Join, JoinStrategy};
+use std::sync::Arc;
+
+/// How often rows are split at most.
+const DEPTH_MAX: u32 = 3;
+/// A join that has spilled may hold this much whatever the other operators hold, so that it always gets on.
+const HELD_BYTES_MIN: usize = 256 << 10;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    Left,
+    Right,
+}
+
+impl Side {
+    fn other(self) -> Side {
+        if self == Side::Left { Side::Right } else { Side::Left }
+    }
+    /// Reorders a pair of left and right so that this side comes first, or back again.
+    fn first<T>(self, [a, b]: [T; 2]) -> [T; 2] {
+        if self == Side::Left { [a, b] } else { [b, a] }
+    }
+}
+
+/// Which rows a join yields, and which of their columns.
+#[derive(Clone)]
+struct Shape {
+    kind: JoinType,
+    output: Vec<usize>,
+    schema: SchemaRef,
+}
+
+/// One execution.
+struct HashJoin {
+    condition: Condition,
+    shape: Shape,
+    /// Left and right.
+    schemas: [SchemaRef; 2],
+    scope: Scope,
+    task: Arc<TaskContext>,
+    /// Kept from one partition to the next, or a sort above would take it.
+    memory: MemoryReservation,
+}
+
+/// The beginning of a stream, in memory.
+struct Held {
+    batches: Vec<RecordBatch>,
+    /// What follows, if memory ran out first.
+    rest: Option<Batches>,
+}
+
+pub(super) fn lower(
+    join: &Join,
+    inputs: [Node; 2],
+    condition: Condition,
+    schema: SchemaRef,
+    scope: &Scope,
+) -> Node {
+    let build =
+        if join.strategy == (JoinStrategy::Hash { build_left: false }) { Side::Right } else { Side::Left };
+    let shape = Shape { kind: join_type(join.kind), output: join.output.clone(), schema: schema.clone() };
+    let (schemas, scope) = (inputs.each_ref().map(|input| input.schema()), scope.clone());
+    BatchExec::plan("HashJoin", schema, inputs, move |inputs, task| {
+        let join = Arc::new(HashJoin {
+            condition: condition.clone(),
+            shape: shape.clone(),
+            schemas: schemas.clone(),
+            scope: scope.clone(),
+            memory: MemoryConsumer::new("hash join").register(task.memory_pool()),
+            task,
+        });
+        Ok(later(join.of_inputs(build, inputs)))
+    })
+}
+
+fn later(batches: impl Future<Output = DfResult<Batches>> + Send + 'static) -> Batches {
+    stream::once(batches).try_flatten().boxed()
+}
+
+fn replay(batches: Vec<RecordBatch>) -> Batches {
+    stream::iter(batches).map(Ok).boxed()
+}
+
+impl HashJoin {
+    async fn of_inputs(self: Arc<Self>, build: Side, inputs: [Batches; 2]) -> DfResult<Batches> {
+        let [built, probe] = build.first(inputs);
+        let Held { batches, rest } = self.hold(built, |bytes| self.admits_input(bytes)).await?;
+        let Some(rest) = rest else { return self.in_memory(&self.shape, build, batches, probe) };
+
+        let mut partitioner = self.partitioner(build, 0);
+        self.split(build, replay(batches), &mut partitioner).await?;
+        self.memory.free();
+        self.split(build, rest, &mut partitioner).await?;
+        let built = partitioner.finish()?;
+
+        let probe = self.partitions(build.other(), probe, 0).await?;
+        Ok(self.of_partitions(build.first([built, probe]), 1))
+    }
+
+    /// Joins the left and right files that have the same number. Their rows have been split `depth` times.
+    fn of_partitions(self: Arc<Self>, [left, right]: [Vec<Spilled>; 2], depth: u32) -> Batches {
+        let rows = |files: &[Spilled]| files.iter().map(|file| file.rows).sum::<usize>();
+        let all_rows = rows(&left) + rows(&right);
+        let joined = left.into_iter().zip(right).map(move |(left, right)| {
+            // Rows that mostly stayed together have one key, and no hash function parts them.
+            let depth = if (left.rows + right.rows) * 10 > all_rows * 9 { DEPTH_MAX } else { depth };
+            later(self.clone().of_files([left, right], depth))
+        });
+        stream::iter(joined).flatten().boxed()
+    }
+
+    async fn of_files(self: Arc<Self>, files: [Spilled; 2], depth: u32) -> DfResult<Batches> {
+        let build = if files[0].rows <= files[1].rows { Side::Left } else { Side::Right };
+        let [built, probe] = build.first(files.clone());
+        let held = self.hold(built.read()?.boxed(), |bytes| Ok(self.admits_file(bytes))).await?;
+        if held.rest.is_none() {
+            return self.in_memory(&self.shape, build, held.batches, probe.read()?.boxed());
+        }
+        drop(held);
+
+        if depth >= DEPTH_MAX {
+            return self.of_one_key(files);
+        }
+        let left = self.partitions(Side::Left, files[0].read()?.boxed(), depth).await?;
+        let right = self.partitions(Side::Right, files[1].read()?.boxed(), depth).await?;
+        Ok(self.of_partitions([left, right], depth + 1))
+    }
+
+    /// A held piece meets all rows of the other side, so the join can tell which rows of the piece have no match. For a full
+    /// join, each side is held in turn.
+    fn of_one_key(self: Arc<Self>, files: [Spilled; 2]) -> DfResult<Batches> {
+        if self.shape.kind != JoinType::Full {
+            return self.clone().by_pieces(self.shape.clone(), Side::Left, files);
+        }
+
+        let with_left = Shape { kind: JoinType::Left, ..self.shape.clone() };
+        let with_left = self.clone().by_pieces(with_left, Side::Left, files.clone())?;
+
+        let schema = self.schemas[1].clone();
+        let alone = Shape { kind: JoinType::RightAnti, output: (0..schema.fields().len()).collect(), schema };
+        let alone = self.clone().by_pieces(alone, Side::Right, files)?;
+        let padded = self.in_memory(&self.shape, Side::Left, Vec::new(), alone)?;
+        Ok(with_left.chain(padded).boxed())
+    }
+
+    fn by_pieces(self: Arc<Self>, shape: Shape, build: Side, files: [Spilled; 2]) -> DfResult<Batches> {
+        let [built, probe] = build.first(files);
+        let pieces = stream::try_unfold(Some(built.read()?.boxed()), move |rest| {
+            let (join, shape, probe) = (self.clone(), shape.clone(), probe.clone());
+            async move {
+                let Some(rest) = rest else { return Ok::<_, DataFusionError>(None) };
+                let held = join.hold(rest, |bytes| Ok(join.admits_file(bytes))).await?;
+                Ok(Some((join.in_memory(&shape, build, held.batches, probe.read()?.boxed())?, held.rest)))
+            }
+        });
+        Ok(pieces.try_flatten().boxed())
+    }
+
+    fn in_memory(
+        self: &Arc<Self>,
+        shape: &Shape,
+        build: Side,
+        built: Vec<RecordBatch>,
+        probe: Batches,
+    ) -> DfResult<Batches> {
+        let [built_schema, probe_schema] = build.first(self.schemas.clone());
+        let (built, probe) =
+            (BatchExec::once(built_schema, replay(built)), BatchExec::once(probe_schema, probe));
+        let on = self.keys(build).iter().cloned().zip(self.keys(build.other()).iter().cloned()).collect();
+        let (mut kind, mut output, mut filter) =
+            (shape.kind, shape.output.clone(), self.condition.filter.clone());
+
+        // DataFusion builds its left side.
+        if build == Side::Right {
+            if matches!(kind, JoinType::Inner | JoinType::Left | JoinType::Full) {
+                let [left_len, right_len] = self.schemas.each_ref().map(|schema| schema.fields().len());
+                output.iter_mut().for_each(|at| *at = at.checked_sub(left_len).unwrap_or(*at + right_len));
+            }
+            (kind, filter) = (kind.swap(), filter.map(|filter| filter.swap()));
+        }
+
+        let (mode, nulls) = (PartitionMode::CollectLeft, NullEquality::NullEqualsNothing);
+        let join = HashJoinExec::try_new(built, probe, on, filter, &kind, Some(output), mode, nulls, false)?;
+        let joined =
+            renamed(join.execute(0, resources::uncharged(&self.task))?.boxed(), shape.schema.clone());
+
+        // The charge lasts until the last row is out, and no longer than that.
+        let charged = stream::unfold((joined, self.clone()), |(mut joined, join)| async move {
+            Some((joined.next().await?, (joined, join)))
+        });
+        Ok(charged.fuse().boxed())
+    }
+
+    /// Reads until `admits` refuses the bytes of the rows and their hash table. The batch that was too much is held, too.
+    async fn hold(&self, mut input: Batches, admits: impl Fn(usize) -> DfResult<bool>) -> DfResult<Held> {
+        let (mut batches, mut counter, mut rows, mut bytes) =
+            (Vec::new(), RecordBatchMemoryCounter::new(), 0, 0);
+        while let Some(batch) = input.try_next().await? {
+            rows += batch.num_rows();
+            bytes += counter.count_batch(&batch);
+            batches.push(batch);
+            if !admits(bytes + estimate_memory_size::<(u32, u64)>(rows, 0)?)? {
+                return Ok(Held { batches, rest: Some(input) });
+            }
+        }
+        Ok(Held { batches, rest: None })
+    }
+
+    /// Whether the build side may grow to `bytes`. A query that cannot spill gets all that is left, and then an error.
+    fn admits_input(&self, bytes: usize) -> DfResult<bool> {
+        if self.reserves(bytes) {
+            return Ok(true);
+        }
+
+        let ctx = &self.scope.run.ctx;
+        let refusal = match ctx.spill_directory.as_ref().map(|_| ctx.source.may_spill()) {
+            Some(Ok(())) => return Ok(false),
+            Some(Err(refusal)) => Some(ExecError::Source(refusal.into())),
+            None => None,
+        };
+        self.memory.try_resize(bytes).map_err(|exhausted| refusal.map_or(exhausted, Into::into))?;
+        Ok(true)
+    }
+
+    fn admits_file(&self, bytes: usize) -> bool {
+        if self.memory.size() < HELD_BYTES_MIN {
+            self.memory.resize(HELD_BYTES_MIN);
+        }
+        // Later files may be a little larger, and by then the operators above may have taken what is free now.
+        bytes <= self.memory.size() || self.reserves(bytes + bytes / 2) || self.reserves(bytes)
+    }
+
+    /// Charges `bytes` in all, if that leaves a third of the query's free memory to the operators that begin later.
+    fn reserves(&self, bytes: usize) -> bool {
+        let of_others = self.task.memory_pool().reserved().saturating_sub(self.memory.size());
+        let free = self.scope.run.ctx.memory_limit_bytes.saturating_sub(of_others);
+        bytes <= free / 3 * 2 && self.memory.try_resize(bytes).is_ok()
+    }
+
+    fn keys(&self, side: Side) -> &[Expr] {
+        if side == Side::Left { &self.condition.left_keys } else { &self.condition.right_keys }
+    }
+
+    fn partitioner(&self, side: Side, depth: u32) -> Partitioner {
+        Partitioner::new(&self.task, side.first(self.schemas.each_ref())[0], depth)
+    }
+
+    async fn split(&self, side: Side, mut input: Batches, into: &mut Partitioner) -> DfResult<()> {
+        while let Some(batch) = input.try_next().await? {
+            into.push(&batch, &evaluate(self.keys(side), &batch)?)?;
+        }
+        Ok(())
+    }
+
+    async fn partitions(&self, side: Side, input: Batches, depth: u32) -> DfResult<Vec<Spilled>> {
+        let mut partitioner = self.partitioner(side, depth);
+        self.split(side, input, &mut partitioner).await?;
+        partitioner.finish()
+    }
+}

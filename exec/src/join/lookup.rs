@@ -1,0 +1,308 @@
+//! The lookup join: asks an index for the right rows of a block of left rows at once, and keeps the left order.
+//!
+//! Blocks begin small, for a LIMIT above, and grow. A left row gets a scan of its own if the scan locks rows, or if its key has
+//! too many rows to hold.
+
+use crate::lower::{Node, only};
+use crate::rows::{BATCH_ROWS, RowStream};
+use crate::scope::{Row, Scope};
+use crate::source::{Lookup, LookupBounds, Matches};
+use crate::{ExecError, ScanEnv};
+use datum::{Datum, TypeId};
+use futures::{StreamExt, TryStreamExt, stream};
+use planner::plan::{Join, JoinKind, Rel, RelKind, Scan};
+use planner::rules::{is_volatile, node_scalars_mut};
+use planner::{Env, Scalar, eval_in};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// Left rows of the first block and of the largest, and the factor from one to the next.
+const BLOCK_ROWS_FIRST: usize = 16;
+const BLOCK_ROWS_MAX: usize = 1_024;
+const BLOCK_GROWTH: usize = 8;
+/// Bytes that the right rows of a block may take, and no more than this share of the query's memory.
+const BLOCK_BYTES_MAX: usize = 8 << 20;
+const BLOCK_SHARE: usize = 16;
+/// A key with more rows is read by a scan of its own. Where one match decides, that scan can stop early.
+const KEY_ROWS_MAX: usize = 4_096;
+const DECIDING_KEY_ROWS_MAX: usize = 128;
+/// Scans of single left rows that begin at once.
+const SCANS_MAX: usize = 16;
+
+pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecError> {
+    if join.kind == JoinKind::Full {
+        return Err(ExecError::Internal("a full join by look-ups".into()));
+    }
+
+    let batched = Batched::of(join, scope)?;
+    let joiner = Arc::new(Joiner { join: join.clone(), batched, scope: scope.clone() });
+    scope.node("LookupJoin", rel, &[&join.left], move |inputs| {
+        let blocks = Blocks {
+            joiner: joiner.clone(),
+            input: only(inputs).fuse(),
+            waiting: VecDeque::new(),
+            block_rows: BLOCK_ROWS_FIRST,
+            done_rows: 0,
+            has_overflowed: false,
+        };
+        let blocks = stream::try_unfold(blocks, |mut blocks| async move {
+            Ok::<_, ExecError>(blocks.next().await?.map(|rows| (rows, blocks)))
+        });
+        blocks.try_flatten().try_filter(|rows| std::future::ready(!rows.is_empty())).boxed()
+    })
+}
+
+fn is_decided_by_one(kind: JoinKind) -> bool {
+    matches!(kind, JoinKind::Semi | JoinKind::Anti)
+}
+
+/// The right side as a look-up whose filter is the same for all left rows.
+struct Batched {
+    lookup: Arc<dyn Lookup>,
+    /// The left columns that its spans name.
+    columns: Vec<usize>,
+    /// The rest of the scan's filter and the join's residual, over the left row ++ the row that was found.
+    residual: Option<Scalar>,
+}
+
+impl Batched {
+    fn of(join: &Join, scope: &Scope) -> Result<Option<Batched>, ExecError> {
+        let RelKind::Scan(scan) = &join.right.kind else { return Ok(None) };
+        if scan.lock.is_some() || scan.limit.is_some() || scan.ordered {
+            return Ok(None);
+        }
+
+        let mut scan = scan.clone();
+        let mut conditions = take_conditions_on_pairs(&mut scan, join.left.columns.len());
+        conditions.extend(join.residual.clone());
+        if conditions.is_empty() && is_decided_by_one(join.kind) {
+            scan.limit = Some(Scalar::constant(Datum::Int8(1), TypeId::INT8));
+        }
+
+        // Left columns become further parameters, and columns of enclosing rows become constants.
+        let ctx = &scope.run.ctx;
+        let (mut right, mut columns) = (Rel::new(RelKind::Scan(scan), Vec::new()), Vec::new());
+        for scalar in node_scalars_mut(&mut right) {
+            scalar.transform(&mut |scalar| match *scalar {
+                Scalar::Outer { level: 1, index, ty } => {
+                    *scalar = Scalar::Param { index: ctx.params.len() + columns.len(), ty };
+                    columns.push(index);
+                }
+                Scalar::Outer { level, index, ty } => {
+                    if let Some(value) = scope.outer.get(level - 2).and_then(|row| row.get(index)) {
+                        *scalar = Scalar::Const { value: value.clone(), ty };
+                    }
+                }
+                _ => {}
+            });
+        }
+
+        let RelKind::Scan(scan) = &right.kind else { return Ok(None) };
+        let env =
+            ScanEnv { params: ctx.params.clone(), slots: scope.run.slots.clone(), eval: ctx.eval.clone() };
+        let lookup = ctx.source.lookup(scan, env).map_err(|e| ExecError::Source(e.into()))?;
+        Ok(lookup.map(|lookup| Batched { lookup, columns, residual: Scalar::conjunction(conditions) }))
+    }
+}
+
+/// Takes the conjuncts out of the scan's filter that differ from one left row to the next, as conditions over left row ++ right
+/// row. The columns that they need are appended to the scan's output.
+fn take_conditions_on_pairs(scan: &mut Scan, left_len: usize) -> Vec<Scalar> {
+    let names_left = |s: &Scalar| s.any(&mut |s| matches!(s, Scalar::Outer { level: 1, .. }));
+    let conjuncts = scan.filter.take().map_or(Vec::new(), Scalar::conjuncts);
+    let (mut on_pairs, own): (Vec<_>, Vec<_>) =
+        conjuncts.into_iter().partition(|c| names_left(c) || is_volatile(c));
+    scan.filter = Scalar::conjunction(own);
+
+    for condition in &mut on_pairs {
+        condition.transform(&mut |scalar| match scalar {
+            Scalar::Column { index, .. } => {
+                scan.output.push(*index);
+                *index = left_len + scan.output.len() - 1;
+            }
+            Scalar::Outer { level: 1, index, ty } => *scalar = Scalar::column(*index, *ty),
+            Scalar::Outer { level, .. } => *level -= 1,
+            _ => {}
+        });
+    }
+    on_pairs
+}
+
+/// Cuts the left rows into blocks.
+struct Blocks {
+    joiner: Arc<Joiner>,
+    input: stream::Fuse<RowStream>,
+    waiting: VecDeque<Row>,
+    block_rows: usize,
+    done_rows: usize,
+    /// A block has found more than fits. From then on blocks grow slowly.
+    has_overflowed: bool,
+}
+
+impl Blocks {
+    /// The join's rows for the next block; `None` at the end.
+    async fn next(&mut self) -> Result<Option<RowStream>, ExecError> {
+        // Waiting for no more rows than are done at most doubles the work that a LIMIT leaves unused.
+        while self.waiting.len() < self.block_rows.min(self.done_rows.max(1))
+            && let Some(rows) = self.input.try_next().await?
+        {
+            self.waiting.extend(rows);
+        }
+        let asked = self.waiting.len().min(self.block_rows);
+        if asked == 0 {
+            return Ok(None);
+        }
+
+        let found = self.joiner.find(&self.waiting.make_contiguous()[..asked]).await?;
+        self.done_rows += found.len();
+        self.has_overflowed |= found.len() < asked;
+        let block_rows = if found.len() < asked {
+            found.len().max(asked / BLOCK_GROWTH)
+        } else if self.has_overflowed {
+            self.block_rows + self.block_rows.div_ceil(4)
+        } else {
+            self.block_rows * BLOCK_GROWTH
+        };
+        self.block_rows = block_rows.clamp(1, BLOCK_ROWS_MAX);
+
+        let block = self.waiting.drain(..found.len()).zip(found).collect();
+        Ok(Some(self.joiner.clone().rows_of(block)))
+    }
+}
+
+struct Joiner {
+    join: Join,
+    batched: Option<Batched>,
+    scope: Scope,
+}
+
+/// A left row on its way through its right rows.
+struct Pending {
+    left: Row,
+    is_matched: bool,
+}
+
+impl Joiner {
+    /// The right rows of the first left rows, of one at least.
+    async fn find(&self, left: &[Row]) -> Result<Vec<Matches>, ExecError> {
+        let Some(batched) = &self.batched else { return Ok(vec![None; left.len()]) };
+        let bounds = LookupBounds {
+            key_rows_max: if is_decided_by_one(self.join.kind) {
+                DECIDING_KEY_ROWS_MAX
+            } else {
+                KEY_ROWS_MAX
+            },
+            bytes_max: BLOCK_BYTES_MAX.min(self.scope.run.ctx.memory_limit_bytes / BLOCK_SHARE),
+        };
+        let probes = left.iter().map(|row| batched.columns.iter().map(|at| row[*at].clone()).collect());
+        let found = batched.lookup.clone().find(probes.collect(), bounds);
+        found.await.map_err(|e| ExecError::Source(e.into()))
+    }
+
+    /// Left rows with their right rows at hand, and runs of those that need a scan, in their order.
+    fn rows_of(self: Arc<Self>, block: VecDeque<(Row, Matches)>) -> RowStream {
+        let parts = stream::try_unfold(block, move |mut block| {
+            let joiner = self.clone();
+            async move {
+                // Answers may come without a wait: let a cancellation through.
+                tokio::task::consume_budget().await;
+
+                let unread = block.iter().take_while(|(_, found)| found.is_none()).count();
+                let rows = if unread > 0 {
+                    let left: Vec<Row> = block.drain(..unread).map(|(left, _)| left).collect();
+                    let scans = stream::iter(left).map(move |left| joiner.clone().scan_for(left));
+                    scans.buffered(SCANS_MAX).try_flatten().boxed()
+                } else if block.is_empty() {
+                    return Ok::<_, ExecError>(None);
+                } else {
+                    stream::iter([joiner.join_found(&mut block)]).boxed()
+                };
+                Ok(Some((rows, block)))
+            }
+        });
+        parts.try_flatten().boxed()
+    }
+
+    /// Joins rows from the front of `block` until a batch is full or a row needs a scan.
+    fn join_found(&self, block: &mut VecDeque<(Row, Matches)>) -> Result<Vec<Row>, ExecError> {
+        let residual = self.batched.as_ref().and_then(|batched| batched.residual.as_ref());
+        self.scope.with_env(|env| {
+            let mut out = Vec::new();
+            while out.len() < BATCH_ROWS
+                && block.front().is_some_and(|(_, found)| found.is_some())
+                && let Some((left, Some(found))) = block.pop_front()
+            {
+                let mut pending = Pending { left, is_matched: false };
+                self.pair(&mut pending, &found, residual, env, &mut out)?;
+                out.extend(self.alone(&pending));
+            }
+            Ok(out)
+        })
+    }
+
+    /// The join's rows for one left row, by a scan of its own. It is ready when the first of them are.
+    async fn scan_for(self: Arc<Self>, left: Row) -> Result<RowStream, ExecError> {
+        let right = self.scope.with_outer(left.as_slice().into()).stream(&self.join.right)?;
+        let start = Some((Pending { left, is_matched: false }, right));
+        let mut rows = stream::try_unfold(start, move |state| {
+            let joiner = self.clone();
+            async move {
+                let Some((mut pending, mut right)) = state else { return Ok::<_, ExecError>(None) };
+                let mut out = Vec::new();
+                while out.is_empty() {
+                    let is_decided = pending.is_matched && is_decided_by_one(joiner.join.kind);
+                    let Some(found) = (if is_decided { None } else { right.try_next().await? }) else {
+                        return Ok(Some((Vec::from_iter(joiner.alone(&pending)), None)));
+                    };
+                    let residual = joiner.join.residual.as_ref();
+                    joiner
+                        .scope
+                        .with_env(|env| joiner.pair(&mut pending, &found, residual, env, &mut out))?;
+                }
+                Ok(Some((out, Some((pending, right)))))
+            }
+        })
+        .boxed();
+
+        let first = rows.try_next().await?;
+        Ok(stream::iter(first.map(Ok)).chain(rows).boxed())
+    }
+
+    /// Appends the pairs that pass `residual`. Where one match decides, it stops there and appends nothing.
+    fn pair(
+        &self,
+        pending: &mut Pending,
+        found: &[Row],
+        residual: Option<&Scalar>,
+        env: &Env<'_>,
+        out: &mut Vec<Row>,
+    ) -> Result<(), ExecError> {
+        let left_len = self.join.left.columns.len();
+        for right in found {
+            if let Some(residual) = residual {
+                pending.left.extend_from_slice(right);
+                let verdict = eval_in(residual, &pending.left, env);
+                pending.left.truncate(left_len);
+                if verdict?.as_bool() != Some(true) {
+                    continue;
+                }
+            }
+
+            pending.is_matched = true;
+            if is_decided_by_one(self.join.kind) {
+                break;
+            }
+            let pick = |at: &usize| pending.left.get(*at).unwrap_or_else(|| &right[*at - left_len]).clone();
+            out.push(self.join.output.iter().map(pick).collect());
+        }
+        Ok(())
+    }
+
+    /// The row that a left row yields by itself, after all its right rows.
+    fn alone(&self, pending: &Pending) -> Option<Row> {
+        let kind = self.join.kind;
+        let pick = |at: &usize| pending.left.get(*at).cloned().unwrap_or(Datum::Null);
+        (kind != JoinKind::Inner && pending.is_matched == (kind == JoinKind::Semi))
+            .then(|| self.join.output.iter().map(pick).collect())
+    }
+}
