@@ -69,6 +69,7 @@ impl Engine {
             shared_memory: SharedMemory::new(usize::MAX),
             spill_directory: None,
             cancel: Default::default(),
+            profile: None,
         };
         let lines = || -> Result<Vec<String>, ExecError> {
             let task = task(&ctx)?;

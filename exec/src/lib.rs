@@ -16,6 +16,7 @@ mod error;
 mod join;
 mod key;
 mod lower;
+mod meter;
 mod output;
 mod recursive;
 mod resources;

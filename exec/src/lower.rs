@@ -62,6 +62,10 @@ fn row_count(scope: &Scope, s: Option<&Scalar>, negative: ExecError) -> Result<O
 /// # Errors
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    crate::meter::metered(rel, scope, |scope| lower_operator(rel, scope))
+}
+
+fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     let s = scope.clone();
     match &rel.kind {
         RelKind::Values(rows) => {

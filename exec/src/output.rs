@@ -2,6 +2,7 @@
 
 use crate::ExecError;
 use crate::lower::{Node, lower, only};
+use crate::meter::metered;
 use crate::rows::RowStream;
 use crate::scope::{Row, Scope};
 use datum::{Datum, DatumError};
@@ -18,7 +19,8 @@ pub(crate) fn lower_output(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> 
     }
 
     let (inner, exprs) = (scope.clone(), exprs.clone());
-    scope.node("Output", rel, &[input], move |inputs| project(only(inputs), exprs.clone(), inner.clone()))
+    let op = move |inputs| project(only(inputs), exprs.clone(), inner.clone());
+    metered(rel, scope, |scope| scope.node("Output", rel, &[input], op))
 }
 
 fn project(input: RowStream, exprs: Vec<Scalar>, scope: Scope) -> RowStream {

@@ -13,6 +13,7 @@ use tokio::sync::OnceCell;
 
 pub(crate) type Row = Vec<Datum>;
 
+#[derive(Clone)]
 pub(crate) struct Run {
     pub plan: Arc<Plan>,
     pub ctx: ExecContext,

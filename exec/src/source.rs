@@ -5,6 +5,7 @@ use async_trait::async_trait;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
+use planner::explain::Profile;
 use planner::plan::{Scan, VirtualScan};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -81,4 +82,6 @@ pub struct ExecContext {
     pub spill_directory: Option<PathBuf>,
     /// Cancelled: the stream ends with `Cancelled`.
     pub cancel: CancellationToken,
+    /// Where operators are counted; `None`: they are not.
+    pub profile: Option<Arc<Profile>>,
 }

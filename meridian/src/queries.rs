@@ -101,6 +101,7 @@ impl QueryRunner for Queries {
             shared_memory: self.memory.clone(),
             spill_directory: self.spill_directory.clone(),
             cancel: ctx.cancel,
+            profile: ctx.profile,
         };
         let cancel = context.cancel.clone();
         let (sender, mut sent) = mpsc::channel(BATCHES_AHEAD);

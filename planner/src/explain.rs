@@ -2,10 +2,12 @@
 
 mod expression;
 mod node;
+mod profile;
 mod scan;
 
 pub use expression::show;
 pub use node::{Actual, Node, Value};
+pub use profile::{Counters, Profile, Timing};
 
 use crate::eval::{Env, computed_regions};
 use crate::plan::*;

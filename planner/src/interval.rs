@@ -135,3 +135,48 @@ fn ordered_as(a: TypeId, b: TypeId) -> Option<TypeId> {
         _ => (a == b && ORDERED_TYPES.contains(&a)).then_some(a),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TYPE: TypeId = TypeId::TIMESTAMP;
+
+    fn compare(a: usize, name: &str, b: usize) -> Scalar {
+        let operators = datum::operators::by_name(name);
+        let operator = operators.iter().find(|o| o.left == Some(TYPE) && o.right == TYPE).unwrap();
+        let args = vec![Scalar::column(a, TYPE), Scalar::column(b, TYPE)];
+        Scalar::Operator { operator, args, ty: TypeId::BOOL.plain() }
+    }
+
+    /// Columns below 10 are the left ones.
+    fn found(conjuncts: Vec<Scalar>) -> Vec<String> {
+        let names: Vec<String> = (0..20).map(|at| format!("c{at}")).collect();
+        let Some(found) = find(&Scalar::And(conjuncts), &|column| Some(column < 10)) else {
+            return Vec::new();
+        };
+        let show = |(sign, found): (&str, Option<Inequality>)| {
+            let Inequality { left, right, is_strict, .. } = found?;
+            let [left, right] = [left, right].map(|side| crate::explain::show(&side, &names));
+            Some(format!("{left} {sign}{} {right}", if is_strict { "" } else { "=" }))
+        };
+        [("<", found.below), (">", found.above)].into_iter().filter_map(show).collect()
+    }
+
+    #[test]
+    fn the_left_side_comes_first_however_it_was_written() {
+        assert_eq!(found(vec![compare(10, ">=", 0), compare(10, "<", 1)]), ["c0 <= c10", "c1 > c10"]);
+    }
+
+    #[test]
+    fn two_bounds_of_one_value_are_preferred() {
+        let conjuncts = vec![compare(2, "<", 12), compare(0, ">=", 10), compare(0, "<=", 11)];
+        assert_eq!(found(conjuncts), ["c0 <= c11", "c0 >= c10"]);
+    }
+
+    #[test]
+    fn comparisons_within_a_side_or_under_or_bound_nothing() {
+        let either = Scalar::Or(vec![compare(0, "<", 10), compare(1, "<", 10)]);
+        assert!(found(vec![compare(0, "<", 1), compare(0, "<>", 10), either]).is_empty());
+    }
+}

@@ -32,6 +32,8 @@ pub struct Rel {
     /// An estimate, for one run of the operator.
     pub rows: f64,
     pub cost: Cost,
+    /// Unique in a finished plan, so that EXPLAIN ANALYZE finds what was counted for a copy of it.
+    pub number: u32,
 }
 
 /// What the planner expects one run of an operator to take, with its inputs.
@@ -677,6 +679,7 @@ pub struct Explain {
     pub distsql: bool,
     /// FORMAT JSON.
     pub json: bool,
+    pub timing: bool,
     pub statement: Plan,
 }
 
@@ -720,7 +723,7 @@ impl Plan {
 
 impl Rel {
     pub fn new(kind: RelKind, columns: Vec<Column>) -> Rel {
-        Rel { kind, columns, rows: 0.0, cost: Cost::default() }
+        Rel { kind, columns, rows: 0.0, cost: Cost::default(), number: 0 }
     }
     /// One row without columns.
     pub fn one_row() -> Rel {

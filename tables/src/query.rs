@@ -5,6 +5,7 @@ use crate::session_catalog::SessionCatalog;
 use async_trait::async_trait;
 use datum::{Datum, DatumError, EvalContext};
 use futures::stream::BoxStream;
+use planner::explain::Profile;
 use planner::plan::{Plan, Rel};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -87,6 +88,8 @@ pub struct QueryContext {
     pub cancel: CancellationToken,
     /// What its operators may hold together.
     pub memory_bytes: usize,
+    /// Under EXPLAIN ANALYZE: where its operators are counted.
+    pub profile: Option<Arc<Profile>>,
 }
 
 /// Runs queries that are not for the compiled road. `exec`, by way of `meridian`.

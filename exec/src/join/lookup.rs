@@ -4,6 +4,7 @@
 //! too many rows to hold.
 
 use crate::lower::{Node, only};
+use crate::meter::Meter;
 use crate::rows::{BATCH_ROWS, RowStream};
 use crate::scope::{Row, Scope};
 use crate::source::{Lookup, LookupBounds, Matches};
@@ -35,7 +36,8 @@ pub(super) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecE
     }
 
     let batched = Batched::of(join, scope)?;
-    let joiner = Arc::new(Joiner { join: join.clone(), batched, scope: scope.clone() });
+    let meter = scope.run.ctx.profile.as_ref().map(|profile| Meter::new(profile, &join.right));
+    let joiner = Arc::new(Joiner { join: join.clone(), batched, scope: scope.clone(), meter });
     scope.node("LookupJoin", rel, &[&join.left], move |inputs| {
         let blocks = Blocks {
             joiner: joiner.clone(),
@@ -174,6 +176,8 @@ struct Joiner {
     join: Join,
     batched: Option<Batched>,
     scope: Scope,
+    /// Of the right side, for which each answered left row counts as a run.
+    meter: Option<Meter>,
 }
 
 /// A left row on its way through its right rows.
@@ -195,8 +199,15 @@ impl Joiner {
             bytes_max: BLOCK_BYTES_MAX.min(self.scope.run.ctx.memory_limit_bytes / BLOCK_SHARE),
         };
         let probes = left.iter().map(|row| batched.columns.iter().map(|at| row[*at].clone()).collect());
+        let started = self.meter.as_ref().and_then(Meter::start);
         let found = batched.lookup.clone().find(probes.collect(), bounds);
-        found.await.map_err(|e| ExecError::Source(e.into()))
+        let found = found.await.map_err(|e| ExecError::Source(e.into()))?;
+
+        if let Some(meter) = &self.meter {
+            let answered = || found.iter().flatten();
+            meter.note(started, answered().count(), answered().map(|rows| rows.len()).sum());
+        }
+        Ok(found)
     }
 
     /// Left rows with their right rows at hand, and runs of those that need a scan, in their order.

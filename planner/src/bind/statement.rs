@@ -33,7 +33,9 @@ pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlTy
         .enumerate()
         .map(|(i, t)| t.ok_or_else(|| indeterminate(i)))
         .collect::<Result<Vec<_>>>()?;
-    rules::finish(b, kind, parameters)
+    let mut plan = rules::finish(b, kind, parameters)?;
+    plan.number_operators();
+    Ok(plan)
 }
 
 fn indeterminate(index: usize) -> PlanError {
@@ -109,7 +111,7 @@ impl Binder<'_> {
             StatementKind::Update(u) => PlanKind::Update(Box::new(self.update(u)?)),
             StatementKind::Delete(d) => PlanKind::Delete(Box::new(self.delete(d)?)),
             StatementKind::Copy(c) => self.copy(c)?,
-            StatementKind::Explain { analyze, verbose, costs, distsql, json, statement } => {
+            StatementKind::Explain { analyze, verbose, costs, distsql, json, timing, statement } => {
                 let inner = bind(statement, self.view, types)?;
                 self.parameters = inner.parameters.iter().map(|t| Some(*t)).collect();
                 PlanKind::Explain(Box::new(Explain {
@@ -118,6 +120,7 @@ impl Binder<'_> {
                     costs: *costs,
                     distsql: *distsql,
                     json: *json,
+                    timing: *timing,
                     statement: inner,
                 }))
             }

@@ -27,8 +27,8 @@ pub struct Node {
 /// What an operator did. Times and rows are averages over its runs; an operator without a run was never executed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Actual {
-    pub startup_ms: f64,
-    pub total_ms: f64,
+    /// Until the first row and until the last; absent under TIMING OFF.
+    pub times_ms: Option<(f64, f64)>,
     pub rows: f64,
     pub loops: u64,
 }
@@ -141,11 +141,9 @@ impl Node {
         }
         match self.actual {
             Some(Actual { loops: 0, .. }) => line.push_str(" (never executed)"),
-            Some(Actual { startup_ms, total_ms, rows, loops }) => {
-                let _ = write!(
-                    line,
-                    " (actual time={startup_ms:.3}..{total_ms:.3} rows={rows:.0} loops={loops})"
-                );
+            Some(Actual { times_ms, rows, loops }) => {
+                let time = times_ms.map(|(startup, total)| format!("time={startup:.3}..{total:.3} "));
+                let _ = write!(line, " (actual {}rows={rows:.0} loops={loops})", time.unwrap_or_default());
             }
             None => {}
         }
@@ -185,8 +183,10 @@ impl Node {
             put("Plan Width", Value::count(cost.width_bytes));
         }
         if let Some(actual) = self.actual {
-            put("Actual Startup Time", Value::milliseconds(actual.startup_ms));
-            put("Actual Total Time", Value::milliseconds(actual.total_ms));
+            if let Some((startup_ms, total_ms)) = actual.times_ms {
+                put("Actual Startup Time", Value::milliseconds(startup_ms));
+                put("Actual Total Time", Value::milliseconds(total_ms));
+            }
             put("Actual Rows", Value::count(actual.rows));
             put("Actual Loops", Value::count(actual.loops as f64));
         }

@@ -35,6 +35,7 @@ pub enum StatementKind {
         costs: bool,
         distsql: bool,
         json: bool,
+        timing: bool,
         statement: Box<Statement>,
     },
     /// EXPLAIN RESIDENCY FOR module [(column, ...)] ON table.

@@ -157,6 +157,7 @@ impl Parser<'_> {
         }
         let (mut analyze, mut verbose, mut costs, mut distsql) = (false, false, true, false);
         let mut json = false;
+        let mut timing = true;
         if self.is_punct('(') && !self.is_query_ahead() {
             self.pos += 1;
             loop {
@@ -178,7 +179,8 @@ impl Parser<'_> {
                     "verbose" => verbose = on,
                     "costs" => costs = on,
                     "distsql" => distsql = on,
-                    "buffers" | "timing" | "summary" | "settings" | "wal" => {}
+                    "timing" => timing = on,
+                    "buffers" | "summary" | "settings" | "wal" => {}
                     "format" if value.as_deref() == Some("text") => json = false,
                     "format" if value.as_deref() == Some("json") => json = true,
                     "format" => {
@@ -200,7 +202,7 @@ impl Parser<'_> {
             verbose = self.eat("verbose");
         }
         let statement = Box::new(self.inner_statement()?);
-        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, json, statement })
+        Ok(StatementKind::Explain { analyze, verbose, costs, distsql, json, timing, statement })
     }
 }
 

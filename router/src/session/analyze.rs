@@ -5,10 +5,10 @@ use super::Session;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
-use planner::explain::Value;
+use planner::explain::{Profile, Value};
 use planner::parse::ast::StatementKind;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tables::error::{SqlError, SqlResult};
 use tokio::time::Instant;
 use txn::RegionCost;
@@ -24,6 +24,7 @@ impl Session {
         wire: &mut Wire,
         bound: &Bound,
         mode: Mode,
+        profile: &Arc<Profile>,
     ) -> SqlResult<Vec<(String, Value)>> {
         let inner = match &bound.prepared.statement.kind {
             StatementKind::Explain { statement, .. } => statement.as_ref(),
@@ -48,7 +49,10 @@ impl Session {
         let txn = self.transaction();
         let (measure, started) = (txn.measure(), Instant::now());
         let mode = Mode { describe: false, discard: true, ..mode };
-        let tag = self.attempt_inner(wire, &inner, mode).await?.unwrap_or_default();
+        self.profile = Arc::downgrade(profile);
+        let tag = self.attempt_inner(wire, &inner, mode).await;
+        self.profile = Weak::new();
+        let tag = tag?.unwrap_or_default();
         if !mode.autocommit {
             txn.flush().await.map_err(|e| self.name_conflict(e.into()))?;
         }

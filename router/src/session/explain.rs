@@ -5,7 +5,7 @@ use super::run::{Bound, Mode};
 use crate::wire::Wire;
 use datum::Datum;
 use planner::PlanKind;
-use planner::explain::{Costs, Value};
+use planner::explain::{Costs, Profile, Timing, Value};
 use planner::plan::Explain;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -23,10 +23,16 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         mode: Mode,
     ) -> SqlResult<RowBatch> {
-        let mut plan = planner::with_regions(&explain.statement, &self.eval_context());
+        let profile = Profile::new(if explain.timing { Timing::On } else { Timing::Off });
+        let summary =
+            if explain.analyze { self.analyze(wire, bound, mode, &profile).await? } else { Vec::new() };
+
+        // The statement that is analysed is planned by itself.
+        let ran = profile.plan();
+        let mut plan =
+            planner::with_regions(ran.as_deref().unwrap_or(&explain.statement), &self.eval_context());
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
-        let mut root = planner::explain::tree(&plan, costs, &mut |_, _| {});
-        let summary = if explain.analyze { self.analyze(wire, bound, mode).await? } else { Vec::new() };
+        let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| profile.describe(rel, node));
 
         // Lines that stand in place of the tree.
         let lines = match &explain.statement.kind {

@@ -117,6 +117,8 @@ pub struct Session {
     /// The catalog as this session sees it, while nothing changes.
     catalog: Option<(CatalogKey, Arc<SessionCatalog>)>,
     loading: loading::Loading,
+    /// Alive while EXPLAIN ANALYZE runs its statement.
+    profile: std::sync::Weak<planner::explain::Profile>,
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,
@@ -200,6 +202,7 @@ impl Session {
             links: None,
             catalog: None,
             loading,
+            profile: Default::default(),
             notices: Vec::new(),
             temporary_schema: None,
         }

@@ -442,6 +442,7 @@ impl Session {
                         catalog: catalog.clone(),
                         cancel: token.clone(),
                         memory_bytes: self.query_memory_bytes(),
+                        profile: self.profile.upgrade(),
                     };
                     let txn = self.transaction();
                     Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
@@ -476,7 +477,11 @@ impl Session {
             catalog: catalog.clone(),
             cancel: token.clone(),
             memory_bytes: self.query_memory_bytes(),
+            profile: self.profile.upgrade(),
         };
+        if let Some(profile) = &query.profile {
+            profile.begin(&compiled.plan);
+        }
         match reader {
             Reader::Pipeline(p) => {
                 let slots = slots::evaluate(&self.services, compiled, &query, &txn).await?;
