@@ -27,4 +27,4 @@ pub use parse::ddl;
 pub use parse::parse;
 pub use plan::{Plan, PlanKind, Rel, RelKind, Road};
 pub use scalar::Scalar;
-pub use view::{CatalogView, Relation, TableRef, VirtualTable};
+pub use view::{CatalogView, Methods, Relation, TableRef, VirtualTable};

@@ -46,6 +46,24 @@ pub enum Relation {
     Sequence { id: u32, version: u64, descriptor: Arc<SequenceDescriptor> },
 }
 
+/// The methods that a session has not switched off, by `enable_hashjoin` and its kin. One that is off is still used where
+/// there is no other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Methods {
+    pub hash_join: bool,
+    pub merge_join: bool,
+    /// Lookup joins too.
+    pub nested_loop: bool,
+    pub seq_scan: bool,
+    pub index_scan: bool,
+}
+
+impl Default for Methods {
+    fn default() -> Methods {
+        Methods { hash_join: true, merge_join: true, nested_loop: true, seq_scan: true, index_scan: true }
+    }
+}
+
 /// The catalog as one session sees it. Names are as stored (already folded to lower case).
 pub trait CatalogView {
     fn current_database(&self) -> &str;
@@ -84,6 +102,13 @@ pub trait CatalogView {
     /// The members of all enum types.
     fn enums(&self) -> EnumTypes {
         EnumTypes::default()
+    }
+    fn methods(&self) -> Methods {
+        Methods::default()
+    }
+    /// Whether reading all of a table takes a request to another region.
+    fn is_remote(&self, _table: &TableRef) -> bool {
+        false
     }
     /// The id of the policy module of that name.
     fn policy_module(&self, _name: &str) -> Option<u32> {

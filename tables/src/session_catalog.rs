@@ -7,7 +7,7 @@ use crate::query::QueryError;
 use crate::snapshot::CatalogSnapshot;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
-use catalog::descriptor::privilege;
+use catalog::descriptor::{LocalityKind, privilege};
 use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
@@ -58,6 +58,9 @@ pub struct SessionCatalog {
     pub search_path: Arc<[String]>,
     /// Of the session's temporary tables, once it has had one.
     pub temporary_schema: Option<Arc<str>>,
+    pub methods: planner::Methods,
+    /// The region of the session's router; empty if it has none.
+    pub gateway_region: Arc<str>,
     /// For views and schema changes that concern the state of the session.
     pub session: Option<Weak<dyn SessionState>>,
     pub virtuals: Arc<dyn VirtualCatalog>,
@@ -187,6 +190,23 @@ impl CatalogView for SessionCatalog {
     }
     fn search_path(&self) -> Vec<String> {
         self.schemas(true)
+    }
+    fn methods(&self) -> planner::Methods {
+        self.methods
+    }
+    fn is_remote(&self, table: &planner::TableRef) -> bool {
+        let table = &table.descriptor;
+        let is_other = |region: &str| !region.is_empty() && region != &*self.gateway_region;
+        !self.gateway_region.is_empty()
+            && match table.locality.kind() {
+                LocalityKind::Global => false,
+                LocalityKind::ByRow => table.primary.partitions.iter().any(|part| is_other(&part.region)),
+                LocalityKind::ByTable if table.locality.region.is_empty() => self
+                    .snapshot
+                    .database_by_id(self.database_id)
+                    .is_some_and(|d| is_other(&d.primary_region)),
+                LocalityKind::ByTable => is_other(&table.locality.region),
+            }
     }
     fn schema_exists(&self, name: &str) -> bool {
         VIRTUAL_SCHEMAS.contains(&name) || self.snapshot.schema(self.database_id, name).is_some()

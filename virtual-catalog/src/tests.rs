@@ -148,6 +148,8 @@ fn catalog() -> Arc<SessionCatalog> {
         session_user: "root".into(),
         search_path: Arc::from(vec!["public".to_owned()]),
         temporary_schema: None,
+        methods: Default::default(),
+        gateway_region: "".into(),
         session: Default::default(),
         virtuals: Arc::new(Virtuals::new(Arc::new(NoCluster))),
         settings: Arc::new(Vec::new),

@@ -21,6 +21,7 @@ mod leaks;
 mod long_read;
 mod monitoring;
 mod online;
+mod plans;
 mod policies;
 mod policy_jobs;
 mod regions;

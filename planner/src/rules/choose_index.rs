@@ -1,7 +1,9 @@
 //! Chooses the index of each scan: spans from conditions on a prefix of its columns, order for ORDER BY, limits, and
 //! look-ups for joins.
 
+use super::compare_indexes::Offer;
 use super::implied_span::Confinement;
+use super::joins::equality;
 use super::{Rules, shard_key, used_by};
 use crate::eval::eval;
 use crate::plan::*;
@@ -10,11 +12,15 @@ use catalog::{ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use datum::{CastContext, Datum, EvalContext, TypeId};
 use std::collections::HashSet;
 
-/// A join looks up its right side row by row if the left one has at most so many.
-pub const LOOKUP_ROWS_MAX: f64 = 200.0;
-
 /// Shards at most that are looked into one by one for a condition on what lies behind the shard key.
 const BUCKETS_MAX: u32 = 256;
+
+/// How many of a scan's rows its reader asks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wanted {
+    All,
+    First,
+}
 
 /// What one condition says of one column.
 pub(super) struct Found {
@@ -41,29 +47,17 @@ pub(super) fn column_of(s: &Scalar) -> Option<usize> {
         _ => None,
     }
 }
-/// Whether conditions pin every column of a unique index.
-pub fn is_point(s: &Scan, filter: &Scalar) -> bool {
-    let conditions = filter.clone().conjuncts();
-    let t = &s.table.descriptor;
-    t.all_indexes().filter(|i| i.unique || i.id == t.primary.id).any(|i| {
-        i.columns.iter().all(|k| {
-            let id = s.fetch.iter().position(|f| *f == k.column_id).map(|p| s.fetch_ids[p]);
-            conditions.iter().any(|c| match c {
-                Scalar::Operator { operator, args, .. } if operator.name == "=" && args.len() == 2 => {
-                    id.is_some() && (column_of(&args[0]) == id || column_of(&args[1]) == id)
-                }
-                _ => false,
-            })
-        })
-    })
-}
 
 impl Rules<'_, '_> {
     pub fn choose_indexes(&mut self, rel: &mut Rel) {
+        self.choose_below(rel, Wanted::All);
+    }
+
+    fn choose_below(&mut self, rel: &mut Rel, wanted: Wanted) {
         // a sort and a limit first: they look down at a scan that has no index yet
         match &mut rel.kind {
             RelKind::Limit { input, limit, offset, ties } if ties.is_empty() => {
-                self.choose_indexes(input);
+                self.choose_below(input, if limit.is_some() { Wanted::First } else { wanted });
                 if let (Some(l), None) = (limit.as_ref(), offset.as_ref())
                     && used_by(l).is_empty()
                 {
@@ -82,11 +76,11 @@ impl Rules<'_, '_> {
                 let keys = keys.clone();
                 let mut chosen = None;
                 if let Some((scan, map)) = scan_with_columns(input) {
-                    let wanted = keys
+                    let order = keys
                         .iter()
                         .map(|k| Some((map(column_of(&k.expr)?)?, k.descending, k.nulls_first)))
                         .collect::<Option<Vec<_>>>();
-                    chosen = wanted.map(|keys| self.choose_for(scan, Some(&keys), &[]));
+                    chosen = order.map(|keys| self.choose_for(scan, Some(&keys), &[], wanted));
                 }
                 match chosen {
                     Some(true) => {
@@ -99,19 +93,24 @@ impl Rules<'_, '_> {
                 return;
             }
             RelKind::Scan(s) => {
-                self.choose_for(s, None, &[]);
+                self.choose_for(s, None, &[], wanted);
                 return;
             }
-            RelKind::Join(j)
-                if matches!(j.kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti)
-                    && !j.null_aware =>
-            {
+            RelKind::Join(j) if j.strategy == JoinStrategy::Lookup => {
                 self.choose_indexes(&mut j.left);
-                if j.left.rows <= LOOKUP_ROWS_MAX && !j.on.is_empty() && self.try_lookup(j) {
-                    return;
+                if let RelKind::Scan(scan) = &mut j.right.kind
+                    && let Some(chosen) = self.looked_up(scan, &j.on)
+                {
+                    **scan = chosen;
+                    j.on.clear();
+                } else {
+                    j.strategy = JoinStrategy::Hash { build_left: false };
+                    self.choose_indexes(&mut j.right);
                 }
-                self.choose_indexes(&mut j.right);
                 return;
+            }
+            RelKind::Project { input, .. } | RelKind::Filter { input, .. } => {
+                return self.choose_below(input, wanted);
             }
             _ => {}
         }
@@ -119,46 +118,32 @@ impl Rules<'_, '_> {
             self.choose_indexes(input);
         }
     }
-    /// A lookup join, if an index of the right table begins with the join's keys.
-    fn try_lookup(&mut self, j: &mut Join) -> bool {
-        let RelKind::Scan(scan) = &mut j.right.kind else { return false };
+
+    /// The scan as the right side of a lookup join, if an index begins with one of the keys. The others become its filter.
+    pub(super) fn looked_up(&mut self, scan: &Scan, on: &[JoinKey]) -> Option<Scan> {
+        let turned = |k: &JoinKey| equality(JoinKey { left: k.right.clone(), right: k.left.clone(), ..*k });
         let mut trial = scan.clone();
-        let keys: Vec<Scalar> =
-            j.on.iter()
-                .map(|k| Scalar::Operator {
-                    operator: k.equal,
-                    args: vec![k.right.clone(), k.left.clone()],
-                    ty: TypeId::BOOL.plain(),
-                })
-                .collect();
-        self.choose_for(&mut trial, None, &keys);
-        // every key must be proved by the spans or remain as a filter; at least one by the spans
-        let outer = super::ids(&j.left);
-        let mut by_span = false;
-        for c in trial.spans.iter().flat_map(IndexSpan::constraints) {
-            if let ColumnConstraint::Equal(e) = c {
-                by_span |= !used_by(e).is_disjoint(&outer);
-            }
-        }
-        if !by_span {
-            return false;
-        }
-        *scan = trial;
-        j.on.clear();
-        j.strategy = JoinStrategy::Lookup;
-        true
+        self.choose_for(&mut trial, None, &on.iter().map(turned).collect::<Vec<_>>(), Wanted::All);
+
+        let outer: HashSet<usize> = on.iter().flat_map(|k| used_by(&k.left)).collect();
+        let names_outer =
+            |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(e) if !used_by(e).is_disjoint(&outer));
+        let by_span = trial.spans.iter().flat_map(IndexSpan::constraints).any(names_outer);
+        by_span.then_some(trial)
     }
+
     /// Chooses for one scan; `order`: keys (column id, descending, nulls first) that the rows should come in. Returns whether they do.
     pub(super) fn choose_for(
         &mut self,
         s: &mut Scan,
         order: Option<&[(u32, bool, bool)]>,
         extra: &[Scalar],
+        wanted: Wanted,
     ) -> bool {
         let mut conditions = s.filter.clone().map_or(vec![], Scalar::conjuncts);
         conditions.extend(extra.iter().cloned());
         let table = s.table.descriptor.clone();
-        let mut best: Option<(i64, Choice, Option<bool>)> = None;
+        let mut choices: Vec<(i64, Choice, Option<bool>)> = Vec::new();
         let usable = std::iter::once(&table.primary).chain(table.indexes.iter().filter(|i| i.is_public()));
         for index in usable {
             let choice = self.match_index(s, &table, index, &conditions, order);
@@ -179,14 +164,25 @@ impl Rules<'_, '_> {
             if is_whole && !choice.covered {
                 score -= 30;
             }
-            if best.as_ref().is_none_or(|(b, ..)| score > *b) {
-                best = Some((score, choice, reverse));
-            }
+            choices.push((score, choice, reverse));
         }
-        let Some((_, choice, reverse)) = best else {
-            s.filter = Scalar::conjunction(conditions);
-            return false;
+
+        // The first of the highest scores, unless statistics know better.
+        let best = (0..choices.len()).rev().max_by_key(|at| choices[*at].0).unwrap_or(0);
+        let (choice, reverse) = if self.methods.index_scan {
+            let offers = choices.iter().map(|(_, choice, reverse)| Offer {
+                index_id: choice.index_id,
+                span: &choice.span,
+                is_covering: choice.covered,
+                needs_sort: order.is_some() && reverse.is_none(),
+            });
+            let at = if choices[best].1.unique { best } else { self.cheaper_index(s, offers, best, wanted) };
+            let (_, choice, reverse) = choices.swap_remove(at);
+            (choice, reverse)
+        } else {
+            (self.match_index(s, &table, &table.primary, &[], None), None)
         };
+
         let is_open = choice.span.region.is_none() && !table.primary.partitions.is_empty();
         let region = if is_open { self.computed_region(s, &conditions) } else { None };
         s.index_id = choice.index_id;

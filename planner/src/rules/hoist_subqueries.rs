@@ -1,5 +1,6 @@
 //! Replaces the subqueries in the expressions of one operator by slots, and by columns that its input is made to yield.
 
+use super::group_subqueries::Outer;
 use super::{Rules, is_correlated, is_volatile, used_by};
 use crate::bind::same::same;
 use crate::error::{PlanError, Result};
@@ -17,11 +18,17 @@ pub struct Hoisting {
     values: HashMap<usize, (Scalar, Vec<Scalar>)>,
     /// Columns that the expressions may name but the input lacks: the other side of a join.
     absent: HashSet<usize>,
+    /// Conditions beside the expressions that will be pushed into the input.
+    conditions: Vec<Scalar>,
 }
 
 impl Hoisting {
     pub fn without(absent: HashSet<usize>) -> Hoisting {
         Hoisting { absent, ..Hoisting::default() }
+    }
+
+    pub fn beside(conditions: Vec<Scalar>) -> Hoisting {
+        Hoisting { conditions, ..Hoisting::default() }
     }
 
     /// The guards that can be evaluated ahead of their expression with the same result.
@@ -82,7 +89,7 @@ impl Rules<'_, '_> {
         }
 
         let (id, guards) = (sub.id, state.usable_guards());
-        *e = self.subquery_value(input, (**sub).clone(), Scalar::conjunction(guards.clone()))?;
+        *e = self.subquery_value(input, (**sub).clone(), Scalar::conjunction(guards.clone()), state)?;
         state.values.insert(id, (e.clone(), guards));
         Ok(())
     }
@@ -132,7 +139,13 @@ impl Rules<'_, '_> {
     }
 
     /// Computes a subquery as a slot, by a join, or else for each row of the input that passes the guard.
-    fn subquery_value(&mut self, input: &mut Rel, sub: Subquery, guard: Option<Scalar>) -> Result<Scalar> {
+    fn subquery_value(
+        &mut self,
+        input: &mut Rel,
+        sub: Subquery,
+        guard: Option<Scalar>,
+        state: &Hoisting,
+    ) -> Result<Scalar> {
         let Subquery { kind, mut rel, ty, .. } = sub;
 
         // Several values at once do not fit a slot.
@@ -142,15 +155,16 @@ impl Rules<'_, '_> {
             return self.slot(kind, rel, ty);
         }
 
-        if matches!(kind, SubqueryKind::Scalar) {
-            // A join exposes the subquery's columns, and a copy of it may have been joined before.
-            self.renumber(&mut rel);
-            if let Some((joined, value)) = self.scalar_aggregate(input, &rel)? {
-                *input = joined;
-                return Ok(value);
-            }
+        let outer = Outer { rel: input, conditions: &state.conditions, is_guarded: !state.guards.is_empty() };
+        if let Some((joined, value)) = self.by_groups(outer, &kind, &rel)? {
+            *input = joined;
+            return Ok(value);
         }
 
+        // A copy of it may stand elsewhere in the tree.
+        if matches!(kind, SubqueryKind::Scalar) {
+            self.renumber(&mut rel);
+        }
         let subplan = self.unnest(rel)?;
         let column = Column { id: self.binder.fresh(), name: "subquery".into(), ty, source: None };
         let mut value = Scalar::column(column.id, ty);

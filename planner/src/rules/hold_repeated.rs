@@ -31,7 +31,8 @@ impl Rules<'_, '_> {
         }
         let columns = rel.columns.clone();
         let scan = RelKind::CteScan { cte: self.binder.ctes.len(), fetch: (0..columns.len()).collect() };
-        let held = std::mem::replace(rel, Rel { rows: rel.rows, ..Rel::new(scan, columns.clone()) });
+        let held =
+            std::mem::replace(rel, Rel { rows: rel.rows, cost: rel.cost, ..Rel::new(scan, columns.clone()) });
         self.binder.ctes.push(CteEntry {
             name: "materialize".into(),
             rel: Some(held),

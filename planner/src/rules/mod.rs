@@ -4,19 +4,23 @@
 mod backends;
 mod lookups;
 mod choose_index;
+mod compare_indexes;
 mod computed_region;
+mod estimate;
 mod fold;
+mod group_subqueries;
 mod hoist_subqueries;
 mod hold_repeated;
 mod implied_span;
 mod inline_ctes;
+mod joins;
 mod number_columns;
-mod order_joins;
 mod prune_columns;
 mod push_down_filter;
 mod read_ends;
 mod shard_key;
 mod skip_unread;
+mod split_or;
 mod unnest_subqueries;
 
 pub use fold::fold;
@@ -26,12 +30,16 @@ use crate::bind::Binder;
 use crate::error::Result;
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
+use crate::view::Methods;
 use datum::function::Volatility;
 use datum::{Cast, SqlType, TypeId};
 use std::collections::{HashMap, HashSet};
 
 /// Scans and projections that the compiled road takes have at most so many rows of VALUES.
 const COMPILED_VALUES_MAX: usize = 10_000;
+
+/// Aggregates of one statement that are planned again with fewer groups. Each attempt may contain others.
+const REDUCTIONS_MAX: usize = 24;
 
 /// Applies f to each expression of one operator (not of its inputs).
 pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
@@ -253,6 +261,11 @@ pub(crate) struct Rules<'b, 'a> {
     failure: Option<datum::DatumError>,
     /// Columns of the tree at hand that somebody asks for: an index need not hold the others.
     pub needed: HashSet<usize>,
+    methods: Methods,
+    tables: estimate::cost::Tables,
+    /// The columns and rows of common table expressions, by number.
+    cte_profiles: HashMap<usize, (Vec<Scalar>, estimate::Profile)>,
+    reductions_left: usize,
 }
 
 impl Rules<'_, '_> {
@@ -264,19 +277,24 @@ impl Rules<'_, '_> {
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         rel = self.unnest(rel)?;
         rel = push_down_filter::push_down(rel, vec![]);
-        rel = self.order_joins(rel);
+        if has_join(&rel) {
+            self.needed = prune_columns::needed(&mut rel);
+        }
+        rel = self.order_joins(rel).0;
         self.needed = prune_columns::needed(&mut rel);
         self.read_ends(&mut rel);
         self.choose_indexes(&mut rel);
         hold_repeated::lift_outer_conditions(&mut rel);
         prune_columns::prune(&mut rel);
+        estimate::cost::annotate(&mut rel, &self.tables);
         self.hold_repeated(&mut rel);
         // joins may have changed the order of the columns
         if rel.columns.iter().map(|c| c.id).ne(columns.iter().copied()) {
             let out: Vec<Column> =
                 columns.iter().filter_map(|id| rel.columns.iter().find(|c| c.id == *id).cloned()).collect();
             let exprs = out.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
-            rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs }, out);
+            let (rows, cost) = (rel.rows, rel.cost);
+            rel = Rel { kind: RelKind::Project { input: Box::new(rel), exprs }, columns: out, rows, cost };
         }
         Ok(rel)
     }
@@ -287,6 +305,10 @@ impl Rules<'_, '_> {
     }
 }
 
+fn has_join(rel: &Rel) -> bool {
+    matches!(rel.kind, RelKind::Join(_)) || rel.inputs().into_iter().any(has_join)
+}
+
 /// Runs the rules over what the binder made, and completes the plan.
 ///
 /// # Errors
@@ -294,11 +316,15 @@ impl Rules<'_, '_> {
 pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlType>) -> Result<Plan> {
     let mut columns = Vec::new();
     let mut r = Rules {
+        methods: b.view.methods(),
         binder: &mut b,
         slots: vec![],
         inlined: HashMap::new(),
         failure: None,
         needed: HashSet::new(),
+        tables: HashMap::new(),
+        cte_profiles: HashMap::new(),
+        reductions_left: REDUCTIONS_MAX,
     };
     r.choose_inlined()?;
     let empty = || Rel::one_row();

@@ -1,12 +1,13 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
+use super::split_or::factored;
 use super::{ids, is_volatile, used_by};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use datum::Datum;
 use std::collections::{HashMap, HashSet};
 
-fn wrap(rel: Rel, predicates: Vec<Scalar>) -> Rel {
+pub fn wrap(rel: Rel, predicates: Vec<Scalar>) -> Rel {
     match Scalar::conjunction(predicates) {
         None => rel,
         Some(predicate) => {
@@ -66,7 +67,7 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
 pub fn push_down(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
     match rel.kind {
         RelKind::Filter { input, predicate } => {
-            predicates.extend(predicate.conjuncts());
+            predicates.extend(factored(predicate));
             push_down(*input, predicates)
         }
         RelKind::Project { input, exprs } => {
@@ -115,7 +116,7 @@ pub fn push_down(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
                     _ => {}
                 }
             }
-            let mut conditions = j.residual.take().map_or(vec![], Scalar::conjuncts);
+            let mut conditions = j.residual.take().map_or(vec![], factored);
             let (mut to_left, mut to_right) = (vec![], vec![]);
             let mut above = vec![];
             match j.kind {

@@ -1,7 +1,7 @@
 //! The least and the greatest value of a column that an index begins with are its first and last entry. An aggregate that asks for
 //! nothing else reads these, each as a subquery that is evaluated once, and not all rows.
 
-use super::choose_index::{column_of, scan_with_columns};
+use super::choose_index::{Wanted, column_of, scan_with_columns};
 use super::{Rules, used_by};
 use crate::bind::resolve::is_binary_coercible;
 use crate::plan::*;
@@ -59,8 +59,12 @@ impl Rules<'_, '_> {
         (scan.fetch, scan.fetch_ids) = fetched.filter(|(_, id)| needed.contains(id)).unzip();
         let value = Scalar::column(id, column.sql_type());
         let not_null = (!column.not_null).then(|| Scalar::IsNull { arg: Box::new(value), negated: true });
-        let is_ordered =
-            self.choose_for(&mut scan, Some(&[(column_id, descending, false)]), not_null.as_slice());
+        let is_ordered = self.choose_for(
+            &mut scan,
+            Some(&[(column_id, descending, false)]),
+            not_null.as_slice(),
+            Wanted::First,
+        );
         let by_outer = |c: &ColumnConstraint| c.scalars().into_iter().any(|e| !used_by(e).is_empty());
         let names_outer = scan.spans.iter().flat_map(IndexSpan::constraints).any(by_outer);
         if !is_ordered || names_outer || scan.filter.is_some() {
@@ -69,7 +73,8 @@ impl Rules<'_, '_> {
         (scan.fetch, scan.fetch_ids, scan.output) = (vec![column_id], vec![id], vec![0]);
         scan.limit = Some(Scalar::constant(Datum::Int8(1), TypeId::INT8));
         let column = Column { id, name: column.name.as_str().into(), ty: call.ty, source: None };
-        let rel = Rel { rows: 1.0, ..Rel::new(RelKind::Scan(Box::new(scan)), vec![column]) };
+        let mut rel = Rel { rows: 1.0, ..Rel::new(RelKind::Scan(Box::new(scan)), vec![column]) };
+        super::estimate::cost::annotate(&mut rel, &self.tables);
         Some(Slot { kind: SlotKind::Scalar, rel, ty: call.ty })
     }
 }

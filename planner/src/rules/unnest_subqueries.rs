@@ -1,18 +1,16 @@
 //! Takes subqueries out of expressions: EXISTS and IN become semi and anti joins, what is not correlated a slot evaluated
 //! once, an aggregate correlated by equality a join with a grouped subquery, and the rest an `Apply`.
 
-use super::choose_index::LOOKUP_ROWS_MAX;
 use super::hoist_subqueries::{Hoisting, row_test};
-use super::push_down_filter::push_down;
-use super::{Rules, free_columns, ids, is_volatile, node_scalars_mut, used_by};
+use super::{Rules, free_columns, ids, node_scalars_mut, used_by};
 use crate::bind::resolve::can_coerce;
 use crate::error::{PlanError, Result};
 use crate::plan::*;
 use crate::scalar::{Scalar, Subquery, SubqueryKind};
-use datum::{CastContext, Datum, TypeId};
+use datum::{CastContext, TypeId};
 use std::collections::HashSet;
 
-fn join(left: Rel, right: Rel, kind: JoinKind, condition: Vec<Scalar>, null_aware: bool) -> Rel {
+pub(super) fn join(left: Rel, right: Rel, kind: JoinKind, condition: Vec<Scalar>, null_aware: bool) -> Rel {
     let columns: Vec<Column> = match kind {
         JoinKind::Semi | JoinKind::Anti => left.columns.clone(),
         _ => left.columns.iter().chain(&right.columns).cloned().collect(),
@@ -35,7 +33,7 @@ fn filter(rel: Rel, predicates: Vec<Scalar>) -> Rel {
 
 /// Takes the correlated conditions out of a tree's filters, and makes the columns they name come out of it. What is left
 /// may still be correlated: the caller looks.
-fn pull_up(rel: Rel, outer: &HashSet<usize>) -> (Rel, Vec<Scalar>) {
+pub(super) fn pull_up(rel: Rel, outer: &HashSet<usize>) -> (Rel, Vec<Scalar>) {
     let columns = rel.columns.clone();
     match rel.kind {
         RelKind::Filter { input, predicate } => {
@@ -85,7 +83,7 @@ fn pull_up(rel: Rel, outer: &HashSet<usize>) -> (Rel, Vec<Scalar>) {
     }
 }
 /// What EXISTS does not look at.
-fn strip_for_exists(rel: Rel) -> Rel {
+pub(super) fn strip_for_exists(rel: Rel) -> Rel {
     match rel.kind {
         RelKind::Project { input, .. } | RelKind::Sort { input, .. } | RelKind::Distinct { input } => {
             strip_for_exists(*input)
@@ -96,6 +94,19 @@ fn strip_for_exists(rel: Rel) -> Rel {
             strip_for_exists(*input)
         }
         _ => rel,
+    }
+}
+
+/// The subquery of a conjunct that is EXISTS or IN, or the negation.
+fn tested_rows(conjunct: &mut Scalar) -> Option<&mut Rel> {
+    match conjunct {
+        Scalar::Not(inner) => tested_rows(inner),
+        Scalar::Subquery(sub)
+            if matches!(sub.kind, SubqueryKind::Exists | SubqueryKind::Quantified { .. }) =>
+        {
+            Some(&mut sub.rel)
+        }
+        _ => None,
     }
 }
 
@@ -138,7 +149,12 @@ impl Rules<'_, '_> {
             let mut input = *input;
             let columns: Vec<Column> = input.columns.clone();
             let mut rest = Vec::new();
-            for p in predicate.conjuncts() {
+            let conjuncts = predicate.conjuncts();
+            let plain: Vec<Scalar> = conjuncts.iter().filter(|p| !p.has_subquery()).cloned().collect();
+            for mut p in conjuncts {
+                if let Some(inner) = tested_rows(&mut p) {
+                    self.lift_subqueries(&mut input, &plain, inner)?;
+                }
                 match self.as_join(input, p)? {
                     (i, None) => input = i,
                     (i, Some(p)) => {
@@ -147,7 +163,7 @@ impl Rules<'_, '_> {
                     }
                 }
             }
-            input = self.hoist(input, &mut rest, Hoisting::default())?;
+            input = self.hoist(input, &mut rest, Hoisting::beside(plain))?;
             let out = filter(input, rest);
             if out.columns.len() == columns.len() {
                 return Ok(out);
@@ -331,81 +347,6 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)` as a left join with `t` grouped by `k`. Without a group the aggregates
-    /// have the value that they have for no rows: 0 for a count, NULL for the others.
-    pub(super) fn scalar_aggregate(&mut self, input: &Rel, rel: &Rel) -> Result<Option<(Rel, Scalar)>> {
-        let RelKind::Project { input: below, exprs } = &rel.kind else { return Ok(None) };
-        let RelKind::Aggregate(a) = &below.kind else { return Ok(None) };
-        let counts = |c: &AggregateCall| match c.function {
-            AggregateFunction::Registered(f) => matches!(f.name, "count" | "regr_count"),
-            AggregateFunction::Grouping(_) => false,
-        };
-        let registered = |c: &AggregateCall| matches!(c.function, AggregateFunction::Registered(_));
-        if !a.groups.is_empty()
-            || a.sets.is_some()
-            || !a.calls.iter().all(registered)
-            || exprs.iter().chain(a.calls.iter().flat_map(AggregateCall::scalars)).any(is_volatile)
-            || super::tree_calls_volatile(&mut a.input.clone())
-        {
-            return Ok(None);
-        }
-        let outer = ids(input);
-        let source = self.unnest(a.input.clone())?;
-        let (source, pulled) = pull_up(source, &outer);
-        let own = ids(&source);
-        let mut groups: Vec<Column> = Vec::new();
-        for p in &pulled {
-            // key = expression over the outer row alone
-            let Scalar::Operator { operator, args, .. } = p else { return Ok(None) };
-            let key = args.iter().find_map(|x| match x {
-                Scalar::Column { index, .. } if own.contains(index) => {
-                    source.columns.iter().find(|c| c.id == *index)
-                }
-                _ => None,
-            });
-            let Some(key) = key else { return Ok(None) };
-            let one_key = used_by(p).iter().filter(|c| own.contains(c)).count() == 1;
-            if operator.name != "=" || !one_key {
-                return Ok(None);
-            }
-            if !groups.iter().any(|g| g.id == key.id) {
-                groups.push(key.clone());
-            }
-        }
-        // Few outer rows look their groups up by an index.
-        if groups.iter().any(|g| leads_index(&source, g.id)) {
-            let outer_rows = self.order_joins(push_down(input.clone(), vec![])).rows;
-            if outer_rows <= LOOKUP_ROWS_MAX {
-                return Ok(None);
-            }
-        }
-        let mut inside = a
-            .calls
-            .iter()
-            .flat_map(|c| c.args.iter().chain(&c.filter).chain(c.order_by.iter().map(|k| &k.expr)));
-        let uses_outer = inside.any(|e| !used_by(e).is_disjoint(&outer));
-        if pulled.is_empty() || uses_outer || !free_columns(&source).is_empty() {
-            return Ok(None);
-        }
-        let mut columns = groups.clone();
-        columns.extend(below.columns.iter().cloned());
-        let keys = groups.iter().map(|g| Scalar::column(g.id, g.ty)).collect();
-        let grouped = AggregateRel { input: source, groups: keys, sets: None, calls: a.calls.clone() };
-        let right = Rel::new(RelKind::Aggregate(Box::new(grouped)), columns);
-        let mut value = exprs.first().cloned().unwrap_or(Scalar::bool(true));
-        let zeros: HashSet<usize> =
-            below.columns.iter().zip(&a.calls).filter(|(_, c)| counts(c)).map(|(c, _)| c.id).collect();
-        value.transform(&mut |s| {
-            if let Scalar::Column { index, ty } = s
-                && zeros.contains(index)
-            {
-                let zero = Scalar::constant(Datum::Int8(0), TypeId::INT8);
-                let ty = *ty;
-                *s = Scalar::Coalesce { args: vec![Scalar::column(*index, ty), zero], ty };
-            }
-        });
-        Ok(Some((join(input.clone(), right, JoinKind::Left, pulled, false), value)))
-    }
     /// Expressions outside any tree (RETURNING, ON CONFLICT): slots only.
     pub fn only_slots(&mut self, exprs: Vec<&mut Scalar>) -> Result<()> {
         if !self.hoist(Rel::one_row(), exprs, Hoisting::default())?.columns.is_empty() {
@@ -413,18 +354,6 @@ impl Rules<'_, '_> {
         }
         Ok(())
     }
-}
-
-/// Whether a scan in the tree has an index that begins with this column.
-fn leads_index(rel: &Rel, id: usize) -> bool {
-    if let RelKind::Scan(s) = &rel.kind
-        && let Some(at) = s.fetch_ids.iter().position(|f| *f == id)
-    {
-        let first = |i: &catalog::IndexDescriptor| i.columns.first().map(|k| k.column_id);
-        let mut usable = s.table.descriptor.all_indexes().filter(|i| i.is_public());
-        return usable.any(|i| first(i) == Some(s.fetch[at]));
-    }
-    rel.inputs().into_iter().any(|i| leads_index(i, id))
 }
 
 /// Whether values of both types may be brought to one of them without a written cast.

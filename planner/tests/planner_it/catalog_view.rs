@@ -11,14 +11,14 @@ pub struct Small {
     tables: Vec<TableRef>,
 }
 
-fn column(id: u32, name: &str, ty: TypeId, not_null: bool) -> ColumnDescriptor {
+pub fn column(id: u32, name: &str, ty: TypeId, not_null: bool) -> ColumnDescriptor {
     ColumnDescriptor { id, name: name.into(), type_oid: ty.0, typmod: -1, not_null, ..Default::default() }
 }
-fn index(id: u32, name: &str, unique: bool, columns: &[u32]) -> IndexDescriptor {
+pub fn index(id: u32, name: &str, unique: bool, columns: &[u32]) -> IndexDescriptor {
     let columns = columns.iter().map(|c| IndexColumn { column_id: *c, ..Default::default() }).collect();
     IndexDescriptor { id, oid: 1000 + id, name: name.into(), unique, columns, ..Default::default() }
 }
-fn table(
+pub fn table(
     id: u32,
     name: &str,
     columns: Vec<ColumnDescriptor>,

@@ -1,6 +1,8 @@
-//! Golden plans: `golden/plans.txt` holds statements, each followed by its plan. `UPDATE_GOLDEN=1` rewrites the file.
+//! Golden plans: files in `golden` hold statements, each followed by its plan. `UPDATE_GOLDEN=1` rewrites them.
 
 use crate::catalog_view::Small;
+use crate::warehouse::Warehouse;
+use planner::explain::{Costs, tree};
 use planner::{bind, explain, parse};
 
 fn plan_text(sql: &str) -> String {
@@ -22,7 +24,23 @@ fn plan_text(sql: &str) -> String {
 
 #[test]
 fn plans_are_as_written_down() {
-    let path = "tests/planner_it/golden/plans.txt";
+    compare("tests/planner_it/golden/plans.txt", plan_text);
+}
+
+/// Shows the operators, their keys and their estimated rows.
+#[test]
+fn plans_of_a_warehouse_are_as_written_down() {
+    let view = Warehouse::new();
+    compare("tests/planner_it/golden/tpch.txt", |sql| {
+        let root = tree(&view.plan(sql), Costs::Hidden, &mut |rel, node| {
+            node.title.push_str(&format!("  (rows={:.0})", rel.rows));
+            node.properties.retain(|(name, _)| !matches!(name.as_str(), "Output" | "Calls" | "Sort Key"));
+        });
+        root.text().join("\n")
+    });
+}
+
+fn compare(path: &str, plan_text: impl Fn(&str) -> String) {
     let file = std::fs::read_to_string(path).unwrap();
     let mut fresh = String::new();
     let mut wrong = Vec::new();

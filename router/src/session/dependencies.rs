@@ -89,6 +89,15 @@ impl CatalogView for Recorder<'_> {
         self.ask(("search_path", None, ""), |c, _, _| c.search_path(), PartialEq::eq)
     }
 
+    fn methods(&self) -> planner::Methods {
+        self.ask(("methods", None, ""), |c, _, _| c.methods, PartialEq::eq)
+    }
+
+    fn is_remote(&self, table: &TableRef) -> bool {
+        let (id, table) = (table.id.to_string(), table.clone());
+        self.ask(("is_remote", None, &id), move |c, _, _| c.is_remote(&table), PartialEq::eq)
+    }
+
     fn schema_exists(&self, name: &str) -> bool {
         self.ask(("schema_exists", None, name), |c, _, name| c.schema_exists(name), PartialEq::eq)
     }

@@ -152,6 +152,8 @@ impl Session {
             session_user: user.clone(),
             search_path: Arc::from(Vec::new()),
             temporary_schema: None,
+            methods: Default::default(),
+            gateway_region: services.options.region.as_str().into(),
             session: Default::default(),
             virtuals: services.virtuals.clone(),
             settings: Arc::new(Vec::new),
@@ -275,6 +277,7 @@ impl Session {
         let path = self.shared.settings.lock().search_path();
         let path: Vec<String> =
             path.into_iter().map(|s| if s == "$user" { self.user.to_string() } else { s }).collect();
+        let methods = self.shared.settings.lock().methods();
         let shared = Arc::downgrade(&self.shared);
         let surveyor = shared.clone();
         let catalog = Arc::new(SessionCatalog {
@@ -286,6 +289,8 @@ impl Session {
             session_user,
             search_path: path.into(),
             temporary_schema: self.temporary_schema.clone(),
+            methods,
+            gateway_region: self.services.options.region.as_str().into(),
             session: Some(shared.clone()),
             virtuals: self.services.virtuals.clone(),
             settings: Arc::new(move || {

@@ -120,6 +120,16 @@ impl Settings {
     pub fn version(&self) -> u64 {
         self.version
     }
+    pub fn methods(&self) -> planner::Methods {
+        let is_on = |name| self.lookup(name).is_none_or(|value| value != "off");
+        planner::Methods {
+            hash_join: is_on("enable_hashjoin"),
+            merge_join: is_on("enable_mergejoin"),
+            nested_loop: is_on("enable_nestloop"),
+            seq_scan: is_on("enable_seqscan"),
+            index_scan: is_on("enable_indexscan"),
+        }
+    }
     pub fn search_path(&self) -> Vec<String> {
         parameter::split_idents(&self.get("search_path").unwrap_or_default())
     }

@@ -1,0 +1,111 @@
+//! How much of an index a span reads.
+
+use super::profile::TableFacts;
+use super::selectivity::elements;
+use crate::plan::{ColumnConstraint, IndexSpan, Scan};
+use crate::scalar::Scalar;
+use catalog::{IndexDescriptor, TableDescriptor};
+use datum::Datum;
+
+/// A table may have grown since it was counted, so a scan of all of it is taken to read at least so many rows.
+pub const SCANNED_ROWS_MIN: f64 = 5000.0;
+/// The share of a table in one shard of an unknown number, or behind an unknown prefix.
+const SLICE: f64 = 0.005;
+
+/// What one run of a scan asks of the cells.
+#[derive(Clone, Copy, Default)]
+pub struct Access {
+    /// Keys and spans that are sought.
+    pub seeks: f64,
+    /// Entries that are read, before the filter.
+    pub rows: f64,
+    /// Each entry leads to a look-up in the primary index.
+    pub index_join: bool,
+    pub is_whole: bool,
+    pub is_remote: bool,
+    pub is_locking: bool,
+    /// `rows` follows from constants and statistics, and not from a guess.
+    pub is_known: bool,
+}
+
+impl Access {
+    /// Of a scan whose index has been chosen.
+    pub fn of(scan: &Scan, facts: &TableFacts) -> Access {
+        let table = &scan.table.descriptor;
+        let index = scan.index().unwrap_or(&table.primary);
+        let each = scan.spans.iter().map(|span| Access::of_span(table, index, span, facts));
+        let sum = each.reduce(|a, b| Access { seeks: a.seeks + b.seeks, rows: a.rows + b.rows, ..a });
+        Access { index_join: scan.index_join, is_locking: scan.lock.is_some(), ..sum.unwrap_or_default() }
+    }
+
+    pub fn of_span(
+        table: &TableDescriptor,
+        index: &IndexDescriptor,
+        span: &IndexSpan,
+        facts: &TableFacts,
+    ) -> Access {
+        let is_whole = span.columns.iter().all(ColumnConstraint::is_not_null);
+        let is_remote = facts.is_remote && span.region.is_none();
+        let mut access = Access { seeks: 1.0, is_whole, is_remote, is_known: true, ..Access::default() };
+        if is_whole {
+            return Access { rows: facts.rows.max(SCANNED_ROWS_MIN), ..access };
+        }
+
+        let mut share = 1.0;
+        for (constraint, key) in span.columns.iter().zip(index.key_columns()) {
+            access.seeks *= match constraint {
+                ColumnConstraint::In(list) => list.len() as f64,
+                ColumnConstraint::InArray(array) => elements(array),
+                _ => 1.0,
+            };
+            if key.column_id == index.shard_column_id {
+                // It follows from the columns behind it, if the span has any.
+                share *= if span.columns.len() == 1 { SLICE } else { 1.0 };
+            } else if index.partitions.is_empty() || key.column_id != index.region_column_id {
+                let (of_column, is_known) = column_share(constraint, table, key.column_id, facts);
+                share *= of_column;
+                access.is_known &= is_known;
+            }
+        }
+
+        let is_exact = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);
+        let is_point = (index.unique || index.id == table.primary.id)
+            && span.columns.len() == index.key_columns().count()
+            && span.columns.iter().all(is_exact);
+        let rows = facts.rows * share;
+        Access { rows: if is_point { rows.min(access.seeks) } else { rows }.max(1.0), ..access }
+    }
+}
+
+/// The share of the rows that meet a constraint, and whether the statistics tell it.
+fn column_share(
+    constraint: &ColumnConstraint,
+    table: &TableDescriptor,
+    id: u32,
+    facts: &TableFacts,
+) -> (f64, bool) {
+    fn bound(bound: &Option<(Scalar, bool)>) -> Option<(&Scalar, bool)> {
+        bound.as_ref().map(|(value, is_inclusive)| (value, *is_inclusive))
+    }
+    let column = facts.column(table, id);
+    let share = match constraint {
+        ColumnConstraint::Equal(value) => column.equal(value),
+        ColumnConstraint::In(list) => column.listed(list),
+        ColumnConstraint::InArray(array) => column.in_array(array),
+        ColumnConstraint::IsNull => column.null_fraction,
+        ColumnConstraint::Range { low, high } => column.range(bound(low), bound(high)),
+        ColumnConstraint::Prefix(prefix) => {
+            let known = prefix.as_const().and_then(Datum::as_str).zip(column.values());
+            let share = known.and_then(|(prefix, values)| {
+                values.passing(SLICE, &|value| Some(value.as_str()?.starts_with(prefix)))
+            });
+            share.unwrap_or(SLICE)
+        }
+    };
+
+    let has_values = |values: super::values::Values<'_>| {
+        !values.statistics.common.is_empty() || !values.statistics.histogram.is_empty()
+    };
+    let is_constant = constraint.scalars().iter().all(|value| value.as_const().is_some());
+    (share, is_constant && column.values().is_some_and(has_values))
+}

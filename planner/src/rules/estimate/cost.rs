@@ -1,0 +1,216 @@
+//! What operators take, in nanoseconds. The figures are rough: they have to rank plans, not to predict times.
+
+use super::access::{Access, SCANNED_ROWS_MIN};
+use super::profile::{TableFacts, width_bytes};
+use crate::plan::*;
+use std::collections::HashMap;
+
+const SCANNED_ROW_NS: f64 = 200.0;
+const RETURNED_ROW_NS: f64 = 50.0;
+const SEEK_NS: f64 = 4000.0;
+const SOUGHT_ROW_NS: f64 = 400.0;
+/// What a locking scan reads is also what it conflicts on.
+const LOCKED_ROW_NS: f64 = 20_000.0;
+const BATCH_KEYS: f64 = 1000.0;
+const PAGE_ROWS: f64 = 10_000.0;
+const NEAR_ROUND_TRIP_NS: f64 = 200_000.0;
+const FAR_ROUND_TRIP_NS: f64 = 50_000_000.0;
+const FAR_BYTE_NS: f64 = 10.0;
+
+const BUILD_ROW_NS: f64 = 60.0;
+const PROBE_ROW_NS: f64 = 30.0;
+const MERGE_ROW_NS: f64 = 100.0;
+const COMPARISON_NS: f64 = 20.0;
+const ROW_NS: f64 = 20.0;
+/// An outer, semi or anti join that builds its left side gives its rows late and out of order, which has to pay.
+const LATE_OUTPUT_NS: f64 = 200_000.0;
+/// One run of a subplan, beside what it reads.
+const SUBPLAN_NS: f64 = 100_000.0;
+
+/// A table of more bytes goes to disk: half of a query's memory.
+const HELD_BYTES_MAX: f64 = (128 << 20) as f64;
+const HELD_ROW_BYTES: f64 = 32.0;
+const SPILLED_ROW_NS: f64 = 300.0;
+
+/// Added for a method that the session has switched off. The method is still used where there is no other.
+pub const DISABLED_NS: f64 = 1e15;
+
+/// One input of a join.
+#[derive(Clone, Copy)]
+pub struct Input {
+    pub rows: f64,
+    pub cost: Cost,
+    /// If it is a scan: what it saves for each row that the keys of the other side keep in the cell.
+    pub filtered_row_ns: Option<f64>,
+}
+
+fn time(startup_ns: f64, total_ns: f64) -> Cost {
+    Cost { startup_ns, total_ns, width_bytes: 0.0 }
+}
+
+fn round_trip_ns(access: &Access) -> f64 {
+    if access.is_remote { FAR_ROUND_TRIP_NS } else { NEAR_ROUND_TRIP_NS }
+}
+
+fn returned_row_ns(access: &Access, width_bytes: f64) -> f64 {
+    RETURNED_ROW_NS + if access.is_remote { width_bytes * FAR_BYTE_NS } else { 0.0 }
+}
+
+/// What an entry costs after it has been read.
+fn entry_ns(access: &Access) -> f64 {
+    let index_join = SEEK_NS + SOUGHT_ROW_NS + round_trip_ns(access) / BATCH_KEYS;
+    f64::from(access.index_join) * index_join + f64::from(access.is_locking) * LOCKED_ROW_NS
+}
+
+pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
+    let round_trip = round_trip_ns(access);
+    let read = access.seeks * SEEK_NS + access.rows * (SCANNED_ROW_NS + entry_ns(access));
+    let returned = rows * (returned_row_ns(access, width_bytes) + round_trip / PAGE_ROWS);
+    Cost { startup_ns: round_trip, total_ns: round_trip + read + returned, width_bytes }
+}
+
+/// `access` is that for one row of `left`, and `width_bytes` that of a row found.
+pub fn lookup(left: &Input, access: &Access, rows: f64, width_bytes: f64) -> Cost {
+    let (keys, round_trip) = (left.rows * access.seeks, round_trip_ns(access));
+    let entries = (left.rows * access.rows).max(rows);
+    let batches = (keys / BATCH_KEYS).max(1.0);
+    let own = batches * round_trip
+        + keys * SEEK_NS
+        + entries * (SOUGHT_ROW_NS + entry_ns(access))
+        + rows * returned_row_ns(access, width_bytes);
+    time(left.cost.startup_ns + round_trip, left.cost.total_ns + own)
+}
+
+pub fn hash(kind: JoinKind, build_left: bool, (left, right): (&Input, &Input), rows: f64) -> Cost {
+    let (build, probe) = if build_left { (left, right) } else { (right, left) };
+    let needs_every_probe =
+        kind == JoinKind::Full || !build_left && matches!(kind, JoinKind::Left | JoinKind::Anti);
+    let (probes, saved) = match probe.filtered_row_ns.filter(|_| !needs_every_probe) {
+        Some(row_ns) => {
+            let passing = probe.rows.min(rows.max(build.rows));
+            (passing, (probe.rows - passing) * row_ns)
+        }
+        None => (probe.rows, 0.0),
+    };
+
+    let spills = build.rows * (build.cost.width_bytes + HELD_ROW_BYTES) > HELD_BYTES_MAX;
+    let spill = f64::from(spills) * (build.rows + probes) * SPILLED_ROW_NS;
+    let late = f64::from(build_left && kind != JoinKind::Inner) * LATE_OUTPUT_NS;
+    let built = build.cost.total_ns + build.rows * BUILD_ROW_NS + spill + late;
+    time(
+        built + probe.cost.startup_ns,
+        built + probe.cost.total_ns - saved + probes * PROBE_ROW_NS + rows * ROW_NS,
+    )
+}
+
+pub fn merge(left: &Input, right: &Input, rows: f64) -> Cost {
+    let own = (left.rows + right.rows) * MERGE_ROW_NS + rows * ROW_NS;
+    time(left.cost.startup_ns + right.cost.startup_ns, left.cost.total_ns + right.cost.total_ns + own)
+}
+
+pub fn nested(left: &Input, right: &Input, rows: f64) -> Cost {
+    let own = left.rows * right.rows * COMPARISON_NS + rows * ROW_NS;
+    time(left.cost.total_ns + right.cost.startup_ns, left.cost.total_ns + right.cost.total_ns + own)
+}
+
+pub fn interval(left: &Input, right: &Input, rows: f64) -> Cost {
+    let held = sorted(right).cost.total_ns + right.rows * BUILD_ROW_NS;
+    let own = left.rows * right.rows.max(2.0).log2() * COMPARISON_NS + rows * ROW_NS;
+    time(held + left.cost.startup_ns, held + left.cost.total_ns + own)
+}
+
+pub fn sorted(input: &Input) -> Input {
+    let spills = input.rows * input.cost.width_bytes > HELD_BYTES_MAX;
+    blocking(input, input.rows.max(2.0).log2() * COMPARISON_NS + f64::from(spills) * SPILLED_ROW_NS)
+}
+
+pub fn grouped(input: &Input, groups: f64) -> Input {
+    Input { rows: groups, ..blocking(input, BUILD_ROW_NS) }
+}
+
+fn blocking(input: &Input, row_ns: f64) -> Input {
+    let total_ns = input.cost.total_ns + input.rows * row_ns;
+    Input {
+        rows: input.rows,
+        cost: Cost { startup_ns: total_ns, total_ns, ..input.cost },
+        filtered_row_ns: None,
+    }
+}
+
+/// Whether a subplan that reads by an index for each of `rows` takes less than grouping a whole table.
+pub fn subplans_are_cheaper(rows: f64, table_rows: f64) -> bool {
+    rows * (SUBPLAN_NS + NEAR_ROUND_TRIP_NS)
+        < table_rows.max(SCANNED_ROWS_MIN) * (SCANNED_ROW_NS + BUILD_ROW_NS)
+}
+
+/// The tables of a statement, by id.
+pub type Tables = HashMap<u32, TableFacts>;
+
+fn width(columns: &[Column], tables: &Tables) -> f64 {
+    let known = |(table, column)| tables.get(&table)?.width_bytes(column);
+    columns.iter().map(|column| column.source.and_then(known).unwrap_or_else(|| width_bytes(column.ty))).sum()
+}
+
+pub fn access(rel: &Rel, tables: &Tables) -> Option<Access> {
+    let RelKind::Scan(scan) = &rel.kind else { return None };
+    Some(Access::of(scan, tables.get(&scan.table.id)?))
+}
+
+/// An operator that has its cost, as the input of a join.
+pub fn input(rel: &Rel, tables: &Tables) -> Input {
+    let unlocked = access(rel, tables).filter(|access| !access.is_locking);
+    let filtered_row_ns = unlocked.map(|access| returned_row_ns(&access, rel.cost.width_bytes));
+    Input { rows: rel.rows, cost: rel.cost, filtered_row_ns }
+}
+
+/// Gives each operator of a tree its cost. Rows have been estimated and indexes chosen.
+pub fn annotate(rel: &mut Rel, tables: &Tables) {
+    rel.inputs_mut().into_iter().for_each(|input| annotate(input, tables));
+    let first =
+        rel.inputs().first().map(|first| Input { rows: first.rows, cost: first.cost, filtered_row_ns: None });
+    let first = first.unwrap_or(Input { rows: 1.0, cost: Cost::default(), filtered_row_ns: None });
+    if rel.rows == 0.0 {
+        rel.rows = first.rows;
+    }
+
+    let (rows, width_bytes) = (rel.rows, width(&rel.columns, tables));
+    let Cost { startup_ns, total_ns, .. } = first.cost;
+    let cost = match &rel.kind {
+        RelKind::Scan(own) => {
+            let all = access(rel, tables).unwrap_or_default();
+            let limit = own.limit.as_ref().and_then(|limit| limit.as_const()?.as_i64());
+            let read = limit
+                .filter(|_| own.filter.is_none())
+                .map_or(all.rows, |limit| all.rows.min(limit.max(0) as f64));
+            scan(&Access { rows: read, ..all }, rows.min(read), width_bytes)
+        }
+        RelKind::Join(join) => of_join(join, rows, tables),
+        RelKind::Apply(apply) => {
+            time(startup_ns, total_ns + first.rows * (SUBPLAN_NS + apply.subplan.cost.total_ns))
+        }
+        RelKind::Aggregate(_) | RelKind::Distinct { .. } => grouped(&first, rows).cost,
+        RelKind::Sort { fetch: Some(_), .. } => blocking(&first, COMPARISON_NS).cost,
+        RelKind::Sort { .. } | RelKind::Window(_) => sorted(&first).cost,
+        RelKind::Limit { .. } => {
+            time(startup_ns, startup_ns + (total_ns - startup_ns) * (rows / first.rows).min(1.0))
+        }
+        _ => {
+            let inputs: f64 = rel.inputs().iter().map(|input| input.cost.total_ns).sum();
+            time(startup_ns, inputs + rows.max(first.rows) * ROW_NS)
+        }
+    };
+    rel.cost = Cost { width_bytes, ..cost };
+}
+
+fn of_join(join: &Join, rows: f64, tables: &Tables) -> Cost {
+    let (left, right) = (input(&join.left, tables), input(&join.right, tables));
+    match join.strategy {
+        JoinStrategy::Hash { build_left } => hash(join.kind, build_left, (&left, &right), rows),
+        JoinStrategy::Merge => merge(&left, &right, rows),
+        JoinStrategy::Nested => nested(&left, &right, rows),
+        JoinStrategy::Interval => interval(&left, &right, rows),
+        JoinStrategy::Lookup => {
+            lookup(&left, &access(&join.right, tables).unwrap_or_default(), rows, right.cost.width_bytes)
+        }
+    }
+}

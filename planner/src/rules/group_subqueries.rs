@@ -1,0 +1,207 @@
+//! Turns a subquery that is correlated by equalities into a left join with the subquery's rows, grouped by their keys.
+
+use super::estimate::cost;
+use super::joins::is_repeatable;
+use super::split_or::cannot_fail;
+use super::unnest_subqueries::{join, pull_up, strip_for_exists};
+use super::{Rules, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile, used_by};
+use crate::error::Result;
+use crate::plan::*;
+use crate::scalar::{Scalar, SubqueryKind};
+use crate::view::TableRef;
+use datum::{Datum, TypeId};
+use std::collections::HashSet;
+
+/// So many outer rows look their groups up one by one in a table of unknown size.
+const SUBPLAN_ROWS_MAX: f64 = 200.0;
+
+/// The rows for which a subquery is computed.
+#[derive(Clone, Copy)]
+pub struct Outer<'a> {
+    pub rel: &'a Rel,
+    /// Conditions that will be pushed into `rel`.
+    pub conditions: &'a [Scalar],
+    /// The subquery would not be reached for some of the rows, so nothing that may fail can be computed for all.
+    pub is_guarded: bool,
+}
+
+impl Rules<'_, '_> {
+    /// The joined rows, and the subquery's value over them. `None`: it has to run for each row, or that is cheaper.
+    pub(super) fn by_groups(
+        &mut self,
+        outer: Outer<'_>,
+        kind: &SubqueryKind,
+        rel: &Rel,
+    ) -> Result<Option<(Rel, Scalar)>> {
+        // A join exposes the subquery's columns, and a copy of it may have been joined before.
+        let mut rel = rel.clone();
+        self.renumber(&mut rel);
+        match kind {
+            SubqueryKind::Scalar => self.scalar_aggregate(outer, &rel),
+            SubqueryKind::Exists => self.exists(outer, strip_for_exists(rel)),
+            _ => Ok(None),
+        }
+    }
+
+    /// A subquery within the WHERE of `inner` that names only the rows of `input` is joined to those. That leaves plain
+    /// conditions in `inner`, with which it can become a join itself.
+    pub(super) fn lift_subqueries(
+        &mut self,
+        input: &mut Rel,
+        conditions: &[Scalar],
+        inner: &mut Rel,
+    ) -> Result<()> {
+        let predicate = match &mut inner.kind {
+            RelKind::Project { input: below, .. } => return self.lift_subqueries(input, conditions, below),
+            RelKind::Filter { predicate, .. } => predicate,
+            _ => return Ok(()),
+        };
+        let mut result = Ok(());
+        predicate.transform(&mut |part| {
+            let Scalar::Subquery(sub) = part else { return };
+            let named = free_columns(&sub.rel);
+            if named.is_empty() || !named.is_subset(&ids(input)) {
+                return;
+            }
+            match self.by_groups(Outer { rel: input, conditions, is_guarded: true }, &sub.kind, &sub.rel) {
+                Ok(Some((joined, value))) => (*input, *part) = (joined, value),
+                Ok(None) => {}
+                Err(error) => result = Err(error),
+            }
+        });
+        result
+    }
+
+    /// `(SELECT f(agg(x)) FROM t WHERE t.k = outer.k)`. Without a group the aggregates have the value that they have for no
+    /// rows: 0 for a count, NULL for the others.
+    fn scalar_aggregate(&mut self, outer: Outer<'_>, rel: &Rel) -> Result<Option<(Rel, Scalar)>> {
+        let RelKind::Project { input: below, exprs } = &rel.kind else { return Ok(None) };
+        let RelKind::Aggregate(a) = &below.kind else { return Ok(None) };
+        let registered = |c: &AggregateCall| matches!(c.function, AggregateFunction::Registered(_));
+        let arguments = || a.calls.iter().flat_map(AggregateCall::scalars);
+        let outer_ids = ids(outer.rel);
+        if !a.groups.is_empty()
+            || a.sets.is_some()
+            || !a.calls.iter().all(registered)
+            || exprs.iter().chain(arguments()).any(is_volatile)
+            || arguments().any(|e| !used_by(e).is_disjoint(&outer_ids))
+            || tree_calls_volatile(&mut a.input.clone())
+        {
+            return Ok(None);
+        }
+        let source = self.unnest(a.input.clone())?;
+        let Some((joined, _)) = self.join_groups(outer, source, &a.calls, &below.columns) else {
+            return Ok(None);
+        };
+
+        let counts = |c: &AggregateCall| matches!(c.function, AggregateFunction::Registered(f) if matches!(f.name, "count" | "regr_count"));
+        let zeros: HashSet<usize> =
+            below.columns.iter().zip(&a.calls).filter(|(_, c)| counts(c)).map(|(c, _)| c.id).collect();
+        let mut value = exprs.first().cloned().unwrap_or(Scalar::bool(true));
+        value.transform(&mut |s| {
+            if let Scalar::Column { index, ty } = s
+                && zeros.contains(index)
+            {
+                let (zero, ty) = (Scalar::constant(Datum::Int8(0), TypeId::INT8), *ty);
+                *s = Scalar::Coalesce { args: vec![Scalar::column(*index, ty), zero], ty };
+            }
+        });
+        Ok(Some((joined, value)))
+    }
+
+    /// EXISTS is true where the join has found a key. It would stop at its first row, so the join must not fail on others.
+    fn exists(&mut self, outer: Outer<'_>, mut source: Rel) -> Result<Option<(Rel, Scalar)>> {
+        let mut is_safe = true;
+        for_each_scalar_mut(&mut source, &mut |scalar| is_safe &= cannot_fail(scalar));
+        if !is_safe || !is_repeatable(&source) {
+            return Ok(None);
+        }
+        let source = self.unnest(source)?;
+        let found =
+            |key: Column| Scalar::IsNull { arg: Box::new(Scalar::column(key.id, key.ty)), negated: true };
+        Ok(self.join_groups(outer, source, &[], &[]).map(|(joined, key)| (joined, found(key))))
+    }
+
+    /// Returns the join and one of the keys. `results` are the columns of the calls.
+    fn join_groups(
+        &mut self,
+        outer: Outer<'_>,
+        source: Rel,
+        calls: &[AggregateCall],
+        results: &[Column],
+    ) -> Option<(Rel, Column)> {
+        let (source, pulled) = pull_up(source, &ids(outer.rel));
+        let mut groups: Vec<Column> = Vec::new();
+        for condition in &pulled {
+            let key = key_of(condition, &source).filter(|_| !outer.is_guarded || cannot_fail(condition))?;
+            if !groups.iter().any(|group| group.id == key.id) {
+                groups.push(key.clone());
+            }
+        }
+        let first = groups.first()?.clone();
+        if !free_columns(&source).is_empty() {
+            return None;
+        }
+        if groups
+            .iter()
+            .find_map(|group| indexed_by(&source, group.id))
+            .is_some_and(|t| self.prefers_subplan(outer, t))
+        {
+            return None;
+        }
+
+        let keys = groups.iter().map(|group| Scalar::column(group.id, group.ty)).collect();
+        let grouped = AggregateRel { input: source, groups: keys, sets: None, calls: calls.to_vec() };
+        let columns = groups.into_iter().chain(results.iter().cloned()).collect();
+        let right = Rel::new(RelKind::Aggregate(Box::new(grouped)), columns);
+        Some((join(outer.rel.clone(), right, JoinKind::Left, pulled, false), first))
+    }
+
+    /// Whether the outer rows had better look their groups up in a table one by one.
+    fn prefers_subplan(&mut self, outer: Outer<'_>, table: &TableRef) -> bool {
+        // Earlier subqueries have added columns, but no rows.
+        let mut rel = outer.rel;
+        loop {
+            rel = match &rel.kind {
+                RelKind::Join(j)
+                    if j.kind == JoinKind::Left && matches!(j.right.kind, RelKind::Aggregate(_)) =>
+                {
+                    &j.left
+                }
+                RelKind::Apply(apply) if !matches!(apply.kind, ApplyKind::Lateral { .. }) => &apply.input,
+                _ => break,
+            };
+        }
+        let rows = self.estimate(rel.clone(), outer.conditions.to_vec());
+        let facts = self.facts(table);
+        if rows.is_single || facts.statistics.is_none() {
+            return rows.rows <= SUBPLAN_ROWS_MAX;
+        }
+
+        // Rows that can be read twice ask for their groups in batches (`reduce_groups`).
+        let is_batched = is_repeatable(rel) && !matches!(outer.rel.kind, RelKind::Apply(_));
+        !is_batched && cost::subplans_are_cheaper(rows.rows, facts.rows)
+    }
+}
+
+/// The column of `source` that a condition sets equal to a value from elsewhere.
+fn key_of<'r>(condition: &Scalar, source: &'r Rel) -> Option<&'r Column> {
+    let Scalar::Operator { operator, args, .. } = condition else { return None };
+    let ("=", [a, b]) = (operator.name, &args[..]) else { return None };
+    let own = ids(source);
+    let (key, _) = [(a, b), (b, a)].into_iter().find(|(_, value)| used_by(value).is_disjoint(&own))?;
+    let id = super::joins::plain_column(key)?;
+    source.columns.iter().find(|column| column.id == id)
+}
+
+/// The table in a tree that has an index which begins with this column.
+fn indexed_by(rel: &Rel, id: usize) -> Option<&TableRef> {
+    if let RelKind::Scan(s) = &rel.kind
+        && let Some(at) = s.fetch_ids.iter().position(|f| *f == id)
+    {
+        let first = |i: &catalog::IndexDescriptor| i.columns.first().map(|k| k.column_id);
+        let mut usable = s.table.descriptor.all_indexes().filter(|i| i.is_public());
+        return usable.any(|i| first(i) == Some(s.fetch[at])).then_some(&s.table);
+    }
+    rel.inputs().into_iter().find_map(|input| indexed_by(input, id))
+}

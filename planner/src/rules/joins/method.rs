@@ -1,0 +1,178 @@
+//! Chooses how two sides are joined.
+
+use super::Set;
+use super::derive::plain_column;
+use super::graph::{Graph, Key, Link};
+use crate::interval;
+use crate::plan::*;
+use crate::rules::Rules;
+use crate::rules::estimate::Access;
+use crate::rules::estimate::cost::{self, Input};
+use crate::scalar::Scalar;
+use std::collections::HashMap;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Method {
+    Direct(JoinStrategy),
+    /// A semi join the other way round: the distinct keys of its right side look up the rows of its left one.
+    ReversedSemi,
+}
+
+/// The cheapest known way to make the rows of a set.
+#[derive(Clone, Copy)]
+pub struct Candidate {
+    pub input: Input,
+    /// The last join, with its left and right side. A leaf has none.
+    pub join: Option<(Set, Set, Method)>,
+}
+
+#[derive(Default)]
+pub struct Plans {
+    pub best: HashMap<Set, Candidate>,
+    /// The keys of `best` in the order in which they were found.
+    pub sets: Vec<Set>,
+    /// What a look-up into a leaf reads, by the leaf's columns that are keys.
+    lookups: HashMap<(Set, Vec<Option<usize>>), Option<Access>>,
+}
+
+impl Plans {
+    pub fn offer(&mut self, set: Set, candidate: Candidate) {
+        match self.best.get_mut(&set) {
+            Some(best) if candidate.input.cost.total_ns < best.input.cost.total_ns => *best = candidate,
+            Some(_) => {}
+            None => {
+                self.best.insert(set, candidate);
+                self.sets.push(set);
+            }
+        }
+    }
+}
+
+impl Rules<'_, '_> {
+    /// The cheapest join of two sides that have plans. Of equal ones the first counts.
+    pub(super) fn join_sides(
+        &mut self,
+        graph: &Graph,
+        plans: &mut Plans,
+        left: Set,
+        right: Set,
+    ) -> Candidate {
+        let link = graph.link(left, right);
+        let (l, r) = (plans.best[&left].input, plans.best[&right].input);
+        let rows = plans
+            .best
+            .get(&(left | right))
+            .map_or_else(|| graph.rows(left | right), |known| known.input.rows);
+        let is_semi = matches!(link.kind, JoinKind::Semi | JoinKind::Anti);
+        let width_bytes = l.cost.width_bytes + if is_semi { 0.0 } else { r.cost.width_bytes };
+
+        let mut best =
+            Candidate { input: Input { rows, cost: Cost::default(), filtered_row_ns: None }, join: None };
+        let mut offer = |(left, right), method, is_enabled: bool, cost: Cost| {
+            let total_ns = cost.total_ns + if is_enabled { 0.0 } else { cost::DISABLED_NS };
+            if best.join.is_none() || total_ns < best.input.cost.total_ns {
+                best.input.cost = Cost { total_ns, width_bytes, ..cost };
+                best.join = Some((left, right, method));
+            }
+        };
+        let (methods, sides) = (self.methods, (left, right));
+        let is_inner = link.kind == JoinKind::Inner;
+        let is_plain = !link.null_aware && link.kind != JoinKind::Full;
+
+        if link.keys.is_empty() || !link.null_aware && !methods.hash_join && !methods.merge_join {
+            // A nested loop holds its left side, an interval join its right one.
+            let (small_left, small_right) = match (is_inner, l.rows <= r.rows) {
+                (false, _) => ((sides, l, r), (sides, l, r)),
+                (true, true) => ((sides, l, r), ((right, left), r, l)),
+                (true, false) => (((right, left), r, l), (sides, l, r)),
+            };
+            if link.keys.is_empty() && is_plain && has_interval(graph, &link, left, right) {
+                let (sides, l, r) = small_right;
+                offer(sides, Method::Direct(JoinStrategy::Interval), true, cost::interval(&l, &r, rows));
+            } else {
+                let (sides, l, r) = small_left;
+                offer(
+                    sides,
+                    Method::Direct(JoinStrategy::Nested),
+                    methods.nested_loop,
+                    cost::nested(&l, &r, rows),
+                );
+            }
+        }
+        if link.keys.is_empty() {
+            return best;
+        }
+
+        for build_left in [false, true].into_iter().filter(|build_left| !build_left || !link.null_aware) {
+            let cost = cost::hash(link.kind, build_left, (&l, &r), rows);
+            offer(sides, Method::Direct(JoinStrategy::Hash { build_left }), methods.hash_join, cost);
+        }
+        let swapped: Vec<Key<'_>> = link.keys.iter().map(|key| key.swapped()).collect();
+        if !link.null_aware {
+            let (l, r) = (in_order(graph, left, &swapped, l), in_order(graph, right, &link.keys, r));
+            offer(sides, Method::Direct(JoinStrategy::Merge), methods.merge_join, cost::merge(&l, &r, rows));
+        }
+
+        let lookup = Method::Direct(JoinStrategy::Lookup);
+        if is_plain && let Some(access) = self.lookup(graph, plans, right, &link.keys) {
+            offer(sides, lookup, methods.nested_loop, cost::lookup(&l, &access, rows, r.cost.width_bytes));
+        }
+        let is_reversible = link.kind == JoinKind::Semi && link.residual.is_empty();
+        if (is_inner || is_reversible)
+            && let Some(access) = self.lookup(graph, plans, left, &swapped)
+        {
+            let outer =
+                if is_inner { r } else { cost::grouped(&r, distinct_keys(graph, &link, right, r.rows)) };
+            let (sides, method) =
+                if is_inner { ((right, left), lookup) } else { (sides, Method::ReversedSemi) };
+            offer(
+                sides,
+                method,
+                methods.nested_loop,
+                cost::lookup(&outer, &access, rows, l.cost.width_bytes),
+            );
+        }
+        best
+    }
+
+    /// What one look-up reads, if the set is a table with an index that begins with right expressions of the keys.
+    fn lookup(&mut self, graph: &Graph, plans: &mut Plans, set: Set, keys: &[Key<'_>]) -> Option<Access> {
+        let RelKind::Scan(scan) = &graph.only(set)?.rel.kind else { return None };
+        let columns = keys.iter().map(|key| plain_column(key.right)).collect();
+        *plans.lookups.entry((set, columns)).or_insert_with(|| {
+            let scan = self.looked_up(scan, &keys.iter().map(Key::owned).collect::<Vec<_>>())?;
+            Some(Access::of(&scan, &self.facts(&scan.table)))
+        })
+    }
+}
+
+/// The distinct keys of the right side of a semi join.
+pub fn distinct_keys(graph: &Graph, link: &Link<'_>, right: Set, rows: f64) -> f64 {
+    let keys: Vec<&Scalar> = link.keys.iter().map(|key| key.right).collect();
+    graph.only(right).map_or(rows, |leaf| leaf.profile.groups(&keys).min(rows))
+}
+
+fn has_interval(graph: &Graph, link: &Link<'_>, left: Set, right: Set) -> bool {
+    let has = |set: Set, id: usize| {
+        super::members(set).any(|leaf| graph.leaves[leaf].rel.columns.iter().any(|column| column.id == id))
+    };
+    let is_left = |id| if has(left, id) { Some(true) } else { has(right, id).then_some(false) };
+    link.residual.iter().any(|condition| interval::find(condition, &is_left).is_some())
+}
+
+/// A side in the order of the keys' right expressions. A table is in that order if its primary key begins with them.
+fn in_order(graph: &Graph, set: Set, keys: &[Key<'_>], input: Input) -> Input {
+    let Some(RelKind::Scan(scan)) = graph.only(set).map(|leaf| &leaf.rel.kind) else {
+        return cost::sorted(&input);
+    };
+    let stored = |key: &Key<'_>| {
+        let id = plain_column(key.right)?;
+        scan.fetch_ids.iter().position(|fetched| *fetched == id).map(|at| scan.fetch[at])
+    };
+    let primary = scan.table.descriptor.primary.key_columns().take(keys.len());
+    if primary.map(|key| Some(key.column_id)).eq(keys.iter().map(stored)) {
+        input
+    } else {
+        cost::sorted(&input)
+    }
+}

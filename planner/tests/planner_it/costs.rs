@@ -1,0 +1,225 @@
+//! Estimates, and the choices that follow from them.
+
+use crate::warehouse::Warehouse;
+use planner::explain::{Actual, Costs, Value, tree};
+use planner::{Methods, Road};
+
+fn tpch() -> Vec<&'static str> {
+    let cases = include_str!("golden/tpch.txt").split("\n\n");
+    cases.filter_map(|case| Some(case.split_once("\n----")?.0)).collect()
+}
+
+#[track_caller]
+fn assert_has(view: &Warehouse, sql: &str, part: &str) {
+    let text = view.text(sql);
+    assert!(text.contains(part), "no {part} in {sql}:\n{text}");
+}
+
+#[track_caller]
+fn assert_lacks(view: &Warehouse, sql: &str, part: &str) {
+    let text = view.text(sql);
+    assert!(!text.contains(part), "{part} in {sql}:\n{text}");
+}
+
+#[test]
+fn estimates_are_near_the_true_counts() {
+    let view = Warehouse::new();
+    let cases = [
+        ("orders where o_orderkey = $1", 1.0),
+        ("orders where o_custkey = $1", 15.0),
+        ("orders where o_orderstatus = 'F'", 750_000.0),
+        (
+            "orders where o_orderdate >= '1994-01-01' and o_orderdate < date '1994-01-01' + interval '1 year'",
+            228_000.0,
+        ),
+        ("customer where c_mktsegment in ('BUILDING', 'MACHINERY')", 60_000.0),
+        ("customer where c_mktsegment not in ('BUILDING', 'MACHINERY')", 90_000.0),
+        ("customer where c_mktsegment like '%U%'", 120_000.0),
+        ("customer where c_nationkey = 1 or c_nationkey = 2", 12_000.0),
+        ("customer where c_name is null", 1.0),
+        ("orders join customer on c_custkey = o_custkey where c_nationkey = 3", 60_000.0),
+        ("lineitem join partsupp on ps_partkey = l_partkey and ps_suppkey = l_suppkey", 6_000_000.0),
+        ("customer left join orders on c_custkey = o_custkey", 1_500_000.0),
+        ("customer where exists (select from orders where c_custkey = o_custkey)", 100_000.0),
+        ("customer where not exists (select from orders where c_custkey = o_custkey)", 50_000.0),
+        ("(select l_returnflag, l_linestatus from lineitem group by 1, 2) g", 6.0),
+        ("(select o_custkey as k from orders group by 1) g join customer on k = c_custkey", 100_000.0),
+        ("generate_series(1, 500) g join part on p_partkey = g", 500.0),
+    ];
+    for (from, rows) in cases {
+        let (_, estimate) = view.nodes(&format!("select 1 from {from}")).estimate.unwrap();
+        assert!((estimate / rows - 1.0).abs() < 0.1, "{from}: {estimate} for {rows}");
+    }
+}
+
+#[test]
+fn an_index_is_left_only_if_statistics_say_that_it_reads_much() {
+    let view = Warehouse::new();
+    assert_has(&view, "select * from orders where o_custkey > 1000", "Seq Scan");
+    for kept in [
+        "select * from orders where o_custkey = 7",
+        "select * from orders where o_custkey > 149900",
+        "select * from orders where o_custkey > 900000",
+        "select * from orders where o_custkey > $1",
+        "select * from customer where c_nationkey = $1",
+        "select * from orders where o_custkey > 1000 limit 5",
+        "select * from orders where o_custkey > 1000 for update",
+        "delete from orders where o_custkey > 1000",
+        "select * from nation where n_regionkey > 0",
+    ] {
+        assert_has(&view, kept, "_idx");
+        assert_eq!(view.plan(kept).road, Road::Compiled, "{kept}");
+    }
+    assert_has(&view, "select * from orders where o_custkey = 7 and o_orderkey in (1, 2)", "Index Scan");
+    assert_has(
+        &view,
+        "select * from customer where c_nationkey = 7 and c_custkey between 1 and 9",
+        "customer_pkey",
+    );
+}
+
+#[test]
+fn stale_or_missing_statistics_choose_no_quadratic_join() {
+    for rows in [None, Some(0.0), Some(1.0), Some(3.0)] {
+        let view = Warehouse::new().with_statistics(|_, statistics| {
+            *statistics = statistics.take().zip(rows).map(|(mut known, rows)| {
+                known.rows = rows;
+                known.columns.values_mut().for_each(|column| column.distinct = rows);
+                known
+            });
+        });
+        assert_eq!(tpch().len(), 22);
+        tpch().into_iter().for_each(|sql| assert_lacks(&view, sql, "Nested Loop"));
+        assert_has(
+            &view,
+            "select * from orders join customer on c_custkey = o_custkey where o_orderkey = 1",
+            "Lookup",
+        );
+    }
+}
+
+#[test]
+fn the_same_statement_gets_the_same_plan() {
+    for sql in tpch() {
+        assert_eq!(Warehouse::new().nodes(sql).text(), Warehouse::new().nodes(sql).text());
+    }
+}
+
+#[test]
+fn long_chains_stars_and_cliques_are_planned_without_products() {
+    type Shape = fn(usize) -> String;
+    let shapes: [Shape; 4] = [
+        |at| format!("join orders t{at} on t{at}.o_orderkey = t{}.o_custkey", at - 1),
+        |at| format!("join orders t{at} on t{at}.o_orderkey = t0.o_custkey + {at}"),
+        |at| format!("join orders t{at} on t{at}.o_orderkey = t0.o_orderkey"),
+        |at| format!("left join orders t{at} on t{at}.o_orderkey = t0.o_custkey"),
+    ];
+    for (tables, shape) in [20, 60].into_iter().flat_map(|tables| shapes.map(|shape| (tables, shape))) {
+        let joins: Vec<String> = (1..tables).map(shape).collect();
+        let text = Warehouse::new()
+            .text(&format!("select 1 from orders t0 {} where t0.o_custkey = 5", joins.join(" ")));
+        assert_eq!(text.matches(" on orders t").count(), tables);
+        assert!(!text.contains("Nested Loop") && !text.contains("Seq Scan"), "{text}");
+    }
+}
+
+#[test]
+fn settings_discourage_methods() {
+    let (all, few) =
+        ("select 1 from orders join lineitem on l_orderkey = o_orderkey", " where o_custkey = 1");
+    let with = |methods| {
+        let mut view = Warehouse::new();
+        view.methods = methods;
+        view
+    };
+    let on = Methods::default();
+    assert_has(&with(on), all, "Hash Join");
+    assert_has(&with(Methods { hash_join: false, ..on }), all, "Merge Join");
+    assert_lacks(&with(Methods { hash_join: false, ..on }), all, "Sort");
+    assert_has(&with(Methods { hash_join: false, merge_join: false, ..on }), all, "Lookup Join");
+    assert_has(&with(Methods { seq_scan: false, ..on }), all, "Lookup Join");
+    assert_has(&with(on), &format!("{all}{few}"), "Lookup Join");
+    assert_has(&with(Methods { nested_loop: false, ..on }), &format!("{all}{few}"), "Hash Join");
+    assert_has(&with(Methods { nested_loop: false, ..on }), "select 1 from nation, region", "Nested Loop");
+    assert_has(
+        &with(Methods { index_scan: false, ..on }),
+        "select * from part where p_partkey = 1",
+        "Seq Scan",
+    );
+    assert_has(
+        &with(Methods { seq_scan: false, ..on }),
+        "select * from orders where o_custkey > 9",
+        "orders_idx",
+    );
+}
+
+#[test]
+fn many_look_ups_in_another_region_give_way_to_a_scan() {
+    let sql = "select o_clerk from generate_series(1, 30000) g join orders on o_orderkey = g";
+    let mut view = Warehouse::new();
+    assert_has(&view, sql, "Lookup Join");
+    view.remote = "orders";
+    assert_has(&view, sql, "Hash Join");
+    assert_has(&view, &sql.replace("30000", "300"), "Lookup Join");
+}
+
+#[test]
+fn conditions_spread_over_equalities() {
+    let view = Warehouse::new();
+    let sql = "select 1 from orders, lineitem where l_orderkey = o_orderkey and o_orderkey = $1";
+    assert_has(&view, sql, "Index Cond: l_orderkey = $1");
+    let sql = "select 1 from part, partsupp, lineitem where p_partkey = ps_partkey and ps_partkey = l_partkey and p_name = ''";
+    assert_lacks(&view, sql, "Seq Scan on lineitem");
+}
+
+#[test]
+fn nothing_that_may_fail_is_taken_out_of_a_disjunction() {
+    let view = Warehouse::new();
+    let sql = "select 1 from nation, region where (r_regionkey = 1 and 9 / n_nationkey = 1) or (r_regionkey = 2 and 9 / n_nationkey = 1)";
+    assert_eq!(view.text(sql).lines().filter(|line| line.contains("9 / n_nationkey")).count(), 1);
+    assert_has(&view, sql, "Join Filter: (((r_regionkey = 1) AND ((9 / n_nationkey) = 1)) OR");
+    assert_has(&view, sql, "Filter: ((r_regionkey = 1) OR (r_regionkey = 2))");
+}
+
+#[test]
+fn subqueries_become_joins() {
+    let view = Warehouse::new();
+    for condition in [
+        "exists (select from part b where a.p_size = b.p_size and not exists (select from part c where c.p_type = a.p_type))",
+        "not exists (select from part b where a.p_size = b.p_size and exists (select from part c where c.p_type = a.p_type))",
+        "exists (select from part b where a.p_size = b.p_size and b.p_name = (select max(p_name) from part c where c.p_size = a.p_size))",
+        "p_size = 1 or exists (select from lineitem where l_suppkey = a.p_partkey)",
+    ] {
+        assert_lacks(&view, &format!("select 1 from part a where {condition}"), "Apply");
+    }
+    assert_has(
+        &view,
+        "select 1 from part a join part b on a.p_size between b.p_size and b.p_size + 2",
+        "Interval Join",
+    );
+
+    let queue = "update orders set o_clerk = '' where o_orderkey in (select o_orderkey from orders limit 1 for update skip locked)";
+    assert_has(&view, queue, "Lookup Join");
+}
+
+#[test]
+fn a_node_prints_estimates_and_what_a_hook_adds() {
+    let plan = Warehouse::new().plan("select r_name from region where r_name <> 'a\"b'");
+    let root = tree(&plan, Costs::Shown, &mut |rel, node| {
+        node.actual = Some(Actual { startup_ms: 0.5, total_ms: 1.0, rows: 4.0, loops: 1 });
+        node.add("Inputs", Value::count(rel.inputs().len() as f64));
+    });
+    let title = "  ->  Seq Scan on region  (cost=20.00..120.43 rows=5 width=16) (actual time=0.500..1.000 rows=4 loops=1)";
+    assert_eq!(
+        root.text()[3..],
+        [title, "        Filter: (r_name <> 'a\"b'::character)", "        Inputs: 0"]
+    );
+
+    let json = root.json(&[("Execution Time".into(), Value::milliseconds(2.0))]);
+    assert!(json.starts_with("[\n  {\n    \"Plan\": {\n      \"Node Type\": \"Project\",\n"), "{json}");
+    assert!(json.ends_with("      ]\n    },\n    \"Execution Time\": 2.000\n  }\n]"), "{json}");
+    for member in [r#""Relation Name": "region","#, r#""Plan Rows": 5,"#, r#""Filter": "(r_name <> 'a\"b'::"#]
+    {
+        assert!(json.contains(member), "{json}");
+    }
+}
