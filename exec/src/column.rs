@@ -250,6 +250,15 @@ pub fn to_batch(
         .map_err(|e| ExecError::Internal(e.to_string()))
 }
 
+/// Columns of `types` as a batch. There may be none.
+///
+/// # Errors
+/// They do not fit the types: a fault in this program.
+pub fn batch(types: &[SqlType], columns: Vec<ArrayRef>, rows: usize) -> Result<RecordBatch, ExecError> {
+    let options = RecordBatchOptions::new().with_row_count(Some(rows));
+    Ok(RecordBatch::try_new_with_options(schema(types), columns, &options)?)
+}
+
 /// A batch to rows.
 ///
 /// # Errors

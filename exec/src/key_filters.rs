@@ -3,11 +3,11 @@
 //! A join reads all of its build side before it polls the other. A scan that starts without a filter is only slower.
 
 use crate::ExecError;
+use crate::batches::BatchExec;
 use crate::column::{self, Form};
 use crate::key::{common, is_native};
 use crate::lower::{Node, lower};
 use crate::scope::Scope;
-use crate::stream_node::stream_node;
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::datatypes::{DataType, Int16Type, Int32Type, Int64Type};
 use arrow::record_batch::RecordBatch;
@@ -51,15 +51,15 @@ pub(crate) fn awaited_by(rel: &Rel, scan: &Scan, scope: &Scope) -> Vec<Awaited> 
 }
 
 /// Lowers the left and the right side of a join.
-pub(crate) fn lower_sides(join: &Join, scope: &Scope) -> Result<(Node, Node), ExecError> {
+pub(crate) fn lower_sides(join: &Join, scope: &Scope) -> Result<[Node; 2], ExecError> {
     let collectors = collectors(join, scope);
     let mut probing = scope.clone();
     probing.key_filters.extend(collectors.iter().map(|collector| collector.promise.clone()));
 
     if builds_left(join) {
-        Ok((collecting(lower(&join.left, scope)?, collectors, scope)?, lower(&join.right, &probing)?))
+        Ok([collecting(lower(&join.left, scope)?, collectors), lower(&join.right, &probing)?])
     } else {
-        Ok((lower(&join.left, &probing)?, collecting(lower(&join.right, scope)?, collectors, scope)?))
+        Ok([lower(&join.left, &probing)?, collecting(lower(&join.right, scope)?, collectors)])
     }
 }
 
@@ -143,13 +143,11 @@ fn scans_with(rel: &Rel, column_id: usize) -> usize {
 }
 
 /// Passes the batches of `build` on, and keeps the promises after the last.
-fn collecting(build: Node, collectors: Vec<Collector>, scope: &Scope) -> Result<Node, ExecError> {
+fn collecting(build: Node, collectors: Vec<Collector>) -> Node {
     if collectors.is_empty() {
-        return Ok(build);
+        return build;
     }
-    let inner = scope.clone();
-    stream_node("KeyFilters", build.schema(), scope, move |task| {
-        let batches = stream::iter([build.execute(0, task)]).try_flatten().map_err(inner.fail());
+    BatchExec::plan("KeyFilters", build.schema(), [build], move |[batches], _| {
         let passed =
             stream::try_unfold((batches, collectors.clone()), |(mut batches, mut collectors)| async move {
                 let Some(batch) = batches.try_next().await? else {
@@ -159,7 +157,7 @@ fn collecting(build: Node, collectors: Vec<Collector>, scope: &Scope) -> Result<
                 collectors.iter_mut().try_for_each(|collector| collector.add(&batch))?;
                 Ok(Some((batch, (batches, collectors))))
             });
-        passed.boxed()
+        Ok(passed.boxed())
     })
 }
 

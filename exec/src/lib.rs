@@ -9,6 +9,7 @@
 
 mod aggregate;
 mod apply;
+mod batches;
 pub mod column;
 mod engine;
 mod error;
@@ -17,8 +18,10 @@ mod join;
 mod key_filters;
 mod key;
 mod lower;
+mod meter;
 mod output;
 mod recursive;
+mod resources;
 mod rows;
 mod scalar;
 mod scan;
@@ -26,12 +29,12 @@ mod scope;
 mod set;
 mod set_functions;
 mod source;
-mod stream_node;
 mod spill;
 mod vector;
 mod window;
 
 pub use engine::Engine;
 pub use error::ExecError;
+pub use resources::{SharedMemory, clear_spill_directory};
 pub use rows::RowStream;
-pub use source::{BoxError, ExecContext, ScanEnv, ScanSource};
+pub use source::{BoxError, ExecContext, Lookup, LookupBounds, Matches, ScanEnv, ScanSource};

@@ -67,10 +67,13 @@ pub(crate) fn row_count(
 /// # Errors
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
-    if let Some(chain) = Chain::ending_in(rel) {
-        return crate::scan::lower(rel, &chain, scope);
-    }
+    crate::meter::metered(rel, scope, |scope| match Chain::ending_in(rel) {
+        Some(chain) => crate::scan::lower(rel, &chain, scope),
+        None => lower_operator(rel, scope),
+    })
+}
 
+fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     let s = scope.clone();
     match &rel.kind {
         RelKind::Values(rows) => {

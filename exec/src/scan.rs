@@ -1,10 +1,12 @@
 //! The gateway's half of a chain (`planner::program::Chain`): it makes the program, sends it, and completes the answers.
 
+use crate::batches::{BatchExec, Batches};
 use crate::lower::{Node, row_count, sorted, types, without_outer};
+use crate::meter::Meter;
 use crate::program::{Body, Output, Prepared, Run};
 use crate::scope::Scope;
-use crate::stream_node::{BatchStream, stream_node};
 use crate::{ExecError, ScanEnv, aggregate, column, key_filters};
+use datafusion_common::DataFusionError;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use planner::plan::{Rel, Scan};
@@ -22,8 +24,8 @@ pub(crate) fn lower(rel: &Rel, chain: &Chain<'_>, scope: &Scope) -> Result<Node,
     let reader = Arc::new(Reader::new(chain, count.map(|count| count as u64), scope)?);
 
     match chain.top {
-        Top::Scan => batches(reader, rel, scope),
-        Top::First { keys, .. } => Ok(sorted(batches(reader, rel, scope)?, &types(rel), keys, count, scope)),
+        Top::Scan => Ok(batches(reader, rel)),
+        Top::First { keys, .. } => Ok(sorted(batches(reader, rel), &types(rel), keys, count, scope)),
         Top::Aggregate(a) => aggregate::lower_final(rel, a, scope, move || {
             let states = reader.outputs().try_filter_map(|output| {
                 std::future::ready(match output.body {
@@ -49,6 +51,8 @@ struct Reader {
     demand: Demand,
     /// It holds values of rows that a residency policy may forbid the cells to see.
     stays_here: bool,
+    /// Of a scan below the top of the chain, whose rows no stream carries.
+    meter: Option<Meter>,
 }
 
 impl Reader {
@@ -67,7 +71,9 @@ impl Reader {
             (Top::Scan, None) => Demand::Unknown,
             (Top::First { .. } | Top::Aggregate(_), _) => Demand::All,
         };
+        let profile = scope.run.ctx.profile.as_ref().filter(|_| !matches!(chain.top, Top::Scan));
         Ok(Reader {
+            meter: profile.map(|profile| Meter::new(profile, chain.bottom)),
             scope: scope.clone(),
             scan: without_outer(chain.bottom, chain.scan, scope)?,
             program,
@@ -108,14 +114,17 @@ impl Reader {
                 Err(error) => vec![Err(ExecError::Source(error.into()))],
             })
         });
-        Ok(outputs.boxed())
+        Ok(match &self.meter {
+            Some(meter) => meter.count(outputs.boxed(), |output| output.passed as usize),
+            None => outputs.boxed(),
+        })
     }
 }
 
-fn batches(reader: Arc<Reader>, rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+fn batches(reader: Arc<Reader>, rel: &Rel) -> Node {
     let schema = column::schema(&types(rel));
     let limit = if let Demand::AtMost(rows) = reader.demand { rows } else { u64::MAX };
-    stream_node("Scan", schema.clone(), scope, move |_| {
+    BatchExec::plan("Scan", schema.clone(), [], move |[], _| {
         let schema = schema.clone();
         let of_output = reader.outputs().map(move |output| match output?.body {
             Body::Batches(batches) if batches.iter().all(|batch| *batch.schema_ref() == schema) => {
@@ -123,12 +132,12 @@ fn batches(reader: Arc<Reader>, rel: &Rel, scope: &Scope) -> Result<Node, ExecEr
             }
             _ => Err(other_kind()),
         });
-        at_most(of_output.try_flatten().boxed(), limit)
+        Ok(at_most(of_output.try_flatten().map_err(DataFusionError::from).boxed(), limit))
     })
 }
 
 /// Asks for nothing after the last row.
-fn at_most(batches: BatchStream, limit: u64) -> BatchStream {
+fn at_most(batches: Batches, limit: u64) -> Batches {
     let limited = stream::try_unfold((batches, limit), |(mut batches, left)| async move {
         let next = if left == 0 { None } else { batches.try_next().await? };
         Ok(next.map(|batch| {

@@ -3,11 +3,13 @@
 mod expression;
 mod node;
 mod placement;
+mod profile;
 mod scan;
 
 pub use expression::show;
 pub use node::{Actual, Node, Value};
 pub use placement::place;
+pub use profile::{Counters, Profile, Timing};
 
 use crate::eval::{Env, computed_regions};
 use crate::plan::*;

@@ -57,7 +57,7 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         .with_disk_manager_builder(DiskManagerBuilder::default().with_mode(disk));
     let task = Arc::new(TaskContext::default().with_runtime(runtime.build_arc().unwrap()));
     let run = Run { plan: Arc::new(plan), ctx, slots: Arc::new([]), ctes: Arc::new([]), task };
-    Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new() }
+    Scope { run: Arc::new(run), outer: Vec::new(), working: Vec::new(), key_filters: Vec::new() }
 }
 
 fn roomy(params: &[Datum]) -> Scope {

@@ -5,7 +5,7 @@ use crate::column::{self, Builder, Form};
 use arrow::array::{ArrayRef, BinaryArray, NullBufferBuilder, PrimitiveArray, StringArray};
 use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{ArrowPrimitiveType, Int16Type, Int32Type, Int64Type};
-use arrow::record_batch::{RecordBatch, RecordBatchOptions};
+use arrow::record_batch::RecordBatch;
 use catalog::row::{FixedKeyPlace, IndexCodec};
 use datum::value_format::{self, peek};
 use datum::{Datum, SqlType};
@@ -73,7 +73,7 @@ impl Block<'_> {
     pub fn batch(&self, fetched: &[usize], rows: &[u32]) -> Result<RecordBatch, ExecError> {
         let types: Vec<SqlType> = fetched.iter().map(|at| self.decoder.types[*at]).collect();
         let columns = fetched.iter().map(|at| self.column(*at, rows)).collect::<Result<_, _>>()?;
-        batch_of(&types, columns, rows.len())
+        column::batch(&types, columns, rows.len())
     }
 
     pub fn column(&self, fetched: usize, rows: &[u32]) -> Result<ArrayRef, ExecError> {
@@ -97,15 +97,6 @@ impl Block<'_> {
             }
         }
     }
-}
-
-pub(super) fn batch_of(
-    types: &[SqlType],
-    columns: Vec<ArrayRef>,
-    rows: usize,
-) -> Result<RecordBatch, ExecError> {
-    let options = RecordBatchOptions::new().with_row_count(Some(rows));
-    Ok(RecordBatch::try_new_with_options(column::schema(types), columns, &options)?)
 }
 
 /// One column of some rows of a block. Usual values are copied from the stored bytes, and the others go by way of a datum.

@@ -1,13 +1,13 @@
 //! Takes blocks of entries through the filters and projections of a program, into its end.
 
-use super::block::{Block, Decoder, batch_of};
+use super::block::{Block, Decoder};
 use super::first::First;
 use super::output::{Body, Output};
-use crate::ExecError;
 use crate::aggregate::Groups;
 use crate::key_filters::for_each_hash;
 use crate::scalar::over_used;
 use crate::vector::Expr;
+use crate::{ExecError, column};
 use arrow::compute::concat_batches;
 use arrow::record_batch::RecordBatch;
 use datum::SqlType;
@@ -95,7 +95,7 @@ impl Prepared {
         for (exprs, types) in &self.projections {
             let columns =
                 exprs.iter().map(|expr| expr.evaluate(&batch, &self.env())).collect::<Result<_, _>>()?;
-            batch = batch_of(types, columns, batch.num_rows())?;
+            batch = column::batch(types, columns, batch.num_rows())?;
         }
         Ok(batch)
     }

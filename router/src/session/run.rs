@@ -441,6 +441,8 @@ impl Session {
                         eval: ctx.clone(),
                         catalog: catalog.clone(),
                         cancel: token.clone(),
+                        memory_bytes: self.query_memory_bytes(),
+                        profile: self.profile.upgrade(),
                     };
                     let txn = self.transaction();
                     Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
@@ -474,7 +476,12 @@ impl Session {
             eval: ctx.clone(),
             catalog: catalog.clone(),
             cancel: token.clone(),
+            memory_bytes: self.query_memory_bytes(),
+            profile: self.profile.upgrade(),
         };
+        if let Some(profile) = &query.profile {
+            profile.begin(&compiled.plan);
+        }
         match reader {
             Reader::Pipeline(p) => {
                 let slots = slots::evaluate(&self.services, compiled, &query, &txn).await?;
@@ -491,6 +498,10 @@ impl Session {
                 Ok(Source::Stream(parking_lot::Mutex::new(rows)))
             }
         }
+    }
+
+    fn query_memory_bytes(&self) -> usize {
+        self.shared.settings.lock().derived().query_memory_bytes
     }
 
     /// Begins the statement in the transaction, and gives the handle with which it reads.

@@ -25,6 +25,7 @@ pub struct Derived {
     pub idle_session_timeout: Option<Duration>,
     pub connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
+    pub query_memory_bytes: usize,
     pub time_zone: Arc<str>,
     pub date_style: DateStyle,
     pub date_order: DateOrder,
@@ -119,6 +120,16 @@ impl Settings {
     }
     pub fn version(&self) -> u64 {
         self.version
+    }
+    pub fn methods(&self) -> planner::Methods {
+        let is_on = |name| self.lookup(name).is_none_or(|value| value != "off");
+        planner::Methods {
+            hash_join: is_on("enable_hashjoin"),
+            merge_join: is_on("enable_mergejoin"),
+            nested_loop: is_on("enable_nestloop"),
+            seq_scan: is_on("enable_seqscan"),
+            index_scan: is_on("enable_indexscan"),
+        }
     }
     pub fn search_path(&self) -> Vec<String> {
         parameter::split_idents(&self.get("search_path").unwrap_or_default())
@@ -281,6 +292,7 @@ impl Settings {
                 count: count("tcp_keepalives_count"),
                 user_timeout: timeout("tcp_user_timeout"),
             },
+            query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,

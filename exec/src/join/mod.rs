@@ -1,0 +1,70 @@
+//! Joins, one file for each strategy. The planner chooses; all give the same rows.
+//!
+//! ```text
+//! hash       holds one side; partitions both on disk if that does not fit
+//! merge      holds the right rows of a few keys; keeps the left order
+//! interval   holds the right side, sorted; keeps the left order
+//! lookup     holds what a block of left rows has found; keeps the left order
+//! nested     DataFusion's, for conditions without a key
+//! ```
+
+mod condition;
+mod pairs;
+mod hash;
+mod merge;
+mod interval;
+mod lookup;
+mod not_in;
+
+use crate::ExecError;
+use crate::batches::{BatchExec, renamed};
+use crate::lower::{Node, types};
+use crate::scope::Scope;
+use condition::Condition;
+use datafusion_common::JoinType;
+use datafusion_physical_plan::joins::NestedLoopJoinExec;
+use planner::plan::{Join, JoinKind, JoinStrategy, Rel};
+use std::sync::Arc;
+
+pub(crate) fn lower(rel: &Rel, join: &Join, scope: &Scope) -> Result<Node, ExecError> {
+    if join.strategy == JoinStrategy::Lookup {
+        return lookup::lower(rel, join, scope);
+    }
+    if join.null_aware && join.kind == JoinKind::Anti {
+        return not_in::lower(rel, join, scope);
+    }
+
+    let inputs = crate::key_filters::lower_sides(join, scope)?;
+    let condition = Condition::of(join, scope);
+    let schema = crate::column::schema(&types(rel));
+    if join.strategy == JoinStrategy::Interval
+        && let Some(bounds) = interval::Bounds::of(join, scope)
+    {
+        return Ok(interval::lower(join, inputs, condition, bounds, schema));
+    }
+    if condition.left_keys.is_empty() {
+        let [left, right] = inputs;
+        let (kind, output) = (join_type(join.kind), Some(join.output.clone()));
+        let nested = NestedLoopJoinExec::try_new(left, right, condition.filter, &kind, output);
+        let nested: Node = Arc::new(nested.map_err(scope.fail())?);
+        return Ok(BatchExec::plan("NestedLoopJoin", schema.clone(), [nested], move |[pairs], _| {
+            Ok(renamed(pairs, schema.clone()))
+        }));
+    }
+
+    // The inputs of a merge are sorted by all keys, which is no order by some of them.
+    if join.strategy == JoinStrategy::Merge && condition.left_keys.len() == join.on.len() {
+        return Ok(merge::lower(join, inputs, condition, schema));
+    }
+    Ok(hash::lower(join, inputs, condition, schema, scope))
+}
+
+fn join_type(kind: JoinKind) -> JoinType {
+    match kind {
+        JoinKind::Inner => JoinType::Inner,
+        JoinKind::Left => JoinType::Left,
+        JoinKind::Full => JoinType::Full,
+        JoinKind::Semi => JoinType::LeftSemi,
+        JoinKind::Anti => JoinType::LeftAnti,
+    }
+}
