@@ -15,6 +15,7 @@ pub mod job;
 pub mod version;
 pub mod region;
 pub mod row;
+pub mod statistics;
 
 pub use descriptor::{
     ColumnDescriptor, ConstraintDescriptor, DatabaseDescriptor, DatabaseRegion, Descriptor, DescriptorKind,

@@ -15,6 +15,9 @@
 //! /system/69/1/ id, version              -> what the eraser has to delete
 //! /system/72/1/ domicile                 -> since when no database uses it
 //! /system/72/2/ domicile                 -> tombstone of a removed domicile
+//! /system/73/1/ table id                 -> TableCounts
+//! /domicile/73/2/ table id, index id     -> PartValues, in the domicile of their rows
+//! /system/73/3/                          -> until when the turn to analyse automatically is taken
 //! /system/65/, /system/66/               -> names (see `names`), locks of schema changes
 //! ```
 
@@ -32,6 +35,7 @@ pub const TABLE_GARBAGE: u32 = 69;
 pub const TABLE_ERRANDS: u32 = 21;
 pub const TABLE_WATCHED: u32 = 22;
 pub const TABLE_UNUSED_DOMICILES: u32 = 72;
+pub const TABLE_STATISTICS: u32 = 73;
 pub const TABLE_ROSTER: u32 = 63;
 pub const TABLE_ROUTER_MAIL: u32 = 64;
 
@@ -177,4 +181,25 @@ pub fn sequence_key(domicile: DomicileId, sequence: u32) -> Key {
     let mut out = key::index_prefix(domicile, key::TABLE_SEQUENCE, 1);
     encoding::put_u32(&mut out, sequence);
     out.into()
+}
+
+pub fn counts_key(table: u32) -> Key {
+    key::system_row(TABLE_STATISTICS, u64::from(table))
+}
+
+/// The common values and histograms of the rows that a primary index has in a domicile.
+pub fn values_key(domicile: DomicileId, table: u32, index: u32) -> Key {
+    let mut out = values_span(domicile, table).start.to_vec();
+    encoding::put_u32(&mut out, index);
+    out.into()
+}
+
+pub fn values_span(domicile: DomicileId, table: u32) -> Span {
+    let mut out = key::index_prefix(domicile, TABLE_STATISTICS, 2);
+    encoding::put_u32(&mut out, table);
+    Span::prefix(&out)
+}
+
+pub fn analysis_turn_key() -> Key {
+    key::index_prefix(DomicileId::SYSTEM, TABLE_STATISTICS, 3).into()
 }

@@ -18,6 +18,10 @@
 //! A row is a slice of datums by position in `TableDescriptor::columns`. NULL columns are left out of a value unless the
 //! column has a `missing_value`, which an absent column reads as.
 
+mod fields;
+
+pub use fields::Fields;
+
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
 use datum::{Datum, EnumType, TypeId, key, value_format};
 use kv::{Bytes, DomicileId, Key, Span};

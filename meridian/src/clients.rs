@@ -24,6 +24,10 @@ pub struct ClientOptions {
     /// Logs each log-in; refused ones are always logged
     #[arg(long, env = "MERIDIAN_LOG_CONNECTIONS")]
     log_connections: bool,
+    /// Whether this router analyses tables in the background
+    #[arg(long, value_name = "on|off", env = "MERIDIAN_AUTO_ANALYZE", default_value = "on", hide_possible_values = true,
+        action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new())]
+    auto_analyze: bool,
 }
 
 impl ClientOptions {
@@ -33,6 +37,7 @@ impl ClientOptions {
             tls_required: self.require_tls,
             superuser_certificate_required: self.require_superuser_certificate,
             log_connections: self.log_connections,
+            auto_analyze: self.auto_analyze,
             connections_max: self.max_connections,
             salt_seed: cluster_id.to_vec(),
             ..Default::default()

@@ -44,6 +44,10 @@ pub struct Options {
     /// Do not load the sample tables into a new database
     #[arg(long)]
     no_sample: bool,
+    /// Whether the routers analyse tables in the background
+    #[arg(long, value_name = "on|off", env = "MERIDIAN_AUTO_ANALYZE", default_value = "on", hide_possible_values = true,
+        action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new())]
+    auto_analyze: bool,
     /// Round trip between regions, in milliseconds: as if they lay that far apart
     #[arg(long, value_name = "MS", default_value_t = 0,
         value_parser = clap::value_parser!(u64).range(..=wan::ROUND_TRIP_MS_MAX))]
@@ -183,6 +187,7 @@ async fn start(
             router_id: id,
             region: region.to_owned(),
             tls: Some(tls.clone()),
+            auto_analyze: options.auto_analyze,
             ..Default::default()
         };
         let (router, upkeep) = sql::router(parts, router_options);

@@ -43,8 +43,9 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());
     let listen = backends::listen(router.services().clone(), parts.relays);
+    let statistics = router::statistics::upkeep(router.services().clone());
     let upkeep = async move {
-        tokio::join!(catalog.run(), sweep, listen);
+        tokio::join!(catalog.run(), sweep, listen, statistics);
     };
     (router, txn::watch::watched("router upkeep", upkeep))
 }

@@ -212,13 +212,12 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::DropOwned { roles, .. } => roles.iter().map(|role| DisposeOf { role, heir: None }).collect(),
         Ddl::Comment { on, .. } => commented(on).map(Own).into_iter().collect(),
 
+        Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
+        // It skips the tables of others with a warning.
+        Ddl::Analyze(_) => vec![],
+
         // These have no effect, or are refused for everybody.
-        Ddl::Vacuum { .. }
-        | Ddl::Analyze { .. }
-        | Ddl::CreateExtension { .. }
-        | Ddl::DropExtension { .. }
-        | Ddl::Reindex
-        | Ddl::Cluster => vec![],
+        Ddl::CreateExtension { .. } | Ddl::DropExtension { .. } | Ddl::Reindex | Ddl::Cluster => vec![],
     }
 }
 

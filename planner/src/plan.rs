@@ -612,6 +612,8 @@ pub struct Lookups {
     pub by_rows: bool,
     /// The computed tables that it reads, by schema and name.
     pub views: std::collections::BTreeSet<(String, String)>,
+    /// The columns that it reads of them, by the table's name and their position.
+    pub view_columns: std::collections::BTreeSet<(String, usize)>,
 }
 
 /// A statement, ready to run.

@@ -7,6 +7,7 @@
 //! auth      from a connection to a session
 //! session   statements, transactions, settings
 //! backends  the sessions of all routers: what they wait for, signals to them
+//! statistics  of tables: in memory, and renewed in the background
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
 //! ```
@@ -19,6 +20,7 @@ pub mod metrics;
 pub mod server;
 pub mod session;
 mod signals;
+pub mod statistics;
 pub mod wire;
 
 pub use auth::make_verifier;

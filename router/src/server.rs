@@ -41,6 +41,8 @@ pub struct RouterOptions {
     /// A superuser must show an admin certificate of this cluster besides the password.
     pub superuser_certificate_required: bool,
     pub log_connections: bool,
+    /// Whether `statistics::upkeep` analyses the tables that sessions change.
+    pub auto_analyze: bool,
     /// Unknown to clients and the same in all routers of a cluster: roles that do not exist get their salts from it.
     pub salt_seed: Vec<u8>,
     /// Sessions at most, the slots that are kept for superusers included.
@@ -60,6 +62,7 @@ impl Default for RouterOptions {
             tls_required: false,
             superuser_certificate_required: false,
             log_connections: false,
+            auto_analyze: false,
             salt_seed: rand::random::<[u8; 16]>().to_vec(),
             connections_max: 500 + RESERVED_SLOTS,
             authentication_timeout: Duration::from_secs(60),
@@ -78,6 +81,8 @@ pub struct Services {
     pub monitor: Monitor,
     pub statistics: Statistics,
     pub row_ids: Arc<RowIds>,
+    pub(crate) analyses: Arc<crate::statistics::Cache>,
+    pub(crate) changes: crate::statistics::Changes,
     pub admission: Admission,
     pub options: RouterOptions,
     /// Microseconds since 2000-01-01.
@@ -301,6 +306,8 @@ impl Router {
                 monitor,
                 statistics: Statistics::default(),
                 row_ids,
+                analyses: Arc::default(),
+                changes: Default::default(),
                 admission: Admission::new(options.connections_max),
                 options,
                 started_micros,

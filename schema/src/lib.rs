@@ -6,6 +6,7 @@
 //! lease     which transactions use which objects
 //! publish   commits descriptors, and waits for the users of the old ones
 //! jobs      changes that need the stored rows
+//! statistics  ANALYZE, and where its results lie
 //! attached  runs them within a statement
 //! ddl       statements, which edit the private descriptors of their transaction
 //! store     wires these together for a router
@@ -22,10 +23,11 @@ mod lease;
 mod publish;
 mod estimate;
 mod jobs;
-mod inspect;
 mod attachments;
 mod transaction;
 mod seam;
+pub mod statistics;
+mod inspect;
 mod editor;
 mod attached;
 mod ddl;
@@ -40,7 +42,7 @@ mod store;
 pub use abandoned::{TemporarySchemas, sweep_temporary};
 pub use attached::wait_for_holder;
 pub use change::DescriptorChange;
-pub use ddl::check_by_row;
+pub use ddl::{check_by_row, column_position};
 pub use domiciles::used_domiciles;
 pub use editor::look_ahead;
 pub use explain::is_explainable;

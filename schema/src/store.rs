@@ -200,4 +200,8 @@ impl CatalogStore for KvCatalogStore {
     fn note_statement(&self, took: std::time::Duration) {
         self.jobs.note_statement(took);
     }
+
+    fn rest(&self, worked: std::time::Duration) -> BoxFuture<'_, ()> {
+        Box::pin(self.jobs.rest(worked))
+    }
 }

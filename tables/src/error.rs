@@ -158,6 +158,7 @@ pub enum Severity {
     Error,
     Warning,
     Notice,
+    Info,
 }
 
 impl Severity {
@@ -167,6 +168,7 @@ impl Severity {
             Severity::Error => "ERROR",
             Severity::Warning => "WARNING",
             Severity::Notice => "NOTICE",
+            Severity::Info => "INFO",
         }
     }
 }

@@ -5,6 +5,7 @@
 //! policy           policies in WebAssembly: loading modules, asking them
 //! snapshot         descriptors in memory
 //! sequence         counters, and the blocks of them that sessions cache
+//! statistics       what ANALYZE has found, and where its values may go
 //! activity         what sessions show of themselves
 //! session_catalog  the catalog as one session sees it; `lookup` and `defaults` find names in it
 //! rights           proofs that a right was asked for
@@ -17,6 +18,7 @@ pub mod names;
 pub mod policy;
 pub mod snapshot;
 pub mod sequence;
+pub mod statistics;
 pub mod activity;
 mod session_catalog;
 mod lookup;

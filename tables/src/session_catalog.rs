@@ -5,6 +5,7 @@ use crate::defaults;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::query::QueryError;
 use crate::snapshot::CatalogSnapshot;
+use crate::statistics::Analysis;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
 use catalog::descriptor::privilege;
@@ -12,6 +13,7 @@ use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
+use planner::statistics::TableStatistics;
 use planner::view::{CatalogView, VirtualTable};
 use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
 use std::borrow::Cow;
@@ -65,6 +67,8 @@ pub struct SessionCatalog {
     pub settings: Arc<dyn Fn() -> Vec<SettingRow> + Send + Sync>,
     /// The sessions of all routers when the statement began, for pg_stat_activity and pg_locks.
     pub survey: Arc<dyn Fn() -> Arc<Survey> + Send + Sync>,
+    /// The statistics that are in memory, by table id.
+    pub analysis: Arc<dyn Fn(u32) -> Option<Arc<Analysis>> + Send + Sync>,
 }
 
 /// One row of pg_settings.
@@ -232,5 +236,9 @@ impl CatalogView for SessionCatalog {
     }
     fn policy_module(&self, name: &str) -> Option<u32> {
         self.snapshot.policy_module_named(self.database_id, name).map(|(id, _)| id)
+    }
+    fn statistics(&self, table_id: u32) -> Option<Arc<TableStatistics>> {
+        let (analysis, table) = ((self.analysis)(table_id)?, self.snapshot.table(table_id)?);
+        analysis.fit(self.snapshot.database_by_id(self.database_id)?, &table.descriptor)
     }
 }

@@ -17,6 +17,7 @@
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
 //! sequences           where they stand
 //! sessions            cursors, prepared statements, TLS, counters of databases
+//! statistics          what ANALYZE has found
 //! time_zones          their names and abbreviations
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
@@ -51,6 +52,7 @@ mod routines;
 mod sequences;
 mod sessions;
 mod sources;
+mod statistics;
 mod time_zones;
 mod types;
 
@@ -60,6 +62,7 @@ mod tests;
 pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
 pub use sources::{Source, source_of};
+pub use statistics::{ShownStatistics, shown_statistics};
 
 use async_trait::async_trait;
 use datum::{Datum, DatumError};
@@ -162,9 +165,9 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_description" => relations::pg_description(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
         "pg_indexes" => relations::pg_indexes(rows, catalog),
-        "pg_stat_all_tables" | "pg_stat_user_tables" | "pg_statio_all_tables" | "pg_statio_user_tables" => {
-            relations::pg_stat_tables(rows, catalog);
-        }
+        "pg_stat_all_tables" | "pg_stat_user_tables" => statistics::pg_stat_tables(rows, catalog),
+        "pg_statio_all_tables" | "pg_statio_user_tables" => relations::pg_statio_tables(rows, catalog),
+        "pg_stats" => statistics::pg_stats(rows, catalog),
         "pg_stat_all_indexes"
         | "pg_stat_user_indexes"
         | "pg_statio_all_indexes"

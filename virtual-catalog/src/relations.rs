@@ -1,6 +1,7 @@
 //! pg_class and what hangs on it: columns, indexes, constraints, defaults, sequences, dependencies, comments.
 
 use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
+use super::statistics::Shown;
 use super::{defaults, names, print, types};
 use catalog::descriptor::ElementState;
 use catalog::rights;
@@ -41,11 +42,13 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relnatts: count(d.table.columns.len()), relispopulated: true, relreplident: b'n',
         });
     }
+    let statistics = Shown::of(catalog);
     for (id, t) in tables(catalog) {
+        let (tuples, pages) = statistics.size(id, t);
         let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.temporary.is_some());
         row!(rows, {
             oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_HEAP, relfilenode: id,
-            reltuples: Datum::Float4(-1.0), relhasindex: shown_indexes(t).next().is_some(),
+            relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
             relpersistence: if temporary { b't' } else { b'p' },
             relkind: b'r', relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
             relispopulated: true, relreplident: b'd', relhastriggers: t.has_references(),
@@ -54,7 +57,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for index in shown_indexes(t) {
             row!(rows, {
                 oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_BTREE,
-                relfilenode: index.oid, reltuples: Datum::Float4(-1.0), relpersistence: b'p', relkind: b'i',
+                relfilenode: index.oid, reltuples: tuples.clone(), relpersistence: b'p', relkind: b'i',
                 relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
                 relreplident: b'n',
             });
@@ -372,13 +375,13 @@ pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// The statistics views of user tables: names only, nothing is counted.
-pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+/// Names only: no blocks are counted.
+pub fn pg_statio_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
         row!(rows, { relid: id, schemaname: catalog.snapshot.schema_name(t.schema_id), relname: &t.name });
     }
 }
-/// As `pg_stat_tables`, for indexes.
+/// As `pg_statio_tables`, for indexes.
 pub fn pg_stat_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
         for index in shown_indexes(t) {

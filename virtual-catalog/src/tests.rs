@@ -152,6 +152,7 @@ fn catalog() -> Arc<SessionCatalog> {
         virtuals: Arc::new(Virtuals::new(Arc::new(NoCluster))),
         settings: Arc::new(Vec::new),
         survey: Arc::new(Arc::default),
+        analysis: Arc::new(|_| None),
     })
 }
 fn call(name: &str, args: &[Datum]) -> String {

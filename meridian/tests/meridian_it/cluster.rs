@@ -99,6 +99,7 @@ impl Cluster {
         if cell.name.ends_with(ZONES[0]) {
             command.args(["--listen-sql", &sql]);
         }
+        command.env("MERIDIAN_AUTO_ANALYZE", "off");
         command.args(&self.options).stdout(Stdio::null()).stderr(log.expect("a log"));
         command.spawn().expect("the program starts")
     }

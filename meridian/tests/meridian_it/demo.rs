@@ -47,6 +47,8 @@ impl Demo {
             ])
             .arg(data)
             .args(options)
+            // It would change plans and traffic at moments that no test knows.
+            .env("MERIDIAN_AUTO_ANALYZE", "off")
             .stdout(Stdio::piped())
             .stderr(log)
             .spawn()

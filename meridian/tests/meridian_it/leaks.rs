@@ -239,6 +239,27 @@ async fn change_people(client: &Client) {
     run(client, "check table people, notes_eu, notes_us; explain create index on people (age)").await;
 }
 
+/// Every router analyses all tables, plans with the statistics and shows them. Only those at home get values.
+async fn analyze_everywhere(place: &Place, homes: [(&Markers, &str); 2]) {
+    for region in REGIONS {
+        let client = place.connect(region).await;
+        run(&client, "analyze; explain select from people, notes_eu e, notes_us u where e.body = u.mark")
+            .await;
+        for (markers, table) in homes {
+            let shown = format!(
+                "select histogram_bounds from pg_stats where tablename = '{table}' and attname = 'mark'"
+            );
+            let shown = rows(&client, &shown).await;
+            assert_eq!(
+                markers.find(shown.as_bytes()).is_some(),
+                region == markers.region,
+                "{table} in {region}"
+            );
+            assert!(!shown.is_empty(), "the counts of {table} are missing in {region}");
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() {
     let mut place = Place::create().await;
@@ -285,6 +306,7 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     let client = place.connect("ap-south").await;
     becomes_true(&client, "select bool_and(state in ('succeeded', 'failed')) from meridian_catalog.jobs")
         .await;
+    analyze_everywhere(&place, homes).await;
     for table in ["ranges", "table_ranges", "jobs", "cells", "traffic"] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }

@@ -99,6 +99,17 @@ impl std::fmt::Display for ObjectName {
     }
 }
 
+/// ANALYZE or VACUUM.
+#[derive(Clone, Debug)]
+pub struct Analyze {
+    pub is_vacuum: bool,
+    /// Whether it gathers statistics.
+    pub gathers: bool,
+    pub verbose: bool,
+    /// Each with the columns that the statement names. Empty: all tables of the database.
+    pub tables: Vec<(ObjectName, Vec<String>)>,
+}
+
 #[derive(Clone, Debug)]
 pub enum Ddl {
     CreateDatabase {
@@ -288,14 +299,10 @@ pub enum Ddl {
         on: CommentObject,
         text: Option<String>,
     },
-    /// VACUUM and ANALYZE: nothing to do, but the tables must exist.
-    Vacuum {
-        analyze: bool,
-        /// Each with the columns that the statement names.
-        tables: Vec<(ObjectName, Vec<String>)>,
-    },
-    Analyze {
-        tables: Vec<(ObjectName, Vec<String>)>,
+    Analyze(Analyze),
+    /// ALTER SYSTEM SET autovacuum.
+    SetAutovacuum {
+        is_on: bool,
     },
     /// CREATE EXTENSION and its kin, which the router may know by name.
     CreateExtension {

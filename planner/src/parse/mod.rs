@@ -2,6 +2,7 @@
 //! that psql and pg_dump send (`OPERATOR(pg_catalog.~)`, COPY options) decide what is accepted.
 
 mod alter_options;
+mod analyze;
 mod as_of;
 pub mod ast;
 pub mod ddl;

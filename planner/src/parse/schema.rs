@@ -18,6 +18,7 @@ impl Parser<'_> {
         Ok(Some(match word.as_str() {
             "create" => self.create(at)?,
             "drop" => self.drop(at)?,
+            "alter" if self.is_autovacuum_switch() => self.autovacuum_switch()?,
             "alter" => self.alter(at)?,
             "truncate" => {
                 self.eat("table");
@@ -43,28 +44,8 @@ impl Parser<'_> {
             "grant" => self.grant()?,
             "revoke" => self.revoke()?,
             "comment" => self.comment()?,
-            "vacuum" => {
-                let mut analyze = false;
-                if self.eat_punct('(') {
-                    while !self.eat_punct(')') {
-                        analyze |= self.is_any(&["analyze", "analyse"]);
-                        if *self.peek() == Tok::End {
-                            return self.unexpected();
-                        }
-                        self.pos += 1;
-                    }
-                } else {
-                    while self.is_any(&["full", "freeze", "verbose", "analyze", "analyse"]) {
-                        analyze |= self.is_any(&["analyze", "analyse"]);
-                        self.pos += 1;
-                    }
-                }
-                Ddl::Vacuum { analyze, tables: self.vacuum_tables()? }
-            }
-            "analyze" | "analyse" => {
-                self.eat("verbose");
-                Ddl::Analyze { tables: self.vacuum_tables()? }
-            }
+            "vacuum" => self.vacuum_statement()?,
+            "analyze" | "analyse" => self.analyze_statement()?,
             "reindex" => {
                 self.skip_to_end();
                 Ddl::Reindex
@@ -83,15 +64,6 @@ impl Parser<'_> {
         while !matches!(self.peek(), Tok::End | Tok::Punct(';')) {
             self.pos += 1;
         }
-    }
-    fn vacuum_tables(&mut self) -> Result<Vec<(ObjectName, Vec<String>)>> {
-        if matches!(self.peek(), Tok::End | Tok::Punct(';')) {
-            return Ok(vec![]);
-        }
-        self.comma_list(|p| {
-            let name = p.object_name()?;
-            Ok((name, if p.is_punct('(') { p.paren_names()? } else { vec![] }))
-        })
     }
     pub(super) fn cascade(&mut self) -> bool {
         if self.eat("cascade") {

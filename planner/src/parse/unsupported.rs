@@ -23,7 +23,6 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("alter table", "all in tablespace", "ALTER TABLE ALL IN TABLESPACE"),
     ("alter table", "not of", "ALTER TABLE ... NOT OF"),
     ("alter user", "mapping for", "ALTER USER MAPPING"),
-    ("analyze", "analyze (", "ANALYZE with options in parentheses"),
     ("comment", "on domain _", "COMMENT ON CONSTRAINT of a domain"),
     ("copy", "( delete", "COPY (DELETE ...)"),
     ("copy", "( insert", "COPY (INSERT ...)"),

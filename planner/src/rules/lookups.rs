@@ -37,6 +37,7 @@ pub(super) fn add_result(lookups: &mut Lookups, columns: &[Column], scans: usize
 pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
     if let RelKind::VirtualScan(scan) = &rel.kind {
         lookups.views.insert((scan.schema.to_string(), scan.name.to_string()));
+        lookups.view_columns.extend(scan.fetch.iter().map(|at| (scan.name.to_string(), *at)));
     }
     for scalar in node_scalars_mut(rel) {
         add_scalar(lookups, scalar);

@@ -78,6 +78,7 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
                 answer.catalog = lease.answer_encoded(question).await;
             }
         }
+        Some(Wish::Analysed(news)) => crate::statistics::exchange::hear(services, &news.table_ids, news.at),
         _ => {}
     }
     answer

@@ -1,6 +1,6 @@
 //! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
 
-use super::message::{Answer, Question, Wish};
+use super::message::{Analysed, Answer, Question, Wish};
 use super::{Backend, Signal, Survey};
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
@@ -71,6 +71,11 @@ pub async fn abort(services: &Services, victim: &Backend) {
         is_delivered(send(services, only(victim.router_id), victim.pid, Wish::Abort(victim.query_start)))
             .await;
     }
+}
+
+/// Tells all routers that tables have new statistics.
+pub async fn announce_statistics(services: &Services, table_ids: Vec<u32>, at: kv::Timestamp) {
+    send(services, RelayAsk::default(), 0, Wish::Analysed(Analysed { table_ids, at })).count().await;
 }
 
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.

@@ -19,7 +19,7 @@ pub(super) struct Question {
     /// Of the session that is to be cancelled or signalled.
     #[prost(int32, tag = 2)]
     pub pid: i32,
-    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111")]
+    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 180")]
     pub wish: Option<Wish>,
 }
 
@@ -40,6 +40,18 @@ pub(super) enum Wish {
     /// The statement that began at this time is the victim of a deadlock.
     #[prost(int64, tag = 111)]
     Abort(i64),
+    #[prost(message, tag = 180)]
+    Analysed(Analysed),
+}
+
+/// Tables have new statistics, or none any more.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Analysed {
+    #[prost(uint32, repeated, tag = 1)]
+    pub table_ids: Vec<u32>,
+    /// The changes up to this time have been seen.
+    #[prost(message, required, tag = 2)]
+    pub at: kv::Timestamp,
 }
 
 #[derive(Clone, PartialEq, Message)]

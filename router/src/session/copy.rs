@@ -107,6 +107,7 @@ impl Session {
         };
         self.services.metrics.copied_rows.inc_by(rows);
         self.counters.inserted.add(rows);
+        self.count_changes(plan.table.id, rows);
         Ok(format!("COPY {rows}"))
     }
 

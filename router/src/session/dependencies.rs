@@ -129,6 +129,14 @@ impl CatalogView for Recorder<'_> {
         self.ask(("qualify_sequence", None, name), |c, _, name| c.qualify_sequence(name), is_same_result)
     }
 
+    fn statistics(&self, id: u32) -> Option<Arc<planner::statistics::TableStatistics>> {
+        self.ask(
+            ("statistics", None, &id.to_string()),
+            move |c, _, _| c.statistics(id),
+            |old, new| old.as_ref().map(Arc::as_ptr) == new.as_ref().map(Arc::as_ptr),
+        )
+    }
+
     /// A new type changes no plan, unless its name does.
     fn enums(&self) -> EnumTypes {
         self.ask(

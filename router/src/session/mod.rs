@@ -9,6 +9,8 @@
 //! write        INSERT, UPDATE and DELETE, once their source is open
 //! analyze      EXPLAIN ANALYZE
 //! check        CHECK TABLE
+//! vacuum       ANALYZE and VACUUM
+//! statistics   what plans and views get of them, and what a commit does to them
 //! forecast     EXPLAIN of a schema change
 //! as_of        AS OF SYSTEM TIME
 //! activity     what pg_stat_activity shows
@@ -64,9 +66,11 @@ mod slots;
 mod source;
 mod statement_log;
 mod state;
+mod statistics;
 mod temporary;
 mod transaction;
 mod uses;
+mod vacuum;
 mod waits;
 mod write;
 
@@ -124,6 +128,7 @@ pub struct Session {
 struct CatalogKey {
     snapshot: Arc<CatalogSnapshot>,
     settings_version: u64,
+    statistics_version: statistics::StatisticsVersion,
 }
 
 /// Who logged in to which database, as authentication found it.
@@ -154,6 +159,7 @@ impl Session {
             virtuals: services.virtuals.clone(),
             settings: Arc::new(Vec::new),
             survey: Arc::new(Arc::default),
+            analysis: Arc::new(|_| None),
         });
         let clock = services.db.clock().clone();
         let now = SessionShared::micros(clock.now().wall_ns);
@@ -164,6 +170,7 @@ impl Session {
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
             others: Default::default(),
+            shown_statistics: Default::default(),
             read_only: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),
@@ -249,9 +256,11 @@ impl Session {
             self.kept_or(newest).await?
         };
         let settings_version = self.shared.settings.lock().version();
+        let statistics_version = self.statistics_version();
         if let Some((have, catalog)) = &self.catalog
             && Arc::ptr_eq(&have.snapshot, &snapshot)
             && have.settings_version == settings_version
+            && have.statistics_version == statistics_version
         {
             return Ok(catalog.clone());
         }
@@ -290,9 +299,10 @@ impl Session {
                 shared.upgrade().map(|s| s.settings.lock().rows()).unwrap_or_default()
             }),
             survey: Arc::new(move || surveyor.upgrade().map(|s| s.survey()).unwrap_or_default()),
+            analysis: self.analysis_source(),
         });
         *self.shared.catalog.lock() = catalog.clone();
-        self.catalog = Some((CatalogKey { snapshot, settings_version }, catalog.clone()));
+        self.catalog = Some((CatalogKey { snapshot, settings_version, statistics_version }, catalog.clone()));
         Ok(catalog)
     }
     /// Plans a statement; `time`: when it reads, if it says so. What it names and is not there may have been made through
@@ -313,7 +323,12 @@ impl Session {
         }
 
         let fenced = self.services.catalog.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
-        let (catalog, first) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
+        let (mut catalog, mut first) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
+        if let Ok((compiled, _)) = &first
+            && self.await_statistics(&compiled.plan, &catalog).await
+        {
+            (catalog, first) = self.look_up(time, |catalog| prepared.plan(catalog)).await?;
+        }
         let is_in_doubt = match &first {
             Ok((compiled, _)) => uses::may_depend_on(&compiled.plan, &fenced),
             Err(error) => error.is_undefined() || !fenced.is_empty(),

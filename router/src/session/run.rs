@@ -381,8 +381,13 @@ impl Session {
                 if mode.autocommit {
                     self.consider_deferring(std::slice::from_ref(&bound.prepared));
                 }
-                self.use_ddl(ddl, &catalog).await?;
+                let emptied = self.use_ddl(ddl, &catalog).await?;
                 let tag = match ddl.as_ref() {
+                    Ddl::Analyze(statement) => Box::pin(self.analyze_tables(&catalog, statement)).await?,
+                    Ddl::SetAutovacuum { is_on } => {
+                        catalog.allow_change(ddl)?;
+                        Box::pin(self.switch_autovacuum(*is_on)).await?
+                    }
                     Ddl::CreateTableAs(create) => {
                         let types = &compiled.plan.parameters;
                         self.create_table_as(wire, &catalog, create, bound, types).await?
@@ -397,6 +402,7 @@ impl Session {
                         Box::pin(self.reporter().beside(wire, self.ddl(&catalog, text, &ddl))).await?.0
                     }
                 };
+                emptied.into_iter().for_each(|id| self.update_at_commit(id, None));
                 if mode.autocommit {
                     self.commit_reporting(wire).await?;
                 }
@@ -475,6 +481,9 @@ impl Session {
     ) -> SqlResult<Source> {
         if compiled.plan.needs_backends {
             Box::pin(self.take_survey()).await;
+        }
+        if !compiled.plan.lookups.views.is_empty() {
+            Box::pin(self.read_shown_statistics(&compiled.plan, catalog)).await?;
         }
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.begin_reading(&compiled.plan, catalog);

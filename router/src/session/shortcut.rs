@@ -68,6 +68,7 @@ impl Session {
             fenced = self.services.catalog.lease().map(|lease| lease.fenced_ids()).unwrap_or_default();
             if !Arc::ptr_eq(&key.snapshot, &self.services.catalog.current()?)
                 || key.settings_version != self.shared.settings.lock().version()
+                || key.statistics_version != self.statistics_version()
             {
                 return None;
             }

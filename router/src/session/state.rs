@@ -17,6 +17,10 @@ impl SessionState for SessionShared {
         &self.sequences
     }
 
+    fn shown_statistics(&self) -> Arc<tables::statistics::Analyses> {
+        self.shown_statistics.lock().clone()
+    }
+
     fn cursors(&self) -> Vec<CursorRow> {
         self.cursors.rows()
     }

@@ -38,7 +38,7 @@ impl LogLevel {
         match &statement.kind {
             StatementKind::Ddl(ddl) => match **ddl {
                 Ddl::Truncate { .. } => LogLevel::Mod,
-                Ddl::Vacuum { .. } | Ddl::Analyze { .. } => LogLevel::All,
+                Ddl::Analyze(_) => LogLevel::All,
                 _ => LogLevel::Ddl,
             },
             StatementKind::Insert(_) | StatementKind::Update(_) | StatementKind::Delete(_) => LogLevel::Mod,

@@ -32,6 +32,7 @@ struct NamedSavepoint {
     writes: Savepoint,
     schema: SchemaTransaction,
     drops_at_commit: usize,
+    statistics_updates: usize,
     read_only: bool,
 }
 
@@ -73,6 +74,7 @@ pub struct TxnContext {
     pub start_micros: i64,
     pub not_before: Timestamp,
     pub deferred: Deferred,
+    pub(super) statistics: super::statistics::Pending,
 }
 
 impl TxnContext {
@@ -156,7 +158,7 @@ impl Session {
         let context = std::mem::take(&mut self.txn);
         self.portals.retain(|_, p| p.is_held());
         let has_begun = context.has_begun();
-        let TxnContext { block, txn, mut schema, mut uses, .. } = context;
+        let TxnContext { block, txn, mut schema, mut uses, statistics, .. } = context;
         let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
         let interrupt = shield.interrupted().map(drop);
@@ -189,6 +191,7 @@ impl Session {
             };
             if block == Block::Explicit { error.with_retry(Retry::Never) } else { error }
         })?;
+        self.commit_statistics(statistics).await;
         if let Some(waiter) = waiter {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
@@ -304,6 +307,7 @@ impl Session {
         self.txn.not_before.forward(not_before);
         self.txn.uses = Uses::default();
         self.txn.kept_catalog = None;
+        self.txn.statistics = Default::default();
         self.txn.statement_start = None;
         Box::pin(self.txn.schema.roll_back()).await;
     }
@@ -322,6 +326,7 @@ impl Session {
             writes: txn.savepoint(),
             schema: self.txn.schema.clone(),
             drops_at_commit: self.txn.drop_at_commit.len(),
+            statistics_updates: self.txn.statistics.updates.len(),
             read_only: self.txn.read_only,
         });
         self.txn.deferred.push_savepoint();
@@ -368,6 +373,7 @@ impl Session {
         self.txn.read_only = read_only;
         self.txn.schema.roll_back_to(&self.txn.savepoints[at].schema);
         self.txn.drop_at_commit.truncate(self.txn.savepoints[at].drops_at_commit);
+        self.txn.statistics.updates.truncate(self.txn.savepoints[at].statistics_updates);
         self.txn.copied_drafts.clear();
         self.portals.retain(|_, p| p.savepoints <= Some(at));
         Ok(())

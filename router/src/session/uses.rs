@@ -25,11 +25,11 @@ impl Session {
         self.use_objects(named_by(plan, snapshot), snapshot).await
     }
 
-    /// Other schema changes lock their objects, but TRUNCATE writes rows as a DELETE does.
+    /// Other schema changes lock their objects, but TRUNCATE writes rows as a DELETE does. Returns the tables that it empties.
     ///
     /// # Errors
     /// As `use_objects`.
-    pub(super) async fn use_ddl(&mut self, ddl: &Ddl, catalog: &SessionCatalog) -> SqlResult<()> {
+    pub(super) async fn use_ddl(&mut self, ddl: &Ddl, catalog: &SessionCatalog) -> SqlResult<BTreeSet<u32>> {
         let mut found = Vec::new();
         if let Ddl::Truncate { names, .. } = ddl {
             for name in names {
@@ -47,8 +47,9 @@ impl Session {
         }
 
         Box::pin(self.hold_altered_among(emptied.iter().copied().collect(), &catalog.snapshot)).await?;
-        let uses = emptied.into_iter().flat_map(|id| [Use::read(id), Use::write(id)]).collect();
-        self.use_objects(uses, &catalog.snapshot).await
+        let uses = emptied.iter().flat_map(|id| [Use::read(*id), Use::write(*id)]).collect();
+        self.use_objects(uses, &catalog.snapshot).await?;
+        Ok(emptied)
     }
 
     /// For a statement that needs no objects besides those that its transaction has.

@@ -80,6 +80,7 @@ impl Session {
         let tag = write.tag(progress.count);
         self.end_write(scope, progress.changes, mode).await?;
         self.counters.count_write(&compiled.plan.kind, progress.count);
+        self.count_changes(write.codec.table.id, progress.count);
         if !write.returns_rows() {
             return Ok(Finished::tag(tag));
         }

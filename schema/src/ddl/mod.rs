@@ -2,6 +2,7 @@
 //! becomes a job.
 
 mod database;
+pub use alter::position as column_position;
 pub use database::{public_database, public_schema};
 mod defaults;
 mod moving;
@@ -253,8 +254,8 @@ pub async fn execute(
             truncate::restart_identities(edit, names, Dependents::of(*cascade)).await?;
             "TRUNCATE TABLE"
         }
-        // See `truncate`; CREATE TABLE AS is the session's.
-        Ddl::CreateTableAs(_) | Ddl::Vacuum { .. } | Ddl::Analyze { .. } | Ddl::Reindex | Ddl::Cluster => {
+        // See `truncate`; the others are the session's.
+        Ddl::CreateTableAs(_) | Ddl::Analyze(_) | Ddl::SetAutovacuum { .. } | Ddl::Reindex | Ddl::Cluster => {
             return Err(SqlError::internal("this statement does not change the catalog"));
         }
     };

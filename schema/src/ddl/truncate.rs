@@ -1,4 +1,4 @@
-//! TRUNCATE, VACUUM and ANALYZE: statements that name tables like schema changes do, and change no table's descriptor.
+//! TRUNCATE, which names tables like schema changes do, and changes no table's descriptor.
 //!
 //! TRUNCATE deletes every entry of every index inside the transaction: it is serializable with all other statements and can
 //! be rolled back, as in PostgreSQL, at the price of one tombstone for each row.
@@ -29,11 +29,6 @@ fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
     }
 }
 
-fn must_exist(session: &DdlSession, name: &ObjectName, columns: &[String]) -> SqlResult<()> {
-    let table = table(session, name)?;
-    columns.iter().try_for_each(|column| super::alter::position(&table.descriptor, column).map(drop))
-}
-
 /// Runs the statement if it is of this kind; the command's tag. There is none yet if `restart_identities` has to follow.
 ///
 /// # Errors
@@ -53,14 +48,6 @@ pub async fn run(
             let restarts =
                 *restart_identity && !owned_sequences(&session.catalog.snapshot, &tables).is_empty();
             Ok((!restarts).then_some("TRUNCATE TABLE"))
-        }
-        Ddl::Vacuum { tables, .. } => {
-            tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
-            Ok(Some("VACUUM"))
-        }
-        Ddl::Analyze { tables } => {
-            tables.iter().try_for_each(|(name, columns)| must_exist(session, name, columns))?;
-            Ok(Some("ANALYZE"))
         }
         Ddl::Reindex => Err(SqlError::unsupported("REINDEX is not supported: indexes do not bloat")),
         Ddl::Cluster => {

@@ -4,6 +4,7 @@ use super::finding::Finding;
 use super::part;
 use super::subject::Subject;
 use crate::estimate;
+use crate::statistics::{self, LongPasses};
 use catalog::{Feature, rewrite::StepSettings};
 use futures::future::BoxFuture;
 use kv::{Bytes, DomicileId, Timestamp, key};
@@ -130,18 +131,22 @@ async fn carry_out(db: &Db, order: Order) -> SqlResult<Answer> {
 pub struct CellTasks {
     db: Db,
     foreign_keys: ForeignKeyTasks,
+    long_passes: LongPasses,
 }
 
 impl CellTasks {
     /// `db` is a client in the cell's region.
     pub fn new(db: Db) -> CellTasks {
-        CellTasks { db, foreign_keys: ForeignKeyTasks::default() }
+        CellTasks { db, foreign_keys: ForeignKeyTasks::default(), long_passes: LongPasses::default() }
     }
 }
 
 impl TaskRunner for CellTasks {
     fn run<'a>(&'a self, txn: &'a Transaction, work: Bytes) -> BoxFuture<'a, Bytes> {
         Box::pin(async move {
+            if let Some(answer) = statistics::serve(&self.db, &self.long_passes, work.clone()).await {
+                return answer;
+            }
             let Some(order) = Order::decode(work.clone()).ok().filter(|order| order.work.is_some()) else {
                 return self.foreign_keys.run(txn, work).await;
             };

@@ -10,6 +10,7 @@ use super::{failure, record, runs};
 use crate::lease::Waiter;
 use crate::rows;
 use crate::rows::garbage::{self, Garbage};
+use crate::rows::statistics::erase_values;
 use catalog::DescriptorKind;
 use catalog::reserved::{self, JobIndex};
 use kv::{DomicileId, Span, Timestamp, block::BlockBuilder, request::Ingest};
@@ -196,6 +197,7 @@ async fn strike_off(txn: &Transaction, entries: &[(Garbage, Garbage)]) -> Result
         if entry.index_ids.is_empty() {
             txn.delete(reserved::descriptor_key(entry.id)).await?;
             txn.delete(reserved::watched_key(entry.id)).await?;
+            txn.delete(reserved::counts_key(entry.id)).await?;
         }
         // Erasers of earlier releases have noted the domiciles that they had done.
         for domicile in queued.domicile_ids.iter().filter(|_| queued.version == 0) {
@@ -209,8 +211,11 @@ async fn erase_in(cx: &Context, entry: &Garbage, domicile: DomicileId) -> SqlRes
     let stored = cx.object(entry.id).await?;
     await_last_writers(cx, entry.id, stored.as_ref()).await?;
 
+    let spans = entry.spans(domicile, stored.as_ref());
+    erase_values(&cx.db, entry.id, domicile, &spans).await?;
+
     let mut erased = 0;
-    for whole in &entry.spans(domicile, stored.as_ref()) {
+    for whole in &spans {
         let mut unread = Some(whole.clone());
         while let Some(rest) = unread {
             let (rows, resume) = erase_block(cx, entry, domicile, rest).await?;

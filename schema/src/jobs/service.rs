@@ -99,4 +99,9 @@ impl Jobs {
     pub fn note_statement(&self, took: Duration) {
         self.0.brake.note_statement(took);
     }
+
+    /// Puts other work under the brake, between two of its pages.
+    pub async fn rest(&self, worked: Duration) {
+        self.0.brake.rest(worked).await;
+    }
 }

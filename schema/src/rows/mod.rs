@@ -4,6 +4,7 @@ mod read;
 mod references;
 pub mod locks;
 pub mod garbage;
+pub mod statistics;
 mod write;
 mod verify;
 

@@ -25,5 +25,6 @@ mod in_transaction;
 mod jobs;
 mod cache;
 mod explain;
+mod statistics;
 mod races;
 mod large_tables;

@@ -155,7 +155,8 @@ impl World {
             tune(number, &mut options);
         }
         let store = KvCatalogStore::new(db.clone(), Arc::new(places), options);
-        let options = RouterOptions { router_id, region: region.to_owned(), ..Default::default() };
+        let options =
+            RouterOptions { router_id, region: region.to_owned(), auto_analyze: true, ..Default::default() };
         let router = Router::new(
             db.clone(),
             store.clone(),

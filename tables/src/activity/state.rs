@@ -3,6 +3,7 @@
 use super::listing::{CursorRow, StatementRow};
 use super::statistics::DatabaseCounters;
 use crate::sequence::Sequences;
+use crate::statistics::Analyses;
 use datum::context::SessionInfo;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ pub trait RouterState: Send + Sync {
 /// A running session.
 pub trait SessionState: SessionInfo {
     fn sequences(&self) -> &Mutex<Sequences>;
+    /// The statistics of tables that it has read for the views of its statement.
+    fn shown_statistics(&self) -> Arc<Analyses>;
     fn cursors(&self) -> Vec<CursorRow>;
     fn statements(&self) -> Vec<StatementRow>;
     /// `None` once the router has stopped.

@@ -72,7 +72,14 @@ pub async fn run_in(
     let Some(rule) = Rule::new(table, new)? else { return Ok(()) };
     let source = IndexCodec::new(table.id, &table.descriptor, &table.descriptor.primary)?;
     let work = Arc::new(Pass { snapshot, rule, version, moves, refusal: Mutex::default() });
-    pass::run_in(cx, part, &source, work).await
+    let passed = pass::run_in(cx, part, &source, work).await;
+
+    // The statistics of this region may hold values of rows that have left it.
+    if moves {
+        let table_span = kv::key::table_span(part.domicile, table.id);
+        rows::statistics::erase_values(&cx.db, table.id, part.domicile, &[table_span]).await?;
+    }
+    passed
 }
 
 struct Pass {

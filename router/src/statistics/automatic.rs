@@ -1,0 +1,124 @@
+//! Analyses the tables that are due, one at a time in the whole cluster. While none is, it sends nothing.
+
+use super::cache::AGE_MAX;
+use super::changes::THRESHOLD_ROWS;
+use super::exchange;
+use crate::server::Services;
+use catalog::TableDescriptor;
+use futures::future::BoxFuture;
+use kv::{Timestamp, timestamp::CLOSED_LAG_NS};
+use schema::statistics::store::{Present, Updates};
+use schema::statistics::{Analyst, Request, Trigger, turn};
+use std::sync::Arc;
+use std::time::Duration;
+use tables::SqlResult;
+use tokio::time::sleep;
+
+/// How often the router looks at its own counters, and after how long it goes on when it has just dealt with a table.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+const NEXT_TABLE_AFTER: Duration = Duration::from_millis(100);
+
+/// Keeps the router's statistics fresh for as long as the returned future runs.
+pub fn upkeep(services: Arc<Services>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        // A statement that always takes its shortcut would never notice the age of its statistics.
+        let age = async {
+            loop {
+                sleep(AGE_MAX).await;
+                services.analyses.have_plans_checked();
+            }
+        };
+        tokio::join!(age, analyse_due_tables(&services));
+    })
+}
+
+fn now(services: &Services) -> Timestamp {
+    services.db.clock().now().to_timestamp()
+}
+
+async fn analyse_due_tables(services: &Arc<Services>) {
+    if !services.options.auto_analyze {
+        return;
+    }
+
+    let mut pause = LOOK_EVERY;
+    loop {
+        sleep(pause).await;
+        pause = LOOK_EVERY;
+        let Some(id) = services.changes.next_due(now(services)) else { continue };
+
+        match attend_to(services, id).await {
+            Ok(next) => pause = next,
+            Err(error) => {
+                tracing::debug!(table = id, code = error.code().0, "the table is analysed later");
+                services.changes.postpone(id, now(services));
+            }
+        }
+    }
+}
+
+/// Returns how long to pause.
+async fn attend_to(services: &Arc<Services>, id: u32) -> SqlResult<Duration> {
+    let (db, at) = (&services.db, now(services).saturating_sub_ns(CLOSED_LAG_NS));
+    if !turn::is_switched_on(db).await? {
+        // The changes are forgotten, or an idle router would keep asking.
+        while let Some(id) = services.changes.next_due(now(services)) {
+            services.changes.note_analysis(id, Timestamp::MAX, 0);
+        }
+        return Ok(LOOK_EVERY);
+    }
+    let Some(table) = turn::lasting_table(db, id, at).await? else {
+        services.changes.note_analysis(id, Timestamp::MAX, 0);
+        return Ok(NEXT_TABLE_AFTER);
+    };
+    if still_due(services, id, &table).await?.is_none() {
+        return Ok(NEXT_TABLE_AFTER);
+    }
+
+    match turn::in_turn(db, Box::pin(analyse(services, id, &table, at))).await? {
+        Some(analysed) => analysed.map(|()| NEXT_TABLE_AFTER),
+        None => Ok(LOOK_EVERY),
+    }
+}
+
+/// Compares the changes with the stored statistics, which another router may have renewed.
+async fn still_due(services: &Services, id: u32, table: &TableDescriptor) -> SqlResult<Option<Present>> {
+    let present = Present::read(&services.db, table.database_id, &[id]).await?;
+    match present.tables.get(&id) {
+        None => services.changes.note_analysis(id, Timestamp::MAX, 0),
+        // Its new primary index was not complete at the time of the read.
+        Some(stored) if stored.table.primary.id != table.primary.id => return Ok(None),
+        Some(stored) => {
+            if let Some(counts) = stored.counts.as_ref().filter(|counts| counts.describe(table)) {
+                services.changes.note_analysis(id, counts.at, counts.rows());
+            }
+        }
+    }
+    Ok(services.changes.is_due(id, now(services)).then_some(present))
+}
+
+async fn analyse(services: &Arc<Services>, id: u32, table: &TableDescriptor, at: Timestamp) -> SqlResult<()> {
+    let Some(present) = still_due(services, id, table).await? else { return Ok(()) };
+    let Some(stored) = present.tables.get(&id) else { return Ok(()) };
+    let analyst = Analyst {
+        db: &services.db,
+        catalog: &*services.catalog,
+        database: &present.database,
+        region: &services.options.region,
+        at,
+        trigger: Trigger::Automatic,
+        long_passes: Default::default(),
+    };
+    let request = Request { table_id: id, table: &stored.table, column_ids: None, writer: None };
+    let analysis = analyst.analyze(request).await?;
+
+    // A new table that is nearly empty may be filled at any moment, and a plan for no rows would be the worst then.
+    let rows = analysis.counts.rows();
+    if stored.counts.is_some() || rows > THRESHOLD_ROWS {
+        let updates = Updates::from([(id, Some(Arc::new(analysis)))]);
+        exchange::publish(services, table.database_id, at, updates).await?;
+        tracing::debug!(table = id, rows, "the table is analysed");
+    }
+    services.changes.note_analysis(id, at, rows);
+    Ok(())
+}

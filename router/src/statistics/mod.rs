@@ -1,0 +1,18 @@
+//! A router's statistics of tables.
+//!
+//! ```text
+//! cache       what sessions plan with
+//! changes     the rows that statements have changed since the last ANALYZE
+//! exchange    loads statistics, stores new ones, and tells the other routers
+//! automatic   analyses tables in the background
+//! ```
+//! Nothing here polls: a router reads statistics when a statement needs them, and looks at a table when statements have changed it.
+
+mod cache;
+mod changes;
+pub(crate) mod exchange;
+mod automatic;
+
+pub use automatic::upkeep;
+pub(crate) use cache::Cache;
+pub(crate) use changes::Changes;

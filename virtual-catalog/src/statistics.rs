@@ -1,0 +1,123 @@
+//! What ANALYZE has found: `pg_stats`, `pg_stat_user_tables`, and the sizes in `pg_class`.
+//!
+//! The session reads the statistics before the statement runs, and only if the statement asks for such a column.
+
+use super::definition::{self, Rows, row, texts};
+use super::relations::tables;
+use catalog::statistics::{Runs, TableCounts};
+use catalog::{ColumnDescriptor, TableDescriptor, descriptor::privilege};
+use datum::{Datum, EvalContext, TypeId, text_format};
+use planner::plan::Lookups;
+use planner::statistics::ColumnStatistics;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::statistics::Analyses;
+
+/// PostgreSQL's, so that tools which multiply `relpages` by it get the size.
+const PAGE_BYTES: u64 = 8_192;
+/// PostgreSQL shows more distinct values than this share of the rows as a negative fraction.
+const SCALING_SHARE: f64 = 0.1;
+const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
+const COUNTED: [&str; 7] = [
+    "reltuples",
+    "relpages",
+    "n_live_tup",
+    "last_analyze",
+    "last_autoanalyze",
+    "analyze_count",
+    "autoanalyze_count",
+];
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ShownStatistics {
+    Counts,
+    Values,
+}
+
+/// What a statement with these look-ups shows of statistics.
+pub fn shown_statistics(lookups: &Lookups) -> Option<ShownStatistics> {
+    if lookups.views.iter().any(|(_, name)| name == "pg_stats") {
+        return Some(ShownStatistics::Values);
+    }
+    let is_counted = |(name, at): &(String, usize)| {
+        let column = definition::find("pg_catalog", name).and_then(|found| found.table.columns.get(*at));
+        column.is_some_and(|(column, _)| COUNTED.contains(&&**column))
+    };
+    lookups.view_columns.iter().any(is_counted).then_some(ShownStatistics::Counts)
+}
+
+/// The statistics that the session has read for its statement.
+pub struct Shown(Arc<Analyses>);
+
+impl Shown {
+    pub fn of(catalog: &SessionCatalog) -> Shown {
+        Shown(catalog.session().map(|session| session.shown_statistics()).unwrap_or_default())
+    }
+
+    fn counts(&self, id: u32, table: &TableDescriptor) -> Option<&TableCounts> {
+        self.0.get(&id).map(|analysis| &analysis.counts).filter(|counts| counts.describe(table))
+    }
+
+    /// `reltuples` and `relpages`.
+    pub fn size(&self, id: u32, table: &TableDescriptor) -> (Datum, i32) {
+        let Some(counts) = self.counts(id, table) else { return (Datum::Float4(-1.0), 0) };
+        (
+            Datum::Float4(counts.rows() as f32),
+            i32::try_from(counts.bytes.div_ceil(PAGE_BYTES)).unwrap_or(i32::MAX),
+        )
+    }
+}
+
+pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let (shown, never) = (Shown::of(catalog), TableCounts::default());
+    let last = |runs: Runs| {
+        (runs.count > 0).then(|| Datum::Timestamptz((runs.last_ns / 1_000) as i64 - POSTGRES_EPOCH_MICROS))
+    };
+
+    for (id, table) in tables(catalog) {
+        let counts = shown.counts(id, table).unwrap_or(&never);
+        row!(rows, {
+            relid: id, schemaname: catalog.snapshot.schema_name(table.schema_id), relname: &table.name,
+            n_live_tup: counts.rows() as i64, last_analyze: last(counts.manual), last_autoanalyze: last(counts.automatic),
+            analyze_count: counts.manual.count as i64, autoanalyze_count: counts.automatic.count as i64,
+        });
+    }
+}
+
+/// The columns of the tables that the role may read.
+pub fn pg_stats(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return };
+    let shown = Shown::of(catalog);
+    let eval = EvalContext { enums: catalog.snapshot.enums_of(catalog.database_id), ..Default::default() };
+
+    for (id, table) in tables(catalog).filter(|(id, _)| catalog.need(*id, privilege::SELECT).is_ok()) {
+        let found = shown.0.get(&id).and_then(|analysis| analysis.fit(database, table));
+        let Some(found) = found.filter(|found| found.rows > 0.0) else { continue };
+
+        for column in table.visible_columns() {
+            let Some(known) = found.columns.get(&column.id) else { continue };
+            let print = |value: &Datum| text_format::output(value, TypeId(column.type_oid), &eval);
+            let (common, histogram) = (&known.common, &known.histogram);
+            let fractions = common.iter().map(|(_, fraction)| Datum::Float4(*fraction as f32));
+            row!(rows, {
+                schemaname: catalog.snapshot.schema_name(table.schema_id), tablename: &table.name, attname: &column.name,
+                inherited: false, null_frac: Datum::Float4(known.null_fraction as f32), avg_width: width(column, known),
+                n_distinct: Datum::Float4(n_distinct(known.distinct, found.rows) as f32),
+                most_common_vals: (!common.is_empty()).then(|| texts(common.iter().map(|(value, _)| print(value)))),
+                most_common_freqs: (!common.is_empty()).then(|| Datum::array(TypeId::FLOAT4, fractions.collect())),
+                histogram_bounds: (!histogram.is_empty()).then(|| texts(histogram.iter().map(print))),
+            });
+        }
+    }
+}
+
+fn width(column: &ColumnDescriptor, known: &ColumnStatistics) -> i32 {
+    match TypeId(column.type_oid).width() {
+        fixed if fixed > 0 => fixed.into(),
+        _ => known.width_bytes as i32,
+    }
+}
+
+fn n_distinct(distinct: f64, rows: f64) -> f64 {
+    if distinct > rows * SCALING_SHARE { -distinct / rows } else { distinct }
+}
