@@ -19,9 +19,11 @@
 //! column has a `missing_value`, which an absent column reads as.
 
 mod column;
+mod fields;
 mod layout;
 
 pub use column::FixedKeyPlace;
+pub use fields::Fields;
 pub use layout::Layout;
 
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};

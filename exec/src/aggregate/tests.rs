@@ -23,6 +23,10 @@ impl ScanSource for NoTables {
         stream::empty().boxed()
     }
 
+    fn read(&self, _: &Scan, _: ScanEnv, _: Order) -> BoxStream<'static, Result<Piece, BoxError>> {
+        stream::empty().boxed()
+    }
+
     async fn virtual_scan(&self, _: &VirtualScan) -> Result<Vec<Row>, BoxError> {
         Ok(Vec::new())
     }
