@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -54,6 +54,10 @@ generate: ## writes the definitions in the chart and the Kustomize base from the
 bench: ## Meridian beside PostgreSQL 15, release build; ARGS="--seconds 5 --clients 8 --cases read,update"
 	@$(CARGO) build --release --workspace --bin meridian
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench.sh $(ARGS)
+
+bench-queries: ## TPC-H beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS=--help lists the options
+	@$(if $(MERIDIAN),,$(CARGO) build --release --workspace --bin meridian)
+	@MERIDIAN="$(or $(MERIDIAN),$(TARGET_DIR)/release/meridian)" scripts/bench-queries.sh $(ARGS)
 
 bench-schema: ## schema changes beside PostgreSQL 15, release build; ARGS="--cases quick,far,crowded,index"
 	@$(CARGO) build --release --workspace --bin meridian

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # PostgreSQL 15 to compare with: one server alone, and one whose commits wait for one of two standbys.
 #   bench-postgres.sh start DIR   DIR holds `password`, server.crt and server.key; prints the URL of `alone`, then of `quorum`
-#   bench-postgres.sh stop DIR    ends them at once: the data is thrown away
+#   bench-postgres.sh alone DIR   starts only `alone`, on the data that it has from an earlier start, if any; prints its URL
+#   bench-postgres.sh stop DIR    ends them at once
 # BASE_PORT (26400): alone, quorum and its standbys a and b listen on BASE_PORT+31..34. Run as root it becomes user postgres,
 # for PostgreSQL refuses root.
 set -euo pipefail
-[ $# -eq 2 ] || { echo "usage: $0 start|stop DIR" >&2; exit 2; }
+[ $# -eq 2 ] || { echo "usage: $0 start|alone|stop DIR" >&2; exit 2; }
 dir=$(realpath "$2")
 base=${BASE_PORT:-26400}
 bin=/usr/lib/postgresql/15/bin
@@ -32,14 +33,22 @@ max_wal_size = 4GB
 CONF
 }
 
-start() {
+prepare() {
   [ "$(id -u)" != 0 ] || chown -R postgres: "$dir"
   chmod 600 "$dir/server.key"
   export PGPASSWORD
   PGPASSWORD=$(cat "$dir/password")
-  create alone
+  url="postgresql://root:$PGPASSWORD@127.0.0.1"
+}
+alone() {
+  prepare
+  [ -e "$dir/alone" ] || create alone
+  unprivileged "$bin/pg_ctl" status -D "$dir/alone" >/dev/null || launch alone $((base + 31))
+  echo "$url:$((base + 31))/postgres?sslmode=require"
+}
+start() {
+  alone
   create quorum
-  launch alone $((base + 31))
   launch quorum $((base + 32))
   local name port=$((base + 33))
   for name in a b; do
@@ -48,9 +57,7 @@ start() {
     launch $name $port
     port=$((port + 1))
   done
-  local url="postgresql://root:$PGPASSWORD@127.0.0.1"
   psql -X -q "$url:$((base + 32))/postgres" -c "alter system set synchronous_standby_names = 'ANY 1 (a, b)'" -c "select pg_reload_conf()" >/dev/null
-  echo "$url:$((base + 31))/postgres?sslmode=require"
   echo "$url:$((base + 32))/postgres?sslmode=require"
 }
 stop() {
@@ -62,6 +69,7 @@ stop() {
 
 case $1 in
 start) start ;;
+alone) alone ;;
 stop) stop ;;
-*) echo "usage: $0 start|stop DIR" >&2 && exit 2 ;;
+*) echo "usage: $0 start|alone|stop DIR" >&2 && exit 2 ;;
 esac

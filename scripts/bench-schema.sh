@@ -5,5 +5,5 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/bench/peers.sh
 
-/usr/bin/python3 -u scripts/bench_schema.py --binary "$MERIDIAN" --work "$work" \
-  --postgres "${postgres[0]}" --meridian "${cells[@]}" "$@"
+/usr/bin/python3 -B -u scripts/bench/schema.py --binary "$MERIDIAN" --work "$work" \
+  --postgres "${postgres[@]}" --meridian "${cells[@]}" "$@"

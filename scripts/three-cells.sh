@@ -3,7 +3,7 @@
 #   three-cells.sh start DIR   makes certificates and the cluster at the first call, starts what does not run, prints URLs and process ids
 #   three-cells.sh stop DIR    stops the router, then the cells, and waits for them
 # BASE_PORT (26300): cells listen on BASE_PORT+1..3, their metrics on BASE_PORT+11..13, SQL on BASE_PORT+21..23 (embedded routers),
-# the router's SQL on BASE_PORT+20 and its metrics on BASE_PORT+10. CELL_ARGS: more options for each cell.
+# the router's SQL on BASE_PORT+20 and its metrics on BASE_PORT+10. CELL_ARGS: more options for each cell. ROUTER=none: only the cells.
 set -euo pipefail
 
 usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
@@ -63,14 +63,17 @@ start() {
     "$bin" init --join "$cells" --certs "$dir/certs/admin" --password-file "$password_file"
     touch "$dir/initialized"
   fi
-  launch router router --join "$cells" --certs "$dir/certs/router" --listen-sql "127.0.0.1:$((base + 20))" \
+  [ "${ROUTER:-}" = none ] || launch router router --join "$cells" --certs "$dir/certs/router" --listen-sql "127.0.0.1:$((base + 20))" \
     --listen-http "127.0.0.1:$((base + 10))" --spill-dir "$dir/router-spill" --policy-cache "$dir/router-policies"
   for i in 1 2 3; do until_ready "cell$i" $((base + 10 + i)) "^ready"; done
-  until_ready router $((base + 10)) "^ready"
-  for name in cell1 cell2 cell3 router; do echo "$name process $(running "$name")"; done
+  for name in cell1 cell2 cell3; do echo "$name process $(running "$name")"; done
   local password
   password=$(cat "$password_file")
-  echo "router postgresql://root:$password@127.0.0.1:$((base + 20))/app?sslmode=require"
+  if [ "${ROUTER:-}" != none ]; then
+    until_ready router $((base + 10)) "^ready"
+    echo "router process $(running router)"
+    echo "router postgresql://root:$password@127.0.0.1:$((base + 20))/app?sslmode=require"
+  fi
   for i in 1 2 3; do echo "cell$i postgresql://root:$password@127.0.0.1:$((base + 20 + i))/app?sslmode=require"; done
 }
 

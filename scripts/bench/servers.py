@@ -6,6 +6,7 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import psycopg
 
@@ -36,6 +37,22 @@ class Server:
                     ticks += sum(map(int, fields[11:15]))
         return ticks / os.sysconf("SC_CLK_TCK")
 
+    def await_rest(self, wait_s=REST_WAIT_S):
+        """Waits until it no longer digests what came before."""
+        for _ in range(wait_s):
+            before = self.cpu_s()
+            time.sleep(1)
+            if self.cpu_s() - before < 0.1:
+                return
+        print(f"{self.name} is still at work after {wait_s} s")
+
+    def ask(self, query):
+        with self.connect() as client:
+            return client.execute(query).fetchall()
+
+    def in_database(self, name):
+        return replace(self, urls=[urlsplit(url)._replace(path=f"/{name}").geturl() for url in self.urls])
+
 
 class Servers:
     def __init__(self, options):
@@ -49,8 +66,7 @@ class Servers:
         self.meridian = Server("meridian", options.meridian, pids(*(f"three/cell{number}.pid" for number in (1, 2, 3))))
 
     def ask(self, query):
-        with self.meridian.connect() as client:
-            return client.execute(query).fetchall()
+        return self.meridian.ask(query)
 
     def listeners(self):
         """Meridian through each of its cells alone."""
@@ -69,12 +85,7 @@ class Servers:
 
     def await_rest(self):
         """What Meridian does in the background must not slow PostgreSQL's next turn."""
-        for _ in range(REST_WAIT_S):
-            before = self.meridian.cpu_s()
-            time.sleep(1)
-            if self.meridian.cpu_s() - before < 0.1:
-                return
-        print(f"Meridian is still at work after {REST_WAIT_S} s")
+        self.meridian.await_rest()
 
     def pin_apart(self):
         """Pins the range of the branches to another cell than the other ranges."""

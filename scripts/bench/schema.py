@@ -2,9 +2,6 @@
 
 import argparse
 import itertools
-import os
-import re
-import subprocess
 import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
@@ -13,9 +10,10 @@ from random import randrange
 from statistics import median
 
 import psycopg
+from launch import demo
+from servers import Servers
 
 WAN_MS = 50
-REST_S = 3
 REST_WAIT_S = 120
 TABLE = "create table {t} (id int primary key, a int, b int)"
 INDEXES = ["create index on {t} (a)", "create index on {t} (b)"]
@@ -60,10 +58,10 @@ def one_round(client, times):
 def compare(options):
     """Gives PostgreSQL's and Meridian's milliseconds by case. Meridian's rounds go through its three routers in turn."""
     theirs, ours = defaultdict(list), defaultdict(list)
-    postgres, routers = connect(options.postgres), [connect(url) for url in options.meridian]
+    postgres, routers = connect(options.postgres[0]), [connect(url) for url in options.meridian]
     for number in range(options.rounds):
         router = number % len(routers)
-        for client, url, times in (postgres, options.postgres, theirs), (routers[router], options.meridian[router], ours):
+        for client, url, times in (postgres, options.postgres[0], theirs), (routers[router], options.meridian[router], ours):
             one_round(client, times)
             times["log in"].append(timed_ms(lambda: connect(url).close()))
 
@@ -104,31 +102,22 @@ def p99_of_reads(reader, rows, is_over):
     return sorted(times)[len(times) * 99 // 100]
 
 
-def await_rest():
-    """Waits until the machine is idle, so that no server still digests what came before."""
-
-    def busy_ticks():
-        user, nice, system = map(int, Path("/proc/stat").read_text().split()[1:4])
-        return user + nice + system
-
-    for _ in range(REST_WAIT_S // REST_S):
-        before = busy_ticks()
-        time.sleep(REST_S)
-        if busy_ticks() - before < 0.15 * REST_S * os.sysconf("SC_CLK_TCK"):
-            return
-    print(f"the machine is still at work after {REST_WAIT_S} s")
-
-
 def index(options):
     print(f"\n{f'an index on {options.rows} rows':28} alone_s  with_reader_s  p99_before_ms  p99_during_ms  p99_ratio")
     alone = {}
-    for name, url in ("PostgreSQL", options.postgres), ("Meridian", options.meridian[0]):
+    servers = Servers(options)
+
+    def rest():
+        for server in servers.postgres, servers.meridian:
+            server.await_rest(REST_WAIT_S)
+
+    for name, url in ("PostgreSQL", options.postgres[0]), ("Meridian", options.meridian[0]):
         client, reader = connect(url), psycopg.connect(url, autocommit=True)
         load(client, options.rows)
 
-        await_rest()
+        rest()
         alone[name] = timed_ms(client.execute, "create index on big (a)") / 1000
-        await_rest()
+        rest()
 
         # The first turn warms the caches.
         for seconds in 10, 5:
@@ -143,17 +132,11 @@ def index(options):
 
 
 def far(options):
-    arguments = f"--no-sample --wan-ms {WAN_MS} --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0".split()
-    demo = subprocess.Popen([options.binary, "demo", "--data-dir", f"{options.work}/demo", *arguments], stdout=subprocess.PIPE, text=True)
-    try:
-        greeting = "".join(itertools.takewhile(lambda line: "Ctrl-C stops" not in line, demo.stdout))
-        regions = [(connect(url), defaultdict(list)) for url in re.findall(r"postgresql://[^']*", greeting)]
+    with demo(options.binary, options.work / "demo", WAN_MS) as server:
+        regions = [(connect(url), defaultdict(list)) for url in server.urls]
         for client, times in regions:
             for _ in range(5):
                 one_round(client, times)
-    finally:
-        demo.kill()
-        demo.wait()
 
     print(f"\nround trips of {WAN_MS} ms, from each region")
     for name in CHANGES:
@@ -162,8 +145,9 @@ def far(options):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    for name in "--binary", "--work", "--postgres":
-        parser.add_argument(name, required=True)
+    parser.add_argument("--binary", required=True)
+    parser.add_argument("--work", type=Path, required=True)
+    parser.add_argument("--postgres", nargs=2, required=True)
     parser.add_argument("--meridian", nargs="+", required=True)
     parser.add_argument("--cases", default="quick,far,crowded,index")
     for name, default in ("--rounds", 90), ("--tables", 10_000), ("--databases", 300), ("--rows", 10_000_000):

@@ -1,0 +1,122 @@
+"""Starts and stops servers whose data lies in a directory, which may be one of an earlier run."""
+
+import fcntl
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from urllib.request import urlopen
+
+from servers import Server
+
+SCRIPTS = Path(__file__).resolve().parent.parent
+CELLS = ["cell1", "cell2", "cell3"]
+
+
+@contextmanager
+def directory(kept=None):
+    """The kept directory, or one that goes at the end, after SIGTERM too."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    work = kept.resolve() if kept else Path(tempfile.mkdtemp())
+    work.mkdir(parents=True, exist_ok=True)
+    # PostgreSQL runs as another user.
+    work.chmod(0o755)
+    try:
+        yield work
+    finally:
+        if not kept:
+            shutil.rmtree(work)
+
+
+def counter(ports, name, counts=lambda labels: True):
+    """The sum of a metric over the processes that serve HTTP on these ports, and over the labels that count."""
+    total = 0
+    for port in ports:
+        with urlopen(f"http://127.0.0.1:{port}/metrics") as page:
+            for labels, value in re.findall(rf"^{name}(?:{{(.*)}})? (\S+)$", page.read().decode(), re.M):
+                total += float(value) * counts(dict(re.findall(r'(\w+)="([^"]*)"', labels)))
+    return int(total)
+
+
+class Peers:
+    """Three cells, each with a router, and one PostgreSQL."""
+
+    def __init__(self, binary, work, cell_arguments=""):
+        self.binary, self.work = Path(binary).resolve(), work
+        work.mkdir(exist_ok=True)
+        self.lock = open(work / "lock", "w")
+        try:
+            fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise SystemExit(f"another run uses {work}") from None
+
+        # The cells remember each other's addresses, so a directory keeps its first ports.
+        if not (work / "port").exists():
+            (work / "port").write_text(os.environ.get("BASE_PORT", "26400"))
+        base = int((work / "port").read_text())
+        self.http_ports = [base + 11, base + 12, base + 13]
+        self.environment = os.environ | {"MERIDIAN": str(self.binary), "BASE_PORT": str(base), "ROUTER": "none"}
+        self.environment["CELL_ARGS"] = f"{cell_arguments} {os.environ.get('CELL_ARGS', '')}"
+
+    def script(self, name, task, folder):
+        command = [SCRIPTS / name, task, self.work / folder]
+        return subprocess.run(command, env=self.environment, check=True, stdout=subprocess.PIPE, text=True, process_group=0).stdout
+
+    def running(self):
+        """The process ids of the cells that run, by name."""
+        pids = {}
+        for name in CELLS:
+            with suppress(OSError):
+                pid = int((self.work / f"three/{name}.pid").read_text())
+                if f"{self.work}/three/certs" in Path(f"/proc/{pid}/cmdline").read_text():
+                    pids[name] = pid
+        return pids
+
+    def start(self):
+        """Cells that were left running go on, unless they run another binary."""
+        if not all(self.binary.samefile(f"/proc/{pid}/exe") for pid in self.running().values()):
+            self.script("three-cells.sh", "stop", "three")
+        self.start_cells()
+
+        home = self.work / "postgres"
+        if not home.exists():
+            home.mkdir()
+            shutil.copy(self.work / "three/password", home)
+            for end in "crt", "key":
+                shutil.copy(self.work / f"three/certs/cell1/node.{end}", home / f"server.{end}")
+        url = self.script("bench-postgres.sh", "alone", "postgres").strip()
+        self.postgres = Server("postgres", [url] * 3, (home / "alone/postmaster.pid").read_text().split()[:1])
+
+    def start_cells(self):
+        """Starts those that do not run."""
+        urls = re.findall(r"^cell. (postgresql.*)", self.script("three-cells.sh", "start", "three"), re.M)
+        self.meridian = Server("meridian", urls, list(map(str, self.running().values())))
+
+    def stop(self):
+        """What is committed is durable, so nothing needs a gentle end."""
+        for pid in self.running().values():
+            os.kill(pid, signal.SIGKILL)
+        if (self.work / "postgres").exists():
+            self.script("bench-postgres.sh", "stop", "postgres")
+
+
+@contextmanager
+def demo(binary, data, wan_ms):
+    """A demo, with a URL for each region. `http_ports` has the port of its metrics."""
+    arguments = f"--no-sample --wan-ms {wan_ms} --listen-sql 127.0.0.1:0 --listen-http 127.0.0.1:0".split()
+    process = subprocess.Popen([binary, "demo", "--data-dir", data, *arguments], stdout=subprocess.PIPE, text=True)
+    try:
+        greeting = ""
+        while "Ctrl-C stops" not in greeting:
+            greeting += process.stdout.readline() or sys.exit(f"the demo in {data} does not come up")
+        server = Server("demo", re.findall(r"postgresql://[^']*", greeting), [str(process.pid)])
+        server.http_ports = re.findall(r":(\d+)/metrics", greeting)
+        yield server
+    finally:
+        process.kill()
+        process.wait()

@@ -1,0 +1,316 @@
+"""TPC-H on three cells beside PostgreSQL 15. The servers take turns, and times are medians."""
+
+import argparse
+import os
+import shutil
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import cached_property
+from pathlib import Path
+from statistics import median
+
+import answers
+import bulk
+import launch
+import short
+import tpch
+
+CASES = {
+    "tpch": "the 22 queries",
+    "scan": "a filter and a sum over lineitem",
+    "mixed": "point reads alone, and while the queries run",
+    "far": "the queries through a router of another region",
+    "count": "the bytes of count(*) of a table in another region",
+}
+SUM_RATIO_MAX = 1.5
+QUERY_RATIO_MAX = 5
+SCAN_RATIO_MAX = 4
+P99_RATIO_MAX = 2
+RANGE_BYTES_MAX = 2048
+SCAN = "select sum(l_extendedprice) from lineitem where l_quantity < 24"
+PGBENCH_SCALE = 10
+# The rows lie in the demo's first region, and the client asks the router of its second.
+FAR_DATABASE = 'primary region "eu-west" regions "eu-west", "us-east"'
+# For a machine whose disk is fast and whose memory holds the data. Compiling a query costs more than it saves at these scales.
+POSTGRES_SETTINGS = {"work_mem": "64MB", "random_page_cost": "1.1", "effective_cache_size": "4GB", "jit": "off"}
+
+
+def parse_options():
+    def words(text):
+        return text.split(",")
+
+    parser = argparse.ArgumentParser(prog="bench-queries.sh", description=__doc__)
+    option = parser.add_argument
+    option("--binary", required=True, help=argparse.SUPPRESS)
+    option("--scales", type=words, default="0.1,1", help="(%(default)s)")
+    option("--cases", type=words, default="tpch,scan", help="; ".join(map(": ".join, CASES.items())) + "; or all (%(default)s)")
+    option("--queries", type=lambda text: list(map(int, words(text))), default=range(1, 23), help="their numbers, such as 1,6 (all)")
+    option("--rounds", type=int, default=3, help="how often each query runs (%(default)s)")
+    option("--timeout", type=float, default=120, help="seconds for one query (%(default)s)")
+    option("--seconds", type=int, default=30, help="of point reads in the case mixed (%(default)s)")
+    option("--wan-ms", type=int, default=50, help="the round trip between regions (%(default)s)")
+    option("--explain", action="store_true", help="prints Meridian's EXPLAIN ANALYZE of each query")
+    option("--keep", type=Path, metavar="DIR", help="keeps the loaded data there, and uses what an earlier run has kept")
+    option("--analyze", action="store_true", help="runs Meridian's ANALYZE on kept data too")
+    option("--load-only", action="store_true", help="loads what the cases need, and measures nothing")
+    option("--leave", action="store_true", help="leaves the cells and PostgreSQL running, and prints their URLs")
+    option("--stop", action="store_true", help="only stops what was left running")
+
+    options = parser.parse_args()
+    if options.cases == ["all"]:
+        options.cases = list(CASES)
+    if unknown := set(options.cases) - set(CASES):
+        parser.error(f"unknown case {min(unknown)}; there are {', '.join(CASES)}")
+    if not set(options.queries) <= set(range(1, 23)):
+        parser.error("the queries have the numbers 1 to 22")
+    if (options.leave or options.stop) and not options.keep:
+        parser.error("--leave and --stop need --keep")
+    if options.leave and len(options.scales) > 1:
+        parser.error("--leave needs one scale, such as --scales 1")
+    return options
+
+
+def aim(what, figure, limit):
+    print(f"{what}: {figure:.2f}; the aim of at most {limit} is {'met' if figure <= limit else 'MISSED'}")
+
+
+class Bench:
+    """The measurements at one scale."""
+
+    def __init__(self, options, scale, peers):
+        self.options, self.scale, self.peers, self.work = options, scale, peers, peers.work
+        self.postgres, self.meridian = (server.in_database("tpch") for server in (peers.postgres, peers.meridian))
+        texts = tpch.queries(scale)
+        self.queries = {f"Q{number}": texts[number] for number in options.queries}
+        self.faults = 0
+
+    @contextmanager
+    def first_time(self, name):
+        """Says whether no earlier run has finished this step."""
+        mark = self.work / f"{name}.done"
+        yield not mark.exists()
+        mark.touch()
+
+    @cached_property
+    def rows(self):
+        """The folder of the generated files."""
+        tpch.generate(self.scale, self.work / "rows")
+        return self.work / "rows"
+
+    def analyze(self, server):
+        with server.connect() as client:
+            print(f"{server.name}: ANALYZE took {bulk.timed_s(client.execute, 'analyze'):.1f} s")
+
+    def load_postgres(self):
+        with self.first_time("postgres") as is_new:
+            if is_new:
+                tpch.load(self.peers.postgres, self.rows)
+                with self.postgres.connect() as client:
+                    for name, value in POSTGRES_SETTINGS.items():
+                        client.execute(f"alter database tpch set {name} = '{value}'")
+                    client.execute("vacuum (freeze, analyze)")
+                    client.execute("checkpoint")
+
+    def load_meridian(self, server, clauses=""):
+        with self.first_time(server.name) as is_new:
+            if is_new:
+                tpch.load(server, self.rows, clauses)
+            if is_new or self.options.analyze:
+                self.analyze(server.in_database("tpch"))
+                server.await_rest()
+
+    def load_demo(self):
+        if self.options.analyze or not (self.work / "demo.done").exists():
+            with launch.demo(self.options.binary, self.work / "demo", 0) as demo:
+                self.load_meridian(demo, FAR_DATABASE)
+
+    def load_pgbench(self):
+        with self.first_time("pgbench") as is_new:
+            if is_new:
+                bulk.load_pgbench(self.peers.meridian, PGBENCH_SCALE)
+                self.meridian.await_rest()
+
+    def connect(self, server):
+        client = server.connect()
+        client.execute(f"set statement_timeout = {round(self.options.timeout * 1000)}")
+        return client
+
+    def compare(self, queries, server, crossed=None):
+        """Prints a line for each query, and gives the seconds of both servers. `crossed` counts the bytes between regions."""
+        print(f"{'':6} postgres_s meridian_s  times_as_long   cpu_s    rows{'  bytes_crossed' if crossed else ''}  answer")
+        times = {}
+        for name, query in queries.items():
+            with self.connect(self.postgres) as postgres, self.connect(server) as meridian:
+                turns, cpu_s, before = [], server.cpu_s(), crossed and crossed()
+                for _ in range(self.options.rounds):
+                    turns.append([answers.ask(client, query) for client in (postgres, meridian)])
+                    if fault := answers.difference(query, *turns[-1]):
+                        break
+
+                their_s, our_s = times[name] = [median(answer.seconds for answer in side) for side in zip(*turns)]
+                cpu_s = (server.cpu_s() - cpu_s) / len(turns)
+                traffic = f" {(crossed() - before) // len(turns):14}" if crossed else ""
+                figures = f"{their_s:10.3f} {our_s:10.3f} {our_s / their_s:14.1f} {cpu_s:7.2f} {len(turns[0][0].rows):7}{traffic}"
+                print(f"{name:6} {figures}  {f'FAULT {fault}' if fault else 'equal'}")
+                self.faults += bool(fault)
+
+                if self.options.explain:
+                    plan = answers.ask(meridian, f"explain {'' if turns[-1][1].error else 'analyze'} {query}")
+                    print(*(f"    {line.decode()}" for (line,) in plan.rows), sep="\n")
+            if turns[-1][1].error:
+                server.await_rest()
+        return times
+
+    def all_queries(self, server, crossed=None):
+        before = self.faults
+        times = self.compare(self.queries, server, crossed)
+        their_s, our_s = map(sum, zip(*times.values()))
+        print(f"{'sum':6} {their_s:10.3f} {our_s:10.3f} {our_s / their_s:14.1f}")
+
+        print(f"{len(times) - (self.faults - before)} of {len(times)} answers are equal")
+        aim("the ratio of the sums", our_s / their_s, SUM_RATIO_MAX)
+        ratio, name = max((ours / theirs, name) for name, (theirs, ours) in times.items())
+        aim(f"the highest ratio, of {name}", ratio, QUERY_RATIO_MAX)
+
+    def tpch(self):
+        self.all_queries(self.meridian)
+
+    def scan(self):
+        their_s, our_s = self.compare({"scan": SCAN}, self.meridian)["scan"]
+        aim("the ratio", our_s / their_s, SCAN_RATIO_MAX)
+
+    def point_reads(self):
+        """Two clients at each router."""
+        tally, options = short.Tally(), argparse.Namespace(seconds=self.options.seconds, work=self.work)
+        for _ in range(short.TURNS):
+            short.drive(options, self.peers.meridian, "read", [2, 2, 2], tally)
+        return tally
+
+    def run_queries_until(self, is_over):
+        """Gives the answers of those that have ended."""
+        ended = []
+        with self.connect(self.meridian) as client:
+            while not is_over.is_set():
+                ended.append(answers.ask(client, list(self.queries.values())[len(ended) % len(self.queries)]))
+        return ended
+
+    def mixed(self):
+        def leases():
+            return [launch.counter(self.peers.http_ports, f"meridian_cell_leases_{how}_total") for how in ("acquired", "transferred")]
+
+        def holders():
+            return dict(self.meridian.ask("select range_id, leaseholder from meridian_catalog.ranges"))
+
+        # The first reads warm the caches, and the scans wake ranges that sleep.
+        self.point_reads()
+        alone, is_over = self.point_reads(), threading.Event()
+        self.meridian.ask(f"select {', '.join(f'(select count(*) from {table})' for table in tpch.TABLES)}")
+        counted, held = leases(), holders()
+        with ThreadPoolExecutor() as pool:
+            queries = pool.submit(self.run_queries_until, is_over)
+            try:
+                beside = self.point_reads()
+            finally:
+                is_over.set()
+
+        print(f"{'':16}    per_s   p50_ms   p99_ms  failed")
+        for name, tally in ("alone", alone), ("beside TPC-H", beside):
+            print(f"{name:16} {tally.rate:8.0f} {tally.percentile_ms(50):8.3f} {tally.percentile_ms(99):8.3f} {tally.failed:7}")
+        errors = [answers.describe(answer.error) for answer in queries.result() if answer.error]
+        print(f"{len(queries.result())} queries ran meanwhile, and {len(errors)} of them failed", *set(errors), sep="; ")
+        self.faults += len(errors)
+        aim("the ratio of p99", beside.percentile_ms(99) / alone.percentile_ms(99), P99_RATIO_MAX)
+
+        acquired, transferred = (after - before for before, after in zip(counted, leases()))
+        moved = sum(held.get(number) not in (None, holder) for number, holder in holders().items() if holder)
+        print(f"leases: {acquired} acquired (a range that wakes does so too), {transferred} handed over, {moved} in another cell than before")
+
+    @contextmanager
+    def far_router(self):
+        """The router of a region without the rows, and a function that counts the bytes of statements between regions."""
+
+        def crosses(labels):
+            return labels["class"] == "statements" and labels["from_region"] != labels["to_region"]
+
+        with launch.demo(self.options.binary, self.work / "demo", self.options.wan_ms) as demo:
+            far = demo.in_database("tpch")
+            far.urls = far.urls[1:]
+            far.await_rest()
+            yield far, lambda: launch.counter(demo.http_ports, "meridian_traffic_bytes_total", crosses)
+
+    def far(self):
+        with self.far_router() as (server, crossed):
+            self.all_queries(server, crossed)
+
+    def count(self):
+        query = "select count(*) from lineitem"
+        with self.far_router() as (server, crossed), self.connect(server) as client:
+            [(ranges,)] = server.ask("select count(distinct range_id) from meridian_catalog.table_ranges where table_name = 'lineitem'")
+            # The router first learns where the ranges are.
+            answers.ask(client, query)
+            before, ours = crossed(), answers.ask(client, query)
+            sent = crossed() - before
+
+        with self.connect(self.postgres) as client:
+            fault = answers.difference(query, answers.ask(client, query), ours)
+        self.faults += bool(fault)
+        print(f"{sent} bytes for {ranges} ranges of the table and its index in {ours.seconds:.3f} s: {f'FAULT {fault}' if fault else 'equal'}")
+        aim("bytes for each range", sent / ranges, RANGE_BYTES_MAX)
+
+    def run(self):
+        cases = set(self.options.cases)
+        self.load_postgres()
+        if cases & {"tpch", "scan", "mixed"}:
+            self.load_meridian(self.peers.meridian)
+        if "mixed" in cases:
+            self.load_pgbench()
+        if cases & {"far", "count"}:
+            self.load_demo()
+        shutil.rmtree(self.work / "rows", ignore_errors=True)
+        if self.options.load_only:
+            return
+
+        self.meridian.await_rest()
+        for case in self.options.cases:
+            print(f"\nscale {self.scale}: {CASES[case]}")
+            getattr(self, case)()
+
+
+def at_scale(options, scale, work):
+    """Gives the number of answers that were wrong or missing."""
+    peers = launch.Peers(options.binary, work / f"scale-{scale}")
+    try:
+        if options.stop:
+            return 0
+        started = time.monotonic()
+        peers.start()
+        print(f"\nscale {scale}: the servers are up after {time.monotonic() - started:.1f} s")
+
+        bench = Bench(options, scale, peers)
+        bench.run()
+        if options.leave:
+            for server in bench.postgres, bench.meridian:
+                print(f"\n{server.name}, process {' '.join(server.pids)}", *dict.fromkeys(server.urls), sep="\n")
+        return bench.faults
+    finally:
+        if not options.leave:
+            peers.stop()
+
+
+def main():
+    options = parse_options()
+    tpch.install()
+    version = subprocess.check_output([options.binary, "--version"], text=True).strip()
+    print(f"{version}, {os.cpu_count()} cores, load {os.getloadavg()[0]:.2f} at the start")
+
+    with launch.directory(options.keep) as work:
+        faults = sum(at_scale(options, scale, work) for scale in options.scales)
+    if faults:
+        raise SystemExit(f"\n{faults} answers were wrong or missing")
+
+
+if __name__ == "__main__":
+    main()
