@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-upgrade test-apps accept e2e generate bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-queries test-upgrade test-apps accept e2e generate bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -35,6 +35,9 @@ test-root: ## tests that need root: power loss on loop devices, a full disk
 
 test-starvation: bin/meridian ## starves three cells of processor and disk, and floods them; needs root; ARGS=--short takes a minute
 	@scripts/test-starvation.sh $(ARGS)
+
+test-queries: $(if $(MERIDIAN),,bin/meridian) ## random queries beside PostgreSQL 15 while ranges split and cells die; ARGS=--help
+	@scripts/test-queries.sh $(ARGS)
 
 test-upgrade: bin/meridian ## rolls three cells and a router from each earlier release to this one and back, under load
 	@scripts/test-upgrade.sh e9ab9c8

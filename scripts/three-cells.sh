@@ -4,6 +4,7 @@
 #   three-cells.sh stop DIR    stops the router, then the cells, and waits for them
 # BASE_PORT (26300): cells listen on BASE_PORT+1..3, their metrics on BASE_PORT+11..13, SQL on BASE_PORT+21..23 (embedded routers),
 # the router's SQL on BASE_PORT+20 and its metrics on BASE_PORT+10. CELL_ARGS: more options for each cell. ROUTER=none: only the cells.
+# CELL_REGIONS: up to nine cells in place of the three in `local`: the region of each, separated by spaces.
 set -euo pipefail
 
 usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
@@ -11,8 +12,11 @@ usage() { echo "usage: $0 start|stop DIR" >&2; exit 2; }
 dir=$2
 base=${BASE_PORT:-26300}
 bin=${MERIDIAN:-$(dirname "$0")/../bin/meridian}
+read -ra regions <<<"${CELL_REGIONS:-local local local}"
 password_file=$dir/password
-cells="127.0.0.1:$((base + 1)),127.0.0.1:$((base + 2)),127.0.0.1:$((base + 3))"
+numbers=($(seq ${#regions[@]}))
+names=("${numbers[@]/#/cell}")
+cells=$(seq -s, -f 127.0.0.1:%.0f $((base + 1)) $((base + ${#regions[@]})))
 
 # running NAME: prints the process id if it runs and is ours.
 running() {
@@ -48,25 +52,25 @@ start() {
   mkdir -p "$dir/certs"
   [ -e "$dir/certs/ca/ca.crt" ] || "$bin" certs ca --dir "$dir/certs/ca"
   local name role
-  for name in cell1 cell2 cell3 router admin; do
+  for name in "${names[@]}" router admin; do
     role=${name%[0-9]}
     [ -e "$dir/certs/$name/node.crt" ] || "$bin" certs node --ca "$dir/certs/ca" --dir "$dir/certs/$name" --role "$role"
   done
   local i
-  for i in 1 2 3; do
-    launch "cell$i" cell --store "$dir/cell$i" --region local --zone "zone-$i" --join "$cells" --certs "$dir/certs/cell$i" \
+  for i in "${numbers[@]}"; do
+    launch "cell$i" cell --store "$dir/cell$i" --region "${regions[i - 1]}" --zone "zone-$i" --join "$cells" --certs "$dir/certs/cell$i" \
       --listen "127.0.0.1:$((base + i))" --listen-http "127.0.0.1:$((base + 10 + i))" --listen-sql "127.0.0.1:$((base + 20 + i))" ${CELL_ARGS:-}
   done
   if [ ! -e "$dir/initialized" ]; then
-    for i in 1 2 3; do until_ready "cell$i" $((base + 10 + i)) "ready"; done
+    for i in "${numbers[@]}"; do until_ready "cell$i" $((base + 10 + i)) "ready"; done
     [ -e "$password_file" ] || (umask 077 && head -c 18 /dev/urandom | base64 | tr '+/' 'xy' >"$password_file")
     "$bin" init --join "$cells" --certs "$dir/certs/admin" --password-file "$password_file"
     touch "$dir/initialized"
   fi
   [ "${ROUTER:-}" = none ] || launch router router --join "$cells" --certs "$dir/certs/router" --listen-sql "127.0.0.1:$((base + 20))" \
     --listen-http "127.0.0.1:$((base + 10))" --spill-dir "$dir/router-spill" --policy-cache "$dir/router-policies"
-  for i in 1 2 3; do until_ready "cell$i" $((base + 10 + i)) "^ready"; done
-  for name in cell1 cell2 cell3; do echo "$name process $(running "$name")"; done
+  for i in "${numbers[@]}"; do until_ready "cell$i" $((base + 10 + i)) "^ready"; done
+  for name in "${names[@]}"; do echo "$name process $(running "$name")"; done
   local password
   password=$(cat "$password_file")
   if [ "${ROUTER:-}" != none ]; then
@@ -74,12 +78,12 @@ start() {
     echo "router process $(running router)"
     echo "router postgresql://root:$password@127.0.0.1:$((base + 20))/app?sslmode=require"
   fi
-  for i in 1 2 3; do echo "cell$i postgresql://root:$password@127.0.0.1:$((base + 20 + i))/app?sslmode=require"; done
+  for i in "${numbers[@]}"; do echo "cell$i postgresql://root:$password@127.0.0.1:$((base + 20 + i))/app?sslmode=require"; done
 }
 
 stop() {
   local name pid
-  for name in router cell1 cell2 cell3; do
+  for name in router "${names[@]}"; do
     pid=$(running "$name") || continue
     kill -TERM "$pid"
     # A router lets transactions finish for 10 s.

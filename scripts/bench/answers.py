@@ -14,6 +14,7 @@ class Answer:
     seconds: float
     columns: list = field(default_factory=list)
     rows: list = field(default_factory=list)
+    tag: str = ""
     error: psycopg.Error = None
 
 
@@ -27,7 +28,7 @@ def ask(client, query):
 
     result, columns = cursor.pgresult, [column.name for column in cursor.description or []]
     rows = [tuple(result.get_value(row, column) for column in range(len(columns))) for row in range(result.ntuples)]
-    return Answer(seconds, columns, rows)
+    return Answer(seconds, columns, rows, cursor.statusmessage)
 
 
 def describe(error):

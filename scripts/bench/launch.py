@@ -15,7 +15,6 @@ from urllib.request import urlopen
 from servers import Server
 
 SCRIPTS = Path(__file__).resolve().parent.parent
-CELLS = ["cell1", "cell2", "cell3"]
 
 
 @contextmanager
@@ -44,9 +43,9 @@ def counter(ports, name, counts=lambda labels: True):
 
 
 class Peers:
-    """Three cells, each with a router, and one PostgreSQL."""
+    """A cell with a router for each of `regions`, and one PostgreSQL."""
 
-    def __init__(self, binary, work, cell_arguments=""):
+    def __init__(self, binary, work, cell_arguments="", regions=("local",) * 3):
         self.binary, self.work = Path(binary).resolve(), work
         work.mkdir(exist_ok=True)
         self.lock = open(work / "lock", "w")
@@ -58,9 +57,11 @@ class Peers:
         # The cells remember each other's addresses, so a directory keeps its first ports.
         if not (work / "port").exists():
             (work / "port").write_text(os.environ.get("BASE_PORT", "26400"))
-        base = int((work / "port").read_text())
-        self.http_ports = [base + 11, base + 12, base + 13]
+        self.base_port = base = int((work / "port").read_text())
+        self.http_ports = [base + 11 + at for at in range(len(regions))]
+        self.cells = [f"cell{at + 1}" for at in range(len(regions))]
         self.environment = os.environ | {"MERIDIAN": str(self.binary), "BASE_PORT": str(base), "ROUTER": "none"}
+        self.environment["CELL_REGIONS"] = " ".join(regions)
         self.environment["CELL_ARGS"] = f"{cell_arguments} {os.environ.get('CELL_ARGS', '')}"
 
     def script(self, name, task, folder):
@@ -70,7 +71,7 @@ class Peers:
     def running(self):
         """The process ids of the cells that run, by name."""
         pids = {}
-        for name in CELLS:
+        for name in self.cells:
             with suppress(OSError):
                 pid = int((self.work / f"three/{name}.pid").read_text())
                 if f"{self.work}/three/certs" in Path(f"/proc/{pid}/cmdline").read_text():

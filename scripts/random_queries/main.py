@@ -1,0 +1,259 @@
+"""Random queries on five cells in three regions and on PostgreSQL 15. A case depends on the seed and its number alone, and leaves the rows as they were."""
+
+import argparse
+import re
+import time
+from collections import Counter
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from random import Random, randrange
+
+import answers
+import launch
+import psycopg
+from faults import Faults
+from statements import Statements
+from tables import REGIONS, tables
+
+# Rows of each region outlive a cell only with five voters.
+CELL_REGIONS = [*REGIONS, *REGIONS[:2]]
+SPLIT_BYTES = 100_000
+INSERT_ROWS_MAX = 500
+SWITCHES = ["hashjoin", "mergejoin", "nestloop", "hashagg", "seqscan", "indexscan", "sort"]
+# The share of the run that has no ANALYZE before it.
+UNANALYZED = 0.35
+ATTEMPTS_MAX = 8
+CONFLICTS = ("40001", "40P01")
+SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500}
+
+
+def parse_options():
+    parser = argparse.ArgumentParser(prog="test-queries.sh", description=__doc__)
+    option = parser.add_argument
+    option("--binary", required=True, help=argparse.SUPPRESS)
+    option("--seed", type=int, default=randrange(10**6), help="of the rows and the cases (a new one)")
+    option("--cases", type=int, default=3000, help="the run ends after so many (%(default)s)")
+    option("--seconds", type=int, default=300, help="or after so long (%(default)s)")
+    option("--only", type=lambda text: list(map(int, text.split(","))), help="runs these cases before and after ANALYZE, without faults")
+    option("--rows", type=int, default=3000, help="of the largest table (%(default)s)")
+    option("--kills", type=int, default=3, help="how often a cell is killed (%(default)s)")
+    option("--timeout", type=int, default=60, help="seconds after which a statement counts as a difference (%(default)s)")
+    option("--differences", type=int, default=10, help="the run ends after so many (%(default)s)")
+    option("--short", action="store_true", help="other defaults: " + ", ".join(f"--{name} {value}" for name, value in SHORT.items()))
+    option("--keep", type=Path, metavar="DIR", help="keeps data and logs there")
+    option("--leave", action="store_true", help="leaves the servers running and prints their URLs; a run in DIR without it stops them")
+
+    if parser.parse_args().short:
+        parser.set_defaults(**SHORT)
+    options = parser.parse_args()
+    if options.leave and not options.keep:
+        parser.error("--leave needs --keep")
+    return options
+
+
+class Case:
+    """One query, or a transaction of writes and queries that is rolled back."""
+
+    def __init__(self, seed, number, tables):
+        random = Random(f"{seed}/{number}")
+        self.settings = [f"set enable_{name} = off" for name in random.sample(SWITCHES, random.choice([0, 0, 0, 1, 1, 2, 3]))]
+        self.settings += ["set work_mem = '64kB'"] * (random.random() < 0.1)
+        # Each step has PostgreSQL's text, Meridian's, and the generator and text of its query, if it runs one.
+        self.steps = []
+        self.has_writes = random.random() < 0.15
+        if not self.has_writes:
+            self.add_query(Statements(random, tables))
+            return
+
+        # With few tables the queries meet the writes.
+        tables = [*random.sample(tables[:-2], 2), tables[-2]]
+        self.add("begin")
+        for write in range(random.randint(1, 3)):
+            is_undone = random.random() < 0.15
+            self.add(*["savepoint s"] * is_undone)
+            self.steps.append((*Statements(random, tables).write(write), None, None))
+            self.add(*["rollback to s"] * is_undone)
+            for _ in range(random.randint(1, 2)):
+                self.add_query(Statements(random, tables))
+
+    def add(self, *statements):
+        self.steps += [(statement, statement, None, None) for statement in statements]
+
+    def add_query(self, generator):
+        statement = query = generator.query()
+        if generator.arguments:
+            types, literals = map(", ".join, zip(*generator.arguments))
+            statement = f"execute p{len(self.steps)} ({literals})"
+            self.add(f"prepare p{len(self.steps)} ({types}) as {query}")
+        self.steps.append((statement, statement, generator, query))
+
+
+def without_synonyms(answer):
+    """Takes the zeros from the end of a fraction, and the spaces from the end of a text."""
+
+    def plain(value):
+        return value and (value.rstrip(b"0").rstrip(b".") if re.fullmatch(rb"-?\d+\.\d+", value) else value.rstrip(b" "))
+
+    return replace(answer, rows=[tuple(map(plain, row)) for row in answer.rows])
+
+
+class Run:
+    def __init__(self, options, peers):
+        self.options, self.peers, self.tables = options, peers, tables(options.rows)
+        self.postgres, self.meridian = (server.in_database("random") for server in (peers.postgres, peers.meridian))
+        self.faults = Faults(peers, self.meridian, self.tables)
+        self.clients, self.counts, self.is_analyzed = {}, Counter(), False
+
+    def load(self):
+        first, *others = (f'"{region}"' for region in REGIONS)
+        for server, clauses in (self.peers.postgres, ""), (self.peers.meridian, f"primary region {first} regions {', '.join(others)} survive region failure"):
+            with server.connect() as client:
+                client.execute("drop database if exists random")
+                client.execute(f"create database random {clauses}")
+
+            random, is_meridian = Random(self.options.seed), bool(clauses)
+            with server.in_database("random").connect() as client:
+                for table in self.tables:
+                    client.execute("; ".join(table.statements(is_meridian)))
+                    rows = [table.row(random, id) for id in range(table.rows)]
+                    for start in range(0, len(rows), INSERT_ROWS_MAX):
+                        client.execute(table.insert(rows[start : start + INSERT_ROWS_MAX], is_meridian))
+                if not is_meridian:
+                    client.execute("analyze; alter database random set jit = off")
+
+    def client(self, url):
+        """A session as new, which keeps its connection from case to case."""
+        if client := self.clients.get(url):
+            with suppress(psycopg.Error):
+                client.execute(f"reset all; deallocate all; set statement_timeout = '{self.options.timeout}s'")
+                return client
+        self.clients[url] = psycopg.connect(url, autocommit=True, prepare_threshold=None)
+        self.clients[url].execute(f"set statement_timeout = '{self.options.timeout}s'")
+        return self.clients[url]
+
+    def steps(self, case, postgres, meridian, counts):
+        """Gives the first difference with the number of its step and Meridian's error, or None."""
+        for setting in case.settings:
+            meridian.execute(setting)
+        for at, (their_text, our_text, generator, query) in enumerate(case.steps):
+            theirs = answers.ask(postgres, their_text)
+            if theirs.error:
+                counts[f"refused by PostgreSQL ({theirs.error.sqlstate})"] += 1
+                return None
+
+            ours = answers.ask(meridian, our_text)
+            found = answers.difference(query or "", theirs, ours)
+            if found and generator and generator.has_synonyms:
+                found = answers.difference(query, without_synonyms(theirs), without_synonyms(ours))
+            if not found and theirs.tag != ours.tag:
+                found = f"the tag is {ours.tag} and not {theirs.tag}"
+            if found:
+                return found, at, ours.error
+            if query:
+                counts.update({"equal answers": 1, "of them with rows": bool(theirs.rows), "after own writes": case.has_writes})
+        return None
+
+    def attempt(self, case, url):
+        postgres, meridian, counts = self.client(self.postgres.urls[0]), self.client(url), Counter()
+        try:
+            return self.steps(case, postgres, meridian, counts), counts
+        finally:
+            for client in (postgres, meridian) * case.has_writes:
+                answers.ask(client, "rollback")
+
+    def check(self, number):
+        """A case is tried again only if its router was killed, or if its transaction has met a conflict."""
+        case = Case(self.options.seed, number, self.tables)
+        for attempt in range(ATTEMPTS_MAX):
+            living = [url for url in self.meridian.urls if url not in self.faults.dead]
+            url = living[(number + attempt) % len(living)]
+            kills = self.faults.kills[url]
+            try:
+                failure, counts = self.attempt(case, url)
+            except psycopg.Error as error:
+                failure, counts = (answers.describe(error), -1, error), {}
+
+            error = failure and failure[2]
+            if not error or kills == self.faults.kills[url] and not (case.has_writes and error.sqlstate in CONFLICTS):
+                break
+            self.counts["attempts again"] += 1
+
+        self.counts.update(counts)
+        if failure:
+            self.counts["differences"] += 1
+            self.show(number, case, url, *failure[:2])
+
+    def show(self, number, case, url, found, at):
+        where = f"{'after' if self.is_analyzed else 'before'} ANALYZE, through {CELL_REGIONS[self.meridian.urls.index(url)]}"
+        print(f"\nDIFFERENCE at --seed {self.options.seed} --rows {self.options.rows} --only {number} ({where}, {len(self.faults.dead)} dead)")
+        print(f"  {found}", *(f"  {text};" for text in case.settings + [step[1] for step in case.steps[: at + 1]]), sep="\n")
+
+        with suppress(psycopg.Error):
+            client = self.client(url)
+            client.execute("; ".join(case.settings))
+            if at >= 0 and (query := case.steps[at][3]) and not case.steps[at][2].arguments:
+                print(*(f"    {line}" for (line,) in client.execute(f"explain {query}")), sep="\n")
+
+    def analyze(self):
+        self.client(next(url for url in self.meridian.urls if url not in self.faults.dead)).execute("analyze")
+        self.is_analyzed = True
+
+    def ranges(self):
+        living = replace(self.meridian, urls=[url for url in self.meridian.urls if url not in self.faults.dead])
+        return living.ask("select count(*) from meridian_catalog.ranges where domicile like 'random/%'")[0][0]
+
+    def chosen_cases(self):
+        for number in self.options.only:
+            self.check(number)
+        self.analyze()
+        for number in self.options.only:
+            self.check(number)
+
+    def all_cases(self):
+        options, started, ranges, kills = self.options, time.monotonic(), self.ranges(), 0
+        self.faults.start_growing()
+        for number in range(options.cases):
+            progress = max(number / options.cases, (time.monotonic() - started) / options.seconds)
+            if progress >= 1 or self.counts["differences"] >= options.differences:
+                break
+            if progress >= UNANALYZED and not self.is_analyzed and self.faults.is_calm():
+                self.analyze()
+            if kills < options.kills and progress >= (kills + 0.5) / options.kills and self.faults.is_calm():
+                self.faults.start_killing()
+                kills += 1
+            self.check(number)
+
+        self.faults.end()
+        print(f"\nin {time.monotonic() - started:.0f} s, {ranges} ranges have become {self.ranges()}; cells killed: {kills}")
+        if ended := len(self.peers.cells) - len(self.faults.dead) - len(self.peers.running()):
+            raise SystemExit(f"{ended} cells have ended by themselves: see their logs with --keep")
+
+
+def main():
+    options = parse_options()
+    print(f"seed {options.seed}")
+    with launch.directory(options.keep) as work:
+        peers = launch.Peers(options.binary, work, f"--split-bytes {SPLIT_BYTES}", CELL_REGIONS)
+        run = None
+        try:
+            peers.start()
+            run = Run(options, peers)
+            run.load()
+            run.chosen_cases() if options.only else run.all_cases()
+        finally:
+            if run:
+                run.faults.end()
+            if options.leave and run:
+                peers.start_cells()
+                print(run.postgres.urls[0], *run.meridian.urls, sep="\n")
+            else:
+                peers.stop()
+
+    print(", ".join(f"{name}: {count}" for name, count in {"differences": 0, **run.counts}.items()))
+    if run.counts["differences"] or not run.counts["equal answers"]:
+        raise SystemExit(1)
+
+
+if __name__ == "__main__":
+    main()
