@@ -144,6 +144,8 @@ pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
         RelKind::Sort { input, keys, fetch } => {
             let (child, row) = (lower(input, scope)?, types(input));
             let fetch = row_count(scope, fetch.as_ref(), ExecError::NegativeLimit)?;
+            // DataFusion panics when it is to keep no row. The limit above drops the one.
+            let fetch = fetch.map(|rows| rows.max(1));
             let key = |k: &SortKey| {
                 let ty = k.expr.ty().id;
                 let options = SortOptions { descending: k.descending, nulls_first: k.nulls_first };
