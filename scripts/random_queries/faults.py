@@ -22,6 +22,8 @@ class Faults:
         self.peers, self.server, self.tables = peers, server, tables
         self.pool, self.is_over = ThreadPoolExecutor(), threading.Event()
         self.tasks = []
+        # Whoever holds it meets no other writer.
+        self.writing = threading.Lock()
         # The URLs of routers that are dead now, and how often each has been killed.
         self.dead, self.kills = set(), dict.fromkeys(server.urls, 0)
 
@@ -36,7 +38,8 @@ class Faults:
                 while not self.is_over.wait(PAD_PAUSE_S):
                     table = random.choice([table for table in self.tables if table.rows > PAD_ROWS])
                     first, pad = random.randrange(table.rows), random.randbytes(random.randrange(PAD_BYTES_MAX // 2)).hex()
-                    client.execute(f"update {table.name} set pad = '{pad}' where id between {first} and {first + PAD_ROWS}")
+                    with self.writing:
+                        client.execute(f"update {table.name} set pad = '{pad}' where id between {first} and {first + PAD_ROWS}")
             self.is_over.wait(PAD_PAUSE_S)
 
     def is_calm(self):

@@ -4,7 +4,7 @@ import argparse
 import re
 import time
 from collections import Counter
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 from random import Random, randrange
@@ -24,6 +24,8 @@ SWITCHES = ["hashjoin", "mergejoin", "nestloop", "hashagg", "seqscan", "indexsca
 # The share of the run that has no ANALYZE before it.
 UNANALYZED = 0.35
 ATTEMPTS_MAX = 8
+# The locks of a router that was killed last for some seconds.
+ATTEMPT_PAUSE_S = 0.5
 CONFLICTS = ("40001", "40P01")
 SHORT = {"seed": 1, "cases": 300, "seconds": 25, "kills": 1, "rows": 1500}
 
@@ -170,7 +172,8 @@ class Run:
             url = living[(number + attempt) % len(living)]
             kills = self.faults.kills[url]
             try:
-                failure, counts = self.attempt(case, url)
+                with self.faults.writing if attempt else nullcontext():
+                    failure, counts = self.attempt(case, url)
             except psycopg.Error as error:
                 failure, counts = (answers.describe(error), -1, error), {}
 
@@ -178,6 +181,7 @@ class Run:
             if not error or kills == self.faults.kills[url] and not (case.has_writes and error.sqlstate in CONFLICTS):
                 break
             self.counts["attempts again"] += 1
+            time.sleep(ATTEMPT_PAUSE_S * attempt)
 
         self.counts.update(counts)
         if failure:

@@ -16,7 +16,7 @@ FORMS = {
     ],
     "numeric": [
         "({numeric} + {numeric})", "({numeric} - {int})", "({numeric} * (1 - {numeric}))", "({numeric} * {int})", "(- {numeric})",
-        "round({numeric}, 1)", "abs({numeric})", "{int}::numeric", "round({numeric} / nullif({numeric}, 0), 4)",
+        "round({numeric}, 1)", "abs({numeric})", "{int}::numeric", "round(round({numeric}, 3) / nullif(round({numeric}, 3), 0), 4)",
         "extract(year from {date})",
     ],
     "float": ["({float} + {float})", "abs({float})", "({float} / 2)"],
@@ -138,6 +138,9 @@ class Scalars:
         if value.kind in ("int", "numeric", "float"):
             calls += [(name, "float" if value.kind == "float" else "numeric") for name in ("sum", "sum", "sum", "avg")]
         name, kind = self.pick(*calls)
+        if name == "avg" and value.kind == "numeric" and self.has_synonyms:
+            # The digits of a quotient depend on how its operands are written.
+            value = Value(f"round({value.sql}, 3)", kind)
 
         distinct = "distinct " if not in_window and self.chance(0.15) else ""
         call = f"{name}({distinct}{value.sql})"
