@@ -1,4 +1,4 @@
-//! Options that say which SQL clients get in. Routers and cells with `--listen-sql` share them.
+//! Options that say which SQL clients get in, and what is logged of them. Routers and cells with `--listen-sql` share them.
 
 use clap::Args;
 use proto::TlsFiles;
@@ -24,6 +24,10 @@ pub struct ClientOptions {
     /// Logs each log-in; refused ones are always logged
     #[arg(long, env = "MERIDIAN_LOG_CONNECTIONS")]
     log_connections: bool,
+    /// Logs statements that take at least so many milliseconds, without their values
+    #[arg(long, value_name = "MS", env = "MERIDIAN_LOG_MIN_DURATION_STATEMENT",
+        value_parser = clap::value_parser!(u32).range(..=i64::from(i32::MAX)))]
+    log_min_duration_statement: Option<u32>,
 }
 
 impl ClientOptions {
@@ -33,6 +37,7 @@ impl ClientOptions {
             tls_required: self.require_tls,
             superuser_certificate_required: self.require_superuser_certificate,
             log_connections: self.log_connections,
+            slow_statement_ms: self.log_min_duration_statement,
             connections_max: self.max_connections,
             salt_seed: cluster_id.to_vec(),
             ..Default::default()

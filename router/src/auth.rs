@@ -168,6 +168,10 @@ async fn log_in(
     let mut settings = settings(startup, user)?;
     settings.set_initial("max_connections", options.connections_max.to_string());
     identity::log_in(&mut settings, &snapshot, user_id)?;
+    // Only now: `log_in` takes what it finds for the client's wish.
+    if let (Some(ms), None) = (options.slow_statement_ms, settings.initial("log_min_duration_statement")) {
+        settings.set_startup("log_min_duration_statement", &ms.to_string())?;
+    }
     settings.take_changed();
     if let Some(cache) = services.catalog.cache() {
         snapshot = cache.provide(&[tables::snapshot::Lack::Outline(database_id)]).await?;

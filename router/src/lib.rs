@@ -7,6 +7,7 @@
 //! auth      from a connection to a session
 //! session   statements, transactions, settings
 //! backends  the sessions of all routers: what they wait for, signals to them
+//! history   the statements that have run, by fingerprint
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
 //! ```
@@ -15,6 +16,7 @@ pub mod admission;
 pub mod auth;
 pub mod backends;
 pub mod copy;
+mod history;
 pub mod metrics;
 pub mod server;
 pub mod session;

@@ -3,6 +3,7 @@
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
+use crate::history::History;
 use crate::metrics::Metrics;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
@@ -41,6 +42,8 @@ pub struct RouterOptions {
     /// A superuser must show an admin certificate of this cluster besides the password.
     pub superuser_certificate_required: bool,
     pub log_connections: bool,
+    /// The `log_min_duration_statement` with which sessions begin; `None`: off.
+    pub slow_statement_ms: Option<u32>,
     /// Unknown to clients and the same in all routers of a cluster: roles that do not exist get their salts from it.
     pub salt_seed: Vec<u8>,
     /// Sessions at most, the slots that are kept for superusers included.
@@ -60,6 +63,7 @@ impl Default for RouterOptions {
             tls_required: false,
             superuser_certificate_required: false,
             log_connections: false,
+            slow_statement_ms: None,
             salt_seed: rand::random::<[u8; 16]>().to_vec(),
             connections_max: 500 + RESERVED_SLOTS,
             authentication_timeout: Duration::from_secs(60),
@@ -77,6 +81,7 @@ pub struct Services {
     pub metrics: Arc<Metrics>,
     pub monitor: Monitor,
     pub statistics: Statistics,
+    pub(crate) history: History,
     pub row_ids: Arc<RowIds>,
     pub admission: Admission,
     pub options: RouterOptions,
@@ -300,6 +305,7 @@ impl Router {
                 metrics,
                 monitor,
                 statistics: Statistics::default(),
+                history: History::new(started_micros),
                 row_ids,
                 admission: Admission::new(options.connections_max),
                 options,

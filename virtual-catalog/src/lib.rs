@@ -17,6 +17,7 @@
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
 //! sequences           where they stand
 //! sessions            cursors, prepared statements, TLS, counters of databases
+//! statements          what has run, how long it took, and by which plan
 //! time_zones          their names and abbreviations
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
@@ -51,6 +52,7 @@ mod routines;
 mod sequences;
 mod sessions;
 mod sources;
+mod statements;
 mod time_zones;
 mod types;
 
@@ -125,6 +127,7 @@ impl VirtualCatalog for Virtuals {
                     policies::watched_policies(&mut rows, catalog, &self.cluster.watched_writes().await?);
                 }
                 "scripts" => roles::scripts(&mut rows, catalog),
+                "statement_plans" => statements::statement_plans(&mut rows, catalog),
                 "jobs" => cluster::jobs(&mut rows, self.cluster.jobs().await?),
                 "zones" => cluster::zones(&mut rows, self.cluster.cells().await?),
                 "traffic" => cluster::traffic(&mut rows, self.cluster.traffic().await),
@@ -183,6 +186,8 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_settings" => roles::pg_settings(rows, catalog),
         "pg_stat_activity" => backends::pg_stat_activity(rows, catalog),
         "pg_locks" => backends::pg_locks(rows, catalog),
+        "pg_stat_statements" => statements::pg_stat_statements(rows, catalog),
+        "pg_stat_statements_info" => statements::pg_stat_statements_info(rows, catalog),
         "pg_type" => types::pg_type(rows, catalog),
         "pg_cursors" => sessions::pg_cursors(rows, catalog),
         "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),

@@ -27,7 +27,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     }
 }
 
-const OF_NOTHING: [&str; 17] = [
+const OF_NOTHING: [&str; 19] = [
     "pg_aggregate",
     "pg_am",
     "pg_cast",
@@ -42,6 +42,8 @@ const OF_NOTHING: [&str; 17] = [
     "pg_settings",
     "pg_stat_activity",
     "pg_stat_ssl",
+    "pg_stat_statements",
+    "pg_stat_statements_info",
     "pg_tablespace",
     "pg_timezone_abbrevs",
     "pg_timezone_names",

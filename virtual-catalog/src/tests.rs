@@ -340,7 +340,7 @@ async fn the_standard_views_tell_types_and_constraints() {
 /// Every function that datum hands to the session is either answered here or known to be the session's own.
 #[test]
 fn functions_over_the_catalog_are_answered() {
-    const OTHERS: [&str; 17] = [
+    const OTHERS: [&str; 18] = [
         "inet_client_addr",
         "inet_client_port",
         "inet_server_addr",
@@ -353,6 +353,7 @@ fn functions_over_the_catalog_are_answered() {
         "pg_sleep",
         "pg_sleep_for",
         "pg_sleep_until",
+        "pg_stat_statements_reset",
         "pg_terminate_backend",
         "setval",
         "txid_current",

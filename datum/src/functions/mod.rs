@@ -147,6 +147,7 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
             ("sec", None),
             ("timezone", None),
         ],
+        "pg_stat_statements_reset" => &[("userid", ZERO), ("dbid", ZERO), ("queryid", ZERO)],
         "parse_ident" => &[("str", None), ("strict", Some("true"))],
         _ => &[],
     }
@@ -163,6 +164,7 @@ pub fn is_special(function: &Function) -> bool {
             | "setval"
             | "pg_cancel_backend"
             | "pg_terminate_backend"
+            | "pg_stat_statements_reset"
             | "pg_relation_size"
             | "pg_table_size"
             | "pg_indexes_size"

@@ -683,6 +683,16 @@ pub static FUNCTIONS: &[Function] = &[
     fs(2878, "pg_stat_get_live_tuples", &[T::OID], T::INT8, catalog!("pg_stat_get_live_tuples")),
     fs(1928, "pg_stat_get_numscans", &[T::OID], T::INT8, catalog!("pg_stat_get_numscans")),
     fs(1931, "pg_stat_get_tuples_inserted", &[T::OID], T::INT8, catalog!("pg_stat_get_tuples_inserted")),
+    optional(
+        3,
+        fv(
+            9960,
+            "pg_stat_statements_reset",
+            &[T::OID, T::OID, T::INT8],
+            T::VOID,
+            catalog!("pg_stat_statements_reset"),
+        ),
+    ),
     fs(3403, "pg_statistics_obj_is_visible", &[T::OID], T::BOOL, catalog!("pg_statistics_obj_is_visible")),
     fs(2079, "pg_table_is_visible", &[T::OID], T::BOOL, catalog!("pg_table_is_visible")),
     fv(2997, "pg_table_size", &[T::REGCLASS], T::INT8, catalog!("pg_table_size")),

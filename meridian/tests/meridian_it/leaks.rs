@@ -110,7 +110,8 @@ struct Place {
 impl Place {
     async fn create() -> Place {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let cluster = Cluster::create(dir.path(), &["--split-bytes", SPLIT_BYTES, "--log", LOG]).await;
+        let options = ["--split-bytes", SPLIT_BYTES, "--log", LOG, "--log-min-duration-statement", "0"];
+        let cluster = Cluster::create(dir.path(), &options).await;
         Place { dir, cluster }
     }
     async fn connect(&self, region: &str) -> Client {
@@ -288,6 +289,12 @@ async fn nothing_of_a_restricted_region_leaves_it_and_planted_leaks_are_found() 
     for table in ["ranges", "table_ranges", "jobs", "cells", "traffic"] {
         run(&client, &format!("select * from meridian_catalog.{table}")).await;
     }
+    let of_homes = "select count(*) >= 2 from pg_stat_statements where query like 'update notes%'";
+    becomes_true(&client, of_homes).await;
+    let log =
+        |entry: std::io::Result<std::fs::DirEntry>| std::fs::read_to_string(entry.unwrap().path()).unwrap();
+    let mut logs = std::fs::read_dir(place.dir.path().join("logs")).unwrap().map(log);
+    assert!(logs.any(|log| log.contains("update notes_eu set body = mark || body where mark < $1")));
 
     for (markers, _) in homes {
         let found = place.outside(markers);

@@ -32,6 +32,7 @@ mod schema_changes;
 mod schema_waits;
 mod shortcuts;
 mod sql;
+mod statements;
 mod turns;
 
 use std::cell::RefCell;

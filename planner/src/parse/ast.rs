@@ -12,6 +12,8 @@ pub struct Statement {
     pub text: Arc<str>,
     /// Characters of the whole text before `text`.
     pub offset: usize,
+    /// Of its normal form.
+    pub fingerprint: u64,
     pub kind: StatementKind,
     /// The highest `$n` that occurs.
     pub parameters: u32,

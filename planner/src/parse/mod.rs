@@ -11,6 +11,7 @@ mod foreign_key;
 mod grant;
 mod ignored;
 mod lexer;
+pub mod normal_form;
 mod parser;
 mod policy;
 mod query;
@@ -58,6 +59,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         out.push(Statement {
             text: p.text_since(start).into(),
             offset,
+            fingerprint: p.fingerprint_since(first),
             kind,
             parameters: p.parameters,
             as_of,
@@ -96,7 +98,7 @@ pub fn parse_type(text: &str) -> Result<datum::SqlType> {
 
 impl Parser<'_> {
     fn statement_kind(&mut self) -> Result<StatementKind> {
-        let (at, start) = (self.at(), self.start());
+        let (at, start, first) = (self.at(), self.start(), self.pos);
         if self.is("explain") {
             return self.explain();
         }
@@ -122,6 +124,7 @@ impl Parser<'_> {
             let query = Box::new(Statement {
                 text: self.text_since(start).into(),
                 offset: at - 1,
+                fingerprint: self.fingerprint_since(first),
                 kind: StatementKind::Query(Box::new(query)),
                 parameters: self.parameters,
                 as_of: None,

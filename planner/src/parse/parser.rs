@@ -65,6 +65,10 @@ impl Parser<'_> {
     pub fn text_since(&self, start: usize) -> String {
         self.text[start..self.last_end().max(start)].to_string()
     }
+    /// Of the tokens from number `first` to the current one.
+    pub fn fingerprint_since(&self, first: usize) -> u64 {
+        super::normal_form::fingerprint(&self.tokens[first..self.pos.min(self.tokens.len())])
+    }
     /// `syntax error at or near "..."`, at the current token.
     pub fn unexpected<T>(&self) -> Result<T> {
         Err(self.unexpected_at(self.pos))

@@ -404,13 +404,14 @@ impl Parser<'_> {
     }
     /// A statement inside another (PREPARE, EXPLAIN, DECLARE).
     pub fn inner_statement(&mut self) -> Result<Statement> {
-        let start = self.start();
+        let (start, first) = (self.start(), self.pos);
         let offset = self.at() - 1;
         let kind = self.nested(|p| p.statement_kind())?;
         let as_of = self.time_of_statement(&kind)?;
         Ok(Statement {
             text: self.text_since(start).into(),
             offset,
+            fingerprint: self.fingerprint_since(first),
             kind,
             parameters: self.parameters,
             as_of,

@@ -5,12 +5,14 @@ use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
 
 const VIEWS: [&str; 2] = ["pg_stat_activity", "pg_locks"];
+/// These need the past statements of all routers too.
+pub const STATEMENT_VIEWS: [&str; 3] = ["pg_stat_statements", "pg_stat_statements_info", "statement_plans"];
 const FUNCTIONS: [&str; 3] = ["pg_blocking_pids", "pg_cancel_backend", "pg_terminate_backend"];
 
 /// Looks at this operator only, not at its inputs.
 pub(super) fn are_needed_by(rel: &mut Rel) -> bool {
     let mut is_call =
         |s: &Scalar| matches!(s, Scalar::Call { function, .. } if FUNCTIONS.contains(&function.name));
-    matches!(&rel.kind, RelKind::VirtualScan(scan) if VIEWS.contains(&&*scan.name))
+    matches!(&rel.kind, RelKind::VirtualScan(scan) if VIEWS.iter().chain(&STATEMENT_VIEWS).any(|view| **view == *scan.name))
         || node_scalars_mut(rel).into_iter().any(|scalar| scalar.any(&mut is_call))
 }

@@ -1,7 +1,7 @@
 //! Rewrites of bound trees, one file for each rule, and the passes that finish a plan. Until `number_columns` runs, columns
 //! are identities: a rule moves an expression without renumbering it.
 
-mod backends;
+pub mod backends;
 mod lookups;
 mod choose_index;
 mod computed_region;

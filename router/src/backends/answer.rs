@@ -4,6 +4,7 @@ use super::catalog::RelayedRouters;
 use super::message::{Answer, Question, Wish};
 use super::{Backend, RelayCell, Relays, Signal};
 use crate::server::Services;
+use crate::session::shared::SessionShared;
 use prost::Message;
 use proto::CallError;
 use proto::wire::{Letter, RelayListen, RelayRequest, relay_request::Call};
@@ -16,6 +17,8 @@ const TRY_AGAIN: Duration = Duration::from_millis(250);
 const CALLS_ABROAD_MAX: usize = 1_000;
 /// Bytes of a statement that other routers see: the default of PostgreSQL's `track_activity_query_size`, less its terminator.
 const QUERY_BYTES_MAX: usize = 1_023;
+/// Bytes of the texts and plans of past statements in one answer.
+const PAST_BYTES_MAX: usize = 4 << 20;
 
 /// Connects a router with the others. They reach it for as long as the returned future runs.
 pub fn listen(services: Arc<Services>, relays: Arc<dyn Relays>) -> impl Future<Output = ()> + Send {
@@ -60,10 +63,14 @@ async fn listen_at(services: &Services, relays: &dyn Relays, cell: &RelayCell) -
 }
 
 async fn answer(services: &Services, question: Question, via: &RelayCell) -> Answer {
-    let Question { expires_ns, pid, wish } = question;
-    let is_in_time = services.db.clock().now().wall_ns <= expires_ns;
+    let Question { expires_ns, pid, wish, wants_past } = question;
+    let now_ns = services.db.clock().now().wall_ns;
+    let is_in_time = now_ns <= expires_ns;
 
     let mut answer = Answer::default();
+    if wants_past {
+        answer.past.insert(services.history.report()).shorten(PAST_BYTES_MAX);
+    }
     match wish {
         Some(Wish::Backends(region)) => answer.backends = backends_for(services, [&region, &via.region]),
         Some(Wish::Cancel(secret)) if is_in_time => answer.is_delivered = services.cancel_here(pid, &secret),
@@ -76,6 +83,11 @@ async fn answer(services: &Services, question: Question, via: &RelayCell) -> Ans
         Some(Wish::Catalog(question)) => {
             if let Some(lease) = services.catalog.lease() {
                 answer.catalog = lease.answer_encoded(question).await;
+            }
+        }
+        Some(Wish::Reset(reset)) if is_in_time => {
+            for pattern in reset.patterns {
+                services.history.reset(pattern, SessionShared::micros(now_ns));
             }
         }
         _ => {}

@@ -1,14 +1,15 @@
 //! Asks other routers. A question goes to all cells, and each passes it to the routers that listen there.
 
-use super::message::{Answer, Question, Wish};
+use super::message::{Answer, Patterns, Question, Wish};
 use super::{Backend, Signal, Survey};
 use crate::server::{PID_ROUTER_MASK, PID_SESSION_BITS, Services};
 use crate::session::shared::SessionShared;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use prost::Message;
 use proto::CallError;
-use proto::wire::{RelayAsk, RelayReply, RelayRequest, relay_request::Call};
+use proto::wire::{LockWait, RelayAsk, RelayReply, RelayRequest, relay_request::Call};
 use std::collections::{BTreeMap, BTreeSet};
+use tables::activity::past::{Report, StatementKey};
 
 /// Cancel requests that a router passes on at one time. Anybody may send them, so further ones wait for their turn.
 pub const CANCELS_MAX: usize = 64;
@@ -17,9 +18,13 @@ pub const CANCELS_MAX: usize = 64;
 type Replies<'a> = FuturesUnordered<BoxFuture<'a, Result<RelayReply, CallError>>>;
 
 pub(super) fn request(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> RelayRequest {
+    request_of(services, to, Question { pid, wish: Some(wish), ..Default::default() })
+}
+
+fn request_of(services: &Services, to: RelayAsk, question: Question) -> RelayRequest {
     let clock = services.db.clock();
     let expires_ns = clock.now().wall_ns + proto::RELAY_WAIT.as_nanos() as u64 + clock.max_offset_ns();
-    let payload = Question { expires_ns, pid, wish: Some(wish) }.encode_to_vec().into();
+    let payload = Question { expires_ns, ..question }.encode_to_vec().into();
     let call = Some(Call::Ask(RelayAsk { payload, ..to }));
     RelayRequest { router_id: services.options.router_id, call }
 }
@@ -30,8 +35,11 @@ pub(super) fn only(router_id: u64) -> RelayAsk {
 
 /// Asks the routers that `to` selects.
 fn send(services: &Services, to: RelayAsk, pid: i32, wish: Wish) -> Replies<'_> {
+    send_request(services, &request(services, to, pid, wish))
+}
+
+fn send_request<'a>(services: &'a Services, request: &RelayRequest) -> Replies<'a> {
     let Some(relays) = services.relays.get() else { return Replies::new() };
-    let request = request(services, to, pid, wish);
     relays.relay_cells().into_iter().map(|cell| relays.relay(cell.store, request.clone())).collect()
 }
 
@@ -73,28 +81,64 @@ pub async fn abort(services: &Services, victim: &Backend) {
     }
 }
 
+/// Drops entries of `pg_stat_statements` in the other routers. Says how many cells and routers did not answer.
+pub async fn reset_statements(services: &Services, patterns: Vec<StatementKey>) -> usize {
+    gather(send(services, RelayAsk::default(), 0, Wish::Reset(Patterns { patterns }))).await.silent
+}
+
 /// The sessions of this router and of all that answer, with the lock waits of all cells that answer.
 pub async fn survey(services: &Services) -> Survey {
+    survey_by(services, Question::default()).await
+}
+
+/// As `survey`, with the statements that these routers have run.
+pub async fn survey_with_past(services: &Services) -> Survey {
+    survey_by(services, Question { wants_past: true, ..Default::default() }).await
+}
+
+async fn survey_by(services: &Services, question: Question) -> Survey {
     let taken_micros = SessionShared::micros(services.db.clock().now().wall_ns);
+    let own_past = question.wants_past.then(|| services.history.report());
     let to = RelayAsk { wants_lock_waits: true, ..Default::default() };
-    let replies: Vec<_> =
-        send(services, to, 0, Wish::Backends(services.options.region.clone())).collect().await;
+    let question = Question { wish: Some(Wish::Backends(services.options.region.clone())), ..question };
+    let Gathered { answers, waits, silent } =
+        gather(send_request(services, &request_of(services, to, question))).await;
+
+    let (mut backends, mut pasts) = (services.backends(), Vec::new());
+    for answer in answers.into_values() {
+        backends.extend(answer.backends);
+        pasts.extend(answer.past);
+    }
+
+    let mut survey = Survey::new(backends, waits, taken_micros);
+    survey.silent = silent;
+    if let Some(own) = own_past {
+        survey.past = Report::sum(pasts.into_iter().chain([own]));
+    }
+    survey
+}
+
+/// What all cells have replied.
+struct Gathered {
+    /// By router, for one that has just moved is known to two cells.
+    answers: BTreeMap<u64, Answer>,
+    waits: Vec<LockWait>,
+    /// Cells and routers that did not answer.
+    silent: usize,
+}
+
+async fn gather(replies: Replies<'_>) -> Gathered {
+    let replies: Vec<_> = replies.collect().await;
     let silent_cells = replies.iter().filter(|reply| reply.is_err()).count();
 
-    // A router that has just moved is known to two cells.
     let (mut asked, mut answers, mut waits) = (BTreeSet::new(), BTreeMap::new(), Vec::new());
     for reply in replies.into_iter().flatten() {
         waits.extend(reply.lock_waits);
         asked.extend(reply.silent_routers);
         for letter in reply.letters {
             asked.insert(letter.id);
-            answers.extend(Answer::decode(letter.payload).map(|answer| (letter.id, answer.backends)));
+            answers.extend(Answer::decode(letter.payload).map(|answer| (letter.id, answer)));
         }
     }
-
-    let silent = silent_cells + asked.len() - answers.len();
-    let backends = answers.into_values().flatten().chain(services.backends()).collect();
-    let mut survey = Survey::new(backends, waits, taken_micros);
-    survey.silent = silent;
-    survey
+    Gathered { silent: silent_cells + asked.len() - answers.len(), answers, waits }
 }

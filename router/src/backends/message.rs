@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use prost::{Enumeration, Message, Oneof};
 use tables::activity::Backend;
+use tables::activity::past::{Report, StatementKey};
 
 /// What one session may do to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
@@ -19,8 +20,11 @@ pub(super) struct Question {
     /// Of the session that is to be cancelled or signalled.
     #[prost(int32, tag = 2)]
     pub pid: i32,
-    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111")]
+    #[prost(oneof = "Wish", tags = "3, 4, 5, 110, 111, 120")]
     pub wish: Option<Wish>,
+    /// The statements that the router has run. It stands beside the wish, so that a router that keeps none still answers that.
+    #[prost(bool, tag = 121)]
+    pub wants_past: bool,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
@@ -40,6 +44,16 @@ pub(super) enum Wish {
     /// The statement that began at this time is the victim of a deadlock.
     #[prost(int64, tag = 111)]
     Abort(i64),
+    /// The asker has checked the right to it.
+    #[prost(message, tag = 120)]
+    Reset(Patterns),
+}
+
+/// The arguments of calls of `pg_stat_statements_reset`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Patterns {
+    #[prost(message, repeated, tag = 1)]
+    pub patterns: Vec<StatementKey>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -51,4 +65,6 @@ pub(super) struct Answer {
     pub is_delivered: bool,
     #[prost(bytes = "bytes", optional, tag = 110)]
     pub catalog: Option<Bytes>,
+    #[prost(message, optional, tag = 120)]
+    pub past: Option<Report>,
 }

@@ -7,8 +7,11 @@ use crate::wire::Wire;
 use catalog::rights::Need;
 use datum::context::SessionInfo;
 use datum::{Datum, DatumError};
+use planner::Plan;
+use planner::rules::backends::STATEMENT_VIEWS;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::activity::past::StatementKey;
 use tables::error::{SqlError, SqlState};
 use tokio::task::JoinHandle;
 
@@ -19,6 +22,8 @@ pub struct Others {
     survey: Option<Arc<Survey>>,
     /// Signals on their way to other routers, by process id and signal: a statement sends each once.
     signals: BTreeMap<(i32, i32), JoinHandle<bool>>,
+    /// The calls of `pg_stat_statements_reset` that other routers have not heard of.
+    pub(super) resets: Vec<StatementKey>,
     /// Of the schema change or commit that runs.
     pub(super) waits: Option<Arc<schema::StatementWaits>>,
 }
@@ -32,23 +37,37 @@ impl Others {
 
 impl Session {
     /// Asks all routers and cells, for a statement that looks at other sessions.
-    pub(super) async fn take_survey(&mut self) {
-        let survey = ask::survey(&self.services).await;
+    pub(super) async fn take_survey(&mut self, plan: &Plan) {
+        let wants_past = plan.lookups.views.iter().any(|(_, view)| STATEMENT_VIEWS.contains(&view.as_str()));
+        let (survey, detail) = if wants_past {
+            (
+                ask::survey_with_past(&self.services).await,
+                "Sessions, lock waits and past statements may be missing.",
+            )
+        } else {
+            (ask::survey(&self.services).await, "Sessions and lock waits may be missing.")
+        };
         if survey.silent > 0 {
             let text = format!("{} of the cells and routers did not answer", survey.silent);
             let warning = SqlError::warning(SqlState::WARNING, text);
-            self.notice(warning.with_detail("Sessions and lock waits may be missing."));
+            self.notice(warning.with_detail(detail));
         }
         self.shared.others.lock().survey = Some(Arc::new(survey));
     }
 
-    /// Waits for the signals that a statement has sent, so that they arrive before anything that its client does next.
+    /// Waits for the signals and resets that a statement has sent, so that they arrive before anything that its client does next.
     pub(super) async fn await_signals(&mut self, wire: &mut Wire) {
-        let signals = std::mem::take(&mut self.shared.others.lock().signals);
-        if signals.is_empty() {
-            return;
-        }
+        let (signals, resets) = {
+            let mut others = self.shared.others.lock();
+            if others.signals.is_empty() && others.resets.is_empty() {
+                return;
+            }
+            (std::mem::take(&mut others.signals), std::mem::take(&mut others.resets))
+        };
 
+        if !resets.is_empty() {
+            Box::pin(self.spread_resets(wire, resets)).await;
+        }
         for ((pid, _), delivery) in signals {
             if !delivery.await.unwrap_or(false) {
                 let warning =

@@ -199,6 +199,7 @@ impl Session {
             verb: Verb::Select,
             guard: Some(guard),
             lacks: self.loading.wanted.lacks.clone(),
+            execution: None,
         }))
     }
 

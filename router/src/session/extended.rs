@@ -50,6 +50,7 @@ impl Session {
                 let statement = statements.pop().unwrap_or_else(|| planner::parse::Statement {
                     text: Arc::from(""),
                     offset: 0,
+                    fingerprint: 0,
                     kind: StatementKind::Empty,
                     parameters: 0,
                     as_of: None,

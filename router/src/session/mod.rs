@@ -25,6 +25,7 @@
 //! long_read    the snapshot of pg_dump, LOCK TABLE
 //! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
+//! tracking     what pg_stat_statements counts
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! uses         the objects that a transaction uses
 //! waits        notices and deadlocks of a schema change that waits
@@ -65,6 +66,7 @@ mod source;
 mod statement_log;
 mod state;
 mod temporary;
+mod tracking;
 mod transaction;
 mod uses;
 mod waits;
@@ -95,6 +97,8 @@ pub struct Session {
     attempt: u32,
     /// When the statement began.
     statement_micros: i64,
+    /// The rows that the statement's tag has named.
+    tagged_rows: u64,
     /// So many transactions will not defer the locks of their schema changes.
     cautious_txns: u8,
     /// As whom statements run. `load_catalog` takes it from the settings.
@@ -182,6 +186,7 @@ impl Session {
             shared,
             attempt: 1,
             statement_micros: now,
+            tagged_rows: 0,
             cautious_txns: 0,
 
             user_id,

@@ -148,7 +148,7 @@ parameters! {
     "lock_timeout" = "0", MS, false, "Sets the maximum allowed duration of any wait for a lock.";
     "log_duration" = "off", Kind::Bool, false, "Accepted; of no effect.";
     "log_error_verbosity" = "default", Kind::Text, false, "Accepted; of no effect.";
-    "log_min_duration_statement" = "-1", COUNT, false, "Accepted; of no effect.";
+    "log_min_duration_statement" = "-1", Kind::Int { min: -1, max: i32::MAX as i64, unit: Unit::Ms }, false, "Sets the minimum execution time above which all statements will be logged.";
     "log_min_messages" = "warning", LEVELS, false, "Accepted; of no effect.";
     "log_statement" = "none", Kind::Enum(&["none", "ddl", "mod", "all"]), false, "Sets the type of statements logged.";
     "maintenance_work_mem" = "64MB", KIB, false, "Accepted; of no effect.";

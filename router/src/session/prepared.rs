@@ -5,12 +5,13 @@ use super::loading::look_ahead;
 use super::portal_view::PortalView;
 use super::shortcut::Shortcut;
 use super::source::Source;
+use super::tracking::{Tracked, Unfinished};
 use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
 use parking_lot::Mutex;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
-use planner::plan::{Column, PlanKind};
+use planner::plan::{Column, Plan, PlanKind};
 use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -34,6 +35,7 @@ struct Planned {
     checked: Weak<SessionCatalog>,
     /// For that catalog.
     shortcut: OnceCell<Option<Arc<Shortcut>>>,
+    tracked: Option<Tracked>,
 }
 
 /// A parsed statement, with its plan once it was planned.
@@ -85,6 +87,13 @@ impl Prepared {
         planned.shortcut.get_or_init(|| make(&planned.compiled)).clone()
     }
 
+    /// Calls `count` with the plan, if there is one, and with the place where its executions are counted.
+    pub(super) fn with_tracked(&self, count: impl FnOnce(&Plan, &mut Option<Tracked>)) {
+        if let Some(planned) = &mut *self.planned.lock() {
+            count(&planned.compiled.plan, &mut planned.tracked);
+        }
+    }
+
     fn bind(&self, catalog: &SessionCatalog) -> SqlResult<Planned> {
         let recorder = Recorder::new(catalog);
         let plan = super::planning::plan(&self.statement, &self.declared, &recorder)?;
@@ -98,6 +107,7 @@ impl Prepared {
             dependencies: recorder.finish(),
             checked: Weak::new(),
             shortcut: OnceCell::new(),
+            tracked: None,
         })
     }
 }
@@ -253,6 +263,8 @@ pub struct Suspended {
     pub guard: Option<DropGuard>,
     /// No row leaves once a look-up has gone unanswered.
     pub lacks: tables::snapshot::Lacks,
+    /// Of a portal of the protocol. Each FETCH of a cursor counts by itself.
+    pub execution: Option<Unfinished>,
 }
 
 /// What the tag of a statement that returns rows begins with.

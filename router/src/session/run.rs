@@ -115,7 +115,8 @@ impl Session {
         self.services.catalog.note_statement(took);
         self.counters.active_micros.add(took.as_micros() as u64);
         match result {
-            Ok(suspended) => {
+            Ok(mut suspended) => {
+                self.track(&bound.prepared, took, suspended.as_deref_mut());
                 if self.txn.txn.is_some() {
                     self.txn.statements += 1;
                 }
@@ -186,6 +187,7 @@ impl Session {
                 Ok(Finished::Tag(tag)) => {
                     self.take_notices(wire);
                     backend::command_complete(&mut wire.out, &tag);
+                    self.tagged_rows = super::tracking::rows_of(&tag);
                     return Ok(None);
                 }
                 Ok(Finished::Written) => return Ok(None),
@@ -474,7 +476,7 @@ impl Session {
         token: &CancellationToken,
     ) -> SqlResult<Source> {
         if compiled.plan.needs_backends {
-            Box::pin(self.take_survey()).await;
+            Box::pin(self.take_survey(&compiled.plan)).await;
         }
         self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.begin_reading(&compiled.plan, catalog);
@@ -537,6 +539,7 @@ impl Session {
             verb,
             guard: None,
             lacks: self.loading.wanted.lacks.clone(),
+            execution: None,
         });
         rest.left = self.first_rows(&mut rest.source).await?;
         rest.left.reverse();
@@ -566,10 +569,12 @@ impl Session {
         self.loading.wanted.clear();
         let ctx = self.eval_context();
         self.begin_statement();
+        let started = Instant::now();
         let done = self
-            .interrupts(wire, Some(Instant::now()))
+            .interrupts(wire, Some(started))
             .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
             .await;
+        self.track_portion(&portal.prepared, started.elapsed(), rest, &done);
         match done {
             Ok(true) => {
                 backend::command_complete(&mut wire.out, &rest.verb.tag(rest.count));

@@ -35,6 +35,8 @@ pub struct Derived {
     /// Least severity of messages that go to the client: 0 all, 1 warnings, 2 errors only.
     pub min_messages: u8,
     pub log_statement: LogLevel,
+    /// `None`: no statement is logged as slow.
+    pub log_min_duration: Option<Duration>,
 }
 
 /// See the module.
@@ -303,6 +305,9 @@ impl Settings {
             extra_float_digits: i32::try_from(int("extra_float_digits")).unwrap_or(1),
             default_read_only: get("default_transaction_read_only") == "on",
             log_statement: LogLevel::named(&self.get("log_statement").unwrap_or_default()),
+            log_min_duration: u64::try_from(int("log_min_duration_statement"))
+                .ok()
+                .map(Duration::from_millis),
             min_messages: match get("client_min_messages").as_str() {
                 "error" | "fatal" | "panic" => 2,
                 "warning" => 1,

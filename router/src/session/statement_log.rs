@@ -1,13 +1,16 @@
 //! Statements in the router's log.
 //!
 //! The target `audit` gets every statement that changes roles, grants or owners or that drops something, without its literals. The
-//! target `statement` gets what `log_statement` asks for. Neither gets passwords, or the values of parameters.
+//! target `statement` gets what `log_statement` asks for, and `slow` the normal form of what `log_min_duration_statement` asks for.
+//! None gets passwords, or the values of parameters.
 
 use super::Session;
 use planner::parse::Statement;
 use planner::parse::ast::StatementKind;
 use planner::parse::ddl::{AlterTable, Ddl, Session as Command};
+use planner::parse::normal_form::normal_text;
 use planner::parse::redact::without_literals;
+use std::time::Duration;
 use tables::error::SqlError;
 
 /// The part of a statement that a line holds.
@@ -67,6 +70,26 @@ impl Session {
         let (catalog, sql) = (self.shared.catalog(), cut(redacted.as_deref().unwrap_or(&statement.text)));
         let (_, user) = super::identity::log_in_user(&self.shared.settings.lock(), &catalog.snapshot);
         tracing::info!(target: "statement", pid = self.shared.pid, user = &*user, database = &*catalog.database, sql);
+    }
+
+    /// Logs a statement that has succeeded, if `log_min_duration_statement` says so.
+    pub(super) fn log_if_slow(&self, statement: &Statement, took: Duration, rows: u64) {
+        if self.shared.settings.lock().derived().log_min_duration.is_none_or(|least| took < least) {
+            return;
+        }
+
+        let catalog = self.shared.catalog();
+        let (_, user) = super::identity::log_in_user(&self.shared.settings.lock(), &catalog.snapshot);
+        tracing::info!(
+            target: "slow",
+            pid = self.shared.pid,
+            user = &*user,
+            database = &*catalog.database,
+            queryid = statement.fingerprint.cast_signed(),
+            duration_ms = took.as_micros() as f64 / 1e3,
+            rows,
+            sql = normal_text(&statement.text, TEXT_BYTES_MAX),
+        );
     }
 
     /// Logs a statement that has ended, if it is one for the audit.

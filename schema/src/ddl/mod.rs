@@ -244,6 +244,8 @@ pub async fn execute(
             schema::drop_temporary(edit).await?;
             "DISCARD TEMP"
         }
+        // It is built in, so there is nothing to store.
+        Ddl::CreateExtension { name, .. } if name == "pg_stat_statements" => "CREATE EXTENSION",
         Ddl::CreateExtension { name, .. } => {
             return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")));
         }

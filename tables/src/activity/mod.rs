@@ -1,6 +1,7 @@
 //! What sessions show of themselves to the system views.
 
 mod backend;
+pub mod past;
 mod survey;
 pub mod listing;
 pub mod statistics;

@@ -1,6 +1,7 @@
 //! All sessions and lock waits at one moment. Routers know which transaction a session runs, and cells know which one it waits for.
 
 use super::Backend;
+use super::past::Report;
 use bytes::Bytes;
 use proto::wire::LockWait;
 use std::collections::{BTreeSet, HashMap};
@@ -17,6 +18,8 @@ pub struct Survey {
     pub taken_micros: i64,
     /// Cells and routers that did not answer.
     pub silent: usize,
+    /// Empty unless the statement reads `pg_stat_statements` or its kin.
+    pub past: Report,
 }
 
 impl Survey {
@@ -28,7 +31,7 @@ impl Survey {
         for wait in waits {
             waits_by_txn.entry(wait.waiter.clone()).or_default().push(wait);
         }
-        Survey { backends, pid_by_txn, waits_by_txn, taken_micros, silent: 0 }
+        Survey { backends, pid_by_txn, waits_by_txn, taken_micros, silent: 0, past: Report::default() }
     }
 
     pub fn backends(&self) -> &[Backend] {

@@ -1,0 +1,183 @@
+//! What routers tell each other of the statements that they have run, for `pg_stat_statements`.
+//!
+//! Nothing here holds a value of a row, a constant or a parameter, so it may travel to any region.
+
+use prost::Message;
+use std::collections::BTreeMap;
+
+/// Whose statement it is, and which.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message)]
+pub struct StatementKey {
+    #[prost(uint32, tag = 1)]
+    pub user_id: u32,
+    #[prost(uint32, tag = 2)]
+    pub database_id: u32,
+    #[prost(fixed64, tag = 3)]
+    pub fingerprint: u64,
+}
+
+/// The executions of a statement that have succeeded.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Tally {
+    #[prost(uint64, tag = 1)]
+    pub calls: u64,
+    #[prost(uint64, tag = 2)]
+    pub rows: u64,
+    #[prost(double, tag = 3)]
+    pub total_ms: f64,
+    #[prost(double, tag = 4)]
+    pub min_ms: f64,
+    #[prost(double, tag = 5)]
+    pub max_ms: f64,
+    /// The sum of the squared distances from the mean.
+    #[prost(double, tag = 6)]
+    pub squares: f64,
+    /// When the last one began, since 2000-01-01.
+    #[prost(int64, tag = 7)]
+    pub last_micros: i64,
+}
+
+impl Tally {
+    pub fn one(began_micros: i64, ms: f64, rows: u64) -> Tally {
+        Tally {
+            calls: 1,
+            rows,
+            total_ms: ms,
+            min_ms: ms,
+            max_ms: ms,
+            squares: 0.0,
+            last_micros: began_micros,
+        }
+    }
+
+    /// Source: Chan, Golub and LeVeque, the pairwise update of a variance.
+    pub fn add(&mut self, other: &Tally) {
+        if self.calls == 0 {
+            *self = *other;
+            return;
+        }
+
+        let (own, others) = (self.calls as f64, other.calls as f64);
+        let distance = other.mean_ms() - self.mean_ms();
+        self.squares += other.squares + distance * distance * own * others / (own + others);
+        self.calls += other.calls;
+        self.rows += other.rows;
+        self.total_ms += other.total_ms;
+        self.min_ms = self.min_ms.min(other.min_ms);
+        self.max_ms = self.max_ms.max(other.max_ms);
+        self.last_micros = self.last_micros.max(other.last_micros);
+    }
+
+    pub fn mean_ms(&self) -> f64 {
+        self.total_ms / self.calls.max(1) as f64
+    }
+
+    /// Of the population, as in PostgreSQL.
+    pub fn deviation_ms(&self) -> f64 {
+        (self.squares / self.calls.max(1) as f64).sqrt()
+    }
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub struct PastStatement {
+    #[prost(message, required, tag = 1)]
+    pub key: StatementKey,
+    #[prost(message, required, tag = 2)]
+    pub tally: Tally,
+    /// In normal form. Empty where the report had no room for it.
+    #[prost(string, tag = 3)]
+    pub text: String,
+    /// The outline of the last execution's plan. Empty where there is none, or no room for it.
+    #[prost(string, tag = 4)]
+    pub plan: String,
+}
+
+/// The past statements of one router, or of several.
+#[derive(Clone, PartialEq, Message)]
+pub struct Report {
+    #[prost(message, repeated, tag = 1)]
+    pub statements: Vec<PastStatement>,
+    /// How often entries were dropped to make room.
+    #[prost(uint64, tag = 2)]
+    pub evictions: u64,
+    /// The start of the router or the last reset of all entries, since 2000-01-01. Of several routers the earliest.
+    #[prost(int64, tag = 3)]
+    pub since_micros: i64,
+}
+
+impl Report {
+    pub fn sum(reports: impl IntoIterator<Item = Report>) -> Report {
+        let mut by_key: BTreeMap<StatementKey, PastStatement> = BTreeMap::new();
+        let (mut evictions, mut since_micros) = (0, i64::MAX);
+        for report in reports {
+            evictions += report.evictions;
+            since_micros = since_micros.min(report.since_micros);
+
+            for PastStatement { key, tally, text, plan } in report.statements {
+                let sum = by_key.entry(key).or_insert_with(|| PastStatement { key, ..Default::default() });
+                if !text.is_empty() && (sum.text.is_empty() || tally.last_micros > sum.tally.last_micros) {
+                    (sum.text, sum.plan) = (text, plan);
+                }
+                sum.tally.add(&tally);
+            }
+        }
+        Report { statements: by_key.into_values().collect(), evictions, since_micros }
+    }
+
+    /// Leaves texts and plans to the statements that have taken the most time, as far as `bytes_max` reach.
+    pub fn shorten(&mut self, bytes_max: usize) {
+        self.statements.sort_by(|one, other| other.tally.total_ms.total_cmp(&one.tally.total_ms));
+        let mut bytes = 0;
+        for statement in &mut self.statements {
+            bytes += statement.text.len() + statement.plan.len();
+            if bytes > bytes_max {
+                (statement.text, statement.plan) = Default::default();
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn report(statements: &[(u64, &str, &[f64])], last_micros: i64) -> Report {
+        let statement = |&(fingerprint, text, times): &(u64, &str, &[f64])| {
+            let mut tally = Tally::default();
+            times.iter().for_each(|ms| tally.add(&Tally::one(last_micros, *ms, 2)));
+            let key = StatementKey { fingerprint, ..Default::default() };
+            PastStatement { key, tally, text: text.to_owned(), plan: format!("plan {last_micros}") }
+        };
+        Report {
+            statements: statements.iter().map(statement).collect(),
+            evictions: 1,
+            since_micros: last_micros,
+        }
+    }
+
+    #[test]
+    fn a_sum_has_the_figures_of_all_executions_and_the_last_plan() {
+        let parts = [(&[4.0, 4.0, 9.0][..], 10), (&[2.0, 5.0], 30), (&[4.0, 5.0, 7.0], 20)];
+        let sum = Report::sum(parts.map(|(times, at)| report(&[(1, "a", times)], at)));
+
+        let [PastStatement { tally, plan, .. }] = &sum.statements[..] else { panic!("{sum:?}") };
+        assert_eq!(
+            (tally.calls, tally.rows, tally.min_ms, tally.mean_ms(), tally.max_ms),
+            (8, 16, 2.0, 5.0, 9.0)
+        );
+        assert!((tally.deviation_ms() - 2.0).abs() < 1e-9);
+        assert_eq!((plan.as_str(), sum.evictions, sum.since_micros), ("plan 30", 3, 10));
+    }
+
+    #[test]
+    fn a_shortened_report_keeps_all_figures_and_takes_no_text_from_another() {
+        let mut short = report(&[(1, "quick", &[1.0]), (2, "slow", &[9.0])], 20);
+        short.shorten(15);
+        let texts = |report: &Report| report.statements.iter().map(|s| s.text.clone()).collect::<Vec<_>>();
+        assert_eq!(texts(&short), ["slow", ""]);
+
+        let sum = Report::sum([report(&[(1, "quick", &[1.0])], 10), short]);
+        assert_eq!(texts(&sum), ["quick", "slow"]);
+        assert_eq!(sum.statements[0].tally.calls, 2);
+    }
+}
