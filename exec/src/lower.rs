@@ -242,7 +242,8 @@ pub(crate) fn sorted(
         PhysicalSortExpr::new(key::key_expr(physical(&k.expr, types, scope), ty, ty), options)
     };
     match LexOrdering::new(keys.iter().map(key)) {
-        Some(order) => Arc::new(SortExec::new(order, input).with_fetch(fetch)),
+        // DataFusion panics when it is to keep no row. The limit above drops the one.
+        Some(order) => Arc::new(SortExec::new(order, input).with_fetch(fetch.map(|rows| rows.max(1)))),
         None => input,
     }
 }

@@ -128,7 +128,7 @@ fn batches(reader: Arc<Reader>, rel: &Rel) -> Node {
         let schema = schema.clone();
         let of_output = reader.outputs().map(move |output| match output?.body {
             Body::Batches(batches) if batches.iter().all(|batch| *batch.schema_ref() == schema) => {
-                Ok(stream::iter(batches).map(Ok))
+                Ok(stream::iter(batches).map(Ok::<_, ExecError>))
             }
             _ => Err(other_kind()),
         });

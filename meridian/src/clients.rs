@@ -1,4 +1,4 @@
-//! Options that say which SQL clients get in. Routers and cells with `--listen-sql` share them.
+//! Options that say which SQL clients get in, and what is logged of them. Routers and cells with `--listen-sql` share them.
 
 use clap::Args;
 use proto::TlsFiles;
@@ -28,6 +28,10 @@ pub struct ClientOptions {
     #[arg(long, value_name = "on|off", env = "MERIDIAN_AUTO_ANALYZE", default_value = "on", hide_possible_values = true,
         action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new())]
     auto_analyze: bool,
+    /// Logs statements that take at least so many milliseconds, without their values
+    #[arg(long, value_name = "MS", env = "MERIDIAN_LOG_MIN_DURATION_STATEMENT",
+        value_parser = clap::value_parser!(u32).range(..=i64::from(i32::MAX)))]
+    log_min_duration_statement: Option<u32>,
 }
 
 impl ClientOptions {
@@ -38,6 +42,7 @@ impl ClientOptions {
             superuser_certificate_required: self.require_superuser_certificate,
             log_connections: self.log_connections,
             auto_analyze: self.auto_analyze,
+            slow_statement_ms: self.log_min_duration_statement,
             connections_max: self.max_connections,
             salt_seed: cluster_id.to_vec(),
             ..Default::default()

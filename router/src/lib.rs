@@ -8,6 +8,7 @@
 //! session   statements, transactions, settings
 //! backends  the sessions of all routers: what they wait for, signals to them
 //! statistics  of tables: in memory, and renewed in the background
+//! history   the statements that have run, by fingerprint
 //! copy      COPY data in and out
 //! wire      bytes <-> messages                      (pgwire is named only here)
 //! ```
@@ -16,6 +17,7 @@ pub mod admission;
 pub mod auth;
 pub mod backends;
 pub mod copy;
+mod history;
 pub mod metrics;
 pub mod server;
 pub mod session;

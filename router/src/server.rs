@@ -3,6 +3,7 @@
 use crate::admission::{Admission, RESERVED_SLOTS};
 use crate::auth;
 use crate::backends::{Backend, Relays, Signal, ask};
+use crate::history::History;
 use crate::metrics::Metrics;
 use crate::session::Session;
 use crate::session::shared::SessionShared;
@@ -43,6 +44,8 @@ pub struct RouterOptions {
     pub log_connections: bool,
     /// Whether `statistics::upkeep` analyses the tables that sessions change.
     pub auto_analyze: bool,
+    /// The `log_min_duration_statement` with which sessions begin; `None`: off.
+    pub slow_statement_ms: Option<u32>,
     /// Unknown to clients and the same in all routers of a cluster: roles that do not exist get their salts from it.
     pub salt_seed: Vec<u8>,
     /// Sessions at most, the slots that are kept for superusers included.
@@ -63,6 +66,7 @@ impl Default for RouterOptions {
             superuser_certificate_required: false,
             log_connections: false,
             auto_analyze: false,
+            slow_statement_ms: None,
             salt_seed: rand::random::<[u8; 16]>().to_vec(),
             connections_max: 500 + RESERVED_SLOTS,
             authentication_timeout: Duration::from_secs(60),
@@ -80,6 +84,7 @@ pub struct Services {
     pub metrics: Arc<Metrics>,
     pub monitor: Monitor,
     pub statistics: Statistics,
+    pub(crate) history: History,
     pub row_ids: Arc<RowIds>,
     pub(crate) analyses: Arc<crate::statistics::Cache>,
     pub(crate) changes: crate::statistics::Changes,
@@ -305,6 +310,7 @@ impl Router {
                 metrics,
                 monitor,
                 statistics: Statistics::default(),
+                history: History::new(started_micros),
                 row_ids,
                 analyses: Arc::default(),
                 changes: Default::default(),

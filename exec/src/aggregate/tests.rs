@@ -11,6 +11,7 @@ use datafusion_execution::runtime_env::RuntimeEnvBuilder;
 use datum::{Aggregate, Datum, EvalContext, TypeId, aggregates, value_format};
 use futures::stream::{self, BoxStream};
 use planner::plan::{AggregateCall, AggregateFunction, Column, RelKind, Scan, SortKey, VirtualScan};
+use planner::program::{Order, Piece};
 use planner::{Plan, PlanKind, Road};
 
 const SEEDS: u64 = 400;
@@ -53,7 +54,9 @@ fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> 
         eval: EvalContext::default(),
         source: Arc::new(NoTables),
         memory_limit_bytes,
+        shared_memory: crate::SharedMemory::new(usize::MAX),
         spill_directory: None,
+        profile: None,
         cancel: Default::default(),
     };
     let runtime = RuntimeEnvBuilder::new()

@@ -36,6 +36,7 @@ mod schema_waits;
 mod shortcuts;
 mod sql;
 mod statistics;
+mod statements;
 mod turns;
 
 use std::cell::RefCell;

@@ -12,6 +12,7 @@ mod foreign_key;
 mod grant;
 mod ignored;
 mod lexer;
+pub mod normal_form;
 mod parser;
 mod policy;
 mod query;
@@ -59,6 +60,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         out.push(Statement {
             text: p.text_since(start).into(),
             offset,
+            fingerprint: p.fingerprint_since(first),
             kind,
             parameters: p.parameters,
             as_of,
@@ -97,7 +99,7 @@ pub fn parse_type(text: &str) -> Result<datum::SqlType> {
 
 impl Parser<'_> {
     fn statement_kind(&mut self) -> Result<StatementKind> {
-        let (at, start) = (self.at(), self.start());
+        let (at, start, first) = (self.at(), self.start(), self.pos);
         if self.is("explain") {
             return self.explain();
         }
@@ -123,6 +125,7 @@ impl Parser<'_> {
             let query = Box::new(Statement {
                 text: self.text_since(start).into(),
                 offset: at - 1,
+                fingerprint: self.fingerprint_since(first),
                 kind: StatementKind::Query(Box::new(query)),
                 parameters: self.parameters,
                 as_of: None,

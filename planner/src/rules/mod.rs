@@ -1,7 +1,7 @@
 //! Rewrites of bound trees, one file for each rule, and the passes that finish a plan. Until `number_columns` runs, columns
 //! are identities: a rule moves an expression without renumbering it.
 
-mod backends;
+pub mod backends;
 mod lookups;
 mod choose_index;
 mod compare_indexes;
@@ -294,7 +294,7 @@ impl Rules<'_, '_> {
                 columns.iter().filter_map(|id| rel.columns.iter().find(|c| c.id == *id).cloned()).collect();
             let exprs = out.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
             let (rows, cost) = (rel.rows, rel.cost);
-            rel = Rel { kind: RelKind::Project { input: Box::new(rel), exprs }, columns: out, rows, cost };
+            rel = Rel { rows, cost, ..Rel::new(RelKind::Project { input: Box::new(rel), exprs }, out) };
         }
         Ok(rel)
     }

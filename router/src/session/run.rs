@@ -115,7 +115,8 @@ impl Session {
         self.services.catalog.note_statement(took);
         self.counters.active_micros.add(took.as_micros() as u64);
         match result {
-            Ok(suspended) => {
+            Ok(mut suspended) => {
+                self.track(&bound.prepared, took, suspended.as_deref_mut());
                 if self.txn.txn.is_some() {
                     self.txn.statements += 1;
                 }
@@ -186,6 +187,7 @@ impl Session {
                 Ok(Finished::Tag(tag)) => {
                     self.take_notices(wire);
                     backend::command_complete(&mut wire.out, &tag);
+                    self.tagged_rows = super::tracking::rows_of(&tag);
                     return Ok(None);
                 }
                 Ok(Finished::Written) => return Ok(None),
@@ -473,7 +475,7 @@ impl Session {
         token: &CancellationToken,
     ) -> SqlResult<Source> {
         if compiled.plan.needs_backends {
-            Box::pin(self.take_survey()).await;
+            Box::pin(self.take_survey(&compiled.plan)).await;
         }
         if !compiled.plan.lookups.views.is_empty() {
             Box::pin(self.read_shown_statistics(&compiled.plan, catalog)).await?;
@@ -548,6 +550,7 @@ impl Session {
             verb,
             guard: None,
             lacks: self.loading.wanted.lacks.clone(),
+            execution: None,
         });
         rest.left = self.first_rows(&mut rest.source).await?;
         rest.left.reverse();
@@ -577,10 +580,12 @@ impl Session {
         self.loading.wanted.clear();
         let ctx = self.eval_context();
         self.begin_statement();
+        let started = Instant::now();
         let done = self
-            .interrupts(wire, Some(Instant::now()))
+            .interrupts(wire, Some(started))
             .guard(pin!(rest.give(Some(&mut *wire), &ctx, rows_max)))
             .await;
+        self.track_portion(&portal.prepared, started.elapsed(), rest, &done);
         match done {
             Ok(true) => {
                 backend::command_complete(&mut wire.out, &rest.verb.tag(rest.count));
