@@ -276,8 +276,13 @@ impl Rules<'_, '_> {
         for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         rel = self.unnest(rel)?;
+        let has_join = has_join(&rel);
+        if has_join {
+            // What stood in subqueries has not been folded, and estimates need its constants.
+            for_each_scalar_mut(&mut rel, &mut fold);
+        }
         rel = push_down_filter::push_down(rel, vec![]);
-        if has_join(&rel) {
+        if has_join {
             self.needed = prune_columns::needed(&mut rel);
         }
         rel = self.order_joins(rel).0;

@@ -200,6 +200,7 @@ fn subqueries_become_joins() {
 
     let queue = "update orders set o_clerk = '' where o_orderkey in (select o_orderkey from orders limit 1 for update skip locked)";
     assert_has(&view, queue, "Lookup Join");
+    assert_has(&view, &queue.replace("limit 1", "limit $1"), "Lookup Join");
 }
 
 #[test]
@@ -209,11 +210,8 @@ fn a_node_prints_estimates_and_what_a_hook_adds() {
         node.actual = Some(Actual { startup_ms: 0.5, total_ms: 1.0, rows: 4.0, loops: 1 });
         node.add("Inputs", Value::count(rel.inputs().len() as f64));
     });
-    let title = "  ->  Seq Scan on region  (cost=20.00..120.43 rows=5 width=16) (actual time=0.500..1.000 rows=4 loops=1)";
-    assert_eq!(
-        root.text()[3..],
-        [title, "        Filter: (r_name <> 'a\"b'::character)", "        Inputs: 0"]
-    );
+    let title = "  ->  Seq Scan on region  (cost=20.00..120.44 rows=5 width=16) (actual time=0.500..1.000 rows=4 loops=1)";
+    assert_eq!(root.text()[3..], [title, "        Filter: (r_name <> 'a\"b'::bpchar)", "        Inputs: 0"]);
 
     let json = root.json(&[("Execution Time".into(), Value::milliseconds(2.0))]);
     assert!(json.starts_with("[\n  {\n    \"Plan\": {\n      \"Node Type\": \"Project\",\n"), "{json}");

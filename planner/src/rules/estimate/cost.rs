@@ -12,6 +12,8 @@ const SOUGHT_ROW_NS: f64 = 400.0;
 /// What a locking scan reads is also what it conflicts on.
 const LOCKED_ROW_NS: f64 = 20_000.0;
 const BATCH_KEYS: f64 = 1000.0;
+/// Locking look-ups are sent one by one, so many at a time.
+const LOCKING_KEYS: f64 = 16.0;
 const PAGE_ROWS: f64 = 10_000.0;
 const NEAR_ROUND_TRIP_NS: f64 = 200_000.0;
 const FAR_ROUND_TRIP_NS: f64 = 50_000_000.0;
@@ -53,7 +55,8 @@ fn round_trip_ns(access: &Access) -> f64 {
 }
 
 fn returned_row_ns(access: &Access, width_bytes: f64) -> f64 {
-    RETURNED_ROW_NS + if access.is_remote { width_bytes * FAR_BYTE_NS } else { 0.0 }
+    let far_ns = if access.is_remote { width_bytes * FAR_BYTE_NS } else { 0.0 };
+    RETURNED_ROW_NS + far_ns + round_trip_ns(access) / PAGE_ROWS
 }
 
 /// What an entry costs after it has been read.
@@ -65,7 +68,7 @@ fn entry_ns(access: &Access) -> f64 {
 pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
     let round_trip = round_trip_ns(access);
     let read = access.seeks * SEEK_NS + access.rows * (SCANNED_ROW_NS + entry_ns(access));
-    let returned = rows * (returned_row_ns(access, width_bytes) + round_trip / PAGE_ROWS);
+    let returned = rows * returned_row_ns(access, width_bytes);
     Cost { startup_ns: round_trip, total_ns: round_trip + read + returned, width_bytes }
 }
 
@@ -73,7 +76,7 @@ pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
 pub fn lookup(left: &Input, access: &Access, rows: f64, width_bytes: f64) -> Cost {
     let (keys, round_trip) = (left.rows * access.seeks, round_trip_ns(access));
     let entries = (left.rows * access.rows).max(rows);
-    let batches = (keys / BATCH_KEYS).max(1.0);
+    let batches = (keys / if access.is_locking { LOCKING_KEYS } else { BATCH_KEYS }).max(1.0);
     let own = batches * round_trip
         + keys * SEEK_NS
         + entries * (SOUGHT_ROW_NS + entry_ns(access))
@@ -148,7 +151,10 @@ pub type Tables = HashMap<u32, TableFacts>;
 
 fn width(columns: &[Column], tables: &Tables) -> f64 {
     let known = |(table, column)| tables.get(&table)?.width_bytes(column);
-    columns.iter().map(|column| column.source.and_then(known).unwrap_or_else(|| width_bytes(column.ty))).sum()
+    columns
+        .iter()
+        .map(|column| column.source.and_then(known).unwrap_or_else(|| width_bytes(column.ty)))
+        .fold(0.0, |sum, width| sum + width)
 }
 
 pub fn access(rel: &Rel, tables: &Tables) -> Option<Access> {

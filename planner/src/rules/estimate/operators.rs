@@ -10,6 +10,8 @@ use datum::TypeId;
 const COMPUTED_ROWS: f64 = 100.0;
 /// Rows that a function in a select list makes of one.
 const SET_ROWS: f64 = 10.0;
+/// The share of the rows that a limit of unknown size keeps.
+const LIMIT_SHARE: f64 = 0.1;
 
 impl Profile {
     /// The rows of an operator, from those of its inputs.
@@ -57,9 +59,10 @@ impl Profile {
             RelKind::Apply(_) | RelKind::Window(_) | RelKind::Sort { .. } => rows.with_columns(&rel.columns),
             RelKind::Aggregate(aggregate) => rows.aggregate(aggregate, &rel.columns),
             RelKind::Limit { limit, .. } => {
-                let limit = limit.as_ref().and_then(|limit| limit.as_const()?.as_i64());
-                rows.is_single |= limit.is_some_and(|limit| limit <= 1);
-                rows.resize(limit.map_or(rows.rows, |limit| rows.rows.min(limit as f64)));
+                let known = limit.as_ref().and_then(|limit| limit.as_const()?.as_i64());
+                let guess = if limit.is_some() { rows.rows * LIMIT_SHARE } else { rows.rows };
+                rows.is_single |= known.is_some_and(|limit| limit <= 1);
+                rows.resize(known.map_or(guess, |limit| rows.rows.min(limit as f64)));
                 rows
             }
             RelKind::Distinct { .. } => {

@@ -185,11 +185,11 @@ fn single(condition: &Scalar, rows: &Profile) -> f64 {
         Scalar::IsDistinct { left, right, negated, .. } => negate(equality(left, right, rows), !negated),
         Scalar::InList { operator, all, arg, list } => {
             let by_sample = if rows.column(arg).is_none() { tried(condition, OTHER, rows) } else { None };
-            let column = rows.of_expression(arg);
+            let column = compared(arg, rows);
             by_sample.unwrap_or_else(|| quantified(operator.name, *all, &column, column.listed(list)))
         }
         Scalar::Quantified { operator, all, arg, array } => {
-            let column = rows.of_expression(arg);
+            let column = compared(arg, rows);
             quantified(operator.name, *all, &column, column.in_array(array))
         }
         Scalar::Operator { operator, args, .. } if args.len() == 2 => {
@@ -225,14 +225,21 @@ fn pattern(pattern: &Scalar) -> f64 {
 }
 
 fn equality(left: &Scalar, right: &Scalar, rows: &Profile) -> f64 {
-    let (a, b) = (rows.of_expression(left), rows.of_expression(right));
     match (rows.is_named_by(left), rows.is_named_by(right)) {
-        (true, true) => a.not_null() * b.not_null() / a.domain.max(b.domain),
-        // An expression may have far fewer values than its columns.
-        _ if rows.column(left).or(rows.column(right)).is_none() => 1.0 / a.domain.max(b.domain).min(DISTINCT),
-        (true, false) => a.equal(right),
-        (false, _) => b.equal(left),
+        (true, true) => {
+            let (a, b) = (rows.of_expression(left), rows.of_expression(right));
+            a.not_null() * b.not_null() / a.domain.max(b.domain)
+        }
+        (true, false) => compared(left, rows).equal(right),
+        (false, _) => compared(right, rows).equal(left),
     }
+}
+
+/// What is compared with values. An expression may have far fewer than its columns.
+fn compared(expr: &Scalar, rows: &Profile) -> ColumnProfile {
+    let column = rows.of_expression(expr);
+    let domain = if rows.column(expr).is_some() { column.domain } else { column.domain.min(DISTINCT) };
+    ColumnProfile { domain, ..column }
 }
 
 fn quantified(name: &str, all: bool, column: &ColumnProfile, listed: f64) -> f64 {

@@ -2,7 +2,7 @@
 //!
 //! The rows of a set do not depend on the order in which it is joined.
 
-use super::derive::Class;
+use super::derive::{Class, plain_column};
 use super::flatten::{Attachment, Condition};
 use super::{Set, contains, members};
 use crate::plan::*;
@@ -307,6 +307,13 @@ impl Graph {
             let fewest = distinct.fold(rows, f64::min);
             for member in &class.members {
                 out.columns.entry(member.column).and_modify(|column| column.distinct = fewest);
+            }
+        }
+        for leaf in self.leaves.iter().filter(|leaf| kind(leaf) == JoinKind::Semi) {
+            for key in leaf.attachment.iter().flat_map(|attachment| &attachment.keys) {
+                let asked = leaf.profile.of_expression(&key.right).distinct;
+                let column = plain_column(&key.left).and_then(|id| out.columns.get_mut(&id));
+                column.into_iter().for_each(|column| column.distinct = column.distinct.min(asked));
             }
         }
         out.columns.values_mut().for_each(|column| column.distinct = column.distinct.min(rows));

@@ -146,10 +146,12 @@ impl Rules<'_, '_> {
     }
 }
 
-/// The distinct keys of the right side of a semi join.
+/// The distinct keys of the right side of a semi join. Without statistics each row counts as one.
 pub fn distinct_keys(graph: &Graph, link: &Link<'_>, right: Set, rows: f64) -> f64 {
     let keys: Vec<&Scalar> = link.keys.iter().map(|key| key.right).collect();
-    graph.only(right).map_or(rows, |leaf| leaf.profile.groups(&keys).min(rows))
+    let is_known = |key: &&Scalar| graph.columns.of_expression(key).values().is_some();
+    let leaf = graph.only(right).filter(|_| keys.iter().all(is_known));
+    leaf.map_or(rows, |leaf| leaf.profile.groups(&keys).min(rows))
 }
 
 fn has_interval(graph: &Graph, link: &Link<'_>, left: Set, right: Set) -> bool {
