@@ -43,7 +43,7 @@ async fn look_ups_agree(client: &Client, table: &str, column: &str, more: &str) 
     }
 }
 
-/// Keys repeat, are NULL and have no match. Key 7 comes three times.
+/// Keys repeat, are NULL or have no match.
 const PROBES: &str = "create table probes (id int primary key, k int, tag int);
     insert into probes select i, case when i % 11 > 0 then i * 7 % 500 end, 1 from generate_series(1, 1300) i";
 
@@ -183,4 +183,45 @@ async fn a_million_rows_join_a_million_in_64_megabytes() {
         values.map(|value| value.parse::<u64>().expect("a number")).sum::<u64>()
     };
     assert!(kilobytes("Peak Memory Usage: ") <= 64 << 10 && kilobytes("Disk Usage: ") > 128 << 10, "{plan}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn merges_and_searches_find_what_a_nested_loop_finds() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.expect("a connection");
+    run(
+        &client,
+        "create table spans (id int primary key, n int8, d date, a timestamp, b timestamp, t char(4));
+         insert into spans select i, nullif(i * 7 % 60, 3), date '2020-01-01' + nullif(i % 50, 4),
+             timestamp '2020-01-01' + nullif(i * 13 % 97, 5) * interval '12 hours',
+             timestamp '2020-01-01' + nullif(i * 13 % 97 + i % 7 - 2, 6) * interval '12 hours', (i % 23)::text
+         from generate_series(1, 120) i;
+         insert into spans values (0, 0, 'infinity', '-infinity', 'infinity', '1 ');
+         set enable_hashjoin = off; set enable_nestloop = off",
+    )
+    .await;
+
+    for (strategy, on) in [
+        ("Merge", "l.id = r.id and l.n < r.id"),
+        ("Merge", "l.n = r.id"),
+        ("Merge", "l.t = r.t and l.d = r.d"),
+        ("Interval", "l.id between r.n - 1 and r.n + 1"),
+        ("Interval", "l.d >= r.a and l.d < r.b"),
+        ("Interval", "l.a < r.b and r.a < l.b and l.id <> r.id"),
+        ("Interval", "(l.a, l.b) overlaps (r.a, r.b)"),
+    ] {
+        let queries = |on: &str| {
+            let (left, pairs) =
+                ("select count(*), sum(l.id) from spans l", "select count(*), sum(l.id * r.id) from spans l");
+            [
+                format!("{pairs} join spans r on {on}"),
+                format!("{pairs} left join spans r on {on}"),
+                format!("{left} where not exists (select from spans r where {on})"),
+            ]
+        };
+        for (query, nested) in queries(on).iter().zip(queries(&format!("coalesce({on}, false)"))) {
+            line(&rows(&client, &format!("explain {query}")).await, strategy);
+            assert_eq!(rows(&client, query).await, rows(&client, &nested).await, "{query}");
+        }
+    }
 }

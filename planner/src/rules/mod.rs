@@ -294,7 +294,7 @@ impl Rules<'_, '_> {
                 columns.iter().filter_map(|id| rel.columns.iter().find(|c| c.id == *id).cloned()).collect();
             let exprs = out.iter().map(|c| Scalar::column(c.id, c.ty)).collect();
             let (rows, cost) = (rel.rows, rel.cost);
-            rel = Rel { kind: RelKind::Project { input: Box::new(rel), exprs }, columns: out, rows, cost };
+            rel = Rel { rows, cost, ..Rel::new(RelKind::Project { input: Box::new(rel), exprs }, out) };
         }
         Ok(rel)
     }
