@@ -206,7 +206,7 @@ fn subqueries_become_joins() {
 fn a_node_prints_estimates_and_what_a_hook_adds() {
     let plan = Warehouse::new().plan("select r_name from region where r_name <> 'a\"b'");
     let root = tree(&plan, Costs::Shown, &mut |rel, node| {
-        node.actual = Some(Actual { startup_ms: 0.5, total_ms: 1.0, rows: 4.0, loops: 1 });
+        node.actual = Some(Actual { times_ms: Some((0.5, 1.0)), rows: 4.0, loops: 1 });
         node.add("Inputs", Value::count(rel.inputs().len() as f64));
     });
     let title = "  ->  Seq Scan on region  (cost=20.00..120.43 rows=5 width=16) (actual time=0.500..1.000 rows=4 loops=1)";
