@@ -121,6 +121,8 @@ async fn analyze_is_for_owners_and_its_values_are_for_readers() {
     refused(&client, "analyze (verbose 7) t", "42601", "verbose requires a Boolean value").await;
     refused(&client, "analyze nothing", "42P01", "nothing").await;
     refused(&client, "analyze t (nothing)", "42703", "nothing").await;
+    refused(&client, "begin as of system time '-1us'; analyze t", "25006", "earlier time").await;
+    run(&client, "rollback").await;
     refused(&client, "alter system set autovacuum = maybe", "22023", "Boolean").await;
 
     let warning = r#"WARNING: skipping "t" --- only table or database owner can analyze it"#;

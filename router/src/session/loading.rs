@@ -120,6 +120,7 @@ fn relation_named(catalog: &SessionCatalog, name: &str) -> Option<u32> {
 pub(super) fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
     source(plan) > Source::Nothing
         || matches!(&plan.kind, PlanKind::Explain(explain) if matches!(explain.statement.kind, PlanKind::Ddl(_)))
+        || matches!(&plan.kind, PlanKind::Ddl(ddl) if matches!(**ddl, Ddl::Analyze(_)))
         || plan.lookups.by_rows && plan.read_only && plan.versions.is_empty()
         || plan.lookups.names.iter().any(|name| relation_named(catalog, name).is_none())
         || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::ShowCreateTable { .. } | Command::CheckTable { .. }))

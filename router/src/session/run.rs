@@ -482,10 +482,10 @@ impl Session {
         if compiled.plan.needs_backends {
             Box::pin(self.take_survey()).await;
         }
+        self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         if !compiled.plan.lookups.views.is_empty() {
             Box::pin(self.read_shown_statistics(&compiled.plan, catalog)).await?;
         }
-        self.use_tables(&compiled.plan, &catalog.snapshot).await?;
         let txn = self.begin_reading(&compiled.plan, catalog);
         let query = QueryContext {
             params: bound.params.clone(),

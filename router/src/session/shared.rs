@@ -34,7 +34,7 @@ pub struct SessionShared {
     pub activity: Mutex<Activity>,
     pub sleeps: Mutex<Sleeps>,
     pub(super) others: Mutex<Others>,
-    pub(super) shown_statistics: Mutex<Arc<tables::statistics::Analyses>>,
+    pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
     pub settings: Mutex<Settings>,
     pub sequences: Mutex<Sequences>,
     pub cursors: Listing<CursorRow>,

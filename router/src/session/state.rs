@@ -18,7 +18,7 @@ impl SessionState for SessionShared {
     }
 
     fn shown_statistics(&self) -> Arc<tables::statistics::Analyses> {
-        self.shown_statistics.lock().clone()
+        self.shown_statistics.lock().upgrade().unwrap_or_default()
     }
 
     fn cursors(&self) -> Vec<CursorRow> {

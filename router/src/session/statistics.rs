@@ -21,6 +21,8 @@ pub(super) struct Pending {
     pub updates: Vec<(u32, Option<Arc<Analysis>>)>,
     /// Rows by table.
     changed: Vec<(u32, u64)>,
+    /// What views show. It is held here so that it goes with the transaction.
+    _shown: Option<Arc<Analyses>>,
 }
 
 impl Pending {
@@ -75,7 +77,11 @@ impl Session {
     ///
     /// # Errors
     /// The system domicile cannot be read.
-    pub(super) async fn read_shown_statistics(&self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
+    pub(super) async fn read_shown_statistics(
+        &mut self,
+        plan: &Plan,
+        catalog: &SessionCatalog,
+    ) -> SqlResult<()> {
         let Some(shown) = shown_statistics(&plan.lookups) else { return Ok(()) };
         let (db, region) = (&self.services.db, &self.services.options.region);
         let ids: Vec<u32> = catalog.snapshot.tables(self.database_id).map(|(id, _)| id).collect();
@@ -96,7 +102,9 @@ impl Session {
             all.remove(&id);
             all.extend(own.map(|analysis| (id, analysis)));
         }
-        *self.shared.shown_statistics.lock() = Arc::new(all);
+        let all = Arc::new(all);
+        *self.shared.shown_statistics.lock() = Arc::downgrade(&all);
+        self.txn.statistics._shown = Some(all);
         Ok(())
     }
 

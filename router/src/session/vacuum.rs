@@ -32,12 +32,17 @@ impl Session {
     /// Gives the tag. A table that cannot be read is skipped with a warning.
     ///
     /// # Errors
-    /// 42P01, 42703; the statistics cannot be stored.
+    /// 42P01, 42703, 25006; the statistics cannot be stored.
     pub(super) async fn analyze_tables(
         &mut self,
         catalog: &SessionCatalog,
         statement: &Analyze,
     ) -> SqlResult<String> {
+        if self.has_old_catalog() {
+            let text = "cannot execute ANALYZE in a transaction that reads by the catalog of an earlier time";
+            return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, text)
+                .with_hint("Run it in a new transaction."));
+        }
         let database = catalog.snapshot.database_by_id(self.database_id);
         let database = database.ok_or_else(|| SqlError::internal("a session without its database"))?;
         let mut targets = self.targets(catalog, database, statement)?;
@@ -60,8 +65,7 @@ impl Session {
                 }
 
                 // What has not been committed must not show in the statistics of others.
-                if self.txn.schema.has_changes() || self.txn.txn.as_ref().is_some_and(|txn| txn.has_writes())
-                {
+                if self.has_uncommitted_work() {
                     updates.into_iter().for_each(|(id, analysis)| self.update_at_commit(id, analysis));
                 } else {
                     exchange::publish(&self.services, self.database_id, at, updates).await?;
@@ -69,6 +73,19 @@ impl Session {
             }
         }
         Ok(if statement.is_vacuum { "VACUUM" } else { "ANALYZE" }.to_owned())
+    }
+
+    fn has_uncommitted_work(&self) -> bool {
+        self.txn.schema.has_changes()
+            || !self.txn.statistics.updates.is_empty()
+            || self.txn.txn.as_ref().is_some_and(|txn| txn.has_writes())
+    }
+
+    /// Whether the session goes by an old catalog, which could let values travel that must stay at home now.
+    fn has_old_catalog(&self) -> bool {
+        let newest = || self.services.catalog.current().map(|newest| newest.version);
+        self.txn.as_of.is_some()
+            || self.txn.kept_catalog.as_ref().is_some_and(|kept| Some(kept.version) != newest())
     }
 
     /// The tables that the statement means and that the role may analyse.
@@ -156,13 +173,9 @@ impl Session {
         targets: &[Target],
     ) -> SqlResult<Vec<SqlResult<Analysis>>> {
         let is_written = |table: &TableRef| {
-            let spans =
-                table.descriptor.primary.domiciles().into_iter().map(|d| kv::key::table_span(d, table.id));
-            self.txn
-                .txn
-                .as_ref()
-                .filter(|txn| spans.into_iter().any(|span| txn.may_have_written(&span)))
-                .is_some()
+            let domiciles = table.descriptor.primary.domiciles();
+            let mut spans = domiciles.iter().map(|domicile| kv::key::table_span(*domicile, table.id));
+            self.txn.txn.as_ref().is_some_and(|txn| spans.any(|span| txn.may_have_written(&span)))
         };
         let writer = match &self.txn.txn {
             Some(txn) if txn.has_writes() && targets.iter().any(|target| is_written(&target.table)) => {
