@@ -28,6 +28,14 @@ async fn settings_choose_the_method_and_not_the_answer() {
         assert_eq!(client.query_one(&query, &[]).await.expect("a count").get::<_, i64>(0), 43, "{settings}");
     }
 
+    // A look-up must not find a row that the statement has moved to its key.
+    run(&client, "reset all; create table u (id int primary key, k int); create index on u (k)").await;
+    run(&client, "insert into u select i, i from generate_series(1, 1500) i; set enable_seqscan = off").await;
+    let moving = "update u set k = k + 1 where k in (select g from generate_series(1, 2000) g)";
+    assert!(rows(&client, &format!("explain {moving}")).await.contains("Lookup Join"));
+    run(&client, moving).await;
+    assert_eq!(rows(&client, "select count(*) from u where k = id + 1").await, "1500");
+
     run(&client, "reset all").await;
     let point = "select k from t where id = 1";
     assert!(rows(&client, &format!("explain {point}")).await.contains(" rows=1 width="));
