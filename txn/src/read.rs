@@ -183,16 +183,22 @@ impl Coordinator {
         pages.pop().ok_or_else(|| KvError::bug("a scan was not answered").into())
     }
 
+    pub async fn flush_for(self: &Arc<Self>, spans: &[Span], view: View) -> Result<(), TxnError> {
+        let is_written = {
+            let state = self.state.lock();
+            let sequence = view.sequence(&state);
+            spans.iter().any(|span| state.buffer.touches(span, sequence))
+        };
+        if is_written { self.flush().await } else { Ok(()) }
+    }
+
     pub async fn parts(self: &Arc<Self>, span: Span, view: View) -> Result<Vec<Span>, TxnError> {
-        let (is_written, timeout_ms) = {
+        let timeout_ms = {
             let state = self.state.lock();
             state.usable()?;
-            let timeout_ms = if view.is_of_current_statement(&state) { state.timeout_ms()? } else { 0 };
-            (state.buffer.touches(&span, view.sequence(&state)), timeout_ms)
+            if view.is_of_current_statement(&state) { state.timeout_ms()? } else { 0 }
         };
-        if is_written {
-            self.flush().await?;
-        }
+        self.flush_for(std::slice::from_ref(&span), view).await?;
 
         let parts = if span.is_point() {
             vec![span]

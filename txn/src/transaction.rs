@@ -238,6 +238,11 @@ impl Transaction {
         self.inner.scan_many(spans, options, self.view).await
     }
 
+    /// Flushes if a scan of one of the spans would. Such scans may then be dropped without harm to the transaction.
+    pub async fn flush_for(&self, spans: &[Span]) -> Result<(), TxnError> {
+        self.inner.flush_for(spans, self.view).await
+    }
+
     /// Cuts a span of one domicile at the borders of its ranges, for scans that run at the same time. The parts ascend, cover the span
     /// exactly and are bounded in number; the borders may be stale. A domicile that hides its keys from here comes in one part.
     ///

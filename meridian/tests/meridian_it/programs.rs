@@ -23,6 +23,7 @@ async fn cells_compute_what_the_gateway_would() {
     errors_are_those_of_the_rows_that_are_reached(&far).await;
     settings_travel_with_the_program(&far).await;
     own_writes_count(&far).await;
+    a_limit_interrupts_no_flush(&far).await;
     rows_that_the_filter_dropped_were_read(&near, &far).await;
 }
 
@@ -138,6 +139,14 @@ async fn own_writes_count(client: &Client) {
     assert_eq!(rows(client, count).await, "2");
     run(client, "rollback to one").await;
     assert_eq!(rows(client, count).await, "1");
+    run(client, "rollback").await;
+}
+
+/// The near region has enough rows, and the scan of the far one must send a write first.
+async fn a_limit_interrupts_no_flush(client: &Client) {
+    run(client, "begin; update spread set kind = 99 where id = 3").await;
+    assert_eq!(rows(client, "select count(*) from (select from spread limit 200) first").await, "200");
+    assert_eq!(rows(client, "select count(*) from spread where kind = 99").await, "1");
     run(client, "rollback").await;
 }
 

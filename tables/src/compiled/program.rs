@@ -120,12 +120,17 @@ fn of_regions(
                 .filter_map(|(region, _)| region.as_deref())
                 .try_for_each(|region| guard(region))?;
         }
-        let are_several = regions.len() > 1;
-        let streams = regions.into_iter().map(|(_, target)| {
-            let pieces = reader.over(target.spans).of_region(demand);
-            if are_several { ahead(pieces) } else { pieces }
-        });
-        SqlResult::Ok(stream::iter(streams.collect::<Vec<_>>()).flatten())
+        let spans: Vec<Span> = regions.iter().flat_map(|(_, target)| target.spans.clone()).collect();
+        let streams: Vec<Pieces> =
+            regions.into_iter().map(|(_, target)| reader.over(target.spans).of_region(demand)).collect();
+        if streams.len() <= 1 {
+            return SqlResult::Ok(stream::iter(streams).flatten().boxed());
+        }
+
+        Ok(after_flush(reader.txn.clone(), spans, move || {
+            let started: Vec<Pieces> = streams.into_iter().map(ahead).collect();
+            stream::iter(started).flatten().boxed()
+        }))
     };
     stream::iter([regions, later]).map(open).try_flatten().boxed()
 }
@@ -155,7 +160,8 @@ impl Reader {
         let steps = stream::try_unfold(Some(self), move |reader| async move {
             let Some(reader) = reader else { return SqlResult::Ok(None) };
             if reader.rows_max > ROWS_ON_DEMAND_MAX && !matches!(demand, Demand::AtMost(_)) {
-                return Ok(Some((reader.of_ranges(), None)));
+                let (txn, spans) = (reader.txn.clone(), Vec::from(reader.spans.clone()));
+                return Ok(Some((after_flush(txn, spans, move || reader.of_ranges()), None)));
             }
             let answer = txn::driven(Box::pin(reader.next())).await?;
             Ok(answer.map(|(piece, reader)| (stream::iter([Ok(piece)]).boxed(), Some(reader))))
@@ -204,6 +210,16 @@ impl Reader {
         }
         Ok(None)
     }
+}
+
+/// Begins reads that run ahead of their reader, once the own writes in `spans` are flushed. A limit drops such reads at any time,
+/// and a flush that is dropped with one of them would leave the transaction unusable.
+fn after_flush(txn: Transaction, spans: Vec<Span>, open: impl FnOnce() -> Pieces + Send + 'static) -> Pieces {
+    let opened = async move {
+        txn::driven(Box::pin(async move { txn.flush_for(&spans).await })).await?;
+        SqlResult::Ok(open())
+    };
+    stream::once(opened).try_flatten().boxed()
 }
 
 /// Gives a stream a task, which stays up to two pieces ahead of the reader.
