@@ -72,7 +72,12 @@ struct CallExprs {
 
 impl Evaluator {
     pub fn new(groups: &[Scalar], calls: &[AggregateCall], input: &[SqlType]) -> Evaluator {
-        let expr = |scalar: &Scalar| Expr::new(scalar, input);
+        let scalars = groups.iter().chain(calls.iter().flat_map(AggregateCall::scalars));
+        let volatile_count = scalars.filter(|scalar| is_volatile(scalar)).count();
+
+        // A batch with a volatile call gets no second attempt.
+        let prepare = if volatile_count == 0 { Expr::bounded } else { Expr::new };
+        let expr = |scalar: &Scalar| prepare(scalar, input);
         let call = |call: &AggregateCall| match call.function {
             AggregateFunction::Registered(function) => CallExprs {
                 filter: call.filter.as_ref().map(expr),
@@ -89,11 +94,10 @@ impl Evaluator {
             }
         };
 
-        let scalars = groups.iter().chain(calls.iter().flat_map(AggregateCall::scalars));
         Evaluator {
             keys: groups.iter().map(expr).collect(),
             calls: calls.iter().map(call).collect(),
-            volatile_count: scalars.filter(|scalar| is_volatile(scalar)).count(),
+            volatile_count,
         }
     }
 
@@ -108,7 +112,7 @@ impl Evaluator {
             match self.evaluate(batch, env) {
                 Ok(inputs) => return take(&inputs),
                 Err(error) if self.volatile_count > 0 => return Err(error),
-                // Another expression may fail in an earlier row.
+                // Another expression may fail in an earlier row, or the values were too large to hold at once.
                 Err(_) => {}
             }
         }

@@ -29,7 +29,7 @@ use crate::ExecError;
 use arrow::array::ArrayRef;
 use arrow::record_batch::RecordBatch;
 use datum::{SqlType, TypeId};
-use node::Node;
+use node::{Node, VECTOR_BYTES_MAX};
 use planner::rules::is_volatile;
 use planner::{Env, Scalar};
 
@@ -49,10 +49,19 @@ pub(crate) fn all_rows(len: usize) -> Vec<u32> {
 impl Expr {
     /// `input` has the types of the batches' columns.
     pub fn new(scalar: &Scalar, input: &[SqlType]) -> Expr {
+        Expr::within(scalar, input, usize::MAX)
+    }
+
+    /// As `new`, for a caller that tries a failed batch again row by row: it also fails if its results for several rows are large.
+    pub fn bounded(scalar: &Scalar, input: &[SqlType]) -> Expr {
+        Expr::within(scalar, input, VECTOR_BYTES_MAX)
+    }
+
+    fn within(scalar: &Scalar, input: &[SqlType], bytes_max: usize) -> Expr {
         Expr {
             ty: scalar.ty().id,
             by_columns: (!is_volatile(scalar)).then(|| Node::new(scalar.clone(), input)),
-            by_rows: Node::by_rows(scalar, input),
+            by_rows: Node::by_rows(scalar, input, bytes_max),
         }
     }
 

@@ -5,10 +5,14 @@ use super::kernel::Kernel;
 use super::members::Membership;
 use super::values::{Values, Vector};
 use crate::ExecError;
+use crate::scope::row_size;
 use arrow::array::ArrayRef;
 use datum::{Datum, SqlType, TypeId};
 use planner::rules::used_by;
 use planner::{Env, Scalar, eval_in};
+
+/// What the values that one node computes for several rows may take. Beyond it the node fails, and its rows are evaluated singly.
+pub(super) const VECTOR_BYTES_MAX: usize = 16 << 20;
 
 pub(super) enum Node {
     Column(usize, TypeId),
@@ -33,6 +37,8 @@ pub(super) struct Call {
     scalar: Scalar,
     args: Vec<Node>,
     kernel: Option<Kernel>,
+    /// Of its results for several rows.
+    bytes_max: usize,
 }
 
 /// The columns that a scalar uses, and the scalar over just these.
@@ -96,7 +102,7 @@ impl Node {
             | Scalar::RowCompare { .. }
             | Scalar::Slice { .. }
             | Scalar::SetPart { .. }
-            | Scalar::WholeRow { .. } => Node::by_rows(&scalar, input),
+            | Scalar::WholeRow { .. } => Node::by_rows(&scalar, input, VECTOR_BYTES_MAX),
             _ => {
                 let kernel = Kernel::of(&scalar);
                 Node::call(scalar, usize::MAX, kernel, input)
@@ -105,10 +111,10 @@ impl Node {
     }
 
     /// Leaves all of a scalar to the row evaluator.
-    pub fn by_rows(scalar: &Scalar, input: &[SqlType]) -> Node {
+    pub fn by_rows(scalar: &Scalar, input: &[SqlType], bytes_max: usize) -> Node {
         let (scalar, used) = over_used(scalar);
         let args = used.into_iter().map(|index| Node::Column(index, input[index].id)).collect();
-        Node::Call(Box::new(Call { scalar, args, kernel: None }))
+        Node::Call(Box::new(Call { scalar, args, kernel: None, bytes_max }))
     }
 
     /// Takes the first `args_max` children out of a scalar as its arguments.
@@ -120,7 +126,7 @@ impl Node {
                 args.push(Node::new(std::mem::replace(child, column), input));
             }
         });
-        Node::Call(Box::new(Call { scalar, args, kernel }))
+        Node::Call(Box::new(Call { scalar, args, kernel, bytes_max: VECTOR_BYTES_MAX }))
     }
 
     /// Its values for `rows`, of which there is at least one.
@@ -168,12 +174,17 @@ impl Call {
         env: &Env<'_>,
     ) -> Result<Vector<'a>, ExecError> {
         let mut values = vec![Datum::Null; args.len()];
-        let mut results = Vec::with_capacity(len);
+        let (mut results, mut size_bytes) = (Vec::with_capacity(len), 0);
         for row in 0..len {
             for (value, arg) in values.iter_mut().zip(args).filter(|(_, arg)| row < arg.len()) {
                 *value = arg.datum(row).into_owned();
             }
             results.push(eval_in(&self.scalar, &values, env)?);
+
+            size_bytes += row_size(&results[row..]);
+            if size_bytes > self.bytes_max && len > 1 {
+                return Err(ExecError::MemoryExceeded { limit_bytes: self.bytes_max });
+            }
         }
         Ok(Vector::from_datums(results))
     }

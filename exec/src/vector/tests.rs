@@ -112,6 +112,25 @@ fn a_constant_that_fails_is_not_evaluated_without_rows() {
 }
 
 #[test]
+fn large_values_are_not_held_for_a_whole_batch() {
+    let (ctx, types) = (EvalContext::default(), [TypeId::TEXT.plain()]);
+    let rows: Vec<Row> = (0..3).map(|_| vec![Datum::text("a")]).collect();
+    let batch = column::to_batch(&column::schema(&types), &types, &rows).unwrap();
+    let (env, all) = (env(&[], &ctx), all_rows(rows.len()));
+    let text = |value: &str| Scalar::constant(Datum::text(value), TypeId::TEXT);
+    let long = binary("||", Scalar::column(0, TypeId::TEXT), text(&"b".repeat(VECTOR_BYTES_MAX)));
+
+    let compared = Expr::new(&binary(">", long.clone(), text("a")), &types);
+    assert!(compared.by_columns.as_ref().unwrap().evaluate(batch.columns(), &all, &env).is_err());
+    assert_eq!(compared.select(&batch, &env).unwrap(), all);
+
+    let argument = Expr::bounded(&long, &types);
+    assert!(argument.vector(&batch, &all, &env).is_err());
+    assert!(argument.vector(&batch, &all[..1], &env).is_ok());
+    assert!(Expr::new(&long, &types).vector(&batch, &all, &env).is_ok());
+}
+
+#[test]
 fn volatile_calls_run_in_the_order_of_rows() {
     static DRAWN: AtomicU64 = AtomicU64::new(0);
     let entropy = || DRAWN.fetch_add(1, Ordering::Relaxed).pow(2) << 40;
