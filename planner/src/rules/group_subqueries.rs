@@ -4,7 +4,7 @@ use super::estimate::cost;
 use super::joins::is_repeatable;
 use super::split_or::cannot_fail;
 use super::unnest_subqueries::{join, pull_up, strip_for_exists};
-use super::{Rules, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile, used_by};
+use super::{Rules, fold, for_each_scalar_mut, free_columns, ids, is_volatile, tree_calls_volatile, used_by};
 use crate::error::Result;
 use crate::plan::*;
 use crate::scalar::{Scalar, SubqueryKind};
@@ -63,6 +63,10 @@ impl Rules<'_, '_> {
             if named.is_empty() || !named.is_subset(&ids(input)) {
                 return;
             }
+            // The join computes it for keys that no row of `inner` asks for.
+            if may_fail(&strip_for_exists(sub.rel.clone())) {
+                return;
+            }
             match self.by_groups(Outer { rel: input, conditions, is_guarded: true }, &sub.kind, &sub.rel) {
                 Ok(Some((joined, value))) => (*input, *part) = (joined, value),
                 Ok(None) => {}
@@ -110,10 +114,8 @@ impl Rules<'_, '_> {
     }
 
     /// EXISTS is true where the join has found a key. It would stop at its first row, so the join must not fail on others.
-    fn exists(&mut self, outer: Outer<'_>, mut source: Rel) -> Result<Option<(Rel, Scalar)>> {
-        let mut is_safe = true;
-        for_each_scalar_mut(&mut source, &mut |scalar| is_safe &= cannot_fail(scalar));
-        if !is_safe || !is_repeatable(&source) {
+    fn exists(&mut self, outer: Outer<'_>, source: Rel) -> Result<Option<(Rel, Scalar)>> {
+        if may_fail(&source) || !is_repeatable(&source) {
             return Ok(None);
         }
         let source = self.unnest(source)?;
@@ -142,23 +144,20 @@ impl Rules<'_, '_> {
         if !free_columns(&source).is_empty() {
             return None;
         }
-        if groups
-            .iter()
-            .find_map(|group| indexed_by(&source, group.id))
-            .is_some_and(|t| self.prefers_subplan(outer, t))
-        {
-            return None;
-        }
+        let indexed = groups.iter().find_map(|group| indexed_by(&source, group.id)).cloned();
 
         let keys = groups.iter().map(|group| Scalar::column(group.id, group.ty)).collect();
         let grouped = AggregateRel { input: source, groups: keys, sets: None, calls: calls.to_vec() };
         let columns = groups.into_iter().chain(results.iter().cloned()).collect();
         let right = Rel::new(RelKind::Aggregate(Box::new(grouped)), columns);
+        if indexed.is_some_and(|table| self.prefers_subplan(outer, &right, &table)) {
+            return None;
+        }
         Some((join(outer.rel.clone(), right, JoinKind::Left, pulled, false), first))
     }
 
     /// Whether the outer rows had better look their groups up in a table one by one.
-    fn prefers_subplan(&mut self, outer: Outer<'_>, table: &TableRef) -> bool {
+    fn prefers_subplan(&mut self, outer: Outer<'_>, grouped: &Rel, table: &TableRef) -> bool {
         // Earlier subqueries have added columns, but no rows.
         let mut rel = outer.rel;
         loop {
@@ -178,10 +177,25 @@ impl Rules<'_, '_> {
             return rows.rows <= SUBPLAN_ROWS_MAX;
         }
 
+        // A subplan does not meet the errors of groups that nobody asks for.
+        if rows.rows <= SUBPLAN_ROWS_MAX && may_fail(grouped) {
+            return true;
+        }
+
         // Rows that can be read twice ask for their groups in batches (`reduce_groups`).
         let is_batched = is_repeatable(rel) && !matches!(outer.rel.kind, RelKind::Apply(_));
         !is_batched && cost::subplans_are_cheaper(rows.rows, facts.rows)
     }
+}
+
+/// Whether an expression of a tree may raise an error for some row.
+fn may_fail(rel: &Rel) -> bool {
+    let mut found = false;
+    for_each_scalar_mut(&mut rel.clone(), &mut |scalar| {
+        fold(scalar);
+        found |= !cannot_fail(scalar);
+    });
+    found
 }
 
 /// The column of `source` that a condition sets equal to a value from elsewhere.

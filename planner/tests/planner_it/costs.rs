@@ -204,6 +204,16 @@ fn subqueries_become_joins() {
 }
 
 #[test]
+fn an_aggregate_that_may_fail_is_computed_only_for_the_few_rows_that_ask() {
+    let view = Warehouse::new();
+    let sum = "(select sum(10 / o_shippriority) from orders where o_custkey = a.c_custkey)";
+    let nested =
+        format!("exists (select from nation where n_nationkey = a.c_nationkey and n_regionkey < {sum})");
+    assert_has(&view, &format!("select {sum} from customer a where c_custkey in (1, 2)"), "Apply Scalar");
+    assert_has(&view, &format!("select 1 from customer a where {nested}"), "Apply");
+}
+
+#[test]
 fn a_node_prints_estimates_and_what_a_hook_adds() {
     let plan = Warehouse::new().plan("select r_name from region where r_name <> 'a\"b'");
     let root = tree(&plan, Costs::Shown, &mut |rel, node| {
