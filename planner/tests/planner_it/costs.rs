@@ -164,6 +164,14 @@ fn many_look_ups_in_another_region_give_way_to_a_scan() {
 }
 
 #[test]
+fn a_write_of_some_keys_does_not_lock_all_of_a_table_in_another_region() {
+    let mut view = Warehouse::new().with_statistics(|_, statistics| *statistics = None);
+    view.remote = "orders";
+    let sql = "update orders set o_clerk = '' from generate_series(1, 200) g where o_orderkey = g";
+    assert_has(&view, sql, "Lookup Join");
+}
+
+#[test]
 fn conditions_spread_over_equalities() {
     let view = Warehouse::new();
     let sql = "select 1 from orders, lineitem where l_orderkey = o_orderkey and o_orderkey = $1";

@@ -11,6 +11,8 @@ const SEEK_NS: f64 = 4000.0;
 const SOUGHT_ROW_NS: f64 = 400.0;
 /// What a locking scan reads is also what it conflicts on.
 const LOCKED_ROW_NS: f64 = 20_000.0;
+/// A scan that locks a whole table keeps all other writers out. Look-ups may take so many round trips to avoid that.
+const LOCKED_TABLE_ROUND_TRIPS: f64 = 64.0;
 const BATCH_KEYS: f64 = 1000.0;
 /// Locking look-ups are sent one by one, so many at a time.
 const LOCKING_KEYS: f64 = 16.0;
@@ -69,7 +71,8 @@ pub fn scan(access: &Access, rows: f64, width_bytes: f64) -> Cost {
     let round_trip = round_trip_ns(access);
     let read = access.seeks * SEEK_NS + access.rows * (SCANNED_ROW_NS + entry_ns(access));
     let returned = rows * returned_row_ns(access, width_bytes);
-    Cost { startup_ns: round_trip, total_ns: round_trip + read + returned, width_bytes }
+    let blocked = f64::from(access.is_locking && access.is_whole) * LOCKED_TABLE_ROUND_TRIPS * round_trip;
+    Cost { startup_ns: round_trip, total_ns: round_trip + read + returned + blocked, width_bytes }
 }
 
 /// `access` is that for one row of `left`, and `width_bytes` that of a row found.
