@@ -164,6 +164,14 @@ fn many_look_ups_in_another_region_give_way_to_a_scan() {
 }
 
 #[test]
+fn a_write_of_some_keys_does_not_lock_all_of_a_table_in_another_region() {
+    let mut view = Warehouse::new().with_statistics(|_, statistics| *statistics = None);
+    view.remote = "orders";
+    let sql = "update orders set o_clerk = '' from generate_series(1, 200) g where o_orderkey = g";
+    assert_has(&view, sql, "Lookup Join");
+}
+
+#[test]
 fn conditions_spread_over_equalities() {
     let view = Warehouse::new();
     let sql = "select 1 from orders, lineitem where l_orderkey = o_orderkey and o_orderkey = $1";
@@ -201,6 +209,16 @@ fn subqueries_become_joins() {
     let queue = "update orders set o_clerk = '' where o_orderkey in (select o_orderkey from orders limit 1 for update skip locked)";
     assert_has(&view, queue, "Lookup Join");
     assert_has(&view, &queue.replace("limit 1", "limit $1"), "Lookup Join");
+}
+
+#[test]
+fn an_aggregate_that_may_fail_is_computed_only_for_the_few_rows_that_ask() {
+    let view = Warehouse::new();
+    let sum = "(select sum(10 / o_shippriority) from orders where o_custkey = a.c_custkey)";
+    let nested =
+        format!("exists (select from nation where n_nationkey = a.c_nationkey and n_regionkey < {sum})");
+    assert_has(&view, &format!("select {sum} from customer a where c_custkey in (1, 2)"), "Apply Scalar");
+    assert_has(&view, &format!("select 1 from customer a where {nested}"), "Apply");
 }
 
 #[test]
