@@ -67,27 +67,36 @@ async fn attend_to(services: &Arc<Services>, id: u32) -> SqlResult<Duration> {
         }
         return Ok(LOOK_EVERY);
     }
-    let Some(table) = turn::lasting_table(db, id, at).await? else {
+    let Some((table, version)) = turn::lasting_table(db, id, at).await? else {
         services.changes.note_analysis(id, Timestamp::MAX, 0);
         return Ok(NEXT_TABLE_AFTER);
     };
-    if still_due(services, id, &table).await?.is_none() {
+    if still_due(services, id, &table, version).await?.is_none() {
         return Ok(NEXT_TABLE_AFTER);
     }
 
-    match turn::in_turn(db, Box::pin(analyse(services, id, &table, at))).await? {
+    match turn::in_turn(db, Box::pin(analyse(services, id, &table, version, at))).await? {
         Some(analysed) => analysed.map(|()| NEXT_TABLE_AFTER),
         None => Ok(LOOK_EVERY),
     }
 }
 
-/// Compares the changes with the stored statistics, which another router may have renewed.
-async fn still_due(services: &Services, id: u32, table: &TableDescriptor) -> SqlResult<Option<Present>> {
+/// Compares the changes with the stored statistics, which another router may have renewed. `table` and its `version` are those of the
+/// time at which the rows would be read.
+async fn still_due(
+    services: &Services,
+    id: u32,
+    table: &TableDescriptor,
+    version: u64,
+) -> SqlResult<Option<Present>> {
     let present = Present::read(&services.db, table.database_id, &[id]).await?;
     match present.tables.get(&id) {
         None => services.changes.note_analysis(id, Timestamp::MAX, 0),
-        // Its new primary index was not complete at the time of the read.
-        Some(stored) if stored.table.primary.id != table.primary.id => return Ok(None),
+        // Its rows may have gone to another index or region since, so it has not been quiet.
+        Some(stored) if stored.version != version => {
+            services.changes.add(&[(id, 0)], now(services));
+            return Ok(None);
+        }
         Some(stored) => {
             if let Some(counts) = stored.counts.as_ref().filter(|counts| counts.describe(table)) {
                 services.changes.note_analysis(id, counts.at, counts.rows());
@@ -97,8 +106,14 @@ async fn still_due(services: &Services, id: u32, table: &TableDescriptor) -> Sql
     Ok(services.changes.is_due(id, now(services)).then_some(present))
 }
 
-async fn analyse(services: &Arc<Services>, id: u32, table: &TableDescriptor, at: Timestamp) -> SqlResult<()> {
-    let Some(present) = still_due(services, id, table).await? else { return Ok(()) };
+async fn analyse(
+    services: &Arc<Services>,
+    id: u32,
+    table: &TableDescriptor,
+    version: u64,
+    at: Timestamp,
+) -> SqlResult<()> {
+    let Some(present) = still_due(services, id, table, version).await? else { return Ok(()) };
     let Some(stored) = present.tables.get(&id) else { return Ok(()) };
     let analyst = Analyst {
         db: &services.db,

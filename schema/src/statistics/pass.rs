@@ -82,7 +82,10 @@ impl Pass {
                 brake.rest(begun.elapsed()).await;
             }
         }
-        Ok(background::run(move || gatherer.finish(at, background::step)).await)
+        let (counts, values) = background::run(move || gatherer.finish(at, background::step)).await;
+
+        // Rows that a job is moving must leave no value behind.
+        Ok((counts, if self.table.residency_change.is_none() { values } else { PartValues::default() }))
     }
 
     fn reader(&self, db: &Db) -> Transaction {

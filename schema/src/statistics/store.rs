@@ -44,6 +44,13 @@ pub(super) fn kind_of(id: u32, stored: Option<Bytes>) -> Option<DescriptorKind> 
     Descriptor::decode_checked(id, &stored?).ok()?.kind
 }
 
+/// A table and the version of its descriptor.
+pub(super) fn table_of(id: u32, stored: Option<Bytes>) -> Option<(TableDescriptor, u64)> {
+    let descriptor = Descriptor::decode_checked(id, &stored?).ok()?;
+    let Some(DescriptorKind::Table(table)) = descriptor.kind else { return None };
+    Some((table, descriptor.version))
+}
+
 /// The counts of those tables that have some.
 pub async fn read_counts(db: &Db, ids: &[u32]) -> SqlResult<BTreeMap<u32, TableCounts>> {
     let keys: Vec<Key> = ids.iter().map(|id| reserved::counts_key(*id)).collect();
@@ -54,6 +61,8 @@ pub async fn read_counts(db: &Db, ids: &[u32]) -> SqlResult<BTreeMap<u32, TableC
 /// A table as it is stored now.
 pub struct Stored {
     pub table: TableDescriptor,
+    /// Of its descriptor.
+    pub version: u64,
     /// They may be those of an earlier shape.
     pub counts: Option<TableCounts>,
 }
@@ -76,11 +85,11 @@ impl Present {
 
         let mut tables = BTreeMap::new();
         for (id, [descriptor, counts]) in ids.iter().zip(rows.as_chunks::<2>().0) {
-            if let Some(DescriptorKind::Table(table)) = kind_of(*id, descriptor.clone())
+            if let Some((table, version)) = table_of(*id, descriptor.clone())
                 && !table.dropped
             {
-                tables
-                    .insert(*id, Stored { table, counts: counts.clone().and_then(TableCounts::from_stored) });
+                let counts = counts.clone().and_then(TableCounts::from_stored);
+                tables.insert(*id, Stored { table, version, counts });
             }
         }
         Ok(Present { database, tables })
@@ -88,7 +97,7 @@ impl Present {
 
     /// The counts that describe their tables.
     fn counted(&self) -> impl Iterator<Item = (u32, &TableDescriptor, &TableCounts)> {
-        self.tables.iter().filter_map(|(id, Stored { table, counts })| {
+        self.tables.iter().filter_map(|(id, Stored { table, counts, .. })| {
             Some((*id, table, counts.as_ref().filter(|counts| counts.describe(table))?))
         })
     }
@@ -139,9 +148,15 @@ impl Present {
     }
 }
 
-fn values_write(id: u32, primary_id: u32, domicile: DomicileId, values: &PartValues) -> (Key, Option<Bytes>) {
-    let bytes = (values.sampled_rows > 0).then(|| values.encode_to_vec().into());
-    (reserved::values_key(domicile, id, primary_id), bytes)
+/// `table` is as it is stored now. While a job moves its rows it keeps no values: the job may have erased those of this domicile already.
+fn values_write(
+    id: u32,
+    table: &TableDescriptor,
+    domicile: DomicileId,
+    values: &PartValues,
+) -> (Key, Option<Bytes>) {
+    let are_kept = values.sampled_rows > 0 && table.residency_change.is_none();
+    (reserved::values_key(domicile, id, table.primary.id), are_kept.then(|| values.encode_to_vec().into()))
 }
 
 /// New statistics by table id; `None` deletes those that the table has.
@@ -155,7 +170,7 @@ pub async fn write(db: &Db, database_id: u32, region: &str, updates: Updates) ->
 
     let (mut done, mut counts, mut values) = (Updates::new(), Writes::new(), BTreeMap::<_, Writes>::new());
     for (id, update) in updates {
-        let Some(Stored { table, counts: old }) = present.tables.remove(&id) else { continue };
+        let Some(Stored { table, counts: old, .. }) = present.tables.remove(&id) else { continue };
         match (update, old) {
             (None, None) => {}
             (None, Some(old)) => {
@@ -172,12 +187,7 @@ pub async fn write(db: &Db, database_id: u32, region: &str, updates: Updates) ->
                     continue;
                 }
                 for (domicile, part) in &new.values {
-                    values.entry(*domicile).or_default().push(values_write(
-                        id,
-                        table.primary.id,
-                        *domicile,
-                        part,
-                    ));
+                    values.entry(*domicile).or_default().push(values_write(id, &table, *domicile, part));
                 }
                 let stored = with_earlier_runs(new.counts.clone(), &old);
                 counts.push((reserved::counts_key(id), Some(stored.encode_to_vec().into())));
@@ -210,8 +220,7 @@ pub(super) async fn write_values(
     values: &PartValues,
 ) -> SqlResult<()> {
     let present = Present::read(db, table.database_id, &[id]).await?;
-    if present.tables.get(&id).is_none_or(|stored| stored.table.primary.id != table.primary.id) {
-        return Ok(());
-    }
-    write_all(db, vec![values_write(id, table.primary.id, domicile, values)]).await
+    let stored = present.tables.get(&id).filter(|stored| stored.table.primary.id == table.primary.id);
+    let Some(stored) = stored else { return Ok(()) };
+    write_all(db, vec![values_write(id, &stored.table, domicile, values)]).await
 }

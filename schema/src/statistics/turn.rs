@@ -2,7 +2,7 @@
 //!
 //! The turn is a row that says until when it is taken. It only saves work, so nothing breaks if two routers think that they have it.
 
-use super::store::kind_of;
+use super::store::{kind_of, table_of};
 use catalog::{DescriptorKind, TableDescriptor, reserved};
 use kv::{Key, Timestamp};
 use std::time::Duration;
@@ -30,16 +30,16 @@ pub async fn is_switched_on(db: &Db) -> SqlResult<bool> {
     Ok(db.get(switch_key()).await?.as_deref() != Some(OFF))
 }
 
-/// A table as it was at `at`, unless it is temporary.
-pub async fn lasting_table(db: &Db, id: u32, at: Timestamp) -> SqlResult<Option<TableDescriptor>> {
+/// A table and the version of its descriptor as they were at `at`, unless it is temporary.
+pub async fn lasting_table(db: &Db, id: u32, at: Timestamp) -> SqlResult<Option<(TableDescriptor, u64)>> {
     let reader = db.begin(TxnOptions { name: "analyze".to_owned(), start: Some(at), ..Default::default() });
-    let Some(DescriptorKind::Table(table)) = kind_of(id, reader.get(reserved::descriptor_key(id)).await?)
-    else {
+    let Some((table, version)) = table_of(id, reader.get(reserved::descriptor_key(id)).await?) else {
         return Ok(None);
     };
 
     let schema = kind_of(table.schema_id, reader.get(reserved::descriptor_key(table.schema_id)).await?);
-    Ok(matches!(schema, Some(DescriptorKind::Schema(schema)) if schema.temporary.is_none()).then_some(table))
+    let is_lasting = matches!(schema, Some(DescriptorKind::Schema(schema)) if schema.temporary.is_none());
+    Ok(is_lasting.then_some((table, version)))
 }
 
 /// Runs `work` in the turn. `None`: another router has it, or the pause after the last run is not over.

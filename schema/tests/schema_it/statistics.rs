@@ -72,6 +72,28 @@ fn routers_analyse_a_table_once_when_enough_has_changed() {
     });
 }
 
+/// Such a change may have moved rows out of a region, whose statistics would get their values back.
+#[test]
+fn a_table_is_not_analysed_as_it_was_before_its_last_schema_change() {
+    const CLOCKS_APART_NS: u64 = 750_000_000;
+    in_peace(ONE_REGION, async |world| {
+        let (router, life) = world.router(0);
+        life.run(router::statistics::upkeep(router.services().clone()));
+        let client = world.connect(0, "owner").await;
+        client.lines("CREATE TABLE t (v int)").await;
+        insert(&client, "t", 100).await;
+
+        sleep(Duration::from_millis(2_500)).await;
+        let before = world.db.clock().now().to_timestamp();
+        client.lines("ALTER TABLE t RENAME COLUMN v TO w").await;
+        until(async || counted(world, "t").await.is_some()).await;
+
+        let stored = world.db.get(reserved::counts_key(place(world, "t").await.0)).await.unwrap();
+        let counts = stored.and_then(TableCounts::from_stored).unwrap();
+        assert!(counts.at.add_ns(CLOCKS_APART_NS) > before);
+    });
+}
+
 #[test]
 fn values_leave_a_domicile_with_their_rows() {
     in_peace(THREE_REGIONS, async |world| {
