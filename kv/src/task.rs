@@ -1,6 +1,7 @@
 //! Messages about remote tasks: parts of a transaction that a cell of another region runs (`txn::task`).
 //!
-//! The spans in these messages are whole indexes, so they tell nothing of the rows that a task has met.
+//! The spans in these messages are whole indexes, so they tell nothing of the rows that a task has met. Only the reply to
+//! [`TaskOrder::Read`] has exact ones, which its sender would know if it had read by itself.
 
 use crate::{Bytes, Span, Timestamp, error::ErrorReply};
 
@@ -9,7 +10,7 @@ use crate::{Bytes, Span, Timestamp, error::ErrorReply};
 pub struct Task {
     #[prost(uint32, tag = "1")]
     pub domicile_id: u32,
-    #[prost(oneof = "TaskOrder", tags = "2,3,4")]
+    #[prost(oneof = "TaskOrder", tags = "2,3,4,5")]
     pub order: Option<TaskOrder>,
 }
 
@@ -23,9 +24,12 @@ pub enum TaskOrder {
     /// Stops the task with this id, if it still runs.
     #[prost(fixed64, tag = "4")]
     Cancel(u64),
+    /// Runs a task that only reads: any cell of the region may run it again. An older cell refuses it as an order of an unknown kind.
+    #[prost(message, tag = "5")]
+    Read(RunTask),
 }
 
-/// Runs a task. It is never sent twice: two runs would give one sequence number to different writes.
+/// A task. One that may write is never sent twice: two runs would give one sequence number to different writes.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct RunTask {
     /// Random.
@@ -80,10 +84,13 @@ pub struct TaskReply {
     /// The last sequence number that the task has used.
     #[prost(uint32, tag = "5")]
     pub sequence: u32,
-    /// All writes of the task lie at their ranges.
+    /// All writes of the task lie at their ranges; a task that only reads has found its answer.
     #[prost(bool, tag = "6")]
     pub is_complete: bool,
     /// The task has learnt that the transaction is aborted.
     #[prost(message, optional, boxed, tag = "7")]
     pub aborted: Option<Box<ErrorReply>>,
+    /// The rows in the answer of a task that only reads.
+    #[prost(uint64, tag = "8")]
+    pub rows: u64,
 }

@@ -120,7 +120,7 @@ impl Coordinator {
             } else {
                 self.options.principal.clone()
             },
-            gateway_region: self.services.gateway_region.clone(),
+            gateway_region: state.tasks.destination.as_ref().unwrap_or(&self.services.gateway_region).clone(),
             descriptor_version: state.catalog_version,
             is_background: self.options.is_background,
             follower_read: self.options.follower_read && self.options.start.is_some(),

@@ -39,6 +39,7 @@ impl Cost {
         let rows = reply.replies.iter().map(|r| match &r.reply {
             Some(Reply::Get(got)) => u64::from(got.value.is_some()),
             Some(Reply::Scan(page)) => page.rows.len() as u64,
+            Some(Reply::Task(task)) => task.rows,
             _ => 0,
         });
         cost.rows += rows.sum::<u64>();

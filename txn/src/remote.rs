@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Request, StoreId,
     error::{ErrorReply, Message as Text},
+    task::{Task, TaskOrder},
 };
 use prost::Message;
 use proto::{CallError, Class, Peers, Reply, TrafficClass};
@@ -96,6 +97,8 @@ impl CellTransport for RemoteCells {
 
 fn class_of(batch: &BatchRequest, bytes: usize) -> Class {
     let may_return_much = !(1..=SHORT_ROWS_MAX).contains(&batch.header.keys_max)
-        && batch.iter().any(|request| matches!(request, Request::Scan(_)));
+        && batch.iter().any(|request| {
+            matches!(request, Request::Scan(_) | Request::Task(Task { order: Some(TaskOrder::Read(_)), .. }))
+        });
     if bytes > SHORT_BYTES_MAX || may_return_much { Class::Bulk } else { Class::Kv }
 }

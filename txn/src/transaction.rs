@@ -1,12 +1,14 @@
 //! The handle of a transaction: cheap to clone, usable from several tasks at once.
 
 use crate::{
-    CommitInfo, Hold, Measure, RemoteTask, Savepoint, ScanOptions, ScanPage, Ticket, TxnError, TxnErrorKind,
+    CommitInfo, Findings, Hold, Measure, ReadingTask, RemoteTask, Savepoint, ScanOptions, ScanPage, Ticket,
+    TxnError, TxnErrorKind,
     buffer::{Check, WriteKind},
     coordinator::Coordinator,
     read::Values,
     view::{KeptValues, Owner, View},
 };
+use futures::future::BoxFuture;
 use kv::{
     Bytes, DomicileId, Key, KvError, Span, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength,
     reply::GetReply, request::WaitPolicy,
@@ -97,6 +99,10 @@ impl Transaction {
     }
     pub fn is_read_only(&self) -> bool {
         self.inner.is_read_only()
+    }
+    /// Whether it reads at a timestamp that its client has chosen.
+    pub fn reads_the_past(&self) -> bool {
+        self.inner.options.start.is_some()
     }
     /// Whether anything was written (buffered or sent), and not rolled back for good.
     pub fn has_writes(&self) -> bool {
@@ -331,6 +337,14 @@ impl Transaction {
     /// `Restart` if the answer was lost. After an error, or if the future is dropped, the transaction is as after a failed flush.
     pub async fn run_task(&self, task: RemoteTask) -> Result<Bytes, TxnError> {
         self.inner.run_task(task).await
+    }
+
+    /// Has a cell of another region read for this transaction, which then stands as if this handle had made those reads. The future
+    /// may be dropped, and must not be left unpolled: see `driven`.
+    ///
+    /// `None`: no cell has completed the task, or the transaction reads the past, which near replicas serve. The caller reads by itself.
+    pub fn read_by_task(&self, task: ReadingTask) -> BoxFuture<'_, Result<Option<Findings>, TxnError>> {
+        Box::pin(self.inner.read_by_task(task, self.view))
     }
 
     /// Keeps bytes in a domicile until the transaction ends or rolls back to before this call. It counts as a write.

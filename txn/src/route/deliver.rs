@@ -9,6 +9,7 @@
 //! read, refresh, resolve    yes
 //! write without transaction no    -> Ambiguous
 //! remote task               no    -> Ambiguous
+//! reading task              yes   to each cell of its region once
 //! ```
 
 use super::{
@@ -22,6 +23,7 @@ use kv::{
     BatchReply, BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, KvError, Lease,
     RangeDescriptor, RangeId, Request, StoreId, WIRE_VERSION,
     error::{ErrorKind, Message},
+    task::{Task, TaskOrder},
 };
 use tokio::time::{Duration, Instant};
 
@@ -226,7 +228,45 @@ impl Distributor {
     ) -> Result<BatchReply, KvError> {
         let row = self.domicile(call, domicile).await?;
         let row = row.ok_or_else(|| KvError::unavailable(format!("domicile {domicile} is not known")))?;
+        if let [Piece { request: Request::Task(Task { order: Some(TaskOrder::Read(_)), .. }), .. }] = task {
+            return self.offer_task(call, &row, header, task).await;
+        }
         self.send_to_gateway(call, &row, header, task).await
+    }
+
+    /// Offers a reading task once to each cell at the home of a domicile, from a random one on. It waits for none that is busy or
+    /// down, because the sender can do the work itself.
+    async fn offer_task(
+        &self,
+        call: &Call,
+        domicile: &DomicileDescriptor,
+        header: &Header,
+        task: &[Piece],
+    ) -> Result<BatchReply, KvError> {
+        let at_home = self.transport.cells().into_iter().filter(|cell| cell.region == domicile.home_region);
+        let mut stores: Vec<StoreId> = at_home.map(|cell| StoreId(cell.store_id)).collect();
+        stores.retain(|store| {
+            let is_avoided = self.avoided.lock().get(store).is_some_and(|until| Instant::now() < *until);
+            !is_avoided && self.outages.missing_region(*store).is_none()
+        });
+        let first = self.entropy.below(stores.len().max(1) as u64);
+        stores.rotate_left(first as usize);
+
+        let mut last =
+            KvError::unavailable(format!("no cell at the home of domicile {} answers", domicile.id()));
+        for store in stores {
+            match self.attempt(call, store, batch_of(header, 0, 0, task), task).await {
+                Next::Done(reply) => return Ok(reply),
+                Next::Failed(e) => return Err(e),
+                Next::Later(e) => last = e,
+                Next::Elsewhere(e) if call.is_over() => return Err(e),
+                Next::Elsewhere(e) => {
+                    self.avoid(store);
+                    last = e;
+                }
+            }
+        }
+        Err(last)
     }
 
     /// Sends once, and reads the answer as what to do next.

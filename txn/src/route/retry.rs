@@ -67,6 +67,9 @@ impl Call {
     fn remaining(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
     }
+    pub fn is_over(&self) -> bool {
+        self.remaining().is_zero()
+    }
     pub fn doubt_commit(&self) {
         self.commit_in_doubt.store(true, Ordering::Relaxed);
     }

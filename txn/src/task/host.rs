@@ -1,5 +1,6 @@
 //! The cell's side of remote tasks: runs each in a leaf of its transaction, and remembers what the leaf has read.
 
+use super::reading::{ReadingHost, TaskReader};
 use super::root::retry;
 use crate::{
     Db, Transaction, TxnError, TxnOptions,
@@ -47,6 +48,7 @@ pub struct TaskHost {
     runner: Arc<dyn TaskRunner>,
     running: Mutex<BTreeMap<TaskKey, AbortHandle>>,
     finished: Mutex<Finished>,
+    reading: Option<ReadingHost>,
 }
 
 /// The transaction that a request belongs to.
@@ -59,7 +61,17 @@ struct Caller<'a> {
 impl TaskHost {
     /// `db` is a client in the cell's own region.
     pub fn new(db: Db, runner: Arc<dyn TaskRunner>) -> Arc<TaskHost> {
-        Arc::new(TaskHost { db, runner, running: Mutex::default(), finished: Mutex::default() })
+        TaskHost::with_reader(db, runner, None)
+    }
+
+    /// With a reader it runs reading tasks too.
+    pub fn with_reader(
+        db: Db,
+        runner: Arc<dyn TaskRunner>,
+        reader: Option<Arc<dyn TaskReader>>,
+    ) -> Arc<TaskHost> {
+        let reading = reader.map(|reader| ReadingHost::new(db.clone(), reader));
+        Arc::new(TaskHost { db, runner, running: Mutex::default(), finished: Mutex::default(), reading })
     }
 
     /// # Errors
@@ -86,6 +98,13 @@ impl TaskHost {
                     task.abort();
                 }
                 done
+            }
+            Some(TaskOrder::Read(run)) => {
+                let host = self
+                    .reading
+                    .as_ref()
+                    .ok_or_else(|| KvError::invalid("this cell runs no reading tasks"))?;
+                (host.serve(id, txn, header, run).await?, txn.write_ts)
             }
             None => return Err(KvError::invalid("a task order of an unknown kind")),
         };
@@ -183,6 +202,7 @@ fn finish(state: &mut State, id: u64, answer: Bytes) -> TaskReply {
             Phase::Aborted(error) => Some(Box::new(ErrorReply { error: Some(error), ..Default::default() })),
             _ => None,
         },
+        rows: 0,
     }
 }
 

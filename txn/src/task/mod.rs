@@ -9,12 +9,16 @@
 //! ```
 //! Only the coordinator heartbeats, commits and resolves. When an answer is lost, the statement is rolled back, and with it all
 //! reserved sequence numbers: whatever that task writes, however late, counts as never written.
+//!
+//! A task whose rows may go to the coordinator, and which writes nothing, takes a simpler way (`reading`).
 
 mod root;
+mod reading;
 mod host;
 mod parked;
 
 pub use host::{TaskHost, TaskRunner};
 pub use parked::Ticket;
+pub use reading::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
 pub use root::RemoteTask;
 pub(crate) use root::Tasks;

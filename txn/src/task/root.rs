@@ -42,6 +42,8 @@ pub(crate) struct Tasks {
     earlier: usize,
     /// In a leaf: the order by which it runs.
     pub(super) leaf_of: Option<RunTask>,
+    /// In the leaf of a reading task: the region to which its findings go.
+    pub destination: Option<String>,
 }
 
 impl Tasks {
@@ -233,7 +235,7 @@ impl Coordinator {
     }
 }
 
-fn request(domicile: DomicileId, order: TaskOrder) -> Request {
+pub(super) fn request(domicile: DomicileId, order: TaskOrder) -> Request {
     Request::Task(Task { domicile_id: domicile.0, order: Some(order) })
 }
 

@@ -12,6 +12,7 @@ mod faults;
 mod near;
 mod numbers;
 mod presence;
+mod reading_tasks;
 mod recovery;
 mod routing;
 mod savepoints;
