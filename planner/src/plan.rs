@@ -29,8 +29,19 @@ pub struct Column {
 pub struct Rel {
     pub kind: RelKind,
     pub columns: Vec<Column>,
-    /// A guess.
+    /// An estimate, for one run of the operator.
     pub rows: f64,
+    pub cost: Cost,
+}
+
+/// What the planner expects one run of an operator to take, with its inputs.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Cost {
+    /// Until the first row.
+    pub startup_ns: f64,
+    pub total_ns: f64,
+    /// Of an average row.
+    pub width_bytes: f64,
 }
 
 #[derive(Clone)]
@@ -290,6 +301,8 @@ pub enum JoinStrategy {
     Merge,
     /// Every pair.
     Nested,
+    /// Holds the right side sorted and searches it for each left row, by `on` and by what `interval::find` finds in `residual`.
+    Interval,
     /// The right side is a `Scan` whose spans name the left row as `Outer { level: 1 }`; `on` is already proved by the spans.
     Lookup,
 }
@@ -348,6 +361,14 @@ impl AggregateCall {
 
     pub fn scalars_mut(&mut self) -> impl Iterator<Item = &mut Scalar> {
         self.args.iter_mut().chain(&mut self.filter).chain(self.order_by.iter_mut().map(|k| &mut k.expr))
+    }
+
+    /// Whether parts of the input can be aggregated apart, into states of bounded size that merge in any order.
+    ///
+    /// Sums of floats count as such, as in PostgreSQL, though their last digits depend on the order.
+    pub fn can_be_partial(&self) -> bool {
+        let AggregateFunction::Registered(function) = self.function else { return false };
+        !self.distinct && self.order_by.is_empty() && !function.keeps_values()
     }
 }
 
@@ -662,11 +683,24 @@ pub struct Explain {
     pub costs: bool,
     /// EXPLAIN (DISTSQL).
     pub distsql: bool,
+    /// FORMAT JSON.
+    pub json: bool,
     pub statement: Plan,
 }
 
 impl PlanKind {
     /// What makes its rows, or those that it writes.
+    pub fn source(&self) -> Option<&Rel> {
+        match self {
+            PlanKind::Query(rel) => Some(rel),
+            PlanKind::Insert(i) => Some(&i.source),
+            PlanKind::Update(u) => Some(&u.source),
+            PlanKind::Delete(d) => Some(&d.source),
+            PlanKind::CopyTo(c) => Some(&c.source),
+            _ => None,
+        }
+    }
+
     pub fn source_mut(&mut self) -> Option<&mut Rel> {
         match self {
             PlanKind::Query(rel) => Some(rel),
@@ -705,11 +739,11 @@ impl Plan {
 
 impl Rel {
     pub fn new(kind: RelKind, columns: Vec<Column>) -> Rel {
-        Rel { kind, columns, rows: 0.0 }
+        Rel { kind, columns, rows: 0.0, cost: Cost::default() }
     }
     /// One row without columns.
     pub fn one_row() -> Rel {
-        Rel { kind: RelKind::Values(vec![Vec::new()]), columns: Vec::new(), rows: 1.0 }
+        Rel { rows: 1.0, ..Rel::new(RelKind::Values(vec![Vec::new()]), Vec::new()) }
     }
 
     /// Yields these of its columns, followed by computed ones.

@@ -22,7 +22,7 @@ pub mod send;
 pub mod session;
 pub mod string;
 pub mod string_any;
-pub(crate) mod text;
+pub mod text;
 pub mod uuid;
 
 use crate::TypeId;
@@ -97,6 +97,12 @@ static CHAPTERS: &[&[Function]] = &[
 /// All scalar functions, for `pg_proc`.
 pub fn all() -> impl Iterator<Item = &'static Function> {
     CHAPTERS.iter().flat_map(|chapter| chapter.iter())
+}
+
+/// Whether a function may ask the session or the catalog for more than the settings in `EvalContext`.
+pub fn asks_session(function: &Function) -> bool {
+    let mut asking = [session::FUNCTIONS, cluster::FUNCTIONS, enums::FUNCTIONS].into_iter().flatten();
+    function.volatility == Volatility::Volatile || asking.any(|other| other.name == function.name)
 }
 
 /// The overloads of a (lower-case) name; empty if there is none.
