@@ -42,7 +42,9 @@ struct Remote {
 impl Remote {
     async fn rows(self: Arc<Self>) -> Result<RowStream, ExecError> {
         let Remote { rel, site, sender, scope } = &*self;
-        let code = sender.gateway().and_then(|_| wire::encode(&scope.with_env(|env| site.fragment(&scope.run.plan, rel, env))));
+        let code = sender
+            .gateway()
+            .and_then(|_| wire::encode(&scope.with_env(|env| site.fragment(&scope.run.plan, rel, env))));
         let result = match code {
             Some(code) => sender.send(site, code).await.map_err(|error| ExecError::Source(error.into()))?,
             None => None,
@@ -61,7 +63,9 @@ fn batches(result: Vec<u8>, columns: usize) -> RowStream {
         let (mut rest, mut rows) = (&result[at..], Vec::new());
         while !rest.is_empty() && rows.len() < BATCH_ROWS {
             let row = wire::take_row(&mut rest, columns);
-            rows.push(row.ok_or_else(|| ExecError::Internal("the result of a fragment is malformed".into()))?);
+            rows.push(
+                row.ok_or_else(|| ExecError::Internal("the result of a fragment is malformed".into()))?,
+            );
         }
 
         let at = result.len() - rest.len();

@@ -12,6 +12,7 @@ mod apply;
 pub mod column;
 mod engine;
 mod error;
+mod fragment;
 pub mod program;
 mod join;
 mod key_filters;
@@ -33,5 +34,6 @@ mod window;
 
 pub use engine::Engine;
 pub use error::ExecError;
+pub use fragment::FragmentSender;
 pub use rows::RowStream;
 pub use source::{BoxError, ExecContext, ScanEnv, ScanSource};

@@ -67,6 +67,9 @@ pub(crate) fn row_count(
 /// # Errors
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    if let Some(fragment) = crate::fragment::try_lower(rel, scope) {
+        return fragment;
+    }
     if let Some(chain) = Chain::ending_in(rel) {
         return crate::scan::lower(rel, &chain, scope);
     }

@@ -26,6 +26,10 @@ pub trait ScanSource: Send + Sync {
     fn scan(&self, scan: Arc<Scan>, env: ScanEnv) -> BoxStream<'static, Result<Vec<Vec<Datum>>, BoxError>>;
     /// The same spans, for a scan that a program reads (`planner::program::Chain`).
     fn read(&self, scan: &Scan, env: ScanEnv, order: Order) -> BoxStream<'static, Result<Piece, BoxError>>;
+    /// `None`: the whole query runs here.
+    fn fragments(&self) -> Option<Arc<dyn crate::FragmentSender>> {
+        None
+    }
     /// All rows of a virtual table with all its columns; filter and projection are done here.
     ///
     /// # Errors

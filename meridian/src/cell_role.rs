@@ -228,6 +228,7 @@ fn node_parts(
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
             collect_after: Duration::from_secs(options.collect_after),
             split_bytes: options.split_bytes,
+            store: options.store.clone(),
         }),
         stop,
     }

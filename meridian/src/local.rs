@@ -129,11 +129,10 @@ impl LocalCluster {
                 disk_reserve_bytes: DISK_RESERVE_BYTES,
                 travel: Some(policies[&place.region].clone()),
                 programs: Some(Arc::new(crate::programs::Programs)),
-                task_host: Some(crate::sql::task_host(client(
-                    senders[&place.region].clone(),
-                    &clock,
-                    &place.region,
-                ))),
+                task_host: Some(crate::sql::task_host(
+                    client(senders[&place.region].clone(), &clock, &place.region),
+                    &dir.join(&place.region).join(&place.zone),
+                )),
                 ..CellConfig::with_executors(
                     store_id,
                     stores.state.clone(),

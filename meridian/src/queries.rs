@@ -4,9 +4,10 @@
 
 use async_trait::async_trait;
 use datum::Datum;
-use exec::{BoxError, Engine, ExecContext, ExecError, ScanEnv, ScanSource};
+use exec::{BoxError, Engine, ExecContext, ExecError, FragmentSender, ScanEnv, ScanSource};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use planner::distribute::Fragment;
 use planner::plan::{Scan, VirtualScan};
 use planner::program::{Order, Piece};
 use planner::{Plan, Rel};
@@ -30,7 +31,7 @@ const THREADS: usize = 16;
 /// Batches that a query may be ahead of its client.
 const BATCHES_AHEAD: usize = 2;
 
-fn threads() -> Result<&'static Runtime, QueryError> {
+pub fn threads() -> Result<&'static Runtime, QueryError> {
     static THREADS_OF_QUERIES: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
     let build = || {
         let mut builder = Builder::new_multi_thread();
@@ -55,6 +56,20 @@ pub struct Queries {
     pub spill_directory: Option<PathBuf>,
 }
 
+impl Queries {
+    /// For a fragment that this process runs in a leaf of another region's transaction.
+    pub fn context_of_fragment(&self, fragment: &Fragment, leaf: Transaction) -> ExecContext {
+        ExecContext {
+            params: Arc::default(),
+            eval: fragment.settings.clone(),
+            source: Arc::new(Rows { txn: leaf, catalog: None, fragments: None }),
+            memory_limit_bytes: MEMORY_BYTES_MAX,
+            spill_directory: self.spill_directory.clone().filter(|_| fragment.may_spill),
+            cancel: CancellationToken::new(),
+        }
+    }
+}
+
 #[async_trait]
 impl QueryRunner for Queries {
     async fn run(
@@ -64,7 +79,8 @@ impl QueryRunner for Queries {
         ctx: QueryContext,
         txn: &Transaction,
     ) -> Result<RowStream, QueryError> {
-        let source = Arc::new(Rows { txn: txn.clone(), catalog: ctx.catalog });
+        let fragments = crate::fragment_sender::Sender::of(&ctx, txn);
+        let source = Arc::new(Rows { txn: txn.clone(), catalog: Some(ctx.catalog), fragments });
         let context = ExecContext {
             params: ctx.params,
             eval: ctx.eval,
@@ -139,7 +155,9 @@ fn query_error(error: ExecError) -> QueryError {
 /// Rows of tables as one transaction sees them.
 struct Rows {
     txn: Transaction,
-    catalog: Arc<SessionCatalog>,
+    /// A fragment has none.
+    catalog: Option<Arc<SessionCatalog>>,
+    fragments: Option<Arc<dyn FragmentSender>>,
 }
 
 #[async_trait]
@@ -162,9 +180,14 @@ impl ScanSource for Rows {
         let pieces = tables::compiled::program::read(scan, env, order, &self.txn);
         stream::iter([pieces]).try_flatten().map_err(BoxError::from).boxed()
     }
+    fn fragments(&self) -> Option<Arc<dyn FragmentSender>> {
+        self.fragments.clone()
+    }
     async fn virtual_scan(&self, scan: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError> {
+        let catalog =
+            self.catalog.clone().ok_or_else(|| SqlError::internal("a fragment reads a virtual table"))?;
         // Some of these tables read the cluster, and a look-up of a range that is under way holds up all others of this process.
-        let (catalog, schema, name) = (self.catalog.clone(), scan.schema.clone(), scan.name.clone());
+        let (schema, name) = (scan.schema.clone(), scan.name.clone());
         let rows =
             txn::driven(Box::pin(async move { catalog.virtuals.scan(&schema, &name, &catalog).await })).await;
         rows.map_err(|e| BoxError::from(SqlError::from(e)))

@@ -10,6 +10,7 @@ use router::backends::{self, Relays};
 use router::{Metrics, Router, RouterOptions};
 use schema::{CatalogOptions, KvCatalogStore};
 use std::future::Future;
+use std::path::Path;
 use std::sync::Arc;
 use txn::{Db, TaskHost};
 use virtual_catalog::Virtuals;
@@ -49,9 +50,11 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
     (router, txn::watch::watched("router upkeep", upkeep))
 }
 
-/// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region.
-pub fn task_host(db: Db) -> Arc<TaskHost> {
-    TaskHost::new(db.clone(), Arc::new(schema::CellTasks::new(db)))
+/// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region, and `store` its directory.
+pub fn task_host(db: Db, store: &Path) -> Arc<TaskHost> {
+    let fragments =
+        Arc::new(Queries { spill_directory: Some(crate::fragment_reader::empty_spill_directory(store)) });
+    TaskHost::with_reader(db.clone(), Arc::new(schema::CellTasks::new(db)), Some(fragments))
 }
 
 /// TLS for a SQL listener with a certificate of its own: as `sslmode=require` wants it, encrypted and not verified.

@@ -91,6 +91,8 @@ pub struct CellSettings {
     pub collect_after: Duration,
     /// Ranges with more bytes than this are cut in two.
     pub split_bytes: u64,
+    /// The directory of its store.
+    pub store: std::path::PathBuf,
 }
 
 impl CellPolicies for CellSettings {
@@ -101,7 +103,7 @@ impl CellPolicies for CellSettings {
             split_bytes: self.split_bytes,
             travel: Some(TravelPolicies::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),
-            task_host: Some(sql::task_host(db.clone())),
+            task_host: Some(sql::task_host(db.clone(), &self.store)),
             ..config
         }
     }

@@ -3,9 +3,11 @@
 mod expression;
 mod node;
 mod placement;
+mod fragments;
 mod scan;
 
 pub use expression::show;
+pub use fragments::Fragments;
 pub use node::{Actual, Node, Value};
 pub use placement::place;
 

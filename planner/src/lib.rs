@@ -5,6 +5,7 @@
 //! ```
 
 pub mod bind;
+pub mod distribute;
 pub mod error;
 pub mod eval;
 pub mod explain;

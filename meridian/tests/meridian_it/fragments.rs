@@ -119,7 +119,13 @@ async fn only_the_result_crosses(eu: &Client, us: &Client) {
 }
 
 async fn a_fragment_sees_what_its_statement_sees(eu: &Client) {
-    run(eu, &format!("begin; insert into orders values (3001, 1); declare earlier cursor for {COUNT}; savepoint s")).await;
+    run(
+        eu,
+        &format!(
+            "begin; insert into orders values (3001, 1); declare earlier cursor for {COUNT}; savepoint s"
+        ),
+    )
+    .await;
     run(eu, "insert into orders values (3002, 1)").await;
     assert_eq!(rows(eu, COUNT).await, "1980");
     runs_in_fragments(eu, COUNT, 1).await;
@@ -167,10 +173,13 @@ async fn the_gateway_takes_over(eu: &Client) {
     refused(eu, &failing, "22012", "division by zero").await;
 
     // The join yields twenty copies of a mebibyte, and `random` keeps the sum at the gateway.
-    run(eu, r#"create table texts (id int primary key, body text) locality regional by table in "us-east""#).await;
+    run(eu, r#"create table texts (id int primary key, body text) locality regional by table in "us-east""#)
+        .await;
     run(eu, "insert into texts values (1, repeat('x', 1 << 20))").await;
     let large = |last: u32| {
-        format!("select sum(length(body) + (random() * 0)::int) from texts t join customers c on t.id = sign(c.id)::int where c.id <= {last}")
+        format!(
+            "select sum(length(body) + (random() * 0)::int) from texts t join customers c on t.id = sign(c.id)::int where c.id <= {last}"
+        )
     };
     runs_in_fragments(eu, &large(2), 1).await;
     assert_eq!(planned_fragments(eu, &large(20)).await, 1);
@@ -190,7 +199,9 @@ async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
             }
         });
         let sum = format!("select sum(price) {JOIN}");
-        tokio::join!(refused(eu, &sum, "57014", "user request"), cancel_when_blocked).1.expect("the fragment waits");
+        tokio::join!(refused(eu, &sum, "57014", "user request"), cancel_when_blocked)
+            .1
+            .expect("the fragment waits");
     }
     runs_in_fragments(eu, "select count(distinct nation) from customers", 1).await;
     run(us, "rollback").await;
@@ -199,7 +210,8 @@ async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
 async fn a_policy_is_obeyed(eu: &Client, us: &Client) {
     let module = "builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')";
     run(us, &format!("create policy module by_country from {module}")).await;
-    run(us, "create table people (id int primary key, land text, iban text) residency by_country(land)").await;
+    run(us, "create table people (id int primary key, land text, iban text) residency by_country(land)")
+        .await;
     run(us, "insert into people values (1, 'US', 'i1')").await;
 
     let join = "from people p join customers c using (id) where p.meridian_region = 'us-east'";

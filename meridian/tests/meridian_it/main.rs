@@ -15,6 +15,7 @@ mod demo;
 mod drivers;
 mod foreign_key_regions;
 mod foreign_keys;
+mod fragments;
 mod known_places;
 mod large_statements;
 mod leaks;

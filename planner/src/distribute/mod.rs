@@ -17,5 +17,9 @@ pub use worth::RESULT_BYTES_MAX;
 
 /// Whether a session has left fragments on.
 pub fn is_wanted(settings: &datum::EvalContext) -> bool {
-    settings.session.as_ref().and_then(|session| session.setting("meridian.fragments")).is_some_and(|value| value == "on")
+    settings
+        .session
+        .as_ref()
+        .and_then(|session| session.setting("meridian.fragments"))
+        .is_some_and(|value| value == "on")
 }

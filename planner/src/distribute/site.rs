@@ -1,7 +1,7 @@
 //! Finds the operators of a plan that are the tops of fragments.
 
 use super::fragment::Fragment;
-use super::survey::{Survey, repeats_second_input};
+use super::survey::{Survey, has_portable_scalars, repeats_second_input};
 use super::worth::is_worth_sending;
 use crate::eval::Env;
 use crate::plan::{Cte, Plan, Rel, RelKind};
@@ -43,13 +43,27 @@ impl Site {
 
         // Two evaluations of a common table expression might differ.
         let readers: usize = trees(plan).map(|tree| count_readers(tree, &survey.ctes)).sum();
-        let goes = readers == survey.cte_scans
-            && is_worth_sending(plan, rel, gateway.database)
-            && !plan.reads_by_residency_policy();
+        if readers != survey.cte_scans
+            || !is_worth_sending(plan, rel, gateway.database)
+            || plan.reads_by_residency_policy()
+        {
+            return None;
+        }
+
+        let mut reads_slots = false;
+        for tree in survey.ctes.iter().map(|cte| &plan.ctes[*cte].rel).chain([rel]) {
+            let mut tree = tree.clone();
+            if !has_portable_scalars(&mut tree, 0) {
+                return None;
+            }
+            for_each_scalar_mut(&mut tree, &mut |scalar| {
+                reads_slots |= scalar.any(&mut |part| matches!(part, Scalar::Slot { .. }))
+            });
+        }
 
         // The value of a slot may come from a region whose rows no other disk may hold.
-        let may_spill = !(gateway.database.restricted && survey.reads_slots);
-        goes.then(|| Site { region: region.to_owned(), domicile, spans: survey.spans, ctes: survey.ctes, may_spill })
+        let may_spill = !(gateway.database.restricted && reads_slots);
+        Some(Site { region: region.to_owned(), domicile, spans: survey.spans, ctes: survey.ctes, may_spill })
     }
 
     /// The fragment of one execution. `plan` and `rel` are those that the site was found for.
@@ -121,7 +135,11 @@ fn count_readers(tree: &Rel, ctes: &[usize]) -> usize {
 }
 
 fn trees(plan: &Plan) -> impl Iterator<Item = &Rel> {
-    plan.slots.iter().map(|slot| &slot.rel).chain(plan.ctes.iter().map(|cte| &cte.rel)).chain(plan.kind.source())
+    plan.slots
+        .iter()
+        .map(|slot| &slot.rel)
+        .chain(plan.ctes.iter().map(|cte| &cte.rel))
+        .chain(plan.kind.source())
 }
 
 /// Replaces by its value what depends neither on a row nor on an outer row.

@@ -23,54 +23,31 @@ pub(super) struct Survey<'p> {
     pub ctes: Vec<usize>,
     /// The readers of these that it holds.
     pub cte_scans: usize,
-    pub reads_slots: bool,
 }
 
 impl<'p> Survey<'p> {
-    /// `None`: the subtree must stay at the gateway.
+    /// `None`: an operator or a table keeps the subtree at the gateway. Every query can afford it, for it copies nothing.
     pub fn of(plan: &'p Plan, rel: &Rel, database: &'p DatabaseDescriptor) -> Option<Survey<'p>> {
-        let (spans, ctes) = (Vec::new(), Vec::new());
-        let mut survey = Survey { plan, database, home: None, spans, ctes, cte_scans: 0, reads_slots: false };
-        survey.visit(&mut rel.clone(), 0, 0)?;
+        let mut survey =
+            Survey { plan, database, home: None, spans: Vec::new(), ctes: Vec::new(), cte_scans: 0 };
+        survey.visit(rel, 0)?;
         Some(survey)
     }
 
-    /// `outer_rows`: how many the operators above, inside the subtree, provide.
-    fn visit(&mut self, rel: &mut Rel, depth: usize, outer_rows: usize) -> Option<()> {
+    fn visit(&mut self, rel: &Rel, depth: usize) -> Option<()> {
         if depth == DEPTH_MAX || rel.columns.iter().any(|column| needs_catalog(column.ty)) {
             return None;
         }
-        node_scalars_mut(rel).into_iter().try_for_each(|scalar| self.visit_scalar(scalar, outer_rows))?;
-
         match &rel.kind {
-            RelKind::Scan(scan) => self.visit_scan(scan)?,
-            RelKind::CteScan { cte, .. } => self.visit_cte(*cte, depth)?,
+            RelKind::Scan(scan) => self.visit_scan(scan),
+            RelKind::CteScan { cte, .. } => self.visit_cte(*cte, depth),
             RelKind::VirtualScan(_)
             | RelKind::TableFunction { .. }
             | RelKind::ProjectSet { .. }
             | RelKind::Recursive { .. }
-            | RelKind::WorkingTable { .. } => return None,
-            _ => {}
+            | RelKind::WorkingTable { .. } => None,
+            _ => rel.inputs().into_iter().try_for_each(|input| self.visit(input, depth + 1)),
         }
-
-        let repeats = repeats_second_input(rel);
-        let mut inputs = rel.inputs_mut().into_iter().enumerate();
-        inputs.try_for_each(|(at, input)| self.visit(input, depth + 1, outer_rows + usize::from(repeats && at == 1)))
-    }
-
-    /// Spoils the expression.
-    fn visit_scalar(&mut self, scalar: &mut Scalar, outer_rows: usize) -> Option<()> {
-        let mut is_correlated = false;
-        scalar.transform(&mut |part| match *part {
-            // It changes from row to row, as a column does.
-            Scalar::Outer { level, index, ty } => {
-                is_correlated |= level > outer_rows;
-                *part = Scalar::Column { index, ty };
-            }
-            Scalar::Slot { .. } => self.reads_slots = true,
-            _ => {}
-        });
-        (!is_correlated && !needs_catalog(scalar.ty()) && is_portable(scalar)).then_some(())
     }
 
     fn visit_scan(&mut self, scan: &Scan) -> Option<()> {
@@ -92,11 +69,34 @@ impl<'p> Survey<'p> {
     fn visit_cte(&mut self, cte: usize, depth: usize) -> Option<()> {
         self.cte_scans += 1;
         if !self.ctes.contains(&cte) {
-            self.visit(&mut self.plan.ctes.get(cte)?.rel.clone(), depth + 1, 0)?;
+            let plan = self.plan;
+            self.visit(&plan.ctes.get(cte)?.rel, depth + 1)?;
             self.ctes.push(cte);
         }
         Some(())
     }
+}
+
+/// Whether a cell can evaluate all expressions of a tree, which this spoils. `outer_rows`: those that operators of the fragment provide.
+pub(super) fn has_portable_scalars(rel: &mut Rel, outer_rows: usize) -> bool {
+    let is_fit = |scalar: &mut Scalar| {
+        let mut is_correlated = false;
+        scalar.transform(&mut |part| {
+            // It changes from row to row, as a column does.
+            if let Scalar::Outer { level, index, ty } = *part {
+                is_correlated |= level > outer_rows;
+                *part = Scalar::Column { index, ty };
+            }
+        });
+        !is_correlated && !needs_catalog(scalar.ty()) && is_portable(scalar)
+    };
+    if !node_scalars_mut(rel).into_iter().all(is_fit) {
+        return false;
+    }
+
+    let of_second = outer_rows + usize::from(repeats_second_input(rel));
+    let mut inputs = rel.inputs_mut().into_iter().zip([outer_rows, of_second]);
+    inputs.all(|(input, outer_rows)| has_portable_scalars(input, outer_rows))
 }
 
 /// Whether the second input runs for each row of the first, which it sees as its outer row.

@@ -42,7 +42,7 @@ fn pulled_bytes(plan: &Plan, rel: &Rel, database: &DatabaseDescriptor) -> f64 {
         return if is_global { 0.0 } else { bytes(rel) };
     }
 
-    let pulled = |input| pulled_bytes(plan, input, database);
+    let pulled = |input: &Rel| pulled_bytes(plan, input, database);
     match rel.inputs()[..] {
         [first, second] if repeats_second_input(rel) => pulled(first) + first.rows.max(1.0) * pulled(second),
         ref inputs => inputs.iter().map(|input| pulled(input)).sum(),

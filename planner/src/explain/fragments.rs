@@ -7,15 +7,16 @@ use crate::plan::{Plan, Rel, RelKind};
 
 /// The operators of one plan that run in fragments.
 pub struct Fragments<'p> {
-    gateway_region: &'p str,
+    gateway_region: String,
     tops: Vec<&'p Rel>,
     /// All of them, each with its region.
     operators: Vec<(&'p Rel, String)>,
 }
 
 impl<'p> Fragments<'p> {
-    pub fn of(plan: &'p Plan, gateway: Gateway<'p>) -> Fragments<'p> {
-        let mut fragments = Fragments { gateway_region: gateway.region, tops: Vec::new(), operators: Vec::new() };
+    pub fn of(plan: &'p Plan, gateway: Gateway<'_>) -> Fragments<'p> {
+        let mut fragments =
+            Fragments { gateway_region: gateway.region.to_owned(), tops: Vec::new(), operators: Vec::new() };
         for (top, site) in sites(plan, gateway) {
             fragments.tops.push(top);
             fragments.add(plan, top, &site.region);

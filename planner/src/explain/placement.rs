@@ -5,7 +5,7 @@ use super::node::{Node, Value};
 use crate::plan::{Rel, RelKind, Road};
 use crate::program::{Chain, Top};
 
-const COMPUTED_BY: &str = "Computed By";
+pub(super) const COMPUTED_BY: &str = "Computed By";
 const SENT: &str = "Sent by Cells";
 
 /// A hook for `tree`.
@@ -37,6 +37,6 @@ pub fn place(road: Road, rel: &Rel, node: &mut Node) {
     }
 }
 
-fn columns(rel: &Rel) -> Value {
+pub(super) fn columns(rel: &Rel) -> Value {
     if rel.columns.is_empty() { "the number of rows".into() } else { Value::List(names(rel)) }
 }

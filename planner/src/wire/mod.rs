@@ -8,6 +8,7 @@
 
 mod bytes;
 mod scalar;
+pub mod fragment;
 
 use crate::plan::{AggregateCall, AggregateFunction, SortKey};
 use crate::program::{End, KeyFilter, Program};

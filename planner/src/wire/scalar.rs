@@ -244,7 +244,7 @@ impl Reader<'_> {
         })
     }
 
-    fn operator(&mut self) -> Option<&'static Operator> {
+    pub fn operator(&mut self) -> Option<&'static Operator> {
         let (name, types) = self.signature()?;
         datum::operators::by_name(name).iter().copied().find(|operator| operand_types(operator) == types)
     }

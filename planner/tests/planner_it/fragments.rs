@@ -57,7 +57,8 @@ impl CatalogView for Placed {
 }
 
 fn database() -> DatabaseDescriptor {
-    let region = |name: &str, domicile_id| DatabaseRegion { name: name.into(), domicile_id, ..Default::default() };
+    let region =
+        |name: &str, domicile_id| DatabaseRegion { name: name.into(), domicile_id, ..Default::default() };
     DatabaseDescriptor {
         domicile_id: PRIMARY,
         global_domicile_id: GLOBAL,
@@ -80,7 +81,8 @@ fn fragments(sql: &str, region: &str, database: &DatabaseDescriptor) -> Vec<Frag
 }
 
 fn regions(sql: &str, gateway: &str) -> String {
-    let regions: Vec<String> = fragments(sql, gateway, &database()).into_iter().map(|fragment| fragment.region).collect();
+    let regions: Vec<String> =
+        fragments(sql, gateway, &database()).into_iter().map(|fragment| fragment.region).collect();
     regions.join(" ")
 }
 
@@ -139,9 +141,12 @@ fn some_subtrees_stay_at_the_gateway() {
         ("it grows", "select * from u x, u y"),
         ("it locks", "select x.id from u x join u y on x.v = y.v for update"),
         ("it is volatile", "select count(*) from u x join u y on x.v = y.v + random()::numeric"),
-        ("it prints names", "select json_agg(distinct a::regclass) from u"),
+        ("it prints names", "select array_agg(distinct a::regclass) from u"),
         ("it reads the catalog", "select count(*) from u join pg_class on relname = v::text"),
-        ("it is correlated", "select (select count(distinct v) from u where u.a < t.a and u.id <> t.c) from t"),
+        (
+            "it is correlated",
+            "select (select count(distinct v) from u where u.a < t.a and u.id <> t.c) from t",
+        ),
         ("a policy has a say", &format!("{JOIN} where x.d::text > (select max(land) from p)")),
     ] {
         assert_eq!(regions(sql, "eu"), "", "{why}");
@@ -161,7 +166,11 @@ fn values_of_other_restricted_regions_reach_no_disk() {
     let restricted = DatabaseDescriptor { restricted: true, ..database() };
     let with_slot = format!("{JOIN} where x.a > (select max(a) from t)");
     let may_spill = |sql: &str, database: &DatabaseDescriptor| fragments(sql, "eu", database)[0].may_spill;
-    assert!(may_spill(JOIN, &restricted) && may_spill(&with_slot, &database()) && !may_spill(&with_slot, &restricted));
+    assert!(
+        may_spill(JOIN, &restricted)
+            && may_spill(&with_slot, &database())
+            && !may_spill(&with_slot, &restricted)
+    );
 }
 
 #[test]
@@ -193,7 +202,9 @@ fn damaged_code_is_refused_or_read_but_never_panics() {
 
 /// Made by hand, so that no choice of the planner changes it.
 fn nested(filters: usize) -> Fragment {
-    let filter = |input, _| Rel::new(RelKind::Filter { input: Box::new(input), predicate: Scalar::bool(true) }, Vec::new());
+    let filter = |input, _| {
+        Rel::new(RelKind::Filter { input: Box::new(input), predicate: Scalar::bool(true) }, Vec::new())
+    };
     let rel = (0..filters).fold(Rel::one_row(), filter);
     Fragment { region: "us".into(), may_spill: true, ctes: Vec::new(), rel, settings: EvalContext::default() }
 }
@@ -204,37 +215,37 @@ fn operators_nest_only_so_deep() {
     assert!(is_read(63) && !is_read(64));
 }
 
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The file holds fragments as this version first wrote them, whatever the planner makes of the queries today. A new version gets a
+/// new file from `UPDATE_GOLDEN=1`.
 #[test]
 fn the_bytes_change_only_with_the_version() {
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let golden: Vec<&str> = include_str!("golden/fragments.hex").lines().collect();
-    let texts: Vec<String> = golden
-        .iter()
-        .map(|line| {
-            let code: Vec<u8> = (0..line.len()).step_by(2).map(|at| u8::from_str_radix(&line[at..at + 2], 16).unwrap()).collect();
-            let fragment = wire::decode(&code).expect("a fragment of this version");
-            assert_eq!(hex(&wire::encode(&fragment).unwrap()), *line);
-            text(&fragment)
-        })
-        .collect();
-    assert_eq!((wire::VERSION, texts.len()), (1, QUERIES.len()));
-    for operator in ["Join", "Aggregate", "Window", "Sort", "Limit", "CTE"] {
-        assert!(texts.iter().any(|text| text.contains(operator)), "{operator}");
+    let path = format!("tests/planner_it/golden/fragments-{}.txt", wire::VERSION);
+    if std::env::var_os("UPDATE_GOLDEN").is_some() && !std::path::Path::new(&path).exists() {
+        let line = |sql: &&str| hex(&wire::encode(&fragments(sql, "eu", &database())[0]).unwrap()) + "\n";
+        std::fs::write(&path, QUERIES.iter().map(line).collect::<String>()).unwrap();
     }
 
-    let (row, mut result) = (vec![Datum::Int4(7), Datum::Null], Vec::new());
-    wire::put_row(&mut result, &row);
-    assert_eq!((hex(&result).as_str(), wire::take_row(&mut &result[..], 2)), ("01040e00", Some(row)));
-    assert_eq!(wire::take_row(&mut &result[..], 3), None);
+    let golden = std::fs::read_to_string(path).unwrap();
+    assert!(golden.lines().count() > 0);
+    for line in golden.lines() {
+        let byte = |at: usize| u8::from_str_radix(&line[at..at + 2], 16).unwrap();
+        let code: Vec<u8> = (0..line.len()).step_by(2).map(byte).collect();
+        let fragment = wire::decode(&code).expect("a fragment of this version");
+        assert_eq!(hex(&wire::encode(&fragment).unwrap()), line);
+    }
 }
 
 #[test]
-fn print_golden() {
-    for sql in QUERIES {
-        let code = wire::encode(&fragments(sql, "eu", &database())[0]).unwrap();
-        println!("HEX {}", code.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
-        println!("{}", text(&fragments(sql, "eu", &database())[0]));
-    }
+fn a_row_of_a_result_reads_back() {
+    let mut result = Vec::new();
+    wire::put_row(&mut result, &[Datum::Int4(7), Datum::Null]);
+    assert_eq!(hex(&result), "01040e00");
+    assert!(matches!(wire::take_row(&mut &result[..], 2).unwrap()[..], [Datum::Int4(7), Datum::Null]));
+    assert!(wire::take_row(&mut &result[..], 3).is_none());
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod catalog_view;
 mod errors;
+mod fragments;
 mod oracle;
 mod plans;
 mod programs;

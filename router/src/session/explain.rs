@@ -4,9 +4,10 @@ use super::Session;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
 use datum::Datum;
-use planner::PlanKind;
-use planner::explain::{Costs, Value};
+use planner::distribute::{Gateway, is_wanted};
+use planner::explain::{Costs, Fragments, Value};
 use planner::plan::Explain;
+use planner::{Plan, PlanKind, Road};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
@@ -25,9 +26,11 @@ impl Session {
     ) -> SqlResult<RowBatch> {
         let plan = planner::with_regions(&explain.statement, &self.eval_context());
         let costs = if explain.costs { Costs::Shown } else { Costs::Hidden };
+        let fragments = if explain.distsql { self.fragments(&plan, catalog) } else { None };
         let mut root = planner::explain::tree(&plan, costs, &mut |rel, node| {
             if explain.distsql {
                 planner::explain::place(plan.road, rel, node);
+                fragments.iter().for_each(|fragments| fragments.place(rel, node));
             }
         });
         let summary = if explain.analyze { self.analyze(wire, bound, mode).await? } else { Vec::new() };
@@ -48,5 +51,14 @@ impl Session {
         let summary = summary.iter().map(|(name, value)| format!("{name}: {value}"));
         let lines = lines.unwrap_or_else(|| root.text()).into_iter().chain(summary);
         Ok(lines.map(|line| vec![Datum::text(catalog.name_types(&line))]).collect())
+    }
+
+    /// The parts of a plan that this session would send to other regions.
+    fn fragments<'p>(&self, plan: &'p Plan, catalog: &SessionCatalog) -> Option<Fragments<'p>> {
+        let database = catalog.snapshot.database_by_id(catalog.database_id)?;
+        let gateway = Gateway { region: &self.services.options.region, database };
+        let are_sent =
+            plan.road == Road::DataFusion && self.txn.as_of.is_none() && is_wanted(&self.eval_context());
+        are_sent.then(|| Fragments::of(plan, gateway))
     }
 }

@@ -46,7 +46,9 @@ impl TreeWriter {
                 self.positions(fetch);
             }
             RelKind::Filter { predicate, .. } => self.scalar(predicate)?,
-            RelKind::Project { exprs, .. } | RelKind::DistinctOn { keys: exprs, .. } => self.scalars(exprs)?,
+            RelKind::Project { exprs, .. } | RelKind::DistinctOn { keys: exprs, .. } => {
+                self.scalars(exprs)?
+            }
             RelKind::Aggregate(aggregate) => self.aggregate(aggregate)?,
             RelKind::Window(window) => {
                 self.scalars(&window.partition)?;

@@ -26,8 +26,9 @@ impl TreeReader<'_> {
         }
         let tag = self.input.choice(&TAGS)?;
         let (rows, width_bytes) = (self.input.number::<u64>()? as f64, self.input.number::<u64>()? as f64);
-        let columns: Vec<Column> =
-            self.input.list(|input| Some(Column { id: input.number()?, ty: input.ty()?, name: "".into(), source: None }))?;
+        let columns: Vec<Column> = self.input.list(|input| {
+            Some(Column { id: input.number()?, ty: input.ty()?, name: "".into(), source: None })
+        })?;
 
         self.depth += 1;
         let kind = match tag {
@@ -65,7 +66,9 @@ impl TreeReader<'_> {
                 order: self.sort_keys(width)?,
                 calls: self.list(|reader| reader.window_call(width))?,
             })),
-            Tag::Sort => RelKind::Sort { input, keys: self.sort_keys(width)?, fetch: self.optional_scalar(0)? },
+            Tag::Sort => {
+                RelKind::Sort { input, keys: self.sort_keys(width)?, fetch: self.optional_scalar(0)? }
+            }
             Tag::Limit => RelKind::Limit {
                 input,
                 limit: self.optional_scalar(0)?,
@@ -117,7 +120,8 @@ impl TreeReader<'_> {
         let limit = self.optional_scalar(0)?;
 
         let descriptor = &table.descriptor;
-        let is_known = descriptor.index(index_id).is_some() && fetch.iter().all(|id| descriptor.column(*id).is_some());
+        let is_known =
+            descriptor.index(index_id).is_some() && fetch.iter().all(|id| descriptor.column(*id).is_some());
         (is_known && !spans.is_empty()).then(|| Scan {
             alias: table.descriptor.name.as_str().into(),
             table,
@@ -201,7 +205,10 @@ impl TreeReader<'_> {
 
     fn registered(&mut self) -> Option<&'static Aggregate> {
         let ((name, types), oid) = (self.input.signature()?, self.input.number::<u32>()?);
-        datum::aggregates::by_name(name).iter().copied().find(|function| function.args == types && function.oid == oid)
+        datum::aggregates::by_name(name)
+            .iter()
+            .copied()
+            .find(|function| function.args == types && function.oid == oid)
     }
 
     fn window_call(&mut self, width: usize) -> Option<WindowCall> {
@@ -261,7 +268,8 @@ impl TreeReader<'_> {
                 let Some(further) = index.checked_sub(*outer_width) else { break };
                 (index, level) = (further, level - 1);
             }
-            *part = if level == 0 { Scalar::Column { index, ty } } else { Scalar::Outer { level, index, ty } };
+            *part =
+                if level == 0 { Scalar::Column { index, ty } } else { Scalar::Outer { level, index, ty } };
         });
         Some(scalar)
     }
@@ -292,7 +300,8 @@ fn yields(kind: &RelKind, columns: usize) -> bool {
         RelKind::Window(window) => window.input.columns.len() + window.calls.len() == columns,
         RelKind::Join(join) => join.output.len() == columns,
         RelKind::Apply(apply) => {
-            let added = if let ApplyKind::Lateral { .. } = apply.kind { apply.subplan.columns.len() } else { 1 };
+            let added =
+                if let ApplyKind::Lateral { .. } = apply.kind { apply.subplan.columns.len() } else { 1 };
             apply.input.columns.len() + added == columns
         }
         RelKind::SetOp { left, right, .. } => left.columns.len() == columns && right.columns.len() == columns,
