@@ -12,7 +12,7 @@ const TABLES: &str = r#"
     create table orders (id int primary key, customer int, price numeric(10, 2), day date) locality regional by table in "us-east";
     create index on orders (customer);
     create table nations (id int primary key, name text) locality global;
-    create table visits (id int primary key, customer int) locality regional by row;
+    create table visits (id int, customer int) locality regional by row;
     create table totals (n bigint);
     insert into nations values (0, 'a'), (1, 'b'), (2, 'c');
     insert into customers select i, 'name ' || i, (array['low', 'high'])[1 + i % 2]::tier, i % 3 from generate_series(1, 100) i;
@@ -210,7 +210,7 @@ async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
 async fn a_policy_is_obeyed(eu: &Client, us: &Client) {
     let module = "builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')";
     run(us, &format!("create policy module by_country from {module}")).await;
-    run(us, "create table people (id int primary key, land text, iban text) residency by_country(land)")
+    run(us, "create table people (id int, land text, iban text) residency by_country(land)")
         .await;
     run(us, "insert into people values (1, 'US', 'i1')").await;
 

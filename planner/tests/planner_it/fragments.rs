@@ -250,7 +250,7 @@ fn a_row_of_a_result_reads_back() {
 
 #[test]
 fn explain_names_the_region_and_what_crosses() {
-    let (plan, database) = (plan(&format!("{JOIN} union all select max(c) from t")), database());
+    let (plan, database) = (plan(&format!("{JOIN} union all select count(c) from t")), database());
     let fragments = Fragments::of(&plan, Gateway { region: "eu", database: &database });
     let root = tree(&plan, Costs::Hidden, &mut |rel, node| {
         place(plan.road, rel, node);

@@ -283,7 +283,10 @@ async fn leaseholders_ask_whether_the_rows_may_go_to_the_gateway() {
     let regions = Regions::start(Duration::ZERO).await;
     let options = TxnOptions { principal: "ann".into(), read_only: true, ..Default::default() };
     assert_eq!(count(&regions.abroad.begin(options)).await, Some(1));
-    assert_eq!(*regions.counter.destinations.lock(), ["r2", "r2"]);
+
+    // A cell may ask before it finds that it lacks the lease.
+    let asked = regions.counter.destinations.lock();
+    assert!(asked.len() >= 2 && asked.iter().all(|destination| destination == "r2"), "{asked:?}");
 }
 
 #[tokio::test(start_paused = true)]
