@@ -188,30 +188,30 @@ async fn the_gateway_takes_over(eu: &Client) {
 }
 
 async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
+    let endless = "select count(*) from orders a, orders b, orders c where a.id + b.id <> c.id * a.id";
+    assert_eq!(planned_fragments(eu, endless).await, 1);
     let pid = rows(eu, "select pg_backend_pid()").await;
-    let cancel = format!("select pg_cancel_backend({pid}) where cardinality(pg_blocking_pids({pid})) > 0");
-    run(us, "begin; update orders set price = 0 where id = 2; select sum(price) from orders").await;
+    let cancel = format!(
+        "select pg_cancel_backend(pid) from pg_stat_activity
+         where pid = {pid} and state = 'active' and query_start < now() - interval '200 ms'"
+    );
 
     for _ in 0..CANCELLED {
-        let cancel_when_blocked = tokio::time::timeout(WAIT_MAX, async {
+        let cancel_once_sent = tokio::time::timeout(WAIT_MAX, async {
             while rows(us, &cancel).await != "t" {
                 tokio::time::sleep(ASK_AGAIN).await;
             }
         });
-        let sum = format!("select sum(price) {JOIN}");
-        tokio::join!(refused(eu, &sum, "57014", "user request"), cancel_when_blocked)
-            .1
-            .expect("the fragment waits");
+        let ((), cancelled) = tokio::join!(refused(eu, endless, "57014", "user request"), cancel_once_sent);
+        cancelled.expect("the query runs");
     }
     runs_in_fragments(eu, "select count(distinct nation) from customers", 1).await;
-    run(us, "rollback").await;
 }
 
 async fn a_policy_is_obeyed(eu: &Client, us: &Client) {
     let module = "builtin 'by-country' with ('eu-west' = 'DE', 'us-east' = 'US', stay = 'iban')";
     run(us, &format!("create policy module by_country from {module}")).await;
-    run(us, "create table people (id int, land text, iban text) residency by_country(land)")
-        .await;
+    run(us, "create table people (id int, land text, iban text) residency by_country(land)").await;
     run(us, "insert into people values (1, 'US', 'i1')").await;
 
     let join = "from people p join customers c using (id) where p.meridian_region = 'us-east'";
