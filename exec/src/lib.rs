@@ -13,6 +13,7 @@ mod batches;
 pub mod column;
 mod engine;
 mod error;
+mod fragment;
 pub mod program;
 mod join;
 mod key_filters;
@@ -35,6 +36,7 @@ mod window;
 
 pub use engine::Engine;
 pub use error::ExecError;
+pub use fragment::FragmentSender;
 pub use resources::{SharedMemory, clear_spill_directory};
 pub use rows::RowStream;
 pub use source::{BoxError, ExecContext, Lookup, LookupBounds, Matches, ScanEnv, ScanSource};

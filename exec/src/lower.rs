@@ -67,9 +67,11 @@ pub(crate) fn row_count(
 /// # Errors
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
-    crate::meter::metered(rel, scope, |scope| match Chain::ending_in(rel) {
-        Some(chain) => crate::scan::lower(rel, &chain, scope),
-        None => lower_operator(rel, scope),
+    crate::meter::metered(rel, scope, |scope| {
+        crate::fragment::try_lower(rel, scope).unwrap_or_else(|| match Chain::ending_in(rel) {
+            Some(chain) => crate::scan::lower(rel, &chain, scope),
+            None => lower_operator(rel, scope),
+        })
     })
 }
 

@@ -228,6 +228,8 @@ fn node_parts(
                 .map_or(cell::node::reserve::on_disk_of(disk_bytes), |mib| mib << 20),
             collect_after: Duration::from_secs(options.collect_after),
             split_bytes: options.split_bytes,
+            store: options.store.clone(),
+            query_memory: crate::queries::shared_memory(options.memory / 4),
         }),
         stop,
     }

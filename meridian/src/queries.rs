@@ -5,17 +5,18 @@
 use async_trait::async_trait;
 use datum::Datum;
 use exec::{
-    BoxError, Engine, ExecContext, ExecError, LookupBounds, Matches, ScanEnv, ScanSource, SharedMemory,
+    BoxError, Engine, ExecContext, ExecError, FragmentSender, LookupBounds, Matches, ScanEnv, ScanSource,
+    SharedMemory,
 };
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use planner::distribute::Fragment;
 use planner::plan::{Scan, VirtualScan};
 use planner::program::{Order, Piece};
 use planner::{Plan, Rel};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
-use tables::SessionCatalog;
 use tables::SqlError;
 use tables::compiled::confined;
 use tables::compiled::eval::Env;
@@ -30,13 +31,15 @@ use txn::Transaction;
 /// Memory of all queries of a process that has no bound of its own, and the least of one that has.
 const SHARED_BYTES_DEFAULT: usize = 2 << 30;
 const SHARED_BYTES_MIN: usize = 256 << 20;
+/// Memory of one fragment.
+const FRAGMENT_BYTES_MAX: usize = 256 << 20;
 
 /// More than there are cores, so that a few long computations do not hold up the other queries.
 const THREADS: usize = 16;
 /// Batches that a query may be ahead of its client.
 const BATCHES_AHEAD: usize = 2;
 
-fn threads() -> Result<&'static Runtime, QueryError> {
+pub fn threads() -> Result<&'static Runtime, QueryError> {
     static THREADS_OF_QUERIES: OnceLock<std::io::Result<Runtime>> = OnceLock::new();
     let build = || {
         let mut builder = Builder::new_multi_thread();
@@ -72,14 +75,30 @@ impl Queries {
         }
         Queries { spill_directory, memory }
     }
+
+    /// For a fragment that this process runs in a leaf of another region's transaction.
+    pub fn context_of_fragment(&self, fragment: &Fragment, leaf: Transaction) -> ExecContext {
+        ExecContext {
+            params: Arc::default(),
+            eval: fragment.settings.clone(),
+            source: Arc::new(Rows { txn: leaf, client: None, fragments: None }),
+            memory_limit_bytes: FRAGMENT_BYTES_MAX,
+            shared_memory: self.memory.clone(),
+            profile: None,
+            spill_directory: self.spill_directory.clone().filter(|_| fragment.may_spill),
+            cancel: CancellationToken::new(),
+        }
+    }
 }
 
-/// The pool of a process that can spare `bytes` for its queries; 0: it has no bound.
+/// The one pool of a process that can spare `bytes` for its queries and fragments; 0: it has no bound.
 pub fn shared_memory(bytes: u64) -> Arc<SharedMemory> {
-    SharedMemory::new(match bytes {
+    static POOL: OnceLock<Arc<SharedMemory>> = OnceLock::new();
+    let limit_bytes = match bytes {
         0 => SHARED_BYTES_DEFAULT,
         bytes => usize::try_from(bytes).unwrap_or(usize::MAX).max(SHARED_BYTES_MIN),
-    })
+    };
+    POOL.get_or_init(|| SharedMemory::new(limit_bytes)).clone()
 }
 
 #[async_trait]
@@ -92,9 +111,10 @@ impl QueryRunner for Queries {
         txn: &Transaction,
     ) -> Result<RowStream, QueryError> {
         let (plan, rel) = (plan.clone(), Arc::new(rel.clone()));
-        let spill =
-            SpillCheck { plan: plan.clone(), rel: rel.clone(), query: ctx.clone(), verdict: OnceLock::new() };
-        let source = Arc::new(Rows { txn: txn.clone(), catalog: ctx.catalog, spill });
+        let client =
+            Client { plan: plan.clone(), rel: rel.clone(), query: ctx.clone(), may_spill: OnceLock::new() };
+        let fragments = crate::fragment_sender::Sender::of(&ctx, txn);
+        let source = Arc::new(Rows { txn: txn.clone(), client: Some(client), fragments });
         let context = ExecContext {
             params: ctx.params,
             eval: ctx.eval,
@@ -173,16 +193,18 @@ fn query_error(error: ExecError) -> QueryError {
 /// Rows of tables as one transaction sees them.
 struct Rows {
     txn: Transaction,
-    catalog: Arc<SessionCatalog>,
-    spill: SpillCheck,
+    /// A fragment has none.
+    client: Option<Client>,
+    fragments: Option<Arc<dyn FragmentSender>>,
 }
 
-/// Decides whether a query may spill, when it first wants to.
-struct SpillCheck {
+/// The query as its session has asked for it.
+struct Client {
     plan: Arc<Plan>,
     rel: Arc<Rel>,
     query: QueryContext,
-    verdict: OnceLock<Result<(), SqlError>>,
+    /// Decided when it first wants to.
+    may_spill: OnceLock<Result<(), SqlError>>,
 }
 
 #[async_trait]
@@ -205,9 +227,15 @@ impl ScanSource for Rows {
         let pieces = tables::compiled::program::read(scan, env, order, &self.txn);
         stream::iter([pieces]).try_flatten().map_err(BoxError::from).boxed()
     }
+    fn fragments(&self) -> Option<Arc<dyn FragmentSender>> {
+        self.fragments.clone()
+    }
     async fn virtual_scan(&self, scan: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError> {
+        let client =
+            self.client.as_ref().ok_or_else(|| SqlError::internal("a fragment reads a virtual table"))?;
+        let catalog = client.query.catalog.clone();
         // Some of these tables read the cluster, and a look-up of a range that is under way holds up all others of this process.
-        let (catalog, schema, name) = (self.catalog.clone(), scan.schema.clone(), scan.name.clone());
+        let (schema, name) = (scan.schema.clone(), scan.name.clone());
         let rows =
             txn::driven(Box::pin(async move { catalog.virtuals.scan(&schema, &name, &catalog).await })).await;
         rows.map_err(|e| BoxError::from(SqlError::from(e)))
@@ -217,9 +245,10 @@ impl ScanSource for Rows {
         Ok(lookup.map(|lookup| Arc::new(TableLookup(lookup)) as _))
     }
     fn may_spill(&self) -> Result<(), BoxError> {
-        let SpillCheck { plan, rel, query, verdict } = &self.spill;
+        // A fragment that may not spill has no directory.
+        let Some(Client { plan, rel, query, may_spill }) = &self.client else { return Ok(()) };
         let check = || confined::check_spill(plan, rel, query, self.txn.gateway_region());
-        Ok(verdict.get_or_init(check).clone()?)
+        Ok(may_spill.get_or_init(check).clone()?)
     }
 }
 

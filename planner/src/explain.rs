@@ -4,9 +4,11 @@ mod expression;
 mod node;
 mod placement;
 mod profile;
+mod fragments;
 mod scan;
 
 pub use expression::show;
+pub use fragments::Fragments;
 pub use node::{Actual, Node, Value};
 pub use placement::place;
 pub use profile::{Counters, Profile, Timing};

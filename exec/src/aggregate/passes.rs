@@ -176,7 +176,12 @@ impl Pass {
         let charged = self.reservation.try_resize(size_bytes.saturating_sub(self.excess_bytes));
 
         let is_short = charged.is_err() || size_bytes > limit_bytes / MEMORY_PARTS;
-        if is_short && self.overflow.is_none() && task.runtime_env().disk_manager.tmp_files_enabled() {
+        // A query that is barred from the disk goes on for as long as it fits, and then hears why it cannot spill.
+        let has_disk = || {
+            task.runtime_env().disk_manager.tmp_files_enabled()
+                && (charged.is_err() || self.scope.run.ctx.source.may_spill().is_ok())
+        };
+        if is_short && self.overflow.is_none() && has_disk() {
             self.overflow = Some(Overflow::new(task, self.depth));
             self.excess_bytes = size_bytes - self.reservation.size();
             return Ok(());

@@ -13,6 +13,7 @@ mod near;
 mod numbers;
 mod presence;
 mod programs;
+mod reading_tasks;
 mod recovery;
 mod routing;
 mod savepoints;
