@@ -190,6 +190,9 @@ async fn values_are_shown_only_where_their_rows_may_go() {
     assert_eq!(rows(&eu, shown).await, "guarded|{DE}\nhome|{DE}\nspread|NULL");
     assert_eq!(rows(&us, shown).await, "guarded|NULL\nhome|NULL\nspread|NULL");
     assert_eq!(tuples(&us, "spread").await, "5");
+
+    run(&us, "begin; truncate home; insert into home values ('FR'); analyze home; commit").await;
+    assert_eq!(rows(&eu, shown).await, "guarded|{DE}\nhome|NULL\nspread|NULL");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -130,6 +130,8 @@ impl Analyst<'_> {
 
         let (answer, home) = (Answer::decode(answer).unwrap_or_default(), home.unwrap_or_default());
         match (answer.counts, answer.failure) {
+            // An empty part deletes the stored values, which are those of other rows than the counts.
+            (Some(counts), _) if values == Destiny::Forget => Ok((counts, Some(PartValues::default()))),
             (Some(counts), _) => Ok((counts, answer.values)),
             (None, Some(code)) => Err(SqlError::new(
                 SqlState::from_code(&code).unwrap_or(SqlState::INTERNAL_ERROR),
