@@ -259,7 +259,7 @@ fn explain_names_the_region_and_what_crosses() {
 
     let text = root.text().join("\n");
     assert_eq!(text.matches("Crosses: ").count(), 1, "{text}");
-    for line in ["Crosses: from us to eu: count", "Computed By: fragment in us", "Computed By: gateway"] {
+    for line in ["Crosses: from us to eu: aggregate", "Computed By: fragment in us", "Computed By: gateway"] {
         assert!(text.contains(line), "{text}");
     }
 }
