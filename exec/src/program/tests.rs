@@ -151,7 +151,8 @@ fn rows_from_before_a_change_read_missing_values_and_skip_dropped_columns() {
     let mut table = table();
     let entries = entries(&table, &table.primary);
     table.indexes.clear();
-    let added = table.columns.iter().zip(&rows(&table)[1]).zip(100..).map(|((column, value), id)| {
+    let values = rows(&table).remove(1);
+    let added = table.columns.iter().zip(&values).zip(100..).map(|((column, value), id)| {
         let mut missing = Vec::new();
         value_format::encode(&mut missing, value);
         ColumnDescriptor { id, missing_value: Some(missing.into()), ..column.clone() }
