@@ -30,6 +30,9 @@ const PAGE_BYTES_MAX: u64 = 1 << 20;
 const PAGE_GROWTH: u64 = 3;
 /// Rows of one `feed`. Between two the thread offers its core, and the run may say that it has enough.
 const FEED_ROWS_MAX: usize = 1_024;
+/// The same on a thread that serves statements, which a costly program may keep only for a moment.
+const FIRST_FEED_ROWS_MAX: usize = 32;
+const FIRST_FEED_TIME: Duration = Duration::from_millis(2);
 /// How long a later page waits for a latch, a lock or the lease. Most writers are done by then, and none has been pushed.
 const LATER_PAGE_WAIT_MS: u64 = 20;
 /// After so long, or so many pages, an answer lets others have a turn and notices if its request was dropped.
@@ -192,7 +195,7 @@ impl Answer {
         // A turn is background work already.
         self.header.is_background = false;
 
-        self.feed(page)
+        self.feed(page, FIRST_FEED_ROWS_MAX, Instant::now() + FIRST_FEED_TIME)
     }
 
     async fn take_turn(mut self: Box<Self>) -> Result<Turn, KvError> {
@@ -222,7 +225,7 @@ impl Answer {
         let grown = if self.rows < self.small_pages_until { 0 } else { PAGE_GROWTH * self.rows };
         let rows = grown.min(page_rows_max).max(first_page_rows);
         match self.read_page(rows, PAGE_BYTES_MAX).await {
-            Ok(page) => return self.feed(page),
+            Ok(page) => return self.feed(page, FEED_ROWS_MAX, self.ends_at),
             Err(_) if rows > first_page_rows => self.small_pages_until = self.rows + rows,
             Err(error) => {
                 tracing::debug!(%error, rows = self.rows, "a program answers early");
@@ -250,15 +253,20 @@ impl Answer {
         Ok(page)
     }
 
-    fn feed(&mut self, page: ScanReply) -> Result<(), KvError> {
+    /// Feeds `rows_max` rows at a time. What is left when `ends_at` has come is read again by the next page.
+    fn feed(&mut self, page: ScanReply, rows_max: usize, ends_at: Instant) -> Result<(), KvError> {
         let mut unfed = &page.rows[..];
         while !unfed.is_empty() && !self.is_cut_short {
             let rows;
-            (rows, unfed) = unfed.split_at(unfed.len().min(FEED_ROWS_MAX));
+            (rows, unfed) = unfed.split_at(unfed.len().min(rows_max));
             self.is_cut_short = contained(|| self.run.feed(rows))? == Appetite::Enough;
             self.rows += rows.len() as u64;
             self.bytes += rows.iter().map(|row| (row.key.len() + row.value.len()) as u64).sum::<u64>();
+
             background::offer_core();
+            if Instant::now() >= ends_at {
+                break;
+            }
         }
 
         self.rest = match unfed.first() {

@@ -34,6 +34,8 @@ const GROWTH: u64 = 8;
 const ROWS_ON_DEMAND_MAX: u64 = 8_192;
 /// Ranges of one region that are scanned at once. Each holds two answers at most.
 const RANGES_AT_ONCE: usize = 4;
+/// Each span has requests of its own, which carry the program. Beyond so many bytes for all, entries are cheaper.
+const CODE_OF_SPANS_BYTES_MAX: usize = 16 << 20;
 /// Bytes of one page from a cell that answers with entries.
 const PAGE_BYTES_MAX: u64 = 1 << 20;
 
@@ -58,7 +60,9 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let targets = span::targets(&index.codec, index.unique, &scan.spans, env)?;
     let has_keys = targets.iter().any(|target| !target.keys.is_empty());
     let needs_merge = scan.ordered && targets.iter().filter(|target| !target.spans.is_empty()).count() > 1;
-    let Some(code) = order.code.filter(|_| !has_keys && !needs_merge) else {
+    let spans: usize = targets.iter().map(|target| target.spans.len()).sum();
+    let is_light = |code: &kv::Bytes| spans == 1 || spans * code.len() <= CODE_OF_SPANS_BYTES_MAX;
+    let Some(code) = order.code.filter(|code| !has_keys && !needs_merge && is_light(code)) else {
         let entries = Entries::new(&index.codec, targets, home, scan.reverse, scan.ordered);
         return Ok(as_entries(
             entries.with_columns(&columns).guarded(guard),
