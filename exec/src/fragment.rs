@@ -1,7 +1,7 @@
 //! The gateway's half of a fragment (`planner::distribute`): it sends the subtree and reads its result, or else runs it here.
 
-use crate::lower::Node;
-use crate::rows::{BATCH_ROWS, RowStream, later};
+use crate::lower::{Node, lower_here, types};
+use crate::rows::{BATCH_ROWS, RowStream, execute, later};
 use crate::scope::Scope;
 use crate::{BoxError, ExecError};
 use futures::future::BoxFuture;
@@ -52,7 +52,12 @@ impl Remote {
 
         let Some(result) = result else {
             sender.give_up();
-            return scope.stream(rel);
+            return execute(
+                &lower_here(rel, scope)?,
+                &types(rel),
+                &scope.run.task,
+                scope.run.ctx.memory_limit_bytes,
+            );
         };
         Ok(batches(result, rel.columns.len()))
     }

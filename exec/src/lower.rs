@@ -68,11 +68,16 @@ pub(crate) fn row_count(
 /// For the client (a negative LIMIT), or a fault in this program.
 pub(crate) fn lower(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     crate::meter::metered(rel, scope, |scope| {
-        crate::fragment::try_lower(rel, scope).unwrap_or_else(|| match Chain::ending_in(rel) {
-            Some(chain) => crate::scan::lower(rel, &chain, scope),
-            None => lower_operator(rel, scope),
-        })
+        crate::fragment::try_lower(rel, scope).unwrap_or_else(|| lower_here(rel, scope))
     })
+}
+
+/// Lowers an operator that runs in this process, without a meter of its own.
+pub(crate) fn lower_here(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
+    match Chain::ending_in(rel) {
+        Some(chain) => crate::scan::lower(rel, &chain, scope),
+        None => lower_operator(rel, scope),
+    }
 }
 
 fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
