@@ -29,6 +29,7 @@ pub use number_columns::number_scalar;
 use crate::bind::Binder;
 use crate::error::Result;
 use crate::plan::*;
+use crate::program::Chain;
 use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::Methods;
 use datum::function::Volatility;
@@ -37,6 +38,8 @@ use std::collections::{HashMap, HashSet};
 
 /// Scans and projections that the compiled road takes have at most so many rows of VALUES.
 const COMPILED_VALUES_MAX: usize = 10_000;
+/// The estimated time of a scan with a filter that it takes at most: that of about 20,000 rows.
+const COMPILED_SCAN_NS_MAX: f64 = 4e6;
 
 /// Aggregates of one statement that are planned again with fewer groups. Each attempt may contain others.
 const REDUCTIONS_MAX: usize = 24;
@@ -464,11 +467,25 @@ fn is_compiled(rel: &Rel) -> bool {
         // A scan of everything is compiled only if a limit or a lock bounds or needs it.
         RelKind::Scan(s) => {
             let is_whole = |span: &IndexSpan| span.columns.iter().all(ColumnConstraint::is_not_null);
-            s.lock.is_some() || s.limit.is_some() || !s.spans.iter().any(is_whole)
+            s.lock.is_some()
+                || (s.limit.is_some() || !s.spans.iter().any(is_whole)) && !sifts_many_rows(rel, s)
         }
         RelKind::Filter { input, .. } | RelKind::Project { input, .. } | RelKind::Limit { input, .. } => {
             is_compiled(input)
         }
         _ => false,
     }
+}
+
+/// Whether a scan is known to read so many rows for its filter that a program in the cells is quicker.
+fn sifts_many_rows(rel: &Rel, scan: &Scan) -> bool {
+    let bounds = scan.spans.iter().flat_map(IndexSpan::constraints).flat_map(ColumnConstraint::scalars);
+    if scan.filter.is_none() || !bounds.chain(&scan.limit).all(|value| value.as_const().is_some()) {
+        return false;
+    }
+
+    let limit = scan.limit.as_ref().and_then(|limit| limit.as_const()?.as_i64());
+    let share = limit.map_or(1.0, |limit| (limit as f64 / rel.rows).min(1.0));
+    (rel.cost.total_ns - rel.cost.startup_ns) * share > COMPILED_SCAN_NS_MAX
+        && Chain::ending_in(rel).is_some()
 }

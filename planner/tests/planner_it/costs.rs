@@ -172,6 +172,17 @@ fn a_write_of_some_keys_does_not_lock_all_of_a_table_in_another_region() {
 }
 
 #[test]
+fn a_filter_over_many_rows_runs_in_the_cells_unless_a_limit_ends_it_soon() {
+    let road = |sql: &str| Warehouse::new().plan(&format!("select o_clerk from orders where {sql}")).road;
+    assert_eq!(road("o_comment = 'rare' limit 1"), Road::DataFusion);
+    assert_eq!(road("o_orderkey > 100 and o_comment = 'rare'"), Road::DataFusion);
+
+    assert_eq!(road("o_orderstatus = 'F' limit 10"), Road::Compiled);
+    assert_eq!(road("o_orderkey between 100 and 200 and o_comment = 'rare'"), Road::Compiled);
+    assert_eq!(road("o_orderkey > $1 and o_comment = 'rare'"), Road::Compiled);
+}
+
+#[test]
 fn conditions_spread_over_equalities() {
     let view = Warehouse::new();
     let sql = "select 1 from orders, lineitem where l_orderkey = o_orderkey and o_orderkey = $1";
