@@ -4,11 +4,12 @@ use super::fragment::Fragment;
 use super::survey::{Survey, has_portable_scalars, repeats_second_input};
 use super::worth::is_worth_sending;
 use crate::eval::Env;
-use crate::plan::{Cte, Plan, Rel, RelKind};
+use crate::plan::{Cte, Plan, Rel, RelKind, SlotKind};
 use crate::program::with_values;
 use crate::rules::{for_each_rel_mut, for_each_scalar_mut};
 use crate::scalar::Scalar;
 use catalog::DatabaseDescriptor;
+use datum::{Datum, TypeId};
 use kv::{DomicileId, Span};
 
 /// Where a plan runs.
@@ -29,6 +30,8 @@ pub struct Site {
     /// The common table expressions that go with it, each after those that it reads.
     ctes: Vec<usize>,
     may_spill: bool,
+    /// A fragment answers only when it is complete, so it must know that its reader stops there.
+    wants_one_row: bool,
 }
 
 impl Site {
@@ -63,7 +66,14 @@ impl Site {
 
         // The value of a slot may come from a region whose rows no other disk may hold.
         let may_spill = !(gateway.database.restricted && reads_slots);
-        Some(Site { region: region.to_owned(), domicile, spans: survey.spans, ctes: survey.ctes, may_spill })
+        Some(Site {
+            region: region.to_owned(),
+            domicile,
+            spans: survey.spans,
+            ctes: survey.ctes,
+            may_spill,
+            wants_one_row: decides_exists(plan, rel),
+        })
     }
 
     /// The fragment of one execution. `plan` and `rel` are those that the site was found for.
@@ -84,7 +94,7 @@ impl Site {
             region: self.region.clone(),
             may_spill: self.may_spill,
             ctes: ctes.map(|cte| Cte { name: cte.name.clone(), rel: detached(&cte.rel) }).collect(),
-            rel: detached(rel),
+            rel: if self.wants_one_row { first_row(detached(rel)) } else { detached(rel) },
             settings: env.ctx.clone(),
         }
     }
@@ -118,6 +128,22 @@ pub fn sites<'p>(plan: &'p Plan, gateway: Gateway<'_>) -> Vec<(&'p Rel, Site)> {
         pending.extend(inputs.into_iter().rev());
     }
     found
+}
+
+/// Whether `rel` is the body of an uncorrelated EXISTS, but for its select list.
+fn decides_exists(plan: &Plan, rel: &Rel) -> bool {
+    plan.slots.iter().filter(|slot| slot.kind == SlotKind::Exists).any(|slot| {
+        let mut body = &slot.rel;
+        while let RelKind::Project { input, .. } = &body.kind {
+            body = input;
+        }
+        std::ptr::eq(body, rel)
+    })
+}
+
+fn first_row(rel: Rel) -> Rel {
+    let (columns, limit) = (rel.columns.clone(), Some(Scalar::constant(Datum::Int8(1), TypeId::INT8)));
+    Rel::new(RelKind::Limit { input: Box::new(rel), limit, offset: None, ties: Vec::new() }, columns)
 }
 
 /// Adds the numbers of the common table expressions that a tree reads, once for each reader.

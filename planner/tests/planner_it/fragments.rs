@@ -162,6 +162,16 @@ fn a_common_table_expression_with_a_reader_at_the_gateway_is_computed_once() {
 }
 
 #[test]
+fn the_fragment_of_an_exists_ends_at_its_first_row() {
+    for (subquery, is_limited) in [("exists", true), ("array", false)] {
+        let sql = format!("select {subquery} (select x.a from u x join u y on x.a = y.id)");
+        let [only] = &fragments(&sql, "eu", &database())[..] else { panic!("{sql}: not one fragment") };
+        let arrived = wire::decode(&wire::encode(only).unwrap()).unwrap();
+        assert_eq!(matches!(arrived.rel.kind, RelKind::Limit { .. }), is_limited, "{sql}");
+    }
+}
+
+#[test]
 fn values_of_other_restricted_regions_reach_no_disk() {
     let restricted = DatabaseDescriptor { restricted: true, ..database() };
     let with_slot = format!("{JOIN} where x.a > (select max(a) from t)");
