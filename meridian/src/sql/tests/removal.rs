@@ -6,17 +6,21 @@ use control::{registry, removal::Remover};
 use kv::DomicileDescriptor;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// Marks, sweeps and clears without a grace period. Returns the names of the domiciles that are left.
-async fn remove_unused(cluster: &local::LocalCluster) -> BTreeSet<String> {
-    const STEPS: usize = 3;
+/// Takes one step of marking, sweeping and clearing, without a grace period. Returns the domiciles that are left.
+async fn look(cluster: &local::LocalCluster) -> Vec<DomicileDescriptor> {
     let (cells, db) = (cluster.cells.values().cloned().collect::<Vec<_>>(), cluster.home());
-    for _ in 0..STEPS {
-        Remover { cells: &cells, db: &db, users: &Databases, grace: Duration::ZERO }.look().await.unwrap();
-    }
+    Remover { cells: &cells, db: &db, users: &Databases, grace: Duration::ZERO }.look().await.unwrap();
+    registry::domiciles(&db).await.unwrap()
+}
 
-    let rows = registry::domiciles(&db).await.unwrap();
+/// Takes all three steps. Returns the names of the domiciles that are left.
+async fn remove_unused(cluster: &local::LocalCluster) -> BTreeSet<String> {
+    look(cluster).await;
+    look(cluster).await;
+    let rows = look(cluster).await;
+
     let held: BTreeSet<_> =
-        cells.iter().flat_map(|cell| cell.ranges()).map(|r| r.descriptor.domicile()).collect();
+        cluster.cells.values().flat_map(|cell| cell.ranges()).map(|r| r.descriptor.domicile()).collect();
     assert_eq!(held, rows.iter().map(DomicileDescriptor::id).collect());
     rows.into_iter().map(|row| row.name).collect()
 }
@@ -45,8 +49,10 @@ async fn domiciles_go_when_no_database_needs_them() {
     root.batch_execute(&format!("begin; {add}")).await.unwrap();
     assert!(remove_unused(&cluster).await.contains("shop/us-east"), "an open transaction has claimed it");
     root.batch_execute("rollback").await.unwrap();
-    let gone = async { while remove_unused(&cluster).await.contains("shop/us-east") {} };
+    // The lock is freed after the answer, so the three steps may begin at any look.
+    let gone = async { while look(&cluster).await.iter().any(|row| row.name == "shop/us-east") {} };
     tokio::time::timeout(Duration::from_secs(60), gone).await.expect("it goes once the lock is free");
+    assert!(!remove_unused(&cluster).await.contains("shop/us-east"));
 
     root.batch_execute(add).await.unwrap();
     root.batch_execute(r#"alter database shop drop region "us-east""#).await.unwrap();
