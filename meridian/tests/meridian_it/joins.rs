@@ -158,6 +158,8 @@ async fn a_join_spills_where_its_rows_may_be_stored() {
     assert_eq!(rows(&here, &at_home).await, "2500");
     line(&rows(&here, &format!("explain analyze {at_home}")).await, "Disk Usage: ");
 
+    assert_eq!(rows(&there, &at_home).await, "2500", "a fragment joins them in their region");
+    run(&there, "set meridian.fragments = off").await;
     let abroad = r#"rows of table "wide" must not be written to a disk in region "us-east""#;
     refused(&there, &at_home, "53200", abroad).await;
     refused(&there, "select n, pad from wide order by pad, n", "53200", abroad).await;
