@@ -77,12 +77,16 @@ async fn keys_max_bounds_the_scanned_rows_and_bytes_max_does_not() {
 #[tokio::test(start_paused = true)]
 async fn a_run_that_has_enough_in_the_middle_of_a_page_leaves_the_rest() {
     let f = Fixture::start_with(0, |config| config.program_limits.first_page_rows = 1_500).await;
-    f.fill(2_100).await;
-    for reverse in [false, true] {
-        let txn = f.begin();
-        let options = ScanOptions { reverse, ..with(program(1)) };
-        assert_eq!(Total::of_page(&txn.scan(table(), options.clone()).await.unwrap()).count, 1_024);
-        assert_eq!(sum(&txn, table(), options).await.unwrap(), (Total::of(0..2_100), 3));
+    f.fill(3_100).await;
+
+    // The first page is fed 32 rows at a time, and later ones 1,024.
+    for (enough, fed, answers) in [(1, 32, 97), (1_501, 1_500 + 1_024, 2)] {
+        for reverse in [false, true] {
+            let txn = f.begin();
+            let options = ScanOptions { reverse, ..with(program(enough)) };
+            assert_eq!(Total::of_page(&txn.scan(table(), options.clone()).await.unwrap()).count, fed);
+            assert_eq!(sum(&txn, table(), options).await.unwrap(), (Total::of(0..3_100), answers));
+        }
     }
 }
 
