@@ -1,3 +1,5 @@
+//! Sketches, samples and the stored form of statistics.
+
 use super::sketch::Sketch;
 use super::*;
 use crate::row::IndexCodec;

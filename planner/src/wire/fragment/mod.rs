@@ -99,10 +99,11 @@ fn add_tables<'p>(rel: &'p Rel, tables: &mut Vec<&'p TableRef>) {
 
 /// Leaves out what may be long and concerns no read.
 fn for_reading(table: &TableDescriptor) -> TableDescriptor {
-    let mut table = table.clone();
-    table.grants.clear();
-    table.comments.clear();
-    table.index_comments.clear();
-    table.constraint_comments.clear();
-    table
+    TableDescriptor {
+        grants: Default::default(),
+        comments: Default::default(),
+        index_comments: Default::default(),
+        constraint_comments: Default::default(),
+        ..table.clone()
+    }
 }
