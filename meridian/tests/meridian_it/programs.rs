@@ -43,8 +43,10 @@ async fn fill(client: &Client) {
     let region = "(case when i % 3 = 0 then 'eu-west' else 'us-east' end)::meridian_internal_region";
     let spread = format!("select i, i % 7, {region} from generate_series(1, 1000) i");
     run(client, &format!("insert into spread (id, kind, meridian_region) {spread}")).await;
-    becomes(client, "select count(*) > 3 from meridian_catalog.table_ranges where table_name = 'sales'", "t")
-        .await;
+
+    // Only a range that is in use splits.
+    let ranges = "select count(*) from meridian_catalog.table_ranges where table_name = 'sales'";
+    becomes(client, &format!("select ({ranges}) > 3, count(*) from sales"), &format!("t|{ROWS}")).await;
 }
 
 async fn answers_agree(client: &Client) {
