@@ -44,6 +44,24 @@ pub enum Feature {
     IndependentChanges,
     /// Requests, commands and transaction records that make commits and bulk writes cheaper.
     FastWrites,
+
+    /// Tables that are cut at the same keys, and indexes with buckets.
+    TablesTogether,
+
+    /// READ COMMITTED and REPEATABLE READ as levels of their own.
+    WeakIsolation,
+
+    /// Indexes with expressions, conditions, included columns or other rules of uniqueness.
+    ComputedIndexes,
+
+    Jsonb,
+
+    Views,
+
+    AdvisoryLocks,
+
+    /// As `NewExpressions`, for what 0.6 added.
+    ExpressionsOf0_6,
 }
 
 impl Feature {
@@ -70,6 +88,13 @@ impl Feature {
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
             Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),
             Feature::FastWrites => (ClusterVersion::V0_5, "parallel commits and bulk writes"),
+            Feature::TablesTogether => (ClusterVersion::V0_6, "distributed, interleaved and hashed tables"),
+            Feature::WeakIsolation => (ClusterVersion::V0_6, "weaker isolation levels"),
+            Feature::ComputedIndexes => (ClusterVersion::V0_6, "this kind of index"),
+            Feature::Jsonb => (ClusterVersion::V0_6, "jsonb in a table's definition"),
+            Feature::Views => (ClusterVersion::V0_6, "views"),
+            Feature::AdvisoryLocks => (ClusterVersion::V0_6, "advisory locks"),
+            Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
         }
     }
 }
@@ -130,8 +155,9 @@ impl ClusterVersion {
     pub const V0_3: ClusterVersion = ClusterVersion { major: 0, minor: 3 };
     pub const V0_4: ClusterVersion = ClusterVersion { major: 0, minor: 4 };
     pub const V0_5: ClusterVersion = ClusterVersion { major: 0, minor: 5 };
+    pub const V0_6: ClusterVersion = ClusterVersion { major: 0, minor: 6 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_5;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_6;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {
