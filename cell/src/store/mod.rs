@@ -12,6 +12,8 @@ mod journal;
 mod backlog;
 mod brake;
 mod in_place;
+mod source;
+mod ascending;
 mod rows;
 mod snapshot;
 mod tables;
@@ -20,6 +22,7 @@ pub use directory::{make_private_directory, room_at};
 pub use options::StoreOptions;
 
 use crate::seam::{Pair, Pairs, Room, StateReader, StateStore, StoreError};
+use ascending::Ascending;
 use bytes::Bytes;
 use directory::Directory;
 use fjall::{AbstractTree, Database, OwnedWriteBatch, PersistMode, SeqNo, Slice};
@@ -100,8 +103,11 @@ fn is_empty_range(start: &[u8], end: &[u8]) -> bool {
     !end.is_empty() && start >= end
 }
 
-fn boxed<'a>(keyspace: Keyspace, iter: fjall::Iter, reverse: bool) -> Pairs<'a> {
-    if reverse { rows::pairs(keyspace, iter.rev()) } else { rows::pairs(keyspace, iter) }
+fn standard(keyspace: &fjall::Keyspace) -> &lsm_tree::Tree {
+    let lsm_tree::AnyTree::Standard(tree) = &keyspace.tree else {
+        unreachable!("no keyspace keeps its values apart");
+    };
+    tree
 }
 
 impl FjallStore {
@@ -223,10 +229,17 @@ impl StateReader for FjallStore {
         if let Err(e) = self.check() {
             return Box::new(std::iter::once(Err(e)));
         }
-        if is_empty_range(start, end) {
-            return Box::new(std::iter::empty());
+
+        let stored = self.keyspace(keyspace);
+        if keyspace == Keyspace::Versions && !reverse && !is_empty_range(start, end) {
+            let failed = move |e: lsm_tree::Error| read_error(keyspace, e.into());
+            match Ascending::open(standard(stored), start, end) {
+                Ok(Some(rows)) => return Box::new(rows.map(move |row| row.map_err(failed))),
+                Ok(None) => {}
+                Err(e) => return Box::new(std::iter::once(Err(failed(e)))),
+            }
         }
-        boxed(keyspace, self.keyspace(keyspace).range::<&[u8], _>(bounds(start, end)), reverse)
+        rows::range((keyspace, stored), (start, end), SeqNo::MAX, reverse)
     }
     fn first(&self, keyspace: Keyspace, start: &[u8], end: &[u8]) -> Result<Option<Pair>, StoreError> {
         self.check()?;

@@ -1,9 +1,9 @@
-//! Hands out the rows of a fjall iterator without an allocation for each.
+//! Hands out the rows of a tree without an allocation for each.
 
-use super::{COPY_BYTES_MAX, read_error};
+use super::{COPY_BYTES_MAX, bounds, is_empty_range, read_error, standard};
 use crate::seam::{Pairs, StoreError};
 use bytes::{Bytes, BytesMut};
-use fjall::Slice;
+use fjall::{SeqNo, Slice};
 use kv::command::Keyspace;
 
 /// The size up to which chunks double. A row that somebody keeps holds its whole chunk in memory.
@@ -33,14 +33,30 @@ impl Arena {
     }
 }
 
-pub(super) fn pairs<'a>(
+/// The rows in `[start, end)` with sequence numbers below `below`. Unless that is the greatest, the caller holds its snapshot.
+pub(super) fn range(
+    (keyspace, stored): (Keyspace, &fjall::Keyspace),
+    (start, end): (&[u8], &[u8]),
+    below: SeqNo,
+    reverse: bool,
+) -> Pairs<'static> {
+    if is_empty_range(start, end) {
+        return Box::new(std::iter::empty());
+    }
+
+    let (start, end) = bounds(start, end);
+    let rows = standard(stored).create_range(&(start.map(Slice::from), end.map(Slice::from)), below, None);
+    if reverse { pairs(keyspace, rows.rev()) } else { pairs(keyspace, rows) }
+}
+
+fn pairs(
     keyspace: Keyspace,
-    rows: impl Iterator<Item = fjall::Guard> + Send + 'a,
-) -> Pairs<'a> {
+    rows: impl Iterator<Item = lsm_tree::Result<lsm_tree::KvPair>> + Send + 'static,
+) -> Pairs<'static> {
     let mut arena = Arena::default();
     Box::new(rows.map(move |row| {
         txn::background::step();
-        let (key, value) = row.into_inner().map_err(|e| read_error(keyspace, e))?;
+        let (key, value) = row.map_err(|e| read_error(keyspace, e.into()))?;
         Ok::<_, StoreError>((arena.keep(key), arena.keep(value)))
     }))
 }

@@ -3,7 +3,7 @@
 //! A flush or compaction that ends takes a sequence number and makes it visible, also while a batch with a lower one is half
 //! inserted. A snapshot of that moment must wait for the batch, which holds the journal's lock.
 
-use super::{FjallStore, bounds, boxed, bytes, is_empty_range, read_error, store_error};
+use super::{FjallStore, bytes, read_error, rows, store_error};
 use crate::seam::{Pairs, StateReader, StoreError};
 use fjall::{PersistMode, Readable};
 use kv::{Bytes, command::Keyspace};
@@ -35,12 +35,10 @@ impl StateReader for FjallSnapshot {
         Ok(found.map_err(|e| read_error(keyspace, e))?.map(bytes))
     }
     fn range<'a>(&'a self, keyspace: Keyspace, start: &[u8], end: &[u8], reverse: bool) -> Pairs<'a> {
-        if is_empty_range(start, end) {
-            return Box::new(std::iter::empty());
-        }
-        boxed(
-            keyspace,
-            self.snapshot.range::<&[u8], _>(&self.keyspaces[keyspace as usize], bounds(start, end)),
+        rows::range(
+            (keyspace, &self.keyspaces[keyspace as usize]),
+            (start, end),
+            self.snapshot.seqno(),
             reverse,
         )
     }

@@ -5,12 +5,12 @@
 //! number instead and needs neither: replay and removal of journals go by the highest number in the tables, which stays as it is.
 //! The compaction after the next flush takes all such tables at once.
 
-use super::{FjallStore, store_error};
+use super::{FjallStore, standard, store_error};
 use crate::seam::{StateStore, StoreError};
 use fjall::AbstractTree;
 use kv::{block::Block, command::Keyspace, mvcc};
 use lsm_tree::{
-    AnyTree, CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
+    CompressionType, InternalValue, KeyRange, SeqNo, Slice, Table, Tree, ValueType,
     config::BloomConstructionPolicy, file::TABLES_FOLDER, table::Writer,
 };
 use std::time::{Duration, Instant};
@@ -47,9 +47,7 @@ impl FjallStore {
 
         let _wait = watch::begin(Kind::StoreWrite, "state store");
         let failed = |e: lsm_tree::Error| self.poison(store_error(e.into()));
-        let AnyTree::Standard(tree) = &self.keyspace(Keyspace::Versions).tree else {
-            unreachable!("no keyspace keeps its values apart");
-        };
+        let tree = standard(self.keyspace(Keyspace::Versions));
         let tables = [write_table(tree, block).map_err(failed)?];
         *self.last_table.lock() = Some(Instant::now());
 
