@@ -254,7 +254,7 @@ impl Slot {
         if !(batch.header.follower_read && asks_only(&batch)) {
             self.replica.note_need();
         }
-        if batch.header.is_background || batch.iter().any(|r| matches!(r, Request::WriteBlock(_))) {
+        if is_bulk(&batch) {
             let evaluator = self.evaluator.clone();
             let work = txn::background::drive(async move { evaluator.evaluate(batch).await });
             return self.replica.guarded(Box::pin(work)).await?;
@@ -269,6 +269,20 @@ impl Slot {
         }
         self.evaluate(batch).await
     }
+}
+
+/// Whether a batch computes for so long that it must not hold a thread that serves statements.
+fn is_bulk(batch: &BatchRequest) -> bool {
+    /// A look-up that misses the caches takes some tens of microseconds.
+    const READS_IN_PLACE_MAX: usize = 64;
+
+    batch.header.is_background
+        || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))
+        || batch.requests.len() > READS_IN_PLACE_MAX && batch.iter().all(is_plain_scan)
+}
+
+fn is_plain_scan(request: &Request) -> bool {
+    matches!(request, Request::Scan(scan) if scan.lock == 0)
 }
 
 /// One range as `Cell::ranges` shows it.

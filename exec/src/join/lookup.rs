@@ -1,7 +1,7 @@
 //! The lookup join: asks an index for the right rows of a block of left rows at once, and keeps the left order.
 //!
-//! Blocks begin small, for a LIMIT above, and grow. A left row gets a scan of its own if the scan locks rows, or if its key has
-//! too many rows to hold.
+//! Blocks begin small, for a LIMIT above, and grow. A large one is asked for in lots, each by a task, so that several cores and cells work.
+//! A left row gets a scan of its own if the scan locks rows, or if its key has too many rows to hold.
 
 use crate::lower::{Node, only};
 use crate::meter::Meter;
@@ -16,13 +16,15 @@ use planner::rules::{is_volatile, node_scalars_mut};
 use planner::{Env, Scalar, eval_in};
 use std::collections::VecDeque;
 use std::sync::Arc;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Left rows of the first block and of the largest, and the factor from one to the next.
 const BLOCK_ROWS_FIRST: usize = 16;
-const BLOCK_ROWS_MAX: usize = 1_024;
+const BLOCK_ROWS_MAX: usize = 4 * LOT_ROWS_MAX;
 const BLOCK_GROWTH: usize = 8;
+const LOT_ROWS_MAX: usize = 1_024;
 /// Bytes that the right rows of a block may take, and no more than this share of the query's memory.
-const BLOCK_BYTES_MAX: usize = 8 << 20;
+const BLOCK_BYTES_MAX: usize = 16 << 20;
 const BLOCK_SHARE: usize = 16;
 /// A key with more rows is read by a scan of its own. Where one match decides, that scan can stop early.
 const KEY_ROWS_MAX: usize = 4_096;
@@ -104,6 +106,36 @@ impl Batched {
             ScanEnv { params: ctx.params.clone(), slots: scope.run.slots.clone(), eval: ctx.eval.clone() };
         let lookup = ctx.source.lookup(scan, env).map_err(|e| ExecError::Source(e.into()))?;
         Ok(lookup.map(|lookup| Batched { lookup, columns, residual: Scalar::conjunction(conditions) }))
+    }
+
+    /// The right rows of the first left rows: those of all lots up to the first that has not found room for all of its own.
+    async fn find(&self, left: &[Row], bounds: LookupBounds) -> Result<Vec<Matches>, ExecError> {
+        let lots = left.len().div_ceil(LOT_ROWS_MAX);
+        let bounds = LookupBounds { bytes_max: bounds.bytes_max / lots, ..bounds };
+        let ask = |lot: &[Row]| {
+            let probes = lot.iter().map(|row| self.columns.iter().map(|at| row[*at].clone()).collect());
+            self.lookup.clone().find(probes.collect(), bounds)
+        };
+        if lots == 1 {
+            return ask(left).await.map_err(|e| ExecError::Source(e.into()));
+        }
+
+        // Each lot runs to its end, since one may be flushing the transaction's writes.
+        let lots = left.chunks(left.len().div_ceil(lots));
+        let tasks: Vec<_> = lots.clone().map(|lot| AbortOnDropHandle::new(tokio::spawn(ask(lot)))).collect();
+        let answers = futures::future::join_all(tasks).await;
+
+        let mut found = Vec::with_capacity(left.len());
+        for (lot, answer) in lots.zip(answers) {
+            let answer = answer.map_err(|e| ExecError::Internal(format!("a look-up has ended: {e}")))?;
+            let answer = answer.map_err(|e| ExecError::Source(e.into()))?;
+            let is_whole = answer.len() == lot.len();
+            found.extend(answer);
+            if !is_whole {
+                break;
+            }
+        }
+        Ok(found)
     }
 }
 
@@ -198,10 +230,8 @@ impl Joiner {
             },
             bytes_max: BLOCK_BYTES_MAX.min(self.scope.run.ctx.memory_limit_bytes / BLOCK_SHARE),
         };
-        let probes = left.iter().map(|row| batched.columns.iter().map(|at| row[*at].clone()).collect());
         let started = self.meter.as_ref().and_then(Meter::start);
-        let found = batched.lookup.clone().find(probes.collect(), bounds);
-        let found = found.await.map_err(|e| ExecError::Source(e.into()))?;
+        let found = batched.find(left, bounds).await?;
 
         if let Some(meter) = &self.meter {
             let answered = || found.iter().flatten();

@@ -48,6 +48,26 @@ const PROBES: &str = "create table probes (id int primary key, k int, tag int);
     insert into probes select i, case when i % 11 > 0 then i * 7 % 500 end, 1 from generate_series(1, 1300) i";
 
 #[tokio::test(flavor = "multi_thread")]
+async fn lots_of_look_ups_keep_their_order_when_one_is_cut_short() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.expect("a connection");
+    run(
+        &client,
+        "create table lines (k int, n int, filler text, primary key (k, n)); begin;
+         insert into lines select i, 0, '' from generate_series(1, 12000, 2) i;
+         insert into lines select i, 1, repeat('x', 4000) from generate_series(9500, 9800) i",
+    )
+    .await;
+
+    // The long rows lie in one lot, and exceed its share of the memory.
+    let query = "select i, n, length(filler) from generate_series(1, 12000) i left join lines on k = i";
+    let expected = rows(&client, &format!("{} order by 1, 2", query.replace("on k", "on k + 0"))).await;
+    run(&client, &format!("{LOOK_UP}; set meridian.query_memory = '32MB'")).await;
+    line(&rows(&client, &format!("explain {query}")).await, "Lookup");
+    assert!(rows(&client, query).await == expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn look_ups_in_batches_find_what_single_ones_find() {
     let demo = Demo::start();
     let client = connect(&demo.url).await.expect("a connection");
