@@ -31,6 +31,8 @@ mod router_role;
 mod certs_role;
 mod operator_role;
 mod policy_role;
+mod drawing;
+mod explain_role;
 mod workload_role;
 
 use clap::{Parser, Subcommand};
@@ -70,6 +72,8 @@ enum Role {
     Crds,
     /// Sends policy modules in WebAssembly to a database
     Policy(policy_role::Options),
+    /// Draws the plan of a statement: who computes what, and what crosses which border
+    Explain(explain_role::Options),
     /// Writes against a database, and checks that nothing acknowledged is lost
     Workload(workload_role::Options),
 }
@@ -86,6 +90,7 @@ impl Role {
             Role::Operator(_) => "operator",
             Role::Crds => "crds",
             Role::Policy(_) => "policy",
+            Role::Explain(_) => "explain",
             Role::Workload(_) => "workload",
         }
     }
@@ -103,6 +108,7 @@ impl Role {
                 Ok(())
             }
             Role::Policy(options) => policy_role::run(options).await,
+            Role::Explain(options) => explain_role::run(options).await,
             Role::Workload(options) => workload_role::run(options, stop).await,
         }
     }

@@ -12,6 +12,7 @@ mod cost;
 mod cut_off;
 mod definitions;
 mod demo;
+mod drawing;
 mod drivers;
 mod foreign_key_regions;
 mod foreign_keys;
