@@ -63,7 +63,7 @@ impl Operator {
 
         Ok(Operator {
             title: title(members),
-            details: listed.map(|(name, value)| format!("{name}: {}", text(value))).collect(),
+            details: listed.map(|(name, value)| detail(name, value)).collect(),
             figures: figures(members),
             computed_by: members.get("Computed By").map(text).unwrap_or_default(),
             crosses: members.get("Crosses").map(text),
@@ -78,6 +78,12 @@ fn text(value: &Value) -> String {
         Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(", "),
         other => other.to_string(),
     }
+}
+
+/// The JSON has no units.
+fn detail(name: &str, value: &Value) -> String {
+    let unit = if value.is_number() && name.ends_with(" Usage") { " kB" } else { "" };
+    format!("{name}: {}{unit}", text(value))
 }
 
 fn title(members: &Map<String, Value>) -> String {
