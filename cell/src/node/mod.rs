@@ -273,8 +273,8 @@ impl Slot {
 
 /// Whether a batch computes for so long that it must not hold a thread that serves statements.
 fn is_bulk(batch: &BatchRequest) -> bool {
-    /// A look-up that misses the caches takes some tens of microseconds.
-    const READS_IN_PLACE_MAX: usize = 64;
+    /// A look-up that misses the caches takes some tens of microseconds. The first blocks of a lookup join stay below this.
+    const READS_IN_PLACE_MAX: usize = 160;
 
     batch.header.is_background
         || batch.iter().any(|r| matches!(r, Request::WriteBlock(_)))

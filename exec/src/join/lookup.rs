@@ -10,7 +10,7 @@ use crate::scope::{Row, Scope};
 use crate::source::{Lookup, LookupBounds, Matches};
 use crate::{ExecError, ScanEnv};
 use datum::{Datum, TypeId};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryFutureExt, TryStreamExt, stream, stream::FuturesUnordered};
 use planner::plan::{Join, JoinKind, Rel, RelKind, Scan};
 use planner::rules::{is_volatile, node_scalars_mut};
 use planner::{Env, Scalar, eval_in};
@@ -120,15 +120,20 @@ impl Batched {
             return ask(left).await.map_err(|e| ExecError::Source(e.into()));
         }
 
-        // Each lot runs to its end, since one may be flushing the transaction's writes.
+        // Each lot runs to its end, since one may be flushing the transaction's writes. If that fails, the first error is the cause.
         let lots = left.chunks(left.len().div_ceil(lots));
-        let tasks: Vec<_> = lots.clone().map(|lot| AbortOnDropHandle::new(tokio::spawn(ask(lot)))).collect();
-        let answers = futures::future::join_all(tasks).await;
+        let start =
+            |(at, lot)| AbortOnDropHandle::new(tokio::spawn(ask(lot).map_ok(move |answer| (at, answer))));
+        let tasks: FuturesUnordered<_> = lots.clone().enumerate().map(start).collect();
+        let mut answers = Vec::new();
+        for ended in tasks.collect::<Vec<_>>().await {
+            let answer = ended.map_err(|e| ExecError::Internal(format!("a look-up has ended: {e}")))?;
+            answers.push(answer.map_err(|e| ExecError::Source(e.into()))?);
+        }
+        answers.sort_unstable_by_key(|(at, _)| *at);
 
         let mut found = Vec::with_capacity(left.len());
-        for (lot, answer) in lots.zip(answers) {
-            let answer = answer.map_err(|e| ExecError::Internal(format!("a look-up has ended: {e}")))?;
-            let answer = answer.map_err(|e| ExecError::Source(e.into()))?;
+        for (lot, (_, answer)) in lots.zip(answers) {
             let is_whole = answer.len() == lot.len();
             found.extend(answer);
             if !is_whole {
