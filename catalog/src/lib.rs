@@ -10,6 +10,7 @@ pub mod scaffold;
 pub mod rewrite;
 mod legacy;
 pub mod names;
+pub mod locks;
 pub mod rights;
 pub mod job;
 pub mod version;

@@ -11,6 +11,7 @@
 //! /system/20/1/ sha256                   -> code of policy modules
 //! /system/21/1/ region, job id, domicile  -> Errand
 //! /system/22/1/ table id                 -> WatchedWrites
+//! /system/63/360/ kind, database, key    -> who holds and wants an advisory or table lock
 //! /system/68/ JobIndex / ...             -> ended jobs, and what workers share
 //! /system/69/1/ id, version              -> what the eraser has to delete
 //! /system/72/1/ domicile                 -> since when no database uses it

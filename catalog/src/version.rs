@@ -59,6 +59,8 @@ pub enum Feature {
     Views,
 
     AdvisoryLocks,
+    /// Older routers would let their statements past such a lock.
+    TableLocks,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -94,6 +96,7 @@ impl Feature {
             Feature::Jsonb => (ClusterVersion::V0_6, "jsonb in a table's definition"),
             Feature::Views => (ClusterVersion::V0_6, "views"),
             Feature::AdvisoryLocks => (ClusterVersion::V0_6, "advisory locks"),
+            Feature::TableLocks => (ClusterVersion::V0_6, "this mode of LOCK TABLE"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
         }
     }

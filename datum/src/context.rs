@@ -79,6 +79,13 @@ pub trait SessionInfo: Send + Sync {
     /// # Errors
     /// For the client: unknown parameter, bad value, no permission.
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError>;
+    /// Counts a call of an advisory lock function, and says whether it has succeeded.
+    ///
+    /// # Errors
+    /// `LockWanted`: ask for the lock and evaluate again.
+    fn advisory(&self, _call: crate::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
+        Err(DatumError::FeatureNotSupported("advisory locks need the session of a client".into()))
+    }
     /// The region of the process that runs the statement; empty: it was not told.
     fn gateway_region(&self) -> String;
     /// A number that is no other row's in the cluster, roughly in order of time.

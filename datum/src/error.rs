@@ -2,8 +2,9 @@
 //! can give each its SQLSTATE; the text is PostgreSQL's own wording where it has one.
 
 use crate::TypeId;
+use crate::functions::advisory::{AdvisoryLock, Patience};
 
-/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep` and `UnknownEnumPlace`.
+/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -150,6 +151,9 @@ pub enum DatumError {
     /// Not the client's, unless it has rows already: wait for so many microseconds and evaluate again.
     #[error("pg_sleep cannot wait after rows were sent")]
     Sleep(u64),
+    /// Not the client's, unless the statement cannot start over: ask for the lock and evaluate again.
+    #[error("a new advisory lock cannot be taken after rows were sent or received, or at a commit")]
+    LockWanted(AdvisoryLock, Patience),
     /// Not the client's: a stored value's member is not in the catalog that the statement goes by; run it again by a newer one.
     #[error("a value of enum {0} is newer than the catalog that the statement goes by")]
     UnknownEnumPlace(TypeId),

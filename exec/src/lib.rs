@@ -29,6 +29,7 @@ mod scan;
 mod scope;
 mod set;
 mod set_functions;
+mod singly;
 mod source;
 mod spill;
 mod vector;

@@ -4,7 +4,7 @@ use crate::rows::{BATCH_ROWS, Op, RowExec, RowStream, chunks, each, later};
 use crate::scalar::physical;
 use crate::scope::{Materialised, Row, Scope};
 use crate::set_functions::{Opened, project_set, set_rows};
-use crate::{ExecError, ScanEnv, aggregate, apply, join, key, recursive, set, window};
+use crate::{ExecError, ScanEnv, aggregate, apply, join, key, recursive, set, singly, window};
 use arrow::compute::SortOptions;
 use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion_physical_plan::ExecutionPlan;
@@ -15,7 +15,7 @@ use datum::{Datum, SqlType};
 use futures::{StreamExt, TryStreamExt, stream};
 use planner::plan::*;
 use planner::program::Chain;
-use planner::rules::node_scalars_mut;
+use planner::rules::{calls_lock, node_scalars_mut};
 use planner::{Scalar, eval_in};
 use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
@@ -138,6 +138,12 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                     Err(e) => stream::iter([Err(e)]).boxed(),
                 }
             })
+        }
+        RelKind::Filter { input, predicate } if calls_lock(predicate) => {
+            singly::filter(rel, input, predicate, scope)
+        }
+        RelKind::Project { input, exprs } if exprs.iter().any(calls_lock) => {
+            singly::project(rel, input, exprs, scope)
         }
         RelKind::Filter { input, predicate } => {
             let child = lower(input, scope)?;

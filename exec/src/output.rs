@@ -29,7 +29,10 @@ fn project(input: RowStream, exprs: Vec<Scalar>, scope: Scope) -> RowStream {
         let error = compute(&batch, &exprs, &scope, &mut rows).err();
 
         // These ask for another attempt, which is possible only while the client has got no row.
-        if matches!(error, Some(DatumError::SequenceEmpty(_) | DatumError::Sleep(_))) {
+        if matches!(
+            error,
+            Some(DatumError::SequenceEmpty(_) | DatumError::Sleep(_) | DatumError::LockWanted(..))
+        ) {
             rows.clear();
         }
         let rows = (!rows.is_empty()).then_some(Ok(rows));

@@ -12,6 +12,7 @@ use crate::parse::ddl::{
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
 use Target::*;
+use catalog::locks::LockMode;
 use catalog::rights::Dependents;
 
 /// An object as a statement names it.
@@ -31,8 +32,8 @@ pub enum Target<'a> {
 pub enum Requirement<'a> {
     /// The privileges that the binder has noted for a table or a sequence.
     Privileges(&'a Access),
-    /// SELECT.
-    Read(&'a ObjectName),
+    /// One of the privileges that let a role lock the table in this mode.
+    Lock(&'a ObjectName, LockMode),
     /// TRUNCATE, under CASCADE also on the tables that refer to it.
     Truncate(&'a ObjectName, Dependents),
     /// To own the sequences of the same tables.
@@ -103,7 +104,7 @@ pub fn of_plan(plan: &Plan) -> Vec<Requirement<'_>> {
 
 fn of_command(command: &Session) -> Vec<Requirement<'_>> {
     match command {
-        Session::LockTable { tables, .. } => tables.iter().map(Read).collect(),
+        Session::LockTable { tables, mode, .. } => tables.iter().map(|name| Lock(name, *mode)).collect(),
         Session::CheckTable { tables } => tables.iter().map(|name| Own(Relation(name))).collect(),
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load => vec![Superuser("load a library")],

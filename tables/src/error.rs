@@ -2,6 +2,7 @@
 //! workspace that knows SQLSTATE (with `workload`, where it plays a client).
 
 use datum::DatumError;
+use datum::functions::advisory::{AdvisoryLock, Patience};
 use kv::DomicileId;
 use planner::REGION_COLUMN;
 use std::fmt;
@@ -219,6 +220,8 @@ pub enum Retry {
     Sequence(u32),
     /// The statement sleeps for so many microseconds, then runs again.
     Sleep(u64),
+    /// The session asks for this lock, then runs the statement again.
+    Lock(AdvisoryLock, Patience),
 }
 
 /// A failed statement, or a notice. Boxed: a result of it stays small.
@@ -383,7 +386,9 @@ impl From<DatumError> for SqlError {
             DatumError::ReadOnlyTransaction(_) => SqlState::READ_ONLY_SQL_TRANSACTION,
             DatumError::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             DatumError::InsufficientPrivilege(_) => SqlState::INSUFFICIENT_PRIVILEGE,
-            DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) => SqlState::FEATURE_NOT_SUPPORTED,
+            DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) => {
+                SqlState::FEATURE_NOT_SUPPORTED
+            }
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
@@ -418,6 +423,7 @@ impl From<DatumError> for SqlError {
                 .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
                 .with_retry(Retry::Sequence(id)),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
+            DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
             _ => error,
         }

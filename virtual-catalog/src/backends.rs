@@ -4,11 +4,13 @@
 //! is shown, and none travels.
 
 use super::definition::{Rows, row};
+use catalog::locks::LockKind;
 use catalog::rights::Need;
 use datum::{Datum, TypeId};
 use kv::{key::TABLE_FIRST_USER, mvcc::LockStrength};
 use std::net::SocketAddr;
 use tables::SessionCatalog;
+use tables::activity::locks::ShownLock;
 use tables::activity::{Backend, Survey};
 
 /// The first bytes of a transaction's random id stand for PostgreSQL's transaction number.
@@ -28,7 +30,10 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let time = |at: Option<i64>| at.filter(|_| seen).map(Datum::Timestamptz);
         let client = b.client.parse::<SocketAddr>().ok().filter(|_| seen);
         let wait = match b.state.as_str() {
-            "active" if !b.awaited_pids.is_empty() => Some(("Lock", "relation")),
+            "active" if b.lock_wait.as_ref().is_some_and(|wait| wait.lock.tag.table_id().is_none()) => {
+                Some(("Lock", "advisory"))
+            }
+            "active" if !b.awaited_pids.is_empty() || b.lock_wait.is_some() => Some(("Lock", "relation")),
             "active" => survey.wait_of(b).map(|_| ("Lock", "transactionid")),
             _ => Some(("Client", "ClientRead")),
         };
@@ -51,11 +56,29 @@ pub fn pg_stat_activity(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn pg_locks(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let survey = (catalog.survey)();
     for backend in survey.backends() {
-        let Some(number) = xid(&backend.txn_id) else { continue };
-        let owner = format!("{}/{number}", backend.pid);
-        held_locks(rows, backend, &owner);
-        awaited_lock(rows, &survey, backend, &owner);
+        let owner = format!("{}/{}", backend.pid, xid(&backend.txn_id).unwrap_or(0));
+        backend.locks.iter().for_each(|lock| explicit_lock(rows, backend, &owner, *lock, None));
+        if let Some(wait) = &backend.lock_wait {
+            explicit_lock(rows, backend, &owner, wait.lock, Some(wait.since_micros));
+        }
+        if !backend.txn_id.is_empty() {
+            held_locks(rows, backend, &owner);
+            awaited_lock(rows, &survey, backend, &owner);
+        }
     }
+}
+
+/// An advisory lock or one of LOCK TABLE; with the time since when it is waited for, unless it is granted.
+fn explicit_lock(rows: &mut Rows<'_>, b: &Backend, owner: &str, lock: ShownLock, waitstart: Option<i64>) {
+    let relation = lock.tag.table_id();
+    let key = relation.is_none().then_some(lock.tag.key.cast_unsigned());
+    row!(rows, {
+        locktype: if relation.is_some() { "relation" } else { "advisory" }, database: b.database_id, relation: relation,
+        classid: key.map(|key| (key >> 32) as u32), objid: key.map(|key| key as u32),
+        objsubid: key.map(|_| if lock.tag.kind() == LockKind::Pair { 2i16 } else { 1i16 }),
+        virtualtransaction: owner, pid: b.pid, mode: lock.mode().name(), granted: waitstart.is_none(), fastpath: false,
+        waitstart: waitstart.map(Datum::Timestamptz),
+    });
 }
 
 fn held_locks(rows: &mut Rows<'_>, b: &Backend, owner: &str) {

@@ -5,6 +5,7 @@
 //! its to resolve.
 
 pub(crate) mod args;
+pub mod advisory;
 pub mod array;
 pub mod cluster;
 pub mod datetime;
@@ -90,6 +91,7 @@ static CHAPTERS: &[&[Function]] = &[
     array::FUNCTIONS,
     json::FUNCTIONS,
     session::FUNCTIONS,
+    advisory::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
 ];

@@ -72,6 +72,14 @@ impl Cluster {
         self.kill();
         self.start();
     }
+
+    /// Sends a signal, as `kill` names it, to the cell of a zone such as `eu-west-a`.
+    pub fn signal(&self, zone: &str, signal: &str) {
+        let cell = self.cells.iter().find(|cell| cell.name == zone).and_then(|cell| cell.child.as_ref());
+        let kill = format!("kill -{signal} {}", cell.expect("a cell that runs").id());
+        assert!(Command::new("sh").args(["-c", &kill]).status().expect("a shell").success());
+    }
+
     fn kill(&mut self) {
         for child in self.cells.iter_mut().filter_map(|cell| cell.child.as_mut()) {
             drop(child.kill());

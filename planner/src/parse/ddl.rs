@@ -3,6 +3,8 @@
 
 use super::ast::{Expr, Statement, TypeName};
 use catalog::foreign_key::{Action, Timing};
+use catalog::locks::LockMode;
+use datum::functions::advisory::Patience;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
 use datum::{SqlType, TypeId};
@@ -732,8 +734,8 @@ pub enum Session {
     Discard(Discard),
     LockTable {
         tables: Vec<ObjectName>,
-        mode: String,
-        nowait: bool,
+        mode: LockMode,
+        patience: Patience,
     },
     DeclareCursor {
         name: String,

@@ -12,6 +12,7 @@ mod foreign_key;
 mod grant;
 mod ignored;
 mod lexer;
+mod lock_table;
 pub mod normal_form;
 mod parser;
 mod policy;

@@ -108,21 +108,7 @@ impl Parser<'_> {
                     _ => return Err(self.unexpected_at(self.pos - 1)),
                 })
             }
-            "lock" => {
-                self.eat("table");
-                self.eat("only");
-                let tables = self.object_names()?;
-                let mut mode = "access exclusive".to_string();
-                if self.eat("in") {
-                    let mut words = Vec::new();
-                    while !self.is("mode") {
-                        words.push(self.label()?);
-                    }
-                    self.expect("mode")?;
-                    mode = words.join(" ");
-                }
-                Session::LockTable { tables, mode, nowait: self.eat("nowait") }
-            }
+            "lock" => self.lock_table()?,
             "declare" => self.declare()?,
             "fetch" | "move" => {
                 let count = self.fetch_count()?;

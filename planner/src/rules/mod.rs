@@ -15,6 +15,7 @@ mod implied_span;
 mod inline_ctes;
 mod joins;
 mod number_columns;
+mod postpone_locks;
 mod prune_columns;
 mod push_down_filter;
 mod read_ends;
@@ -25,6 +26,7 @@ mod unnest_subqueries;
 
 pub use fold::fold;
 pub use number_columns::number_scalar;
+pub use postpone_locks::calls_lock;
 
 use crate::bind::Binder;
 use crate::error::Result;
@@ -276,6 +278,7 @@ impl Rules<'_, '_> {
     fn run(&mut self, mut rel: Rel) -> Result<Rel> {
         self.inline_ctes(&mut rel);
         skip_unread::skip_unread(&mut rel);
+        postpone_locks::postpone_locks(&mut rel);
         for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         rel = self.unnest(rel)?;

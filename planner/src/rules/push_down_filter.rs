@@ -1,5 +1,6 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
+use super::postpone_locks::take_late;
 use super::split_or::factored;
 use super::{ids, is_volatile, used_by};
 use crate::plan::*;
@@ -64,7 +65,12 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
 }
 
 /// Pushes conditions (over the tree's output) into the tree.
-pub fn push_down(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
+pub fn push_down(rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
+    let late = take_late(&rel, &mut predicates);
+    wrap(push_into(rel, predicates), late)
+}
+
+fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
     match rel.kind {
         RelKind::Filter { input, predicate } => {
             predicates.extend(factored(predicate));

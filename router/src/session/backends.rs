@@ -105,6 +105,7 @@ impl SessionShared {
             ..Default::default()
         };
         backend.awaited_pids.extend(self.others.lock().waits.iter().flat_map(|waits| waits.blocking_pids()));
+        self.locks.lock().show(&mut backend);
         if let Some(txn) = activity.txn.look() {
             backend.txn_id = txn.id.0.to_vec().into();
             backend.written_tables = txn.written.into_iter().collect();

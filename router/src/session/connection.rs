@@ -41,9 +41,11 @@ impl Session {
         backend::ready(&mut wire.out, TxnState::Idle);
         let mut skipping = false;
         loop {
+            self.settle_locks().await;
             let message = match self.receive(&mut wire).await {
                 Ok(m) => m,
                 Err(Some(error)) => {
+                    let error = self.shared.locks.lock().loss().unwrap_or(error);
                     self.report(&mut wire, &error);
                     let _ = tokio::time::timeout(LAST_WORDS, wire.flush()).await;
                     break;
@@ -88,6 +90,8 @@ impl Session {
             }
         }
         self.rollback().await;
+        self.shared.locks.lock().counts.unlock_all();
+        self.settle_locks().await;
         self.counters.session_micros.add(self.now_micros().abs_diff(self.shared.started_micros));
         wire.shutdown().await;
         self.end_temporary().await;
@@ -281,15 +285,21 @@ impl Session {
             self.consider_deferring(&prepared);
         }
 
-        let begun = wire.mark();
+        let (begun, locks) = (wire.mark(), may_repeat.then(|| self.shared.locks.lock().counts.checkpoint()));
         let mut attempt = 1;
         loop {
             let Err(error) = self.run_all(wire, &prepared).await else { return Ok(()) };
             let wants_repeat =
                 matches!(error.retry(), Retry::Restart(_) | Retry::NewCatalog | Retry::WithLocks);
-            if !(may_repeat && wants_repeat && attempt < REPEATS_MAX && wire.take_back(begun)) {
+            let Some(locks) =
+                locks.as_ref().filter(|locks| self.shared.locks.lock().counts.can_return_to(locks))
+            else {
+                return Err(error);
+            };
+            if !(wants_repeat && attempt < REPEATS_MAX && wire.take_back(begun)) {
                 return Err(error);
             }
+            self.shared.locks.lock().counts.return_to(locks);
             self.notices.clear();
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();

@@ -263,16 +263,10 @@ impl Session {
                 tag(if name.is_some() { "CLOSE CURSOR" } else { "CLOSE CURSOR ALL" })
             }
             Command::Discard(what) => self.discard(*what).await,
-            Command::LockTable { tables, mode: strength, .. } => {
+            Command::LockTable { tables, mode, patience } => {
                 self.need_block("LOCK TABLE")?;
-                if strength.eq_ignore_ascii_case("access share") {
-                    self.lock_for_reading(catalog, tables).await?;
-                    return tag("LOCK TABLE");
-                }
-                Err(SqlError::unsupported(format!(
-                    "LOCK TABLE IN {} MODE is not supported",
-                    strength.to_uppercase()
-                )))
+                Box::pin(self.lock_tables(catalog, tables, *mode, *patience)).await?;
+                tag("LOCK TABLE")
             }
             Command::Unlisten { .. } => tag("UNLISTEN"),
             Command::Checkpoint => tag("CHECKPOINT"),
@@ -538,6 +532,7 @@ impl Session {
                 self.portals.clear();
                 self.plans.clear();
                 self.shared.sequences.lock().clear();
+                self.shared.locks.lock().counts.unlock_all();
                 self.shared.settings.lock().reset_all(&[]);
                 self.settled();
                 tag("DISCARD ALL")

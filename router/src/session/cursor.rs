@@ -221,15 +221,18 @@ impl Session {
         }
     }
 
-    /// Reads the first batch of a query, or all its rows if that batch draws from a sequence: a statement gets more values by
-    /// starting over, which it cannot do once the client has rows.
+    /// Reads the first batch of a query, or all its rows if that batch draws from a sequence or takes advisory locks: a statement
+    /// gets more of these by starting over, which it cannot do once the client has rows.
     ///
     /// # Errors
     /// For the client, or for a retry.
     pub(super) async fn first_rows(&self, source: &mut Source) -> SqlResult<RowBatch> {
         let (mut rows, mut bytes) = (RowBatch::new(), 0);
         while let Some(batch) = source.next().await? {
-            if rows.is_empty() && !self.shared.sequences.lock().has_drawn() {
+            if rows.is_empty()
+                && !self.shared.sequences.lock().has_drawn()
+                && !self.shared.locks.lock().counts.has_called()
+            {
                 return Ok(batch);
             }
             bytes += batch.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();

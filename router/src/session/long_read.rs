@@ -58,7 +58,7 @@ impl Session {
         Ok(kept.clone())
     }
 
-    /// LOCK TABLE IN ACCESS SHARE MODE. It locks nothing, since a snapshot stays readable when its tables are changed or dropped.
+    /// What every LOCK TABLE begins with. It is all that a long read needs, whose snapshot stays readable when tables are changed or dropped.
     ///
     /// # Errors
     /// 42809; 55000 if a dump would lose something of a table.

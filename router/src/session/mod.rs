@@ -25,7 +25,10 @@
 //! portal_view  what a cursor sees of its own transaction
 //! loading      the parts of the catalog that a statement lacks
 //! dependencies when a cached plan still holds
-//! long_read    the snapshot of pg_dump, LOCK TABLE
+//! lock_counts  which advisory and table locks the session has
+//! locks        asks for them, and gives them up
+//! lock_table   LOCK TABLE, and the statements that meet its locks
+//! long_read    the snapshot of pg_dump
 //! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
 //! tracking     what pg_stat_statements counts
@@ -54,6 +57,9 @@ mod held;
 pub mod identity;
 mod interrupt;
 mod loading;
+mod lock_counts;
+mod lock_table;
+mod locks;
 mod long_read;
 pub mod parameter;
 mod planning;
@@ -179,6 +185,7 @@ impl Session {
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
+            locks: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),
             read_only: Default::default(),

@@ -109,6 +109,7 @@ impl Session {
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
+        self.settle_locks().await;
         self.await_signals(wire).await;
         let took = started.elapsed();
         self.services.metrics.statement_seconds.observe(took.as_secs_f64());
@@ -174,6 +175,7 @@ impl Session {
         self.attempt = 1;
         loop {
             self.loading.is_repeatable = true;
+            self.shared.locks.lock().begin_attempt()?;
             let attempted = match self.shortcut(&bound.prepared) {
                 Some(shortcut) => self.attempt_short(wire, bound, mode, &shortcut).await,
                 None => self.attempt_in_full(wire, bound, mode).await,
@@ -185,6 +187,9 @@ impl Session {
 
             let error = match attempted {
                 Ok(Finished::Tag(tag)) => {
+                    if self.shared.locks.lock().counts.has_called() {
+                        Box::pin(self.finish_lock_calls()).await;
+                    }
                     self.take_notices(wire);
                     backend::command_complete(&mut wire.out, &tag);
                     self.tagged_rows = super::tracking::rows_of(&tag);
@@ -211,6 +216,11 @@ impl Session {
                 Retry::Sleep(micros) => {
                     self.take_back_statement()?;
                     tokio::time::sleep(Duration::from_micros(micros)).await;
+                    continue;
+                }
+                Retry::Lock(lock, patience) => {
+                    self.take_back_statement()?;
+                    Box::pin(self.take_advisory(lock, patience)).await?;
                     continue;
                 }
                 Retry::WithLocks => {}

@@ -33,6 +33,7 @@ pub struct SessionShared {
     pub started_micros: i64,
     pub activity: Mutex<Activity>,
     pub sleeps: Mutex<Sleeps>,
+    pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
     pub settings: Mutex<Settings>,
@@ -236,6 +237,9 @@ impl SessionInfo for SessionShared {
         })?;
         Ok(self.setting(name).unwrap_or_default())
     }
+    fn advisory(&self, call: datum::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
+        self.call_advisory(call)
+    }
     fn gateway_region(&self) -> String {
         self.services.upgrade().map_or_else(String::new, |s| s.options.region.clone())
     }
@@ -246,6 +250,9 @@ impl SessionInfo for SessionShared {
         *self.random.lock() = Some(rand::rngs::SmallRng::seed_from_u64(seed.to_bits()));
     }
     fn random(&self) -> u64 {
+        if let Some(replayed) = self.locks.lock().counts.replayed_random() {
+            return replayed;
+        }
         match self.random.lock().as_mut() {
             Some(seeded) => seeded.next_u64(),
             None => rand::random(),

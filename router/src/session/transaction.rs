@@ -161,6 +161,8 @@ impl Session {
         let TxnContext { block, txn, mut schema, mut uses, statistics, .. } = context;
         let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
+        let locker = self.shared.locks.lock().locker();
+        txn.iter().zip(&locker).for_each(|(txn, locker)| txn.set_commit_below(locker.expiration()));
         let interrupt = shield.interrupted().map(drop);
         let result = match (&txn, change) {
             (Some(txn), Some(change)) => Box::pin(change.commit(txn, interrupt)).await.map(Some),
@@ -171,8 +173,11 @@ impl Session {
         // The uses go first: the jobs of a schema change would wait for them.
         if !matches!(result, Err(TxnError::Ambiguous { .. })) {
             uses.decided();
+        } else if let Some(locker) = locker {
+            locker.doubt_until(locker.expiration());
         }
         drop(uses);
+        self.shared.locks.lock().counts.roll_back_to(0);
         self.shared.settings.lock().end_transaction(result.is_ok());
         let ended = if result.is_ok() { &self.counters.commits } else { &self.counters.rollbacks };
         ended.add(u64::from(has_begun));
@@ -218,6 +223,7 @@ impl Session {
         }
 
         self.txn = TxnContext::default();
+        self.shared.locks.lock().counts.roll_back_to(0);
         if !self.portals.is_empty() {
             self.portals.retain(|_, p| p.is_held());
         }
@@ -279,6 +285,7 @@ impl Session {
             txn.rollback().await;
         }
         self.shared.sequences.lock().forget_restarts();
+        self.shared.locks.lock().counts.roll_back_to(0);
         self.shared.settings.lock().end_transaction(false);
         Box::pin(context.schema.roll_back()).await;
     }
@@ -287,6 +294,7 @@ impl Session {
         match self.txn.block {
             Block::Explicit => {
                 self.txn.failed = true;
+                self.roll_back_locks(self.txn.savepoints.len());
                 // Without a savepoint nothing can be saved: let the locks go now.
                 if self.txn.savepoints.is_empty()
                     && let Some(txn) = self.txn.txn.take()
@@ -330,6 +338,7 @@ impl Session {
             read_only: self.txn.read_only,
         });
         self.txn.deferred.push_savepoint();
+        self.shared.locks.lock().counts.set_savepoints(self.txn.savepoints.len());
         self.shared.settings.lock().push_savepoint();
     }
 
@@ -352,6 +361,7 @@ impl Session {
         let read_only = self.txn.savepoints[at].read_only;
         self.forget_savepoints(at);
         self.txn.deferred.release_savepoints(at);
+        self.shared.locks.lock().counts.set_savepoints(at);
         self.shared.settings.lock().release_savepoints(at);
 
         // Unlike other settings, READ ONLY ends with the savepoint under which it was set.
@@ -368,6 +378,7 @@ impl Session {
         self.transaction().rollback_to(savepoint)?;
         self.forget_savepoints(at + 1);
         self.txn.deferred.rollback_to_savepoint(at);
+        self.roll_back_locks(at + 1);
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         self.txn.read_only = read_only;
@@ -386,7 +397,7 @@ impl Session {
     pub(super) async fn recover(&mut self, error: SqlError, first_of_block: bool) -> SqlResult<()> {
         let anew = first_of_block && self.txn.statements == 0 && !self.has_savepoints();
         match error.retry() {
-            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) => Err(error),
+            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) => Err(error),
             Retry::Restart(at) => {
                 if let (Some(txn), Some(e)) = (self.txn.txn.clone(), error.0.txn.clone()) {
                     // The same transaction keeps its locks, and so its place in the queues.

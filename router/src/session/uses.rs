@@ -64,7 +64,11 @@ impl Session {
     ///
     /// # Errors
     /// 40001: an object has changed since the statement was planned, which asks for another attempt; or what was read has changed.
-    async fn use_objects(&mut self, mut uses: Vec<Use>, snapshot: &Arc<CatalogSnapshot>) -> SqlResult<()> {
+    pub(super) async fn use_objects(
+        &mut self,
+        mut uses: Vec<Use>,
+        snapshot: &Arc<CatalogSnapshot>,
+    ) -> SqlResult<()> {
         // A read of the past goes by the catalog of its time.
         if self.txn.as_of.is_some() {
             return Ok(());
@@ -85,11 +89,17 @@ impl Session {
     }
 
     pub(super) async fn enter(&mut self, uses: &[Use], snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let mut granted = Vec::new();
         loop {
             let Some(lease) = self.services.catalog.lease() else { return Ok(()) };
-            match self.txn.uses.enter(lease, self.handle.pid, snapshot, uses) {
+            match self.txn.uses.enter(lease, self.handle.pid, snapshot, uses, &granted) {
                 Entered::Yes => return Ok(()),
                 Entered::Stale => return Err(self.transaction().retry("the schema has changed").into()),
+                Entered::Marked(used) => {
+                    if Box::pin(self.pass_table_locks(used)).await? {
+                        granted.push(used);
+                    }
+                }
                 Entered::Fenced => {
                     let (waiter, own) = (self.waiter(), &self.txn.uses);
                     Box::pin(waiter.within_lock_timeout(futures::FutureExt::map(own.unfenced(uses), Ok)))
@@ -124,10 +134,27 @@ pub(super) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
     let mut uses: Vec<_> = plan.versions.iter().map(|(id, _)| *id).chain(accessed).map(Use::read).collect();
     if !plan.read_only {
         let reach = reach(plan, snapshot);
+        uses.extend(row_locked(plan).filter(|id| !reach.written.contains(id)).map(Use::lock_rows));
         uses.extend(reach.read.into_iter().map(Use::read));
         uses.extend(reach.written.into_iter().map(Use::write));
     }
     uses
+}
+
+/// The tables of FOR UPDATE and its weaker forms, and the parents of new rows.
+fn row_locked(plan: &Plan) -> impl Iterator<Item = u32> {
+    let child = match &plan.kind {
+        PlanKind::Insert(insert) => Some(&insert.table.descriptor),
+        PlanKind::CopyFrom(copy) => Some(&copy.table.descriptor),
+        _ => None,
+    };
+    let parents = child.into_iter().flat_map(|child| child.enforced_foreign_keys()).map(|key| key.parent_id);
+    parents.chain(plan.access.iter().filter_map(|access| match access.object {
+        AccessObject::Table(id) if access.privileges & catalog::descriptor::privilege::UPDATE != 0 => {
+            Some(id)
+        }
+        _ => None,
+    }))
 }
 
 /// The timestamp from which all these objects can be read.

@@ -87,6 +87,15 @@ pub async fn tell(lease: &Lease, question: &Question) {
     join_all(members.into_iter().map(|member| relayed(lease, member, question))).await;
 }
 
+/// Tells one router once, which may be this one.
+pub async fn tell_one(lease: &Lease, member: Member, question: &Question) {
+    if member == lease.me {
+        here(lease, question).await;
+    } else {
+        relayed(lease, member, question).await;
+    }
+}
+
 async fn relayed(lease: &Lease, member: Member, question: &Question) -> Option<Answer> {
     let answer = lease.routers.get()?.ask(member.router_id, question.encode_to_vec().into()).await?;
     Answer::decode(answer).ok().filter(|answer| answer.incarnation == member.incarnation)

@@ -1,15 +1,17 @@
 //! Keeps a router's lease while sessions use the catalog, and answers the questions of other routers.
 
-use super::message::{Answer, Question};
+use super::message::{Answer, Mark, Question};
 use super::registry::Registry;
 use super::roster::{self, Member};
-use super::{mailbox, promise};
+use super::{lock_rows, mailbox, promise};
 use crate::cache::CatalogCache;
 use async_trait::async_trait;
 use catalog::Feature;
+use catalog::locks::{LockKind, LockTag, Modes};
 use kv::{Bytes, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tables::activity::{Backend, Survey};
 use tables::error::SqlResult;
@@ -21,6 +23,8 @@ use txn::Db;
 /// How long a lease holds, and so how long a dead router delays schema changes.
 const LEASE_NS: u64 = 10_000_000_000;
 const RENEW_BEFORE_NS: u64 = 5_000_000_000;
+/// While sessions have locks, which they lose with the lease. It then outlasts a change of leaseholder.
+const RENEW_LOCKS_BEFORE_NS: u64 = 9_000_000_000;
 /// No statement begins under a lease that ends sooner.
 const GOOD_NS: u64 = 1_000_000_000;
 /// How long an answer waits for the catalog that its question names. Other questions queue behind it.
@@ -64,6 +68,9 @@ pub(super) struct State {
     pub registry: Registry,
     /// The roster as it was last read.
     pub members: Vec<Member>,
+    /// Wakes the sessions that have or want advisory or table locks, by the number of their locker.
+    pub lockers: BTreeMap<u64, Arc<Notify>>,
+    last_locker: u64,
     /// Promises that are withdrawn when their last transaction ends.
     retired: Vec<Arc<Term>>,
     last_used: Timestamp,
@@ -151,6 +158,36 @@ impl Lease {
         self.state.lock().registry.fenced_ids().collect()
     }
 
+    /// Keeps the present term until the number is taken out of `State::lockers`.
+    pub(super) fn add_locker(&self, served: &Arc<Notify>) -> Option<(Arc<Term>, u64)> {
+        let state = &mut *self.state.lock();
+        let term = state.term.clone()?;
+        state.last_locker += 1;
+        state.lockers.insert(state.last_locker, served.clone());
+        Some((term, state.last_locker))
+    }
+
+    /// Reads in which modes a table is locked or wanted, and drops what its mark says beyond that.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn check_mark(&self, table_id: u32) -> SqlResult<Modes> {
+        let count = self.state.lock().registry.marks.count();
+        let modes = lock_rows::read(&self.db, LockTag::table(table_id)).await?.modes();
+        self.state.lock().registry.marks.narrow(Mark { table_id, modes }, count);
+        Ok(modes)
+    }
+
+    /// Marks the tables that were locked before this router joined.
+    async fn load_marks(&self) -> SqlResult<()> {
+        for queue in lock_rows::find(&self.db, LockKind::Table, |_| true).await? {
+            if let Some(table_id) = queue.tag.table_id() {
+                self.state.lock().registry.marks.add(Mark { table_id, modes: queue.modes() });
+            }
+        }
+        Ok(())
+    }
+
     /// Waits for the transactions that began before the upgrade was finished: their routers need not be on the roster.
     pub(crate) async fn outwait_promises(&self) -> SqlResult<()> {
         if !self.state.lock().are_promises_over {
@@ -167,7 +204,9 @@ impl Lease {
             None => to_promise(&*self.cache.refresh().await?),
         };
         let mut term = self.state.lock().term.clone().filter(|term| term.promised == promised);
-        if term.as_ref().is_some_and(|term| self.now().add_ns(RENEW_BEFORE_NS) < term.expiration()) {
+        let before_ns =
+            if self.state.lock().lockers.is_empty() { RENEW_BEFORE_NS } else { RENEW_LOCKS_BEFORE_NS };
+        if term.as_ref().is_some_and(|term| self.now().add_ns(before_ns) < term.expiration()) {
             return Ok(());
         }
 
@@ -179,6 +218,7 @@ impl Lease {
             term = None;
             self.state.lock().replace_term(None);
             roster::join(&self.db, self.me, expiration).await?;
+            Box::pin(self.load_marks()).await?;
         }
         let newest = to_promise(&*self.cache.refresh().await?);
 
@@ -200,7 +240,7 @@ impl Lease {
         let writing = self.writing.lock().await;
         {
             let mut state = self.state.lock();
-            if state.registry.has_transactions() || state.term.is_none() {
+            if state.registry.has_transactions() || !state.lockers.is_empty() || state.term.is_none() {
                 return Ok(());
             }
             state.replace_term(None);
@@ -264,6 +304,9 @@ impl Lease {
             let mut members = self.state.lock().members.clone();
             let Some(own) = members.iter().position(|member| *member == self.me) else { continue };
             members.rotate_left(own);
+            if let Err(error) = Box::pin(self.sweep_locks(&members)).await {
+                tracing::debug!(error = %error.0.message, "ended locks could not be swept up");
+            }
 
             let limit = self.now().saturating_sub_ns(SWEEP_EVERY.as_nanos() as u64);
             for member in &members[1..] {
@@ -271,6 +314,19 @@ impl Lease {
                     break;
                 }
             }
+        }
+    }
+
+    /// Drops the marks that no statement has met. The least of the routers also drops the locks of those that are gone.
+    async fn sweep_locks(&self, members: &[Member]) -> SqlResult<()> {
+        let marked = self.state.lock().registry.marks.table_ids();
+        for table_id in marked {
+            self.check_mark(table_id).await?;
+        }
+        if members.iter().min() == Some(&self.me) {
+            lock_rows::sweep(&self.db, members).await
+        } else {
+            Ok(())
         }
     }
 
@@ -332,7 +388,16 @@ impl Lease {
             self.behind.notify_one();
         }
 
-        let registry = &mut self.state.lock().registry;
+        let State { registry, lockers, .. } = &mut *self.state.lock();
+        question
+            .served
+            .iter()
+            .filter_map(|number| lockers.get(number))
+            .for_each(|served| served.notify_one());
+        if let Some(mark) = question.mark {
+            registry.marks.add(mark);
+        }
+
         let clock = self.db.clock().now();
         let mut users = registry.users(question, except, clock.to_timestamp());
         users.iter_mut().for_each(|user| user.router_id = self.me.router_id);

@@ -1,6 +1,7 @@
 //! What routers ask each other about the catalog. A question may arrive late, twice, or out of order.
 
 use crate::cache::CatalogUpdate;
+use catalog::locks::{LockMode, Modes};
 use kv::{ClockTimestamp, Timestamp};
 use prost::{Enumeration, Message};
 
@@ -12,6 +13,8 @@ pub enum Access {
     Write = 1,
     /// Of a database: the transaction may read any object in it by the catalog that it has now.
     ReadAll = 2,
+    /// It locks rows of a table that it does not write. Only LOCK TABLE asks for this use.
+    LockRows = 3,
 }
 
 /// One use of an object.
@@ -34,6 +37,20 @@ impl Use {
 
     pub fn read_all(database_id: u32) -> Use {
         Use { id: database_id, access: Access::ReadAll.into() }
+    }
+
+    pub fn lock_rows(id: u32) -> Use {
+        Use { id, access: Access::LockRows.into() }
+    }
+
+    /// The lock that PostgreSQL would take on a table for it.
+    pub fn mode(&self) -> Option<LockMode> {
+        match self.access() {
+            Access::Read => Some(LockMode::AccessShare),
+            Access::LockRows => Some(LockMode::RowShare),
+            Access::Write => Some(LockMode::RowExclusive),
+            Access::ReadAll => None,
+        }
     }
 }
 
@@ -66,6 +83,15 @@ pub struct Fence {
     pub only_if_unused: bool,
 }
 
+/// Says that a table may be locked in these modes.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Mark {
+    #[prost(uint32, tag = 1)]
+    pub table_id: u32,
+    #[prost(uint32, tag = 2)]
+    pub modes: Modes,
+}
+
 #[derive(Clone, PartialEq, Message)]
 pub struct Question {
     /// Asks for the transactions that hold one of these. Sorted.
@@ -88,6 +114,11 @@ pub struct Question {
     /// The switch of a job waits for these uses, of any version.
     #[prost(bool, tag = 190)]
     pub is_for_job: bool,
+    #[prost(message, optional, tag = 360)]
+    pub mark: Option<Mark>,
+    /// The numbers of the router's lockers that have got the lock for which they wait.
+    #[prost(uint64, repeated, tag = 361)]
+    pub served: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]

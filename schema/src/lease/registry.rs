@@ -1,5 +1,6 @@
 //! Which open transactions of one router use which objects, and which uses are fenced. No I/O.
 
+use super::marks::Marks;
 use super::message::{Fence, Question, Use, User};
 use kv::Timestamp;
 use std::collections::{BTreeMap, VecDeque};
@@ -17,6 +18,7 @@ pub struct Registry {
     last_number: u64,
     fences: BTreeMap<u64, Raised>,
     lifted: VecDeque<u64>,
+    pub marks: Marks,
 }
 
 struct Transaction {
@@ -38,6 +40,8 @@ struct Held {
     version: u64,
     /// When a step last asked for it.
     awaited: Timestamp,
+    /// Only LOCK TABLE has asked for it, so it can end with that lock.
+    is_only_locked: bool,
 }
 
 struct Raised {
@@ -110,10 +114,34 @@ impl Registry {
         let Some(transaction) = self.transactions.get_mut(&number) else { return };
         for used in uses {
             match transaction.find(used) {
-                Ok(at) => transaction.held[at].1.version = transaction.held[at].1.version.min(version),
-                Err(at) => transaction.held.insert(at, (*used, Held { version, awaited: Timestamp::ZERO })),
+                Ok(at) => {
+                    let held = &mut transaction.held[at].1;
+                    (held.version, held.is_only_locked) = (held.version.min(version), false);
+                }
+                Err(at) => {
+                    let held = Held { version, awaited: Timestamp::ZERO, is_only_locked: false };
+                    transaction.held.insert(at, (*used, held));
+                }
             }
         }
+    }
+
+    pub fn note_only_locked(&mut self, number: u64, uses: &[Use]) {
+        let all =
+            self.transactions.get_mut(&number).into_iter().flat_map(|transaction| &mut transaction.held);
+        all.filter(|(used, _)| uses.contains(used)).for_each(|(_, held)| held.is_only_locked = true);
+    }
+
+    /// Ends the uses that only LOCK TABLE has asked for, except these.
+    pub fn keep_locked(&mut self, number: u64, kept: &[Use]) {
+        if let Some(transaction) = self.transactions.get_mut(&number) {
+            transaction.held.retain(|(used, held)| !held.is_only_locked || kept.contains(used));
+        }
+    }
+
+    /// Whether a transaction must queue behind the locks of a table before it takes a use.
+    pub fn is_marked(&self, number: u64, used: &Use) -> bool {
+        self.marks.stop(used) && !self.holds(number, used, u64::MAX)
     }
 
     /// The transactions that a question asks for, without number `except`.

@@ -72,6 +72,10 @@ pub fn members(row: Option<Bytes>) -> SqlResult<Vec<Member>> {
     Ok(decode::<Roster>(row)?.members)
 }
 
+pub async fn has(txn: &Transaction, member: Member) -> SqlResult<bool> {
+    Ok(txn.get(member.lease_key()).await?.is_some())
+}
+
 async fn lock_without(txn: &Transaction, member: Member) -> SqlResult<Roster> {
     let mut roster: Roster = decode(txn.get_for_update(key(), WaitPolicy::Block).await?.value)?;
     roster.members.retain(|other| *other != member);

@@ -3,6 +3,7 @@
 use super::holder::{Lease, Term};
 use super::message::{Access, Use};
 use super::waiter::{StatementWaits, Waiter};
+use catalog::locks::Modes;
 use kv::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,8 @@ pub enum Entered {
     Yes,
     /// Await `Uses::unfenced`, and ask again.
     Fenced,
+    /// The table may be locked. Take the lock that this use stands for, and ask again.
+    Marked(Use),
     /// Plan the statement again by the current catalog.
     Stale,
 }
@@ -33,12 +36,14 @@ struct Registered {
 
 impl Uses {
     /// Takes the uses of a statement that goes by `catalog`. A question sees either all of them, or the statement sees its fence or version.
+    /// `granted`: the uses whose locks the session has.
     pub fn enter(
         &mut self,
         lease: &Arc<Lease>,
         pid: i32,
         catalog: &CatalogSnapshot,
         uses: &[Use],
+        granted: &[Use],
     ) -> Entered {
         let state = &mut *lease.state.lock();
         let (Some(term), Some(current)) = (&state.term, lease.cache.current()) else { return Entered::Stale };
@@ -52,6 +57,11 @@ impl Uses {
         let number = self.0.get_or_insert_with(register).number;
         if registry.is_fenced(number, uses) {
             return Entered::Fenced;
+        }
+        if let Some(used) =
+            uses.iter().find(|used| registry.is_marked(number, used) && !granted.contains(used))
+        {
+            return Entered::Marked(*used);
         }
 
         let is_unchanged = |used: &Use| {
@@ -72,6 +82,34 @@ impl Uses {
     pub fn held(&self) -> Vec<Use> {
         let held = |own: &Registered| own.lease.state.lock().registry.held(own.number).copied().collect();
         self.0.as_ref().map(held).unwrap_or_default()
+    }
+
+    /// The locks that PostgreSQL would have on a table for these uses.
+    pub fn modes_of(&self, table_id: u32) -> Modes {
+        let held = self.held();
+        held.iter()
+            .filter(|used| used.id == table_id)
+            .filter_map(Use::mode)
+            .fold(0, |all, mode| all | mode.bit())
+    }
+
+    /// Says that no statement has needed these uses but LOCK TABLE.
+    pub fn note_only_locked(&self, uses: &[Use]) {
+        if let Some(Registered { lease, number, .. }) = &self.0 {
+            lease.state.lock().registry.note_only_locked(*number, uses);
+        }
+    }
+
+    /// Ends such uses, except those in `kept`.
+    pub fn keep_locked(&self, kept: &[Use]) {
+        if let Some(Registered { lease, number, .. }) = &self.0 {
+            lease.state.lock().registry.keep_locked(*number, kept);
+        }
+    }
+
+    /// The transaction's number in the registry; 0 before its first statement.
+    pub(super) fn number(&self) -> u64 {
+        self.0.as_ref().map_or(0, |own| own.number)
     }
 
     /// Waits until no fence stands before these uses.

@@ -1,5 +1,6 @@
 //! A session as routers describe it to each other.
 
+use super::locks::{ShownLock, ShownWait};
 use bytes::Bytes;
 use prost::Message;
 
@@ -49,4 +50,9 @@ pub struct Backend {
     /// The sessions for whose transactions its schema change waits.
     #[prost(int32, repeated, tag = 110)]
     pub awaited_pids: Vec<i32>,
+    /// Its advisory locks and those of LOCK TABLE.
+    #[prost(message, repeated, tag = 360)]
+    pub locks: Vec<ShownLock>,
+    #[prost(message, optional, tag = 361)]
+    pub lock_wait: Option<ShownWait>,
 }

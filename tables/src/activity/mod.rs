@@ -3,6 +3,7 @@
 mod backend;
 pub mod past;
 mod survey;
+pub mod locks;
 pub mod listing;
 pub mod statistics;
 mod state;

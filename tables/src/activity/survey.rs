@@ -62,6 +62,9 @@ impl Survey {
     pub fn blocking_pids(&self, pid: i32) -> BTreeSet<i32> {
         let mut pids = self.holders(self.with_pid(pid).iter().flat_map(|backend| self.waits_of(backend)));
         pids.extend(self.with_pid(pid).iter().flat_map(|backend| &backend.awaited_pids));
+        pids.extend(
+            self.with_pid(pid).iter().flat_map(|b| &b.lock_wait).flat_map(|wait| &wait.blocking_pids),
+        );
         pids
     }
 

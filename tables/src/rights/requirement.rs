@@ -4,7 +4,10 @@ use super::Change;
 use super::target::{self, Found};
 use crate::SessionCatalog;
 use crate::error::{SqlError, SqlResult, SqlState};
-use catalog::descriptor::privilege::{CREATE, REFERENCES, SELECT, TEMPORARY, TRUNCATE};
+use catalog::descriptor::privilege::{
+    CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRUNCATE, UPDATE,
+};
+use catalog::locks::LockMode;
 use catalog::rights::{Acl, Dependents, Need, Object};
 use planner::needs::{Requirement, Target};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
@@ -46,7 +49,7 @@ impl<'a> Asking<'a> {
                 let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
                 catalog.need(id, access.privileges)
             }
-            R::Read(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), SELECT),
+            R::Lock(name, mode) => self.lock(name, mode),
             R::Truncate(name, children) => self.truncate(name, children),
             R::RestartIdentity(name, children) => self.restart_identity(name, children),
             R::Refer { parent, created } => on(target::parent(catalog, parent, created)?, REFERENCES),
@@ -113,6 +116,16 @@ impl<'a> Asking<'a> {
         self.catalog.may(need)?;
         self.change.roles = true;
         Ok(())
+    }
+
+    fn lock(&self, name: &ObjectName, mode: LockMode) -> SqlResult<()> {
+        let privileges = match mode {
+            LockMode::AccessShare => SELECT,
+            LockMode::RowExclusive => INSERT | UPDATE | DELETE | TRUNCATE,
+            _ => UPDATE | DELETE | TRUNCATE,
+        };
+        let table = self.catalog.find_relation(name)?.and_then(|(_, id)| self.catalog.snapshot.guarded(id));
+        Ok(table.map_or(Ok(()), |table| self.catalog.may(Need::Any(table, privileges)))?)
     }
 
     fn truncate(&mut self, name: &ObjectName, children: Dependents) -> SqlResult<()> {

@@ -1,0 +1,123 @@
+//! Advisory and table locks as they are stored: a row in the system domicile for each lock that somebody holds or wants.
+//!
+//! A claim counts for as long as its router is on the roster. So it needs no renewal of its own, and outlives any leaseholder.
+
+use super::queue::{Owner, Queue};
+use super::roster::{self, Member};
+use catalog::locks::{LockKind, LockTag};
+use catalog::reserved::TABLE_ROSTER;
+use kv::{Bytes, DomicileId, Key, Span, encoding, key, mvcc::LockStrength, request::WaitPolicy};
+use prost::Message;
+use std::collections::BTreeSet;
+use tables::error::{SqlError, SqlResult, came_of};
+use txn::{Db, ScanOptions, Transaction, Values};
+
+const INDEX_LOCKS: u32 = 360;
+const PAGE_ROWS: u64 = 1_000;
+
+fn prefix(kind: LockKind) -> Vec<u8> {
+    let mut out = key::index_prefix(DomicileId::SYSTEM, TABLE_ROSTER, INDEX_LOCKS);
+    encoding::put_u32(&mut out, kind as u32);
+    out
+}
+
+fn key_of(tag: LockTag) -> Key {
+    let mut out = prefix(tag.kind());
+    encoding::put_u32(&mut out, tag.database_id);
+    encoding::put_u64(&mut out, tag.key.cast_unsigned());
+    out.into()
+}
+
+fn decode(row: Bytes) -> SqlResult<Queue> {
+    Queue::decode(row).map_err(|e| SqlError::internal(format!("the row of a lock is malformed: {e}")))
+}
+
+fn queue_of(tag: LockTag, row: Option<Bytes>) -> SqlResult<Queue> {
+    row.map_or(Ok(Queue { tag, claims: Vec::new() }), decode)
+}
+
+pub async fn read(db: &Db, tag: LockTag) -> SqlResult<Queue> {
+    queue_of(tag, db.get(key_of(tag)).await?)
+}
+
+/// The locks of a kind for which `is_wanted` holds.
+pub async fn find(db: &Db, kind: LockKind, is_wanted: impl Fn(&Queue) -> bool) -> SqlResult<Vec<Queue>> {
+    let (mut found, mut rest) = (Vec::new(), Some(Span::prefix(&prefix(kind))));
+    while let Some(span) = rest {
+        let page = db.scan(span, ScanOptions { keys_max: PAGE_ROWS, ..Default::default() }).await?;
+        for row in page.rows {
+            found.extend(Some(decode(row.value)?).filter(&is_wanted));
+        }
+        rest = page.resume;
+    }
+    Ok(found)
+}
+
+/// Whether a row is written although the change has left it as it was.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Write {
+    IfChanged,
+    /// An earlier change of unknown outcome then cannot commit any more.
+    Always,
+}
+
+/// What a change has left.
+#[derive(Default)]
+pub struct Changed {
+    pub queues: Vec<Queue>,
+    /// The waiters that have got their lock.
+    pub served: Vec<Owner>,
+}
+
+/// Changes locks in one transaction, and serves their waiters. Before that it drops the claims of those `suspects` that are off the
+/// roster.
+pub async fn change(
+    db: &Db,
+    tags: &[LockTag],
+    suspects: &[Member],
+    write: Write,
+    edit: &(dyn Fn(&mut Queue) + Sync),
+) -> SqlResult<Changed> {
+    let keys: &Vec<Key> = &tags.iter().copied().map(key_of).collect();
+    let change = |txn: Transaction| async move {
+        let rows = txn.lock_many(keys, Values::All, LockStrength::Exclusive, WaitPolicy::Block).await?;
+        let mut gone = BTreeSet::new();
+        for member in suspects {
+            if !roster::has(&txn, *member).await? {
+                gone.insert(*member);
+            }
+        }
+
+        let mut changed = Changed::default();
+        for ((tag, key), row) in tags.iter().zip(keys).zip(rows) {
+            let old = queue_of(*tag, row.value)?;
+            let mut queue = old.clone();
+            queue.claims.retain(|claim| !gone.contains(&claim.owner.member));
+            edit(&mut queue);
+            changed.served.extend(queue.grant());
+
+            match (write == Write::Always || queue != old, queue.claims.is_empty()) {
+                (false, _) => {}
+                (true, true) => txn.delete(key.clone()).await?,
+                (true, false) => txn.put(key.clone(), queue.encode_to_vec()).await?,
+            }
+            changed.queues.push(queue);
+        }
+        Ok(changed)
+    };
+    db.run(Default::default(), |txn| async move { came_of(change(txn).await) }).await?
+}
+
+/// Drops the claims of routers that are gone, from locks that nobody asks for. `members`: the roster of a moment ago.
+pub async fn sweep(db: &Db, members: &[Member]) -> SqlResult<()> {
+    let strangers = |queue: &Queue| -> Vec<Member> {
+        let named: BTreeSet<_> = queue.claims.iter().map(|claim| claim.owner.member).collect();
+        named.into_iter().filter(|member| !members.contains(member)).collect()
+    };
+    for kind in [LockKind::Table, LockKind::Bigint, LockKind::Pair] {
+        for queue in find(db, kind, |queue| !strangers(queue).is_empty()).await? {
+            change(db, &[queue.tag], &strangers(&queue), Write::IfChanged, &|_| {}).await?;
+        }
+    }
+    Ok(())
+}
