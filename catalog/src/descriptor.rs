@@ -142,6 +142,10 @@ pub struct DatabaseDescriptor {
     /// CONNECTION LIMIT: its sessions on one router at most.
     #[prost(int32, optional, tag = "90")]
     pub connection_limit: Option<i32>,
+    #[prost(message, repeated, tag = "360")]
+    pub extensions: Vec<crate::extension::InstalledExtension>,
+    #[prost(message, repeated, tag = "361")]
+    pub default_privileges: Vec<crate::rights::defaults::DefaultPrivileges>,
 }
 
 /// A region of a database: the domicile of rows that live there.
@@ -617,7 +621,10 @@ impl ColumnDescriptor {
             self.default_sql.iter().flat_map(|s| s.chars()).filter(|c| !c.is_whitespace()).collect();
         let sql = sql.to_ascii_lowercase();
         let bare = sql.strip_prefix('(').and_then(|s| s.strip_suffix(')')).unwrap_or(&sql);
-        matches!(bare.trim_start_matches("pg_catalog."), "gen_random_uuid()" | "unique_rowid()")
+        matches!(
+            bare.trim_start_matches("pg_catalog."),
+            "gen_random_uuid()" | "uuid_generate_v4()" | "unique_rowid()"
+        )
     }
 }
 

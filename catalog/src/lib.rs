@@ -6,6 +6,7 @@ pub mod error;
 pub mod policy;
 pub mod foreign_key;
 pub mod descriptor;
+pub mod extension;
 pub mod scaffold;
 pub mod rewrite;
 mod legacy;

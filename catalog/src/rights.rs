@@ -6,6 +6,7 @@
 //! An owner has all privileges on the object but those that it has revoked from itself, and always all grant options.
 
 mod acl;
+pub mod defaults;
 pub mod predefined;
 
 pub use acl::{Acl, AclError, Dependents};

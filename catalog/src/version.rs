@@ -61,6 +61,9 @@ pub enum Feature {
     AdvisoryLocks,
     /// Older routers would let their statements past such a lock.
     TableLocks,
+    /// The functions of an extension get into stored expressions only through it.
+    Extensions,
+    DefaultPrivileges,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -97,6 +100,8 @@ impl Feature {
             Feature::Views => (ClusterVersion::V0_6, "views"),
             Feature::AdvisoryLocks => (ClusterVersion::V0_6, "advisory locks"),
             Feature::TableLocks => (ClusterVersion::V0_6, "this mode of LOCK TABLE"),
+            Feature::Extensions => (ClusterVersion::V0_6, "this extension"),
+            Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
         }
     }
@@ -109,6 +114,10 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Role(role) if rights::has_admin_option(role) => vec![Feature::AdminOption],
         _ => Vec::new(),
     };
+    if let DescriptorKind::Database(database) = kind {
+        used.extend((!database.extensions.is_empty()).then_some(Feature::Extensions));
+        used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
+    }
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used
 }

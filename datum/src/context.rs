@@ -94,6 +94,10 @@ pub trait SessionInfo: Send + Sync {
     fn set_seed(&self, seed: f64);
     /// 64 random bits.
     fn random(&self) -> u64;
+    /// As `random`, from a generator that is fit for secrets. A session that obeys `set_seed` must have another.
+    fn secure_random(&self) -> u64 {
+        self.random()
+    }
     /// Wall time now, microseconds since 2000-01-01 UTC (`clock_timestamp`).
     fn clock_micros(&self) -> i64;
 }

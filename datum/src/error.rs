@@ -142,6 +142,9 @@ pub enum DatumError {
     /// 38000: a policy has no answer.
     #[error("{0}")]
     ExternalRoutineException(String),
+    /// 39000: a function of pgcrypto has failed.
+    #[error("{0}")]
+    ExternalRoutineInvocation(String),
     /// 0A000
     #[error("{0}")]
     FeatureNotSupported(String),

@@ -12,6 +12,7 @@ pub mod context;
 pub mod datetime;
 pub mod enums;
 pub mod error;
+pub mod extensions;
 pub mod format;
 pub mod function;
 pub mod functions;

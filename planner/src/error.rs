@@ -69,6 +69,9 @@ pub enum PlanErrorKind {
     /// 42P16
     #[error("{0}")]
     InvalidTableDefinition(String),
+    /// 42P15
+    #[error("{0}")]
+    InvalidSchemaDefinition(String),
     /// 42809
     #[error("{0}")]
     WrongObjectType(String),

@@ -9,6 +9,7 @@ use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
+use crate::parse::extension::AlterExtension;
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
 use Target::*;
@@ -32,6 +33,8 @@ pub enum Target<'a> {
 pub enum Requirement<'a> {
     /// The privileges that the binder has noted for a table or a sequence.
     Privileges(&'a Access),
+    /// SELECT.
+    Read(&'a ObjectName),
     /// One of the privileges that let a role lock the table in this mode.
     Lock(&'a ObjectName, LockMode),
     /// TRUNCATE, under CASCADE also on the tables that refer to it.
@@ -47,6 +50,8 @@ pub enum Requirement<'a> {
     GrantOn(&'a GrantObject),
 
     Own(Target<'a>),
+    /// To own the extension of this name.
+    OwnExtension(&'a str),
     /// To own the object or its schema.
     Remove(Target<'a>),
     /// To be a member of the role, which could have created the object itself.
@@ -65,6 +70,8 @@ pub enum Requirement<'a> {
     CreateIn(&'a str),
     /// CREATE on the session's database.
     CreateInDatabase,
+    /// The same, if the extension of this name exists and the database does not have it yet.
+    CreateExtension(&'a str),
     /// CREATEDB, unless a database has this name already.
     CreateDatabase {
         unless_exists: Option<&'a str>,
@@ -155,13 +162,16 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::RenameDatabase { name, .. } => vec![Own(Database(name)), RenameDatabase],
 
         Ddl::CreateSchema { owner, .. } => and(CreateInDatabase, owner.as_deref().map(Become)),
+        // The schema and each element ask for themselves.
+        Ddl::CreateSchemaWith { .. } => vec![],
         Ddl::DropSchema { names, .. } => names.iter().map(|name| Own(Schema(name))).collect(),
         Ddl::RenameSchema { name, .. } => vec![Own(Schema(name)), CreateInDatabase],
         Ddl::DropTemporary => vec![Temporary],
 
         Ddl::CreateTable(table) => {
             let parents = table.constraints.iter().filter_map(parent);
-            and(Create(&table.name), parents.map(|parent| Refer { parent, created: Some(&table.name) }))
+            let referred = parents.map(|parent| Refer { parent, created: Some(&table.name) });
+            and(Create(&table.name), table.likes.iter().map(|like| Read(&like.source)).chain(referred))
         }
         // The query has a plan and a proof of its own.
         Ddl::CreateTableAs(table) => vec![Create(&table.name)],
@@ -193,6 +203,13 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::ReplacePolicyModule { name, .. } => vec![Own(PolicyModule(name))],
         Ddl::DropPolicyModules { names, .. } => names.iter().map(|name| Own(PolicyModule(name))).collect(),
 
+        Ddl::CreateExtension(create) => vec![CreateExtension(&create.name)],
+        Ddl::AlterExtension { name, action: AlterExtension::SetSchema(to) } => {
+            vec![OwnExtension(name), CreateIn(to)]
+        }
+        Ddl::AlterExtension { name, action: AlterExtension::Update(_) } => vec![OwnExtension(name)],
+        Ddl::DropExtension { names, .. } => names.iter().map(|name| OwnExtension(name)).collect(),
+
         Ddl::CreateRole { options, .. } => of_new_role(options),
         Ddl::AlterRole { name, options } => of_altered_role(name, options),
         Ddl::AlterRoleSet { name: Some(name), variable, .. } => {
@@ -206,11 +223,13 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
 
         Ddl::Grant { on, .. } | Ddl::Revoke { on, .. } => vec![GrantOn(on)],
+        Ddl::AlterDefaultPrivileges(alter) => alter.roles.iter().map(|role| Become(role)).collect(),
         Ddl::Owner { object, owner } => vec![Own(owned(object)), GiveTo(owned(object), owner)],
         Ddl::ReassignOwned { roles, to } => {
             roles.iter().map(|role| DisposeOf { role, heir: Some(to) }).collect()
         }
         Ddl::DropOwned { roles, .. } => roles.iter().map(|role| DisposeOf { role, heir: None }).collect(),
+        Ddl::Comment { on: CommentObject::Extension(name), .. } => vec![OwnExtension(name)],
         Ddl::Comment { on, .. } => commented(on).map(Own).into_iter().collect(),
 
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
@@ -218,7 +237,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::Analyze(_) => vec![],
 
         // These have no effect, or are refused for everybody.
-        Ddl::CreateExtension { .. } | Ddl::DropExtension { .. } | Ddl::Reindex | Ddl::Cluster => vec![],
+        Ddl::Reindex | Ddl::Cluster => vec![],
     }
 }
 
@@ -316,6 +335,6 @@ fn commented(object: &CommentObject) -> Option<Target<'_>> {
         CommentObject::Index(name) => Some(Index(name)),
         CommentObject::Schema(name) => Some(Schema(name)),
         CommentObject::Database(name) => Some(Database(name)),
-        CommentObject::Other(_) => None,
+        CommentObject::Extension(_) | CommentObject::Other(_) => None,
     }
 }

@@ -564,6 +564,8 @@ pub struct CopyFrom {
     pub columns: Vec<u32>,
     /// A value for each of `columns`, over the row of input values (already read by type).
     pub values: Vec<Scalar>,
+    /// WHERE, over the row of `columns`.
+    pub filter: Option<Scalar>,
     /// Over the row of `columns`.
     pub generated: Vec<Generated>,
     pub checks: Vec<Check>,

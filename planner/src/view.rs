@@ -99,6 +99,10 @@ pub trait CatalogView {
     fn qualify_sequence(&self, _name: &str) -> Result<Option<String>, datum::DatumError> {
         Ok(None)
     }
+    /// The schema of an extension, if the database has it.
+    fn extension_schema(&self, _extension: &str) -> Option<String> {
+        None
+    }
     /// The members of all enum types.
     fn enums(&self) -> EnumTypes {
         EnumTypes::default()

@@ -79,6 +79,7 @@ states! {
     DEPENDENT_OBJECTS_STILL_EXIST "2BP01";
     INVALID_CURSOR_NAME "34000";
     EXTERNAL_ROUTINE_EXCEPTION "38000";
+    EXTERNAL_ROUTINE_INVOCATION "39000";
     SAVEPOINT_EXCEPTION "3B001";
     INVALID_CATALOG_NAME "3D000";
     INVALID_GRANT_OPERATION "0LP01";
@@ -117,6 +118,7 @@ states! {
     AMBIGUOUS_ALIAS "42P09";
     INVALID_COLUMN_REFERENCE "42P10";
     INVALID_COLUMN_DEFINITION "42611";
+    INVALID_SCHEMA_DEFINITION "42P15";
     INVALID_TABLE_DEFINITION "42P16";
     INVALID_OBJECT_DEFINITION "42P17";
     INDETERMINATE_DATATYPE "42P18";
@@ -383,6 +385,7 @@ impl From<DatumError> for SqlError {
             DatumError::SequenceLimitExceeded(_) => SqlState::SEQUENCE_LIMIT_EXCEEDED,
             DatumError::CheckViolation(_) => SqlState::CHECK_VIOLATION,
             DatumError::ExternalRoutineException(_) => SqlState::EXTERNAL_ROUTINE_EXCEPTION,
+            DatumError::ExternalRoutineInvocation(_) => SqlState::EXTERNAL_ROUTINE_INVOCATION,
             DatumError::ReadOnlyTransaction(_) => SqlState::READ_ONLY_SQL_TRANSACTION,
             DatumError::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             DatumError::InsufficientPrivilege(_) => SqlState::INSUFFICIENT_PRIVILEGE,
@@ -492,6 +495,7 @@ impl From<planner::PlanError> for SqlError {
             K::AmbiguousParameter(_) => SqlState::AMBIGUOUS_PARAMETER,
             K::IndeterminateDatatype(_) => SqlState::INDETERMINATE_DATATYPE,
             K::InvalidColumnReference(_) => SqlState::INVALID_COLUMN_REFERENCE,
+            K::InvalidSchemaDefinition(_) => SqlState::INVALID_SCHEMA_DEFINITION,
             K::InvalidTableDefinition(_) => SqlState::INVALID_TABLE_DEFINITION,
             K::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             K::ReservedRoleName(_) => SqlState::RESERVED_NAME,

@@ -22,6 +22,7 @@ pub mod statistics;
 pub mod activity;
 mod session_catalog;
 mod lookup;
+mod extensions;
 pub mod defaults;
 pub mod rights;
 pub mod query;

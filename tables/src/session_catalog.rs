@@ -251,6 +251,9 @@ impl CatalogView for SessionCatalog {
     fn qualify_sequence(&self, name: &str) -> Result<Option<String>, DatumError> {
         Ok(self.virtuals.reg_in(self, TypeId::REGCLASS.0, name)?.and_then(|id| defaults::qualified(self, id)))
     }
+    fn extension_schema(&self, extension: &str) -> Option<String> {
+        self.schema_of_extension(self.extension(extension)?)
+    }
     fn enums(&self) -> EnumTypes {
         self.snapshot.enums_of(self.database_id)
     }

@@ -11,16 +11,11 @@ const PG_NAMESPACE: u32 = 2615;
 const PG_EXTENSION: u32 = 3079;
 /// Below the first OID of users' objects, which is what makes an extension built-in.
 const EXTENSION_OID: u32 = 13_002;
-const STATEMENTS_EXTENSION_OID: u32 = 13_003;
 
 pub fn pg_extension(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     row!(rows, {
         oid: EXTENSION_OID, extname: "meridian", extowner: ROOT_ROLE_ID, extnamespace: PG_CATALOG_OID,
         extversion: catalog.snapshot.cluster_version.to_string(),
-    });
-    row!(rows, {
-        oid: STATEMENTS_EXTENSION_OID, extname: "pg_stat_statements", extowner: ROOT_ROLE_ID,
-        extnamespace: PG_CATALOG_OID, extversion: "1.10",
     });
 }
 

@@ -35,8 +35,12 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
             out.push(format!("CREATE SEQUENCE {own}{}", sequence_options(s, TypeId::INT8)));
             owners.push(format!("ALTER SEQUENCE {own} OWNED BY {name}.{}", quote_ident(&column.name)));
         }
-        let generated_sql = column.generated_sql.clone().filter(|_| !is_filled(column));
-        let default_sql = super::defaults::shown(catalog, column);
+        let generated_sql = column
+            .generated_sql
+            .as_ref()
+            .filter(|_| !is_filled(column))
+            .map(|sql| catalog.qualify_functions(sql));
+        let default_sql = super::defaults::shown(catalog, column).map(|sql| catalog.qualify_functions(&sql));
         let column = ColumnDescriptor { generated_sql, default_sql, ..column.clone() };
         elements.push(column_definition(&column, serial, sequence));
     }
@@ -45,7 +49,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&key.name)));
     }
     for check in &table.checks {
-        let definition = print::check_constraint(check, true);
+        let definition = catalog.qualify_functions(&print::check_constraint(check, true));
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&check.name)));
     }
     let place = [

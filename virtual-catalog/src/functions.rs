@@ -43,20 +43,22 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
             let shown = print::expression(arg_text(args, 0), arg_bool(args, 2));
-            Datum::text(catalog.name_types(shown))
+            Datum::text(catalog.qualify_functions(&catalog.name_types(shown)))
         }
         "pg_get_indexdef" => index_definition(catalog, args),
         "pg_get_constraintdef" => text(constraint_definition(catalog, first, arg_bool(args, 1))),
         "pg_get_serial_sequence" => return serial_sequence(catalog, arg_text(args, 0), arg_text(args, 1)),
         "pg_table_is_visible" => names::is_visible(catalog, first).map_or(Datum::Null, Datum::Bool),
         "pg_type_is_visible" => names::type_is_visible(catalog, T(first)).map_or(Datum::Null, Datum::Bool),
-        "pg_function_is_visible" => visible(routines::by_oid(first).is_some()),
+        "pg_function_is_visible" => routines::by_oid(first)
+            .map_or(Datum::Null, |r| Datum::Bool(catalog.qualifier_of_function(r.name).is_none())),
         "pg_operator_is_visible" => visible(datum::operators::by_oid(first).is_some()),
         // Collations, classes and families are in pg_catalog only, which every search path has.
         "pg_collation_is_visible" | "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {
             None | Some("pg_class") if catalog.snapshot.table(first).is_some() => comment(catalog, first, 0),
             None | Some("pg_class") => text(relations::element_comment(catalog, relations::PG_CLASS, first)),
+            Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
                 text(relations::element_comment(catalog, relations::PG_CONSTRAINT, first))
             }
@@ -147,7 +149,7 @@ fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Op
     let Some(check) = table.checks.iter().find(|c| c.oid == oid) else {
         return foreign_keys::definition_by_oid(catalog, oid);
     };
-    Some(catalog.name_types(&print::check_constraint(check, pretty)).into_owned())
+    Some(catalog.qualify_functions(&catalog.name_types(&print::check_constraint(check, pretty))))
 }
 fn serial_sequence(catalog: &SessionCatalog, table: &str, column: &str) -> Result<Datum, DatumError> {
     let missing = || DatumError::UndefinedTable(table.to_owned());

@@ -128,8 +128,8 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let sequence = identity(catalog, c);
             let s = sequence.as_ref();
             let (udt_schema, udt_name) = udt(catalog, ty.id);
-            let default =
-                relations::shown_default(catalog, c).map(|sql| catalog.name_types(&sql).into_owned());
+            let default = relations::shown_default(catalog, c)
+                .map(|sql| catalog.qualify_functions(&catalog.name_types(&sql)));
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, column_name: &c.name,
                 ordinal_position: i32::from(definition::attnum(c.id)), column_default: default,
@@ -232,7 +232,7 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
         let checks = t.checks.iter().map(|c| {
-            let text = catalog.name_types(&print::check_constraint(c, false)).into_owned();
+            let text = catalog.qualify_functions(&catalog.name_types(&print::check_constraint(c, false)));
             let clause = text.trim_start_matches("CHECK ").trim_end_matches(" NOT VALID").to_owned();
             (c.name.clone(), clause)
         });
@@ -326,10 +326,14 @@ pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn routines(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for r in super::routines::all() {
+    for (r, schema_id) in super::extensions::routines(catalog) {
+        let stored = (schema_id >= catalog::reserved::FIRST_USER_ID)
+            .then(|| catalog.snapshot.schema_name(schema_id))
+            .flatten();
+        let schema = stored.as_deref().unwrap_or("pg_catalog");
         row!(rows, {
-            specific_catalog: &catalog.database, specific_schema: "pg_catalog", specific_name: format!("{}_{}", r.name, r.oid),
-            routine_catalog: &catalog.database, routine_schema: "pg_catalog", routine_name: r.name,
+            specific_catalog: &catalog.database, specific_schema: schema, specific_name: format!("{}_{}", r.name, r.oid),
+            routine_catalog: &catalog.database, routine_schema: schema, routine_name: r.name,
             routine_type: (r.kind == b'f').then_some("FUNCTION"), data_type: type_name(r.result),
             type_udt_catalog: &catalog.database, type_udt_schema: "pg_catalog", type_udt_name: r.result.info().map(|i| i.name),
             routine_body: "EXTERNAL", external_language: "INTERNAL", parameter_style: "GENERAL",

@@ -6,6 +6,7 @@
 //! audience            who sees which rows
 //! backends            the sessions of all routers, and their locks
 //! built_in            what pg_dump must take for part of the system
+//! extensions          pg_extension and its kin
 //! cluster             meridian_catalog: what the cluster tells
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
@@ -36,6 +37,7 @@ pub mod cluster;
 mod create_table;
 mod defaults;
 mod definition;
+mod extensions;
 mod keywords;
 mod foreign_keys;
 mod functions;
@@ -164,6 +166,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_depend" => {
             relations::pg_depend(rows, catalog);
             foreign_keys::pg_depend(rows, catalog);
+            extensions::pg_depend(rows, catalog);
         }
         "pg_description" => relations::pg_description(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
@@ -177,7 +180,10 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         | "pg_statio_user_indexes" => {
             relations::pg_stat_indexes(rows, catalog);
         }
-        "pg_extension" => built_in::pg_extension(rows, catalog),
+        "pg_extension" => extensions::pg_extension(rows, catalog),
+        "pg_available_extensions" => extensions::pg_available_extensions(rows, catalog),
+        "pg_available_extension_versions" => extensions::pg_available_extension_versions(rows, catalog),
+        "pg_default_acl" => privileges::pg_default_acl(rows, catalog),
         "pg_authid" => roles::pg_authid(rows, catalog),
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),
@@ -199,7 +205,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_timezone_names" => time_zones::pg_timezone_names(rows, catalog),
         "pg_timezone_abbrevs" => time_zones::pg_timezone_abbrevs(rows, catalog),
         "pg_enum" => types::pg_enum(rows, catalog),
-        "pg_proc" => types::pg_proc(rows),
+        "pg_proc" => types::pg_proc(rows, catalog),
         "pg_operator" => types::pg_operator(rows),
         "pg_cast" => types::pg_cast(rows),
         "pg_aggregate" => types::pg_aggregate(rows),

@@ -219,8 +219,10 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
             Ok(find_type(catalog, text).map(|t| t.0))
         }
         T::REGPROC => match builtin_name(text)? {
-            Some(name) => only(routines::by_name(&name).map(|r| r.oid), "function", &format!("\"{name}\"")),
-            None => Ok(None),
+            Some(name) if super::extensions::schema_of(catalog, &name).is_some() => {
+                only(routines::by_name(&name).map(|r| r.oid), "function", &format!("\"{name}\""))
+            }
+            _ => Ok(None),
         },
         T::REGPROCEDURE => {
             let Some((name, types)) = signature(catalog, text)? else { return Ok(None) };
@@ -228,7 +230,9 @@ pub fn reg_in(catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Opt
             let same = |r: &&routines::Routine| {
                 r.args.len() == types.len() && r.args.iter().zip(&types).all(|(a, b)| Some(*a) == *b)
             };
-            Ok(routines::by_name(&name).find(same).map(|r| r.oid))
+            Ok(super::extensions::schema_of(catalog, &name)
+                .and(routines::by_name(&name).find(same))
+                .map(|r| r.oid))
         }
         T::REGOPER => only(operators::by_name(operator_name(text)).iter().map(|o| o.oid), "operator", text),
         T::REGOPERATOR => {

@@ -1,7 +1,9 @@
 //! has_*_privilege and pg_has_role.
 
+use super::definition::{Rows, row};
 use super::names;
 use catalog::descriptor::privilege;
+use catalog::rights::defaults::DefaultsFor;
 use catalog::rights::{self, Need};
 use datum::{Datum, DatumError};
 use tables::SessionCatalog;
@@ -259,4 +261,20 @@ fn role(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
 
 fn unrecognized(privilege: &str) -> DatumError {
     DatumError::InvalidParameterValue(format!("unrecognized privilege type: \"{privilege}\""))
+}
+
+pub fn pg_default_acl(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
+    for set in database.iter().flat_map(|database| &database.default_privileges) {
+        let kind = match set.kind() {
+            DefaultsFor::Tables => b'r',
+            DefaultsFor::Sequences => b'S',
+            DefaultsFor::Functions => b'f',
+            DefaultsFor::Schemas => b'n',
+        };
+        row!(rows, {
+            oid: set.oid, defaclrole: set.role, defaclnamespace: set.schema_id, defaclobjtype: kind,
+            defaclacl: super::print::access_items(&catalog.snapshot, set.listed()),
+        });
+    }
 }

@@ -331,6 +331,7 @@ pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option
 
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::built_in::pg_description(rows, catalog);
+    super::extensions::pg_description(rows, catalog);
     for (id, t) in tables(catalog) {
         for (class, oid, text) in element_comments(t) {
             row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });

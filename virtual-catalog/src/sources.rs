@@ -27,17 +27,15 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     }
 }
 
-const OF_NOTHING: [&str; 19] = [
+const OF_NOTHING: [&str; 17] = [
     "pg_aggregate",
     "pg_am",
     "pg_cast",
     "pg_collation",
     "pg_cursors",
-    "pg_extension",
     "pg_locks",
     "pg_operator",
     "pg_prepared_statements",
-    "pg_proc",
     "pg_range",
     "pg_settings",
     "pg_stat_activity",
@@ -49,13 +47,18 @@ const OF_NOTHING: [&str; 19] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 11] = [
+const OF_OUTLINE: [&str; 16] = [
     "pg_auth_members",
     "pg_authid",
+    "pg_available_extension_versions",
+    "pg_available_extensions",
     "pg_database",
+    "pg_default_acl",
     "pg_enum",
+    "pg_extension",
     "pg_group",
     "pg_namespace",
+    "pg_proc",
     "pg_roles",
     "pg_shadow",
     "pg_stat_database",

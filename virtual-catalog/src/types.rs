@@ -1,7 +1,6 @@
 //! Types, functions, operators, casts, aggregates, and what else is the same in every database.
 
 use super::definition::{Rows, count, oid_vector, row};
-use super::routines;
 use catalog::EnumDescriptor;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use datum::function::{CastContext, Volatility};
@@ -154,11 +153,11 @@ fn volatility(v: Volatility) -> u8 {
         Volatility::Volatile => b'v',
     }
 }
-pub fn pg_proc(rows: &mut Rows<'_>) {
-    for r in routines::all() {
+pub fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (r, schema_id) in super::extensions::routines(catalog) {
         let variadic = r.args.last().filter(|_| r.variadic).map_or(0, |t| t.0);
         row!(rows, {
-            oid: r.oid, proname: r.name, pronamespace: PG_CATALOG_OID, proowner: ROOT_ROLE_ID,
+            oid: r.oid, proname: r.name, pronamespace: schema_id, proowner: ROOT_ROLE_ID,
             prolang: LANGUAGE_INTERNAL, procost: Datum::Float4(1.0),
             prorows: Datum::Float4(if r.set { 1000.0 } else { 0.0 }), provariadic: variadic, prokind: r.kind,
             proisstrict: r.strict, proretset: r.set, provolatile: volatility(r.volatility), proparallel: b's',

@@ -174,6 +174,18 @@ pub(crate) fn random_bits(ctx: &EvalContext) -> Result<u64, DatumError> {
     ctx.entropy.map_or_else(|| session(ctx).map(|s| s.random()), |entropy| Ok(entropy()))
 }
 
+/// Random bytes that nobody can predict, whatever `setseed` has said.
+pub(crate) fn secure_bytes(ctx: &EvalContext, count: usize) -> Result<Vec<u8>, DatumError> {
+    let mut bytes = Vec::with_capacity(count.next_multiple_of(8));
+    while bytes.len() < count {
+        let bits =
+            ctx.entropy.map_or_else(|| session(ctx).map(|s| s.secure_random()), |entropy| Ok(entropy()))?;
+        bytes.extend(bits.to_le_bytes());
+    }
+    bytes.truncate(count);
+    Ok(bytes)
+}
+
 /// An evaluation function from a typed closure body that gives a `Result`.
 macro_rules! eval {
     ($ctx:ident, || $body:expr) => { $crate::functions::args::eval!($ctx, | | $body) };

@@ -94,6 +94,8 @@ static CHAPTERS: &[&[Function]] = &[
     advisory::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
+    crate::extensions::pgcrypto::FUNCTIONS,
+    crate::extensions::uuid_ossp::FUNCTIONS,
 ];
 
 /// All scalar functions, for `pg_proc`.

@@ -4,6 +4,7 @@
 //! `tests/sql/differences.md`, not here. Files without a source beside them are about what PostgreSQL does not have, and written by
 //! hand. There `connection shop@us-east` speaks with the database shop by the router in us-east, until another one is named.
 
+mod advisory_locks;
 mod applications;
 mod backends;
 mod cluster;
@@ -13,6 +14,7 @@ mod cut_off;
 mod definitions;
 mod demo;
 mod drivers;
+mod extensions;
 mod foreign_key_regions;
 mod foreign_keys;
 mod joins;
@@ -38,6 +40,7 @@ mod shortcuts;
 mod sql;
 mod statistics;
 mod statements;
+mod table_locks;
 mod turns;
 
 use std::cell::RefCell;

@@ -66,9 +66,11 @@ impl Binder<'_> {
         declared == Some(&Some(TypeId::VOID.plain()))
     }
 
-    /// The name without its schema, which must be pg_catalog (or one on the path: none has functions of its own).
+    /// The name without its schema, which must be pg_catalog or that of the function's extension.
     pub(super) fn function_name(&self, call: &Call, at: usize) -> Result<String> {
         match call.name.as_slice() {
+            [name] if self.names_extension(None, name, at)? => Ok(name.clone()),
+            [schema, name] if self.names_extension(Some(schema), name, at)? => Ok(name.clone()),
             [name] => Ok(name.clone()),
             [schema, name] if schema == "pg_catalog" => Ok(name.clone()),
             [schema, name] if schema == "information_schema" && name.starts_with("_pg_") => Ok(name.clone()),

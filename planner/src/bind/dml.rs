@@ -101,7 +101,7 @@ impl Binder<'_> {
         }
     }
     /// A scope over a row laid out as `columns`, with identities of its own.
-    fn row_scope(
+    pub(super) fn row_scope(
         &mut self,
         table: &TableRef,
         alias: &str,
@@ -639,8 +639,9 @@ impl Binder<'_> {
         options.force_null = positions(&s.force_null, &names)?;
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
+        let filter = s.filter.as_ref().map(|e| self.copy_filter(e, &table, &columns)).transpose()?;
         let columns = columns.iter().map(|c| c.id).collect();
-        let copy = CopyFrom { table, input, columns, values, generated, checks, options };
+        let copy = CopyFrom { table, input, columns, values, filter, generated, checks, options };
         Ok(PlanKind::CopyFrom(Box::new(copy)))
     }
 }

@@ -6,12 +6,14 @@ use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::parse::ddl::{ColumnDef, Generation};
+use crate::parse::like::{Included, Like};
 use crate::plan::{Column, Generated};
 use crate::rules::{is_immutable, number_scalar};
 use crate::scalar::Scalar;
-use crate::view::TableRef;
+use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use datum::{CastContext, SqlType};
+use std::sync::Arc;
 
 const PLACE: &str = "column generation expressions";
 
@@ -34,6 +36,27 @@ impl From<&ColumnDef> for NamedColumn {
 }
 
 impl Binder<'_> {
+    /// The columns that a LIKE clause copies.
+    pub(super) fn columns_like(&self, like: &Like) -> Vec<NamedColumn> {
+        let copy = |c: &ColumnDescriptor| NamedColumn {
+            generated: c.generated_sql.is_some() && like.includes(Included::Generated),
+            ..c.into()
+        };
+        match self.view.relation(like.source.schema.as_deref(), &like.source.name) {
+            Some(Relation::Table(table)) => table.descriptor.visible_columns().map(copy).collect(),
+            Some(Relation::Virtual(table)) => {
+                let named = |(name, ty): &(Arc<str>, SqlType)| NamedColumn {
+                    name: name.to_string(),
+                    ty: *ty,
+                    generated: false,
+                };
+                table.columns.iter().map(named).collect()
+            }
+            // The schema change says what is wrong with the name.
+            Some(Relation::Sequence { .. }) | None => Vec::new(),
+        }
+    }
+
     /// A scope in which a table's definition is bound, and the identities of its columns.
     pub(super) fn definition_scope(&mut self, table: &str, columns: &[NamedColumn]) -> (Scope, Vec<usize>) {
         let ids: Vec<usize> = columns.iter().map(|_| self.fresh()).collect();

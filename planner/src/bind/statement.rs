@@ -171,7 +171,8 @@ impl Binder<'_> {
     fn check_ddl(&mut self, d: &Ddl) -> Result<()> {
         match d {
             Ddl::CreateTable(t) => {
-                let columns: Vec<NamedColumn> = t.columns.iter().map(NamedColumn::from).collect();
+                let mut columns: Vec<NamedColumn> = t.columns.iter().map(NamedColumn::from).collect();
+                columns.extend(t.likes.iter().flat_map(|like| self.columns_like(like)));
                 t.columns.iter().try_for_each(|c| self.check_column(&t.name.name, &columns, c))?;
                 self.check_constraints(&t.name.name, &columns, &t.constraints)
             }

@@ -101,6 +101,7 @@ impl Binder<'_> {
             })
         });
         allowed?;
+        *sql = self.without_extension_schemas(sql)?;
 
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };

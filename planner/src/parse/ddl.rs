@@ -2,8 +2,11 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 use super::ast::{Expr, Statement, TypeName};
+use super::extension::{AlterExtension, CreateExtension};
+use super::like::Like;
 use catalog::foreign_key::{Action, Timing};
 use catalog::locks::LockMode;
+use catalog::rights::defaults::DefaultsFor;
 use datum::functions::advisory::Patience;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
@@ -152,6 +155,12 @@ pub enum Ddl {
         if_not_exists: bool,
         owner: Option<String>,
     },
+    /// The session's: it is a CREATE SCHEMA and these statements.
+    CreateSchemaWith {
+        name: String,
+        owner: Option<String>,
+        elements: Vec<Statement>,
+    },
     DropSchema {
         names: Vec<String>,
         if_exists: bool,
@@ -274,6 +283,7 @@ pub enum Ddl {
         grant_option_for: bool,
         cascade: bool,
     },
+    AlterDefaultPrivileges(AlterDefaultPrivileges),
     GrantRole {
         roles: Vec<String>,
         members: Vec<String>,
@@ -306,14 +316,15 @@ pub enum Ddl {
     SetAutovacuum {
         is_on: bool,
     },
-    /// CREATE EXTENSION and its kin, which the router may know by name.
-    CreateExtension {
+    CreateExtension(CreateExtension),
+    AlterExtension {
         name: String,
-        if_not_exists: bool,
+        action: AlterExtension,
     },
     DropExtension {
         names: Vec<String>,
         if_exists: bool,
+        cascade: bool,
     },
     Reindex,
     Cluster,
@@ -326,17 +337,25 @@ pub struct CreateTable {
     pub name: ObjectName,
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
+    pub likes: Vec<Like>,
     /// Constraints of columns and of the table alike, in order of appearance.
     pub constraints: Vec<TableConstraint>,
     /// `WITH (fillfactor = 100)`: accepted storage parameters, of no effect.
     pub storage_parameters: Vec<(String, String)>,
-    /// ON COMMIT DROP, of a temporary table.
-    pub drop_at_commit: bool,
+    pub on_commit: OnCommit,
     pub locality: Option<LocalityClause>,
     /// The module that says in which region a row lives.
     pub residency: Option<PolicyCall>,
     /// SHARD BY: the module that says where in the table a row lies.
     pub shard_by: Option<PolicyCall>,
+}
+
+/// What a commit does to a temporary table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnCommit {
+    PreserveRows,
+    DeleteRows,
+    Drop,
 }
 
 #[derive(Clone, Debug)]
@@ -610,6 +629,20 @@ pub struct Privilege {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterDefaultPrivileges {
+    /// Empty: the current role.
+    pub roles: Vec<String>,
+    /// Empty: the whole database.
+    pub schemas: Vec<String>,
+    pub is_grant: bool,
+    /// WITH GRANT OPTION, or GRANT OPTION FOR.
+    pub grant_option: bool,
+    pub privileges: Vec<Privilege>,
+    pub kind: DefaultsFor,
+    pub grantees: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GrantObject {
     Tables(Vec<ObjectName>),
     AllTablesInSchemas(Vec<String>),
@@ -636,6 +669,7 @@ pub enum CommentObject {
     Database(String),
     Schema(String),
     Index(ObjectName),
+    Extension(String),
     Sequence(ObjectName),
     /// Accepted without effect.
     Other(String),
@@ -812,6 +846,8 @@ pub struct CopyStatement {
     pub force_quote: Option<Vec<String>>,
     pub force_not_null: Vec<String>,
     pub force_null: Vec<String>,
+    /// WHERE of COPY FROM.
+    pub filter: Option<Expr>,
     pub at: usize,
 }
 

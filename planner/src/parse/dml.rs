@@ -200,6 +200,7 @@ impl Parser<'_> {
             force_quote: Some(vec![]),
             force_not_null: vec![],
             force_null: vec![],
+            filter: None,
             at,
         };
         let mut given = Given::default();
@@ -256,8 +257,8 @@ impl Parser<'_> {
             let what = "cannot use \"match\" with HEADER in COPY TO".to_owned();
             return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)));
         }
-        if self.is("where") {
-            return Err(PlanError::not_supported("COPY FROM ... WHERE").at(self.at()));
+        if out.from && self.eat("where") {
+            out.filter = Some(self.expr()?);
         }
         Ok(out)
     }

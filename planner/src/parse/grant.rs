@@ -5,6 +5,7 @@ use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::descriptor::privilege;
+use catalog::rights::defaults::DefaultsFor;
 
 impl Parser<'_> {
     fn privileges(&mut self) -> Result<Vec<(String, Vec<String>, usize)>> {
@@ -58,6 +59,51 @@ impl Parser<'_> {
         self.cascade();
         Ok(Ddl::RevokeRole { roles: list.into_iter().map(|(w, ..)| w).collect(), members, admin_option_for })
     }
+
+    /// What follows ALTER DEFAULT PRIVILEGES.
+    pub(super) fn alter_default_privileges(&mut self) -> Result<Ddl> {
+        let (mut roles, mut schemas) = (Vec::new(), Vec::new());
+        loop {
+            if roles.is_empty() && (self.eat_all(&["for", "role"]) || self.eat_all(&["for", "user"])) {
+                roles = self.comma_list(Self::role)?;
+            } else if schemas.is_empty() && self.eat_all(&["in", "schema"]) {
+                schemas = self.name_list()?;
+            } else {
+                break;
+            }
+        }
+
+        let is_grant = self.eat("grant");
+        if !is_grant {
+            self.expect("revoke")?;
+        }
+        let mut grant_option = !is_grant && self.eat_all(&["grant", "option", "for"]);
+        let privileges = privilege_bits(self.privileges()?)?;
+        self.expect("on")?;
+        let kind = match self.word() {
+            Some("tables") => DefaultsFor::Tables,
+            Some("sequences") => DefaultsFor::Sequences,
+            Some("functions" | "routines") => DefaultsFor::Functions,
+            Some("schemas") => DefaultsFor::Schemas,
+            Some("types") => {
+                return Err(PlanError::not_supported("ALTER DEFAULT PRIVILEGES ... ON TYPES").at(self.at()));
+            }
+            _ => return self.unexpected(),
+        };
+        self.pos += 1;
+
+        self.expect(if is_grant { "to" } else { "from" })?;
+        let grantees = self.grantees()?;
+        if is_grant {
+            grant_option = self.eat_all(&["with", "grant", "option"]);
+        } else {
+            self.cascade();
+        }
+        let alter =
+            AlterDefaultPrivileges { roles, schemas, is_grant, grant_option, privileges, kind, grantees };
+        Ok(Ddl::AlterDefaultPrivileges(alter))
+    }
+
     fn grantees(&mut self) -> Result<Vec<String>> {
         let out = self.comma_list(|p| {
             p.eat("group");

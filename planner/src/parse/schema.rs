@@ -132,10 +132,15 @@ impl Parser<'_> {
             let if_not_exists = self.eat_if_not_exists();
             let mut name = if self.is("authorization") { None } else { Some(self.name()?) };
             let owner = if self.eat("authorization") { Some(self.role()?) } else { None };
-            if !matches!(self.peek(), Tok::End | Tok::Punct(';')) {
-                return Err(PlanError::not_supported("CREATE SCHEMA with elements").at(self.at()));
-            }
             let Some(name) = name.take().or_else(|| owner.clone()) else { return self.unexpected() };
+            if if_not_exists && self.is_any(&["create", "grant"]) {
+                let what = "CREATE SCHEMA IF NOT EXISTS cannot include schema elements".to_owned();
+                return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(self.at()));
+            }
+            let elements = self.schema_elements(&name)?;
+            if !elements.is_empty() {
+                return Ok(Ddl::CreateSchemaWith { name, owner, elements });
+            }
             return Ok(Ddl::CreateSchema { name, if_not_exists, owner });
         }
         if self.is_any(&["role", "user", "group"]) {
@@ -180,10 +185,7 @@ impl Parser<'_> {
             return self.create_index(unique);
         }
         if self.eat("extension") {
-            let if_not_exists = self.eat_if_not_exists();
-            let name = self.label()?;
-            self.skip_to_end();
-            return Ok(Ddl::CreateExtension { name, if_not_exists });
+            return self.create_extension();
         }
         Err(self.refuse("CREATE", at))
     }
@@ -553,8 +555,7 @@ impl Parser<'_> {
         if self.eat("extension") {
             let if_exists = self.eat_if_exists();
             let names = self.name_list()?;
-            self.cascade();
-            return Ok(Ddl::DropExtension { names, if_exists });
+            return Ok(Ddl::DropExtension { names, if_exists, cascade: self.cascade() });
         }
         Err(self.refuse("DROP", at))
     }
@@ -643,6 +644,12 @@ impl Parser<'_> {
                 return Ok(Ddl::RenameRole { name, to: self.new_role()? });
             }
             return Ok(Ddl::AlterRole { name, options: self.role_options()? });
+        }
+        if self.eat("extension") {
+            return self.alter_extension();
+        }
+        if self.eat_all(&["default", "privileges"]) {
+            return self.alter_default_privileges();
         }
         if self.eat_all(&["policy", "module"]) {
             return self.alter_policy_module();
@@ -803,6 +810,7 @@ impl Parser<'_> {
             }
             "database" => CommentObject::Database(self.name()?),
             "schema" => CommentObject::Schema(self.name()?),
+            "extension" => CommentObject::Extension(self.name()?),
             "index" => CommentObject::Index(self.object_name()?),
             "sequence" => CommentObject::Sequence(self.object_name()?),
             _ => {

@@ -49,20 +49,19 @@ impl Parser<'_> {
             name,
             if_not_exists,
             columns: vec![],
+            likes: vec![],
             constraints: vec![],
             storage_parameters: vec![],
-            drop_at_commit: false,
+            on_commit: OnCommit::PreserveRows,
             locality: None,
             residency: None,
             shard_by: None,
         };
         if !self.is_punct(')') {
             loop {
-                if self.is("like") {
-                    return Err(PlanError::not_supported("CREATE TABLE ... (LIKE ...)").at(self.at()));
-                }
                 match self.table_constraint()? {
                     Some(constraint) => table.constraints.push(constraint),
+                    None if self.eat("like") => table.likes.push(self.like_clause(table.columns.len())?),
                     None => {
                         let (column, constraints) = self.column_def(&table.name.name)?;
                         table.columns.push(column);
@@ -89,9 +88,12 @@ impl Parser<'_> {
                 let what = "ON COMMIT can only be used on temporary tables".to_string();
                 return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(at));
             }
-            table.drop_at_commit = self.eat("drop");
-            if !table.drop_at_commit && !self.eat_all(&["preserve", "rows"]) {
-                return Err(PlanError::not_supported("ON COMMIT DELETE ROWS").at(at));
+            if self.eat("drop") {
+                table.on_commit = OnCommit::Drop;
+            } else if self.eat_all(&["delete", "rows"]) {
+                table.on_commit = OnCommit::DeleteRows;
+            } else {
+                self.expect_all(&["preserve", "rows"])?;
             }
         }
         if self.eat("tablespace") {

@@ -9,7 +9,7 @@ use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
 use planner::plan::{CopyFormat, CopyFrom, PlanKind};
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::compiled::eval::{Env, eval};
+use tables::compiled::eval::{Env, eval, passes};
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::generate::{asks_policies, compute};
 use tables::compiled::table::TableCodec;
@@ -333,6 +333,10 @@ impl CopyJob<'_> {
                 Err(DatumError::SequenceEmpty(id)) => Box::pin(self.session.fetch_block(id)).await?,
                 Err(e) => return Err(e.into()),
             }
+        }
+        if !passes(self.plan.filter.as_ref(), &row, Env { ctx: self.ctx, params: &[], slots: &[] })? {
+            self.values = row;
+            return Ok(());
         }
         if self.plan.generated.is_empty() {
             self.write(&mut row).await?;

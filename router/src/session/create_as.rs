@@ -7,7 +7,9 @@ use crate::wire::Wire;
 use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
-use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, Session as Command};
+use planner::parse::ddl::{
+    ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, OnCommit, Session as Command,
+};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -35,8 +37,22 @@ impl Session {
             Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
         }
 
-        let before = (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone());
+        let before = self.begin_parts();
         let result = self.create_and_fill(wire, catalog, create, bound, types).await;
+        self.end_parts(before, result)
+    }
+
+    /// Notes where a statement begins that consists of several.
+    pub(super) fn begin_parts(&mut self) -> (txn::Savepoint, schema::SchemaTransaction) {
+        (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone())
+    }
+
+    /// Takes all parts back if one has failed.
+    pub(super) fn end_parts(
+        &mut self,
+        before: (txn::Savepoint, schema::SchemaTransaction),
+        result: SqlResult<String>,
+    ) -> SqlResult<String> {
         let mut unused = Some(before.0);
         if result.is_err() {
             let (savepoint, schema) = before;
@@ -123,9 +139,10 @@ impl Session {
             name: create.name.clone(),
             if_not_exists: create.if_not_exists,
             columns,
+            likes: Vec::new(),
             constraints: Vec::new(),
             storage_parameters: Vec::new(),
-            drop_at_commit: false,
+            on_commit: OnCommit::PreserveRows,
             locality: None,
             residency: None,
             shard_by: None,

@@ -5,7 +5,7 @@
 use super::Session;
 use super::prepared::Prepared;
 use planner::parse::ast::StatementKind;
-use planner::parse::ddl::Ddl;
+use planner::parse::ddl::{Ddl, OnCommit};
 use schema::DeferredLocks;
 use std::sync::Arc;
 use tables::error::SqlError;
@@ -41,7 +41,7 @@ impl Session {
 fn may_defer(statement: &StatementKind) -> bool {
     let StatementKind::Ddl(ddl) = statement else { return false };
     match &**ddl {
-        Ddl::CreateTable(table) => !table.drop_at_commit,
+        Ddl::CreateTable(table) => table.on_commit != OnCommit::Drop,
         Ddl::AlterTable { .. }
         | Ddl::DropTable { .. }
         | Ddl::CreateIndex(_)

@@ -138,6 +138,10 @@ impl CatalogView for Recorder<'_> {
         self.ask(("qualify_sequence", None, name), |c, _, name| c.qualify_sequence(name), is_same_result)
     }
 
+    fn extension_schema(&self, extension: &str) -> Option<String> {
+        self.ask(("extension_schema", None, extension), |c, _, name| c.extension_schema(name), PartialEq::eq)
+    }
+
     fn statistics(&self, id: u32) -> Option<Arc<planner::statistics::TableStatistics>> {
         self.ask(
             ("statistics", None, &id.to_string()),

@@ -19,6 +19,7 @@
 //! control      what the session does itself: BEGIN, SET, SHOW, PREPARE, ...
 //! constraints  how a write ends, SET CONSTRAINTS, checks at COMMIT
 //! create_as    CREATE TABLE AS
+//! create_schema  CREATE SCHEMA with elements
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! interrupt    cancel requests, time-outs, and what they do to a commit
@@ -50,6 +51,7 @@ mod constraints;
 mod control;
 mod copy;
 mod create_as;
+mod create_schema;
 mod cursor;
 mod deferring;
 mod dependencies;
@@ -136,6 +138,8 @@ pub struct Session {
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,
+    /// The ids of the temporary tables with ON COMMIT DELETE ROWS. Some may be gone.
+    emptied_at_commit: Vec<u32>,
 }
 
 /// What the session's catalog was made from.
@@ -226,6 +230,7 @@ impl Session {
             profile: Default::default(),
             notices: Vec::new(),
             temporary_schema: None,
+            emptied_at_commit: Vec::new(),
         }
     }
     fn now_micros(&self) -> i64 {

@@ -400,6 +400,11 @@ impl Session {
                         catalog.allow_change(ddl)?;
                         Box::pin(self.switch_autovacuum(*is_on)).await?
                     }
+                    Ddl::CreateSchemaWith { name, owner, elements } => {
+                        let (schema, text) =
+                            ((name.as_str(), owner.as_deref()), &bound.prepared.statement.text);
+                        Box::pin(self.create_schema_with(wire, &catalog, schema, elements, text)).await?
+                    }
                     Ddl::CreateTableAs(create) => {
                         let types = &compiled.plan.parameters;
                         self.create_table_as(wire, &catalog, create, bound, types).await?
@@ -637,6 +642,7 @@ impl Session {
             self.notice(notice);
         }
         if outcome.catalog_changed {
+            self.note_emptied_at_commit(ddl).await?;
             self.txn.change_lock_timeout =
                 session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
         }

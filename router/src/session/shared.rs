@@ -258,6 +258,9 @@ impl SessionInfo for SessionShared {
             None => rand::random(),
         }
     }
+    fn secure_random(&self) -> u64 {
+        self.locks.lock().counts.replayed_random().unwrap_or_else(rand::random)
+    }
     fn clock_micros(&self) -> i64 {
         SessionShared::micros(self.clock.now().wall_ns)
     }

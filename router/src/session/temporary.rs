@@ -3,7 +3,7 @@
 
 use super::Session;
 use super::transaction::Block;
-use planner::parse::ddl::{CreateTable, Ddl, ObjectName, TEMPORARY_SCHEMA};
+use planner::parse::ddl::{CreateTable, Ddl, ObjectName, OnCommit, TEMPORARY_SCHEMA};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
@@ -19,7 +19,7 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         ddl: &Ddl,
     ) -> SqlResult<Arc<SessionCatalog>> {
-        let Ddl::CreateTable(CreateTable { name, drop_at_commit, .. }) = ddl else {
+        let Ddl::CreateTable(CreateTable { name, on_commit, .. }) = ddl else {
             return Ok(catalog.clone());
         };
         if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
@@ -31,7 +31,7 @@ impl Session {
         let exists =
             schema.is_some_and(|(schema, _)| snapshot.relation(database, schema, &name.name).is_some());
         snapshot.check_answered()?;
-        if *drop_at_commit && !exists {
+        if *on_commit == OnCommit::Drop && !exists {
             self.txn.drop_at_commit.push(name.clone());
         }
         if self.temporary_schema.is_some() {
@@ -42,6 +42,51 @@ impl Session {
         self.catalog = None;
         self.load_catalog(None).await
     }
+
+    /// After a schema change that has had an effect: remembers a new table with ON COMMIT DELETE ROWS.
+    pub(super) async fn note_emptied_at_commit(&mut self, ddl: &Ddl) -> SqlResult<()> {
+        if let Ddl::CreateTable(CreateTable { name, on_commit: OnCommit::DeleteRows, .. }) = ddl {
+            let made = Box::pin(self.load_catalog(None)).await?.find_relation(name)?;
+            self.emptied_at_commit.extend(made.map(|(_, id)| id));
+        }
+        Ok(())
+    }
+
+    /// Whether the transaction may have written a table with ON COMMIT DELETE ROWS.
+    pub(super) fn must_empty_at_commit(&self) -> bool {
+        let used = || self.txn.uses.held();
+        self.emptied_at_commit.iter().any(|id| used().contains(&schema::Use::write(*id)))
+    }
+
+    /// ON COMMIT DELETE ROWS.
+    pub(super) async fn empty_at_commit(&mut self) -> SqlResult<()> {
+        let ids = self.emptied_at_commit.clone();
+        let name = |table: planner::TableRef| ObjectName {
+            database: None,
+            schema: Some(TEMPORARY_SCHEMA.to_owned()),
+            name: table.descriptor.name.clone(),
+            at: 1,
+        };
+        let (mut catalog, ddl) = self
+            .look_up(None, |catalog| {
+                let names = ids.iter().filter_map(|id| catalog.snapshot.table(*id)).map(name).collect();
+                let ddl = Ddl::Truncate { names, restart_identity: false, cascade: false };
+                schema::look_ahead(&ddl, catalog);
+                ddl
+            })
+            .await?;
+
+        // A statement that commits at once leaves its checks to the commit, which would not see the rows any more.
+        let txn = self.transaction();
+        txn.end_statement().await.map_err(|e| self.name_conflict(e.into()))?;
+
+        Arc::make_mut(&mut catalog).user_id = catalog::reserved::ROOT_ROLE_ID;
+        let read_only = std::mem::take(&mut self.txn.read_only);
+        let emptied = self.ddl(&catalog, &Arc::from("ON COMMIT DELETE ROWS"), &ddl).await;
+        self.txn.read_only = read_only;
+        emptied.map(drop)
+    }
+
     /// ON COMMIT DROP.
     pub(super) async fn drop_at_commit(&mut self, names: Vec<ObjectName>) -> SqlResult<()> {
         let mut catalog = self.load_catalog(None).await?;
@@ -70,6 +115,7 @@ impl Session {
             self.commit().await?;
             // Pools discard after each transaction: the next time there is nothing to look for.
             self.temporary_schema = None;
+            self.emptied_at_commit.clear();
             self.catalog = None;
         }
         Ok(())

@@ -245,6 +245,9 @@ impl Session {
         if self.shared.sequences.lock().has_restarts() {
             Box::pin(self.publish_restarts()).await?;
         }
+        if self.must_empty_at_commit() {
+            Box::pin(self.empty_at_commit()).await.map_err(no_retry)?;
+        }
         if !self.txn.drop_at_commit.is_empty() {
             let names = std::mem::take(&mut self.txn.drop_at_commit);
             Box::pin(self.drop_at_commit(names)).await.map_err(no_retry)?;

@@ -1,4 +1,4 @@
-//! COMMENT ON tables, columns, indexes and constraints; other objects take none yet.
+//! COMMENT ON tables, columns, indexes, constraints and extensions; other objects take none yet.
 
 use crate::editor::{Editor, undefined_table};
 use catalog::{TableDescriptor, descriptor::Comment};
@@ -12,12 +12,13 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         CommentObject::Column(name, column) => (name, Some(column)),
         CommentObject::Index(name) => return on_index(edit, name, text).await,
         CommentObject::Constraint(table, name) => return on_constraint(edit, table, name, text).await,
+        CommentObject::Extension(name) => return super::extension::comment(edit, name, text).await,
         CommentObject::Database(_)
         | CommentObject::Schema(_)
         | CommentObject::Sequence(_)
         | CommentObject::Other(_) => {
             return Err(SqlError::unsupported(
-                "COMMENT is supported on tables, columns, indexes and constraints only",
+                "COMMENT is supported on tables, columns, indexes, constraints and extensions only",
             ));
         }
     };

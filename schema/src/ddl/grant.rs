@@ -54,11 +54,11 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
     Ok(out)
 }
 
-fn grantees(edit: &Editor<'_>, names: &[String]) -> SqlResult<Vec<u32>> {
+pub fn grantees(edit: &Editor<'_>, names: &[String]) -> SqlResult<Vec<u32>> {
     names.iter().map(|n| if n == "public" { Ok(PUBLIC) } else { Ok(edit.role(n)?.0) }).collect()
 }
 
-fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
+pub fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
     if privileges.iter().any(|p| !p.columns.is_empty()) {
         return Err(SqlError::unsupported("privileges on columns are not supported"));
     }

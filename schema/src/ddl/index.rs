@@ -172,7 +172,7 @@ fn twice(column: &str, what: &str) -> SqlError {
     )
 }
 
-fn constraint_name(
+pub fn constraint_name(
     edit: &Editor<'_>,
     table: &TableDescriptor,
     name: Option<&str>,

@@ -11,6 +11,7 @@ mod foreign_key;
 mod foreign_key_regions;
 mod schema;
 mod operator_class;
+mod like;
 mod table;
 mod in_steps;
 mod add_column;
@@ -35,6 +36,8 @@ mod grant;
 mod owner;
 mod owned;
 mod comment;
+mod extension;
+mod default_privileges;
 pub mod truncate;
 
 use super::editor::Editor;
@@ -215,6 +218,10 @@ pub async fn execute(
             grant::change(edit, privileges, on, grantees, change(dependents)).await?;
             "REVOKE"
         }
+        Ddl::AlterDefaultPrivileges(alter) => {
+            default_privileges::alter(edit, alter).await?;
+            "ALTER DEFAULT PRIVILEGES"
+        }
         Ddl::GrantRole { roles, members, admin_option } => {
             use membership::Change::{Grant, GrantWithAdminOption};
             let change = if *admin_option { GrantWithAdminOption } else { Grant };
@@ -245,19 +252,30 @@ pub async fn execute(
             schema::drop_temporary(edit).await?;
             "DISCARD TEMP"
         }
-        // It is built in, so there is nothing to store.
-        Ddl::CreateExtension { name, .. } if name == "pg_stat_statements" => "CREATE EXTENSION",
-        Ddl::CreateExtension { name, .. } => {
-            return Err(SqlError::unsupported(format!("extension \"{name}\" is not supported")));
+        Ddl::CreateExtension(create) => {
+            extension::create(edit, create).await?;
+            "CREATE EXTENSION"
         }
-        Ddl::DropExtension { .. } => return Err(SqlError::unsupported("DROP EXTENSION is not supported")),
+        Ddl::AlterExtension { name, action } => {
+            extension::alter(edit, name, action).await?;
+            "ALTER EXTENSION"
+        }
+        Ddl::DropExtension { names, if_exists, cascade } => {
+            extension::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
+            "DROP EXTENSION"
+        }
         Ddl::Truncate { restart_identity: false, .. } => "TRUNCATE TABLE",
         Ddl::Truncate { names, cascade, .. } => {
             truncate::restart_identities(edit, names, Dependents::of(*cascade)).await?;
             "TRUNCATE TABLE"
         }
         // See `truncate`; the others are the session's.
-        Ddl::CreateTableAs(_) | Ddl::Analyze(_) | Ddl::SetAutovacuum { .. } | Ddl::Reindex | Ddl::Cluster => {
+        Ddl::CreateTableAs(_)
+        | Ddl::CreateSchemaWith { .. }
+        | Ddl::Analyze(_)
+        | Ddl::SetAutovacuum { .. }
+        | Ddl::Reindex
+        | Ddl::Cluster => {
             return Err(SqlError::internal("this statement does not change the catalog"));
         }
     };

@@ -2,7 +2,9 @@
 //! databases themselves.
 
 use super::defaults::{self, Dropped};
-use super::{enums, grant, owner, policy, references, schema, sequence, table};
+use super::{
+    default_privileges, enums, extension, grant, owner, policy, references, schema, sequence, table,
+};
 use crate::editor::Editor;
 use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{Acl, Dependents, Need, predefined};
@@ -10,10 +12,15 @@ use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
 pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlResult<()> {
-    let owned = owned_by(edit, &roles(edit, names, "reassign ownership of")?);
+    let roles = roles(edit, names, "reassign ownership of")?;
+    let owned = owned_by(edit, &roles);
     let parts = owned.iter().flat_map(|id| owner::parts_of_database(edit.snapshot(), *id)).collect();
 
     let (heir, _) = edit.role(to)?;
+    extension::edit_database(edit, |database| {
+        database.extensions.iter_mut().filter(|e| roles.contains(&e.owner)).for_each(|e| e.owner = heir);
+    })
+    .await?;
     owner::hand_over(edit, &[owned, parts].concat(), heir).await
 }
 
@@ -31,7 +38,12 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
     references::release_tables(edit, &owned[..tables], dependents).await?;
     defaults::release(edit, Dropped::Relations(&owned[..tables]), dependents).await?;
-    for id in owned {
+    for &id in &owned[..tables] {
+        drop_one(edit, id, dependents).await?;
+    }
+    extension::drop_where(edit, |extension| roles.contains(&extension.owner), dependents).await?;
+    default_privileges::drop_roles(edit, &roles).await?;
+    for &id in &owned[tables..] {
         drop_one(edit, id, dependents).await?;
     }
 

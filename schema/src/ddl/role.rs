@@ -186,6 +186,18 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         }
     }
 
+    for (id, database) in snapshot.databases() {
+        let extensions = database.extensions.iter().filter(|extension| extension.owner == role);
+        let sets = database.default_privileges.iter().filter(|set| set.roles().any(|named| named == role));
+        let listed = extensions.map(|extension| format!("owner of extension {}", extension.name));
+        for line in listed.chain(sets.map(|_| "named in default privileges".to_owned())) {
+            match id == edit.session.database_id {
+                true => lines.push(line),
+                false => *elsewhere.entry(id).or_default() += 1,
+            }
+        }
+    }
+
     for (id, count) in elsewhere {
         let database = snapshot.database_by_id(id).map_or("", |database| &database.name);
         lines.push(format!("{count} object{} in database {database}", if count == 1 { "" } else { "s" }));

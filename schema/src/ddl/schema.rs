@@ -93,6 +93,7 @@ pub async fn drop_all(
             edit.notice(format!("drop cascades to {what}"));
             table::forget(edit, object).await?;
         }
+        super::extension::release_schema(edit, id, name, Dependents::of(cascade)).await?;
         edit.remove(id).await?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{foreign_key, index, locality, policy_column, sequence};
+use super::{foreign_key, index, like, locality, policy_column, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::Dependents;
 use catalog::{
@@ -35,12 +35,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
             .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
     }
-    if create.columns.len() > COLUMNS_MAX {
-        return Err(SqlError::new(
-            SqlState::TOO_MANY_COLUMNS,
-            format!("tables can have at most {COLUMNS_MAX} columns"),
-        ));
-    }
+    check_width(create.columns.len())?;
     let id = edit.new_id().await?;
     let mut table = TableDescriptor {
         name: name.clone(),
@@ -52,7 +47,14 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         ..Default::default()
     };
     edit.schema.created.insert(id);
-    for column in &create.columns {
+    let mut copied = Vec::new();
+    for position in 0..=create.columns.len() {
+        for clause in create.likes.iter().filter(|clause| clause.position == position) {
+            copied.push(like::copy_columns(edit, id, &mut table, clause).await?);
+            check_width(table.columns.len() + create.columns.len() - position)?;
+        }
+
+        let Some(column) = create.columns.get(position) else { break };
         if table.columns.iter().any(|c| c.name == column.name) {
             return Err(SqlError::new(
                 SqlState::DUPLICATE_COLUMN,
@@ -76,7 +78,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     // The primary key first: other indexes name its columns.
     let primary =
         create.constraints.iter().filter(|c| matches!(c, TableConstraint::PrimaryKey { .. })).count();
-    if primary > 1 {
+    if primary + copied.iter().filter(|copied| copied.has_primary_key()).count() > 1 {
         return Err(SqlError::new(
             SqlState::INVALID_TABLE_DEFINITION,
             format!("multiple primary keys for table \"{name}\" are not allowed"),
@@ -93,7 +95,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             let index = index::primary_key(edit, &mut table, name.as_deref(), columns).await?;
             table.primary = index;
         }
-        _ => table.primary = hidden_primary(edit, &mut table)?,
+        _ => match copied.iter().find(|copied| copied.has_primary_key()) {
+            Some(copied) => table.primary = copied.primary_key(edit, &mut table).await?,
+            None => table.primary = hidden_primary(edit, &mut table)?,
+        },
     }
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
@@ -113,6 +118,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             }
         }
     }
+    for copied in &copied {
+        copied.add_rest(edit, &mut table).await?;
+    }
     edit.put_table(id, table).await?;
 
     // Foreign keys come last, since they may refer to the table itself. An empty table leaves nothing to validate later.
@@ -122,6 +130,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         }
     }
     Ok(())
+}
+
+fn check_width(columns: usize) -> SqlResult<()> {
+    if columns <= COLUMNS_MAX {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, format!("tables can have at most {COLUMNS_MAX} columns")))
 }
 
 /// Adds a column, with the sequence that SERIAL or IDENTITY makes for it.

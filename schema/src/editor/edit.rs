@@ -188,11 +188,14 @@ impl<'a> Editor<'a> {
     ///
     /// # Errors
     /// 55000: it uses a feature that waits for an upgrade to be finished. Otherwise as writes of the transaction.
-    pub async fn put(&mut self, id: u32, kind: DescriptorKind) -> SqlResult<()> {
+    pub async fn put(&mut self, id: u32, mut kind: DescriptorKind) -> SqlResult<()> {
         self.proof()?;
         if self.snapshot().entry(id).is_none() && !self.schema.has_changed(id) {
             self.made.insert(id);
             self.schema.created.insert(id);
+            if let Some(database) = self.snapshot().database_by_id(self.session.database_id) {
+                rights::defaults::apply(self.session.database_id, database, &mut kind);
+            }
         } else if !self.only_follows(id, &kind) {
             self.covered(id)?;
         }
@@ -284,9 +287,13 @@ impl<'a> Editor<'a> {
     }
 
     /// Tables and sequences outside of the proof may follow a change, as the parent of a new foreign key does. They keep their name,
-    /// owner and grants, and are not dropped.
+    /// owner and grants, and are not dropped. So may the lists of a database, whose entries have rights of their own.
     fn only_follows(&self, id: u32, new: &DescriptorKind) -> bool {
         let new = match new {
+            DescriptorKind::Database(new) => {
+                let old = self.snapshot().database_by_id(id).filter(|_| id == self.session.database_id);
+                return old.is_some_and(|old| old.without_listed() == new.without_listed());
+            }
             DescriptorKind::Table(table) if !table.dropped => rights::Object::table(table),
             DescriptorKind::Sequence(sequence) if !sequence.dropped => rights::Object::sequence(sequence),
             _ => return false,

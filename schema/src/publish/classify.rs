@@ -96,7 +96,7 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
                 grants: Vec::new(),
                 scripts: Vec::new(),
                 connection_limit: None,
-                ..d.clone()
+                ..d.without_listed()
             };
             bare(old) == bare(new)
         }

@@ -22,7 +22,9 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
         ids.extend(holders.iter().copied());
     };
     match object {
-        DescriptorKind::Database(d) => add(rights::Object::database(d), &[]),
+        DescriptorKind::Database(d) => {
+            add(rights::Object::database(d), &d.named_by_listed().collect::<Vec<_>>())
+        }
         DescriptorKind::Schema(d) => add(rights::Object::schema(d), &[d.database_id]),
         DescriptorKind::Sequence(d) => add(rights::Object::sequence(d), &[d.database_id, d.schema_id]),
         DescriptorKind::Table(d) => {

@@ -9,6 +9,7 @@ use catalog::descriptor::privilege::{
 };
 use catalog::locks::LockMode;
 use catalog::rights::{Acl, Dependents, Need, Object};
+use datum::extensions::{self, Home};
 use planner::needs::{Requirement, Target};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
 use planner::plan::AccessObject;
@@ -49,6 +50,7 @@ impl<'a> Asking<'a> {
                 let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
                 catalog.need(id, access.privileges)
             }
+            R::Read(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), SELECT),
             R::Lock(name, mode) => self.lock(name, mode),
             R::Truncate(name, children) => self.truncate(name, children),
             R::RestartIdentity(name, children) => self.restart_identity(name, children),
@@ -56,6 +58,9 @@ impl<'a> Asking<'a> {
             R::GrantOn(objects) => self.grant_on(objects),
 
             R::Own(name) => self.if_found(name, |me, found| me.cover(found.id, Need::Own(found.object))),
+            R::OwnExtension(name) => catalog.extension(name).map_or(Ok(()), |extension| {
+                Ok(catalog.may(Need::Own(Object::owned("extension", name, extension.owner)))?)
+            }),
             R::Remove(name) => self.if_found(name, Self::remove),
             R::GiveTo(name, heir) => self.if_found(name, |me, found| me.give(found, role(heir)?)),
             R::DisposeOf { role: old, heir } => self.dispose_of(role(old)?, heir.map(role).transpose()?),
@@ -67,6 +72,7 @@ impl<'a> Asking<'a> {
             }
             R::CreateIn(schema) => self.if_found(Target::Schema(schema), |me, found| me.create_in(found.id)),
             R::CreateInDatabase => catalog.need(catalog.database_id, CREATE),
+            R::CreateExtension(name) => self.create_extension(name),
             R::CreateDatabase { unless_exists: Some(name) } if catalog.snapshot.database(name).is_some() => {
                 Ok(())
             }
@@ -116,6 +122,18 @@ impl<'a> Asking<'a> {
         self.catalog.may(need)?;
         self.change.roles = true;
         Ok(())
+    }
+
+    fn create_extension(&self, name: &str) -> SqlResult<()> {
+        let is_stored =
+            extensions::by_name(name).is_some_and(|found| !matches!(found.home, Home::BuiltIn(_)));
+        if !is_stored || self.catalog.extension(name).is_some() {
+            return Ok(());
+        }
+        self.catalog.need(self.catalog.database_id, CREATE).map_err(|_| {
+            denied(format!("permission denied to create extension \"{name}\""))
+                .with_hint("It takes the privilege CREATE on the database.")
+        })
     }
 
     fn lock(&self, name: &ObjectName, mode: LockMode) -> SqlResult<()> {

@@ -1,0 +1,41 @@
+//! The extensions of a database, as its descriptor lists them. `datum::extensions` says what they bring.
+
+use crate::descriptor::DatabaseDescriptor;
+use prost::Message;
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct InstalledExtension {
+    #[prost(uint32, tag = "1")]
+    pub oid: u32,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    #[prost(string, tag = "3")]
+    pub version: String,
+    /// That of a stored schema, or `reserved::PG_CATALOG_OID`.
+    #[prost(uint32, tag = "4")]
+    pub schema_id: u32,
+    #[prost(uint32, tag = "5")]
+    pub owner: u32,
+    /// Empty: none.
+    #[prost(string, tag = "6")]
+    pub comment: String,
+}
+
+impl DatabaseDescriptor {
+    pub fn extension(&self, name: &str) -> Option<&InstalledExtension> {
+        self.extensions.iter().find(|extension| extension.name == name)
+    }
+
+    /// The descriptor without the objects that it only lists. Each of those has rights of its own, and no stored row depends on one.
+    pub fn without_listed(&self) -> DatabaseDescriptor {
+        DatabaseDescriptor { extensions: Vec::new(), default_privileges: Vec::new(), ..self.clone() }
+    }
+
+    /// The roles and schemas that these objects name.
+    pub fn named_by_listed(&self) -> impl Iterator<Item = u32> {
+        let of_extensions =
+            self.extensions.iter().flat_map(|extension| [extension.owner, extension.schema_id]);
+        let of_privileges = self.default_privileges.iter().flat_map(|set| set.roles().chain([set.schema_id]));
+        of_extensions.chain(of_privileges).filter(|id| *id != crate::reserved::PG_CATALOG_OID)
+    }
+}

@@ -1,0 +1,71 @@
+//! The extensions that come with the program. Their functions exist in a database only once CREATE EXTENSION has named them.
+
+mod ciphers;
+mod passwords;
+pub(crate) mod pgcrypto;
+pub(crate) mod uuid_ossp;
+
+use crate::Function;
+
+/// What CREATE EXTENSION can name.
+pub struct Extension {
+    pub name: &'static str,
+    /// The only one that there is.
+    pub version: &'static str,
+    pub comment: &'static str,
+    pub home: Home,
+    pub functions: &'static [Function],
+    /// Functions of `pg_catalog` that may be called by the extension's schema too.
+    pub aliases: &'static [&'static str],
+}
+
+/// Where an extension lies.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Home {
+    AnySchema,
+    /// In `pg_catalog`, once it is created.
+    Catalog,
+    /// In `pg_catalog` of every database from the start, with this OID. It cannot be changed or dropped.
+    BuiltIn(u32),
+}
+
+const fn extension(
+    name: &'static str,
+    version: &'static str,
+    home: Home,
+    comment: &'static str,
+) -> Extension {
+    Extension { name, version, comment, home, functions: &[], aliases: &[] }
+}
+
+pub static EXTENSIONS: &[Extension] = &[
+    extension(
+        "pg_stat_statements",
+        "1.10",
+        Home::BuiltIn(13_003),
+        "statistics of the statements that have run",
+    ),
+    Extension {
+        functions: pgcrypto::FUNCTIONS,
+        aliases: &["gen_random_uuid"],
+        ..extension("pgcrypto", "1.3", Home::AnySchema, "hashes, password hashes and ciphers")
+    },
+    Extension {
+        functions: uuid_ossp::FUNCTIONS,
+        ..extension("uuid-ossp", "1.1", Home::AnySchema, "UUIDs of versions 1, 3, 4 and 5")
+    },
+];
+
+pub fn by_name(name: &str) -> Option<&'static Extension> {
+    EXTENSIONS.iter().find(|extension| extension.name == name)
+}
+
+/// The extension without which no function of this name exists.
+pub fn of_function(name: &str) -> Option<&'static Extension> {
+    EXTENSIONS.iter().find(|extension| extension.functions.iter().any(|function| function.name == name))
+}
+
+/// The extension in whose schema a function of `pg_catalog` is found too.
+pub fn of_alias(name: &str) -> Option<&'static Extension> {
+    EXTENSIONS.iter().find(|extension| extension.aliases.contains(&name))
+}

@@ -1,0 +1,148 @@
+//! The extension pgcrypto: its table of functions, hashes and random bytes. Its PGP functions are refused by name.
+
+use super::ciphers::{self, Direction};
+use super::passwords;
+use crate::function::Function;
+use crate::functions::args::{eval, secure_bytes};
+use crate::functions::{f, fv, optional};
+use crate::{Datum, DatumError, EvalContext, TypeId as T};
+use hmac::digest::Digest;
+use hmac::digest::common::BlockSizeUser;
+use hmac::{KeyInit, Mac, SimpleHmac};
+
+/// Of one call of `gen_random_bytes`, as in PostgreSQL.
+const RANDOM_BYTES_MAX: usize = 1_024;
+
+/// The hash of `data`, or with a key its HMAC.
+fn hash(algorithm: &str, data: &[u8], key: Option<&[u8]>) -> Result<Vec<u8>, DatumError> {
+    fn by<D: Digest + BlockSizeUser>(data: &[u8], key: Option<&[u8]>) -> Vec<u8> {
+        let Some(key) = key else { return D::digest(data).to_vec() };
+        let mac = SimpleHmac::<D>::new_from_slice(key).expect("HMAC takes keys of any length");
+        mac.chain_update(data).finalize().into_bytes().to_vec()
+    }
+
+    Ok(match algorithm.to_ascii_lowercase().as_str() {
+        "md5" => by::<md5::Md5>(data, key),
+        "sha1" | "sha-1" => by::<sha1::Sha1>(data, key),
+        "sha224" | "sha-224" => by::<sha2::Sha224>(data, key),
+        "sha256" | "sha-256" => by::<sha2::Sha256>(data, key),
+        "sha384" | "sha-384" => by::<sha2::Sha384>(data, key),
+        "sha512" | "sha-512" => by::<sha2::Sha512>(data, key),
+        _ => {
+            let text = format!("Cannot use \"{algorithm}\": No such hash algorithm");
+            return Err(DatumError::InvalidParameterValue(text));
+        }
+    })
+}
+
+fn random_bytes(ctx: &EvalContext, count: i32) -> Result<Vec<u8>, DatumError> {
+    match usize::try_from(count) {
+        Ok(count @ 1..=RANDOM_BYTES_MAX) => secure_bytes(ctx, count),
+        _ => Err(DatumError::ExternalRoutineInvocation(format!(
+            "Length not in range: {count} is not between 1 and {RANDOM_BYTES_MAX}"
+        ))),
+    }
+}
+
+/// A function with up to `$optional` more arguments than it needs, which no call gets through.
+macro_rules! refused {
+    ($oid:literal, $name:literal, [$($arg:ident),*], $optional:literal, $result:ident) => {
+        optional($optional, f($oid, $name, &[$(T::$arg),*], T::$result, |_: &EvalContext, _: &[Datum]| {
+            Err(DatumError::FeatureNotSupported(concat!("function ", $name, " is not supported").into()))
+        }))
+    };
+}
+
+/// Their OIDs are of those that PostgreSQL keeps free for work in progress.
+pub const FUNCTIONS: &[Function] = &[
+    f(
+        9370,
+        "digest",
+        &[T::TEXT, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &str, by: &str| hash(by, data.as_bytes(), None)),
+    ),
+    f(9371, "digest", &[T::BYTEA, T::TEXT], T::BYTEA, eval!(|data: &[u8], by: &str| hash(by, data, None))),
+    f(
+        9372,
+        "hmac",
+        &[T::TEXT, T::TEXT, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &str, key: &str, by: &str| hash(by, data.as_bytes(), Some(key.as_bytes()))),
+    ),
+    f(
+        9373,
+        "hmac",
+        &[T::BYTEA, T::BYTEA, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &[u8], key: &[u8], by: &str| hash(by, data, Some(key))),
+    ),
+    f(
+        9374,
+        "crypt",
+        &[T::TEXT, T::TEXT],
+        T::TEXT,
+        eval!(|password: &str, salt: &str| passwords::crypt(password, salt)),
+    ),
+    fv(9375, "gen_salt", &[T::TEXT], T::TEXT, eval!(ctx, |kind: &str| passwords::new_salt(ctx, kind, 0))),
+    fv(
+        9376,
+        "gen_salt",
+        &[T::TEXT, T::INT4],
+        T::TEXT,
+        eval!(ctx, |kind: &str, rounds: i32| passwords::new_salt(ctx, kind, rounds)),
+    ),
+    f(
+        9377,
+        "encrypt",
+        &[T::BYTEA, T::BYTEA, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &[u8], key: &[u8], by: &str| ciphers::apply(Direction::Encrypt, by, data, key, &[])),
+    ),
+    f(
+        9378,
+        "decrypt",
+        &[T::BYTEA, T::BYTEA, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &[u8], key: &[u8], by: &str| ciphers::apply(Direction::Decrypt, by, data, key, &[])),
+    ),
+    f(
+        9379,
+        "encrypt_iv",
+        &[T::BYTEA, T::BYTEA, T::BYTEA, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &[u8], key: &[u8], iv: &[u8], by: &str| ciphers::apply(
+            Direction::Encrypt,
+            by,
+            data,
+            key,
+            iv
+        )),
+    ),
+    f(
+        9380,
+        "decrypt_iv",
+        &[T::BYTEA, T::BYTEA, T::BYTEA, T::TEXT],
+        T::BYTEA,
+        eval!(|data: &[u8], key: &[u8], iv: &[u8], by: &str| ciphers::apply(
+            Direction::Decrypt,
+            by,
+            data,
+            key,
+            iv
+        )),
+    ),
+    fv(9381, "gen_random_bytes", &[T::INT4], T::BYTEA, eval!(ctx, |count: i32| random_bytes(ctx, count))),
+    refused!(9382, "pgp_sym_encrypt", [TEXT, TEXT, TEXT], 1, BYTEA),
+    refused!(9383, "pgp_sym_encrypt_bytea", [BYTEA, TEXT, TEXT], 1, BYTEA),
+    refused!(9384, "pgp_sym_decrypt", [BYTEA, TEXT, TEXT], 1, TEXT),
+    refused!(9385, "pgp_sym_decrypt_bytea", [BYTEA, TEXT, TEXT], 1, BYTEA),
+    refused!(9386, "pgp_pub_encrypt", [TEXT, BYTEA, TEXT], 1, BYTEA),
+    refused!(9387, "pgp_pub_encrypt_bytea", [BYTEA, BYTEA, TEXT], 1, BYTEA),
+    refused!(9388, "pgp_pub_decrypt", [BYTEA, BYTEA, TEXT, TEXT], 2, TEXT),
+    refused!(9389, "pgp_pub_decrypt_bytea", [BYTEA, BYTEA, TEXT, TEXT], 2, BYTEA),
+    refused!(9390, "pgp_key_id", [BYTEA], 0, TEXT),
+    refused!(9391, "armor", [BYTEA, TEXT_ARRAY, TEXT_ARRAY], 2, TEXT),
+    refused!(9392, "dearmor", [TEXT], 0, BYTEA),
+    refused!(9393, "pgp_armor_headers", [TEXT], 0, TEXT),
+];

@@ -1,0 +1,60 @@
+//! The functions of extensions, which a call finds by their schema as it would find a table.
+//!
+//! A stored expression names them without a schema, and finds them whatever the search path is. So its text outlives a new name of
+//! the schema, and another schema for the extension.
+
+use super::Binder;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::calls::rename_functions;
+use datum::extensions::{self, Extension};
+
+impl Binder<'_> {
+    /// Whether a name means a function of an extension.
+    ///
+    /// # Errors
+    /// `UndefinedFunction`: only an extension has such a function, and it is not there.
+    pub(super) fn names_extension(&self, schema: Option<&str>, name: &str, at: usize) -> Result<bool> {
+        let Some(extension) = extensions::of_function(name) else {
+            let of_alias = extensions::of_alias(name).filter(|_| schema.is_some());
+            return of_alias.map_or(Ok(false), |extension| self.finds(extension, schema, at));
+        };
+        if (self.is_stored && schema.is_none()) || self.finds(extension, schema, at)? {
+            return Ok(true);
+        }
+        if let Some(schema) = schema.filter(|schema| !self.view.schema_exists(schema)) {
+            return super::error(PlanErrorKind::InvalidSchemaName(schema.to_owned()), at);
+        }
+
+        let hint = match self.view.extension_schema(extension.name) {
+            Some(home) => format!("Extension \"{}\" has it in schema \"{home}\".", extension.name),
+            None => format!("CREATE EXTENSION \"{}\" adds it.", extension.name),
+        };
+        let qualifier = schema.map(|schema| format!("{schema}.")).unwrap_or_default();
+        let what = format!("function {qualifier}{name}() does not exist");
+        Err(PlanError::new(PlanErrorKind::UndefinedFunction(what)).with_hint(hint).at(at))
+    }
+
+    fn finds(&self, extension: &Extension, schema: Option<&str>, at: usize) -> Result<bool> {
+        self.use_schema(schema, at)?;
+        Ok(self.view.extension_schema(extension.name).is_some_and(|home| match schema {
+            Some(schema) => schema == home,
+            None => self.view.search_path().contains(&home),
+        }))
+    }
+
+    /// The text to store for an expression that a statement has written.
+    ///
+    /// # Errors
+    /// As `names_extension`.
+    pub(super) fn without_extension_schemas(&self, sql: &str) -> Result<String> {
+        let mut found = Ok(());
+        let stored = rename_functions(sql, |schema, name| match self.names_extension(schema, name, 0) {
+            Ok(is_of_extension) => is_of_extension.then(|| name.to_owned()),
+            Err(error) => {
+                found = Err(error);
+                None
+            }
+        });
+        found.map(|()| stored)
+    }
+}

@@ -1,0 +1,227 @@
+//! CREATE TABLE (LIKE ...): copies descriptors of columns, checks and indexes into a new table.
+//!
+//! The new table lives where its own statement says. So the hidden columns of the source, and the places of its indexes, stay behind.
+
+use super::{index, keys, locality, sequence};
+use crate::editor::{Editor, undefined_table};
+use catalog::descriptor::Comment;
+use catalog::{
+    ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor,
+    TableDescriptor,
+};
+use planner::parse::like::{Included, Like};
+use planner::parse::stored::column_names;
+use planner::{CatalogView, Relation};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::defaults;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// A LIKE clause whose columns have been copied.
+pub struct Copied<'a> {
+    like: &'a Like,
+    source: Arc<TableDescriptor>,
+    /// The new id of each column, by its id in the source.
+    column_ids: BTreeMap<u32, u32>,
+}
+
+fn source(edit: &Editor<'_>, like: &Like) -> SqlResult<Arc<TableDescriptor>> {
+    let name = &like.source;
+    edit.catalog.find_relation(name)?;
+    match edit.catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) => Ok(table.descriptor),
+        Some(Relation::Virtual(table)) => {
+            let columns = table.columns.iter().zip(1..).map(|((name, ty), id)| ColumnDescriptor {
+                id,
+                name: name.to_string(),
+                type_oid: ty.id.0,
+                typmod: ty.typmod,
+                ..Default::default()
+            });
+            Ok(Arc::new(TableDescriptor { columns: columns.collect(), ..Default::default() }))
+        }
+        None if edit.find_index(name)?.is_none() => Err(undefined_table(name)),
+        Some(Relation::Sequence { .. }) | None => {
+            let text = format!("relation \"{}\" is invalid in LIKE clause", name.name);
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text).with_position(name.at))
+        }
+    }
+}
+
+/// Adds the columns of a LIKE clause to the new table `table_id`.
+pub async fn copy_columns<'a>(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    table: &mut TableDescriptor,
+    like: &'a Like,
+) -> SqlResult<Copied<'a>> {
+    let source = source(edit, like)?;
+    let mut column_ids = BTreeMap::new();
+    for old in source.visible_columns() {
+        if table.columns.iter().any(|column| column.name == old.name) {
+            let text = format!("column \"{}\" specified more than once", old.name);
+            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));
+        }
+
+        let id = table.next_column_id;
+        table.next_column_id += 1;
+        column_ids.insert(old.id, id);
+
+        // The copy owns no sequence, so its default must name the schema.
+        let default_sql = defaults::renamed(&edit.catalog, old, |id| defaults::qualified(&edit.catalog, id));
+        let mut column = ColumnDescriptor {
+            id,
+            default_sql: default_sql.filter(|_| like.includes(Included::Defaults) && old.identity == 0),
+            generated_sql: old.generated_sql.clone().filter(|_| like.includes(Included::Generated)),
+            owned_sequence: 0,
+            identity: 0,
+            missing_value: None,
+            ..old.clone()
+        };
+        if old.identity != 0 && like.includes(Included::Identity) {
+            copy_identity(edit, table_id, table, old, &mut column).await?;
+        }
+        table.columns.push(column);
+
+        let comments = source
+            .comments
+            .iter()
+            .filter(|comment| comment.column_id == old.id && like.includes(Included::Comments));
+        table.comments.extend(comments.map(|comment| Comment { column_id: id, ..comment.clone() }));
+    }
+    Ok(Copied { like, source, column_ids })
+}
+
+/// Gives a column a sequence of its own with the options of the old one's.
+async fn copy_identity(
+    edit: &mut Editor<'_>,
+    table_id: u32,
+    table: &TableDescriptor,
+    old: &ColumnDescriptor,
+    column: &mut ColumnDescriptor,
+) -> SqlResult<()> {
+    let found = edit.snapshot().sequence(old.owned_sequence).map(|(_, sequence)| sequence.clone());
+    let found = found
+        .ok_or_else(|| SqlError::internal(format!("the sequence of column \"{}\" is gone", old.name)))?;
+    let name = sequence::name_for_column(edit, table, &column.name, &Default::default())?;
+    let SequenceDescriptor { start, increment, min, max, cycle, cache, .. } = *found;
+    let copy = SequenceDescriptor {
+        name: name.clone(),
+        owned_by_table: table_id,
+        owned_by_column: column.id,
+        start,
+        increment,
+        min,
+        max,
+        cycle,
+        cache,
+        ..sequence::descriptor(edit, table.schema_id, column.sql_type().id, &Default::default())?
+    };
+
+    column.owned_sequence = edit.new_id().await?;
+    column.identity = old.identity;
+    column.default_sql = Some(sequence::default_sql(edit, table.schema_id, &name));
+    edit.put(column.owned_sequence, DescriptorKind::Sequence(copy)).await
+}
+
+impl Copied<'_> {
+    pub fn has_primary_key(&self) -> bool {
+        self.like.includes(Included::Indexes) && self.source.primary.constraint
+    }
+
+    /// Call it only if `has_primary_key`.
+    pub async fn primary_key(
+        &self,
+        edit: &Editor<'_>,
+        table: &mut TableDescriptor,
+    ) -> SqlResult<IndexDescriptor> {
+        self.index(edit, table, &self.source.primary, "pkey").await
+    }
+
+    /// Adds the checks and the other indexes.
+    pub async fn add_rest(&self, edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
+        for column in
+            table.columns.iter().filter(|column| self.column_ids.values().any(|id| *id == column.id))
+        {
+            column.generated_sql.iter().try_for_each(|sql| self.check_columns(sql))?;
+        }
+
+        for old in self.source.checks.iter().filter(|_| self.like.includes(Included::Constraints)) {
+            self.check_columns(&old.check_sql)?;
+            keys::must_be_free(table, &old.name)?;
+            let oid = edit.new_id().await?;
+            table.checks.push(ConstraintDescriptor { oid, not_valid: false, ..old.clone() });
+            self.copy_comments(table, old.oid, oid);
+        }
+
+        for old in
+            self.source.indexes.iter().filter(|old| old.is_public() && self.like.includes(Included::Indexes))
+        {
+            let index = self.index(edit, table, old, if old.constraint { "key" } else { "idx" }).await?;
+            table.indexes.push(index);
+        }
+        Ok(())
+    }
+
+    async fn index(
+        &self,
+        edit: &Editor<'_>,
+        table: &mut TableDescriptor,
+        old: &IndexDescriptor,
+        suffix: &str,
+    ) -> SqlResult<IndexDescriptor> {
+        let ids = old.columns.iter().map(|key| key.column_id).chain(old.stored_column_ids.iter().copied());
+        let names: Vec<&str> = ids.filter_map(|id| Some(self.source.column(id)?.name.as_str())).collect();
+        let columns = if suffix == "pkey" { String::new() } else { names.join("_") };
+
+        let mut index = IndexDescriptor {
+            id: table.next_index_id,
+            oid: edit.new_id().await?,
+            name: index::constraint_name(edit, table, None, &columns, suffix)?,
+            primary_id: 0,
+            replaces: 0,
+            partitions: Vec::new(),
+            region_column_id: 0,
+            shard_column_id: 0,
+            shard_buckets: 0,
+            shard_key_bytes: 0,
+            ..old.clone()
+        };
+        table.next_index_id += 1;
+        for id in index.columns.iter_mut().map(|key| &mut key.column_id).chain(&mut index.stored_column_ids) {
+            *id = self.new_id(*id)?;
+        }
+
+        let database = edit.database()?;
+        locality::place(&database, &table.locality, table, &mut index)?;
+        self.copy_comments(table, old.oid, index.oid);
+        Ok(index)
+    }
+
+    fn copy_comments(&self, table: &mut TableDescriptor, old: u32, new: u32) {
+        let of = |comments: &BTreeMap<u32, String>| {
+            comments
+                .get(&old)
+                .filter(|_| self.like.includes(Included::Comments))
+                .map(|text| (new, text.clone()))
+        };
+        table.index_comments.extend(of(&self.source.index_comments));
+        table.constraint_comments.extend(of(&self.source.constraint_comments));
+    }
+
+    fn check_columns(&self, sql: &str) -> SqlResult<()> {
+        let names = column_names(&planner::parse::parse_expr(sql)?);
+        let mut named = names.iter().filter_map(|name| planner::column_named(&self.source, name));
+        named.try_for_each(|column| self.new_id(column.id).map(drop))
+    }
+
+    fn new_id(&self, old: u32) -> SqlResult<u32> {
+        self.column_ids.get(&old).copied().ok_or_else(|| {
+            let name = self.source.column(old).map_or("", |column| &column.name);
+            SqlError::unsupported(format!(
+                "LIKE of an index or expression over the hidden column \"{name}\" is not supported"
+            ))
+            .with_hint("Say EXCLUDING INDEXES, CONSTRAINTS or GENERATED.")
+        })
+    }
+}

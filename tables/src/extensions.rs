@@ -1,0 +1,44 @@
+//! The extensions of a session's database, and how their functions are shown in SQL text.
+
+use crate::SessionCatalog;
+use catalog::extension::InstalledExtension;
+use catalog::reserved::PG_CATALOG_OID;
+use planner::CatalogView;
+use planner::parse::calls::rename_functions;
+
+impl SessionCatalog {
+    /// Those that CREATE EXTENSION has added.
+    pub fn extensions(&self) -> &[InstalledExtension] {
+        self.snapshot.database_by_id(self.database_id).map_or(&[], |database| database.extensions.as_slice())
+    }
+
+    pub fn extension(&self, name: &str) -> Option<&InstalledExtension> {
+        self.extensions().iter().find(|extension| extension.name == name)
+    }
+
+    pub fn schema_of_extension(&self, extension: &InstalledExtension) -> Option<String> {
+        match extension.schema_id {
+            PG_CATALOG_OID => Some("pg_catalog".to_owned()),
+            id => self.snapshot.schema_name(id),
+        }
+    }
+
+    /// The schema of an extension's function, unless the search path finds the function.
+    pub fn qualifier_of_function(&self, name: &str) -> Option<String> {
+        let schema = self.extension_schema(datum::extensions::of_function(name)?.name)?;
+        (!self.schemas(true).contains(&schema)).then_some(schema)
+    }
+
+    /// A stored expression in which this session finds the functions of extensions.
+    pub fn qualify_functions(&self, sql: &str) -> String {
+        if self.extensions().is_empty() {
+            return sql.to_owned();
+        }
+        rename_functions(sql, |schema, name| {
+            Some(crate::names::qualified(
+                &self.qualifier_of_function(name).filter(|_| schema.is_none())?,
+                name,
+            ))
+        })
+    }
+}

@@ -1,0 +1,91 @@
+//! pg_extension and its kin, and what the extensions of a database add to other tables.
+
+use super::definition::{Rows, row};
+use super::routines::{self, Routine};
+use catalog::extension::InstalledExtension;
+use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
+use datum::extensions::{self, EXTENSIONS, Extension, Home};
+use tables::SessionCatalog;
+
+const PG_PROC: u32 = 1255;
+const PG_NAMESPACE: u32 = 2615;
+const PG_EXTENSION: u32 = 3079;
+
+/// The extension as the session's database has it, if it does.
+fn installed(catalog: &SessionCatalog, extension: &Extension) -> Option<InstalledExtension> {
+    let Home::BuiltIn(oid) = extension.home else { return catalog.extension(extension.name).cloned() };
+    Some(InstalledExtension {
+        oid,
+        name: extension.name.to_owned(),
+        version: extension.version.to_owned(),
+        schema_id: PG_CATALOG_OID,
+        owner: ROOT_ROLE_ID,
+        comment: extension.comment.to_owned(),
+    })
+}
+
+fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (&'static Extension, InstalledExtension)> {
+    EXTENSIONS.iter().filter_map(|extension| Some((extension, installed(catalog, extension)?)))
+}
+
+pub fn pg_extension(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::built_in::pg_extension(rows, catalog);
+    for (extension, e) in all(catalog) {
+        row!(rows, {
+            oid: e.oid, extname: e.name, extowner: e.owner, extnamespace: e.schema_id,
+            extrelocatable: extension.home == Home::AnySchema, extversion: e.version,
+        });
+    }
+}
+
+pub fn pg_available_extensions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for e in EXTENSIONS {
+        let version = installed(catalog, e).map(|installed| installed.version);
+        row!(rows, { name: e.name, default_version: e.version, installed_version: version, comment: e.comment });
+    }
+}
+
+pub fn pg_available_extension_versions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for e in EXTENSIONS {
+        let is_relocatable = e.home == Home::AnySchema;
+        row!(rows, {
+            name: e.name, version: e.version, installed: installed(catalog, e).is_some(), superuser: true, trusted: true,
+            relocatable: is_relocatable, schema: (!is_relocatable).then_some("pg_catalog"), comment: e.comment,
+        });
+    }
+}
+
+/// pg_dump leaves out the members of an extension, and creates its schema first.
+pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (extension, e) in all(catalog) {
+        for function in extension.functions {
+            row!(rows, { classid: PG_PROC, objid: function.oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
+        }
+        if e.schema_id != PG_CATALOG_OID {
+            row!(rows, { classid: PG_EXTENSION, objid: e.oid, refclassid: PG_NAMESPACE, refobjid: e.schema_id, deptype: b'n' });
+        }
+    }
+}
+
+pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (_, e) in all(catalog).filter(|(_, e)| !e.comment.is_empty()) {
+        row!(rows, { objoid: e.oid, classoid: PG_EXTENSION, description: e.comment });
+    }
+}
+
+pub fn comment(catalog: &SessionCatalog, oid: u32) -> Option<String> {
+    all(catalog).find(|(_, e)| e.oid == oid && !e.comment.is_empty()).map(|(_, e)| e.comment)
+}
+
+/// The OID of a function's schema; `None` if it belongs to an extension that the database does not have.
+pub fn schema_of(catalog: &SessionCatalog, function: &str) -> Option<u32> {
+    match extensions::of_function(function) {
+        Some(extension) => catalog.extension(extension.name).map(|installed| installed.schema_id),
+        None => Some(PG_CATALOG_OID),
+    }
+}
+
+/// The routines of the session's database, each with the OID of its schema.
+pub fn routines(catalog: &SessionCatalog) -> impl Iterator<Item = (&'static Routine, u32)> {
+    routines::all().iter().filter_map(|routine| Some((routine, schema_of(catalog, routine.name)?)))
+}
