@@ -355,6 +355,7 @@ pub struct ColumnDescriptor {
 
 #[derive(Clone, PartialEq, Message)]
 pub struct IndexColumn {
+    /// 0: the key is `expression`.
     #[prost(uint32, tag = "1")]
     pub column_id: u32,
     #[prost(bool, tag = "2")]
@@ -365,6 +366,8 @@ pub struct IndexColumn {
     /// The OID of a `datum::operator_class::OperatorClass`; 0: the default one of the column's type.
     #[prost(uint32, tag = "55")]
     pub operator_class: u32,
+    #[prost(message, optional, tag = "330")]
+    pub expression: Option<crate::index::IndexExpression>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -392,6 +395,13 @@ pub struct IndexDescriptor {
     /// The entry also stores these columns (INCLUDE).
     #[prost(uint32, repeated, tag = "9")]
     pub stored_column_ids: Vec<u32>,
+    /// Only the rows for which it is true have entries.
+    #[prost(message, optional, boxed, tag = "330")]
+    pub predicate: Option<Box<crate::index::IndexExpression>>,
+    #[prost(bool, tag = "331")]
+    pub nulls_not_distinct: bool,
+    #[prost(enumeration = "crate::index::Method", tag = "332")]
+    pub method: i32,
     /// The primary index to whose key its entries refer; 0: `TableDescriptor::primary`.
     #[prost(uint32, tag = "10")]
     pub primary_id: u32,
@@ -648,9 +658,11 @@ impl IndexDescriptor {
         let shard = IndexColumn { column_id: self.shard_column_id, ..Default::default() };
         (self.shard_column_id != 0).then_some(shard).into_iter().chain(self.columns.iter().cloned())
     }
-    /// Whether it names a column, in its key or by INCLUDE.
+    /// Whether it names a column, in its key, in an expression or by INCLUDE.
     pub fn holds_column(&self, id: u32) -> bool {
-        self.columns.iter().any(|key| key.column_id == id) || self.stored_column_ids.contains(&id)
+        self.columns.iter().any(|key| key.column_id == id)
+            || self.stored_column_ids.contains(&id)
+            || self.input_column_ids().any(|input| input == id)
     }
     /// All shard keys, if there are few.
     pub fn shard_keys(&self) -> impl Iterator<Item = Vec<u8>> {
@@ -783,10 +795,14 @@ impl TableDescriptor {
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
     /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
-        self.all_indexes().filter(|index| index.unique && index.is_named()).filter(move |index| {
-            let declared = || index.columns.iter().map(|c| c.column_id);
-            declared().all(|id| column_ids.contains(&id))
-                && column_ids.iter().all(|id| *id == index.region_column_id || declared().any(|d| d == *id))
-        })
+        self.all_indexes().filter(|index| index.unique && index.is_named() && !index.is_computed()).filter(
+            move |index| {
+                let declared = || index.columns.iter().map(|c| c.column_id);
+                declared().all(|id| column_ids.contains(&id))
+                    && column_ids
+                        .iter()
+                        .all(|id| *id == index.region_column_id || declared().any(|d| d == *id))
+            },
+        )
     }
 }

@@ -8,6 +8,7 @@ pub mod foreign_key;
 pub mod descriptor;
 pub mod scaffold;
 pub mod rewrite;
+pub mod index;
 mod legacy;
 pub mod names;
 pub mod rights;

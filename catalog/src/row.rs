@@ -10,13 +10,16 @@
 //!
 //! row          = format u8, then for each column by ascending id: id as difference to the last (varint), datum
 //! ```
+//! With NULLS NOT DISTINCT a unique key never has the primary key's columns. The one index column of an inverted index is a term.
+//!
 //! The key columns of a table with SHARD BY begin with the shard key, a hidden generated column.
 //!
 //! An index of a REGIONAL BY ROW table has a part in each region: the row's region column chooses the domicile in the key, and is
 //! read from there, so it is in no value.
 //!
 //! A row is a slice of datums by position in `TableDescriptor::columns`. NULL columns are left out of a value unless the
-//! column has a `missing_value`, which an absent column reads as.
+//! column has a `missing_value`, which an absent column reads as. For `encode_key`, the computed keys of the index follow the
+//! table's columns, in their order.
 
 mod column;
 mod fields;
@@ -39,7 +42,7 @@ pub const INDEX_KEY_BYTES_MAX: usize = 16_000;
 /// A column within an index key.
 #[derive(Clone, Debug)]
 pub struct KeyColumn {
-    /// Position in `TableDescriptor::columns`.
+    /// Position in `TableDescriptor::columns`, or behind them if the key is computed.
     pub position: usize,
     pub ty: TypeId,
     pub descending: bool,
@@ -95,6 +98,9 @@ pub struct IndexCodec {
     /// Position of the column that chooses the part, if there are several.
     region: Option<usize>,
     unique: bool,
+    nulls_not_distinct: bool,
+    /// Positions of the columns that the keys and the predicate are computed from.
+    inputs: Vec<usize>,
     /// The declared columns, and in front of them the shard key if there is one.
     pub key_columns: Vec<KeyColumn>,
     has_shard_key: bool,
@@ -126,17 +132,21 @@ impl IndexCodec {
                 why: format!("index \"{}\" names column {id}, which the table does not have", index.name),
             })
         };
-        let key_column = |c: crate::IndexColumn| {
-            let position = position(c.column_id)?;
-            Ok::<_, CatalogError>(KeyColumn {
-                position,
-                ty: TypeId(table.columns[position].type_oid),
-                descending: c.descending,
-                nulls_reversed: c.nulls_reversed,
-            })
+        let columns_of = |index: &IndexDescriptor| {
+            let mut computed = table.columns.len();
+            if index.is_inverted() {
+                let (position, ty) = (computed, TypeId::BYTEA);
+                return Ok(vec![KeyColumn { position, ty, descending: false, nulls_reversed: false }]);
+            }
+            let key_column = |c: crate::IndexColumn| {
+                let position = if c.expression.is_some() { computed } else { position(c.column_id)? };
+                computed += usize::from(c.expression.is_some());
+                let (descending, nulls_reversed) = (c.descending, c.nulls_reversed);
+                Ok(KeyColumn { position, ty: c.sql_type(table).id, descending, nulls_reversed })
+            };
+            index.key_columns().map(key_column).collect::<Result<Vec<_>, CatalogError>>()
         };
-        let key_columns = index.key_columns().map(key_column).collect::<Result<Vec<_>, _>>()?;
-        let primary = table.primary_of(index).key_columns().map(key_column).collect::<Result<Vec<_>, _>>()?;
+        let (key_columns, primary) = (columns_of(index)?, columns_of(table.primary_of(index))?);
         let region = match index.partitions.is_empty() {
             true => None,
             false => Some(position(index.region_column_id)?),
@@ -146,6 +156,9 @@ impl IndexCodec {
             let of = |(_, c): &(usize, &ColumnDescriptor)| c.enum_id() == Some(used.type_id);
             let ty = Arc::new(used.enum_type());
             enums.extend(table.columns.iter().enumerate().filter(of).map(|(p, _)| (p, ty.clone())));
+            let computed = key_columns.iter().filter(|k| k.position >= table.columns.len());
+            let of_type = computed.filter(|k| k.ty.element().unwrap_or(k.ty).0 == used.type_id);
+            enums.extend(of_type.map(|k| (k.position, ty.clone())));
         }
         let part = |domicile: u32, region: Datum, closed: bool| Part {
             prefix: kv::key::index_prefix(DomicileId(domicile), table_id, index.id),
@@ -183,7 +196,7 @@ impl IndexCodec {
                 in_value.push(position(id)?);
             }
         }
-        in_value.retain(|p| Some(*p) != region);
+        in_value.retain(|p| Some(*p) != region && *p < table.columns.len());
         in_value.sort_by_key(|&p| table.columns[p].id);
         in_value.dedup();
         let value_columns = in_value
@@ -205,6 +218,9 @@ impl IndexCodec {
             parts,
             region,
             unique: index.unique,
+            nulls_not_distinct: index.nulls_not_distinct,
+            // A `Layout` lacks them.
+            inputs: index.input_column_ids().filter_map(|id| position(id).ok()).collect(),
             key_columns,
             has_shard_key: index.shard_column_id != 0,
             suffix,
@@ -237,8 +253,22 @@ impl IndexCodec {
 
     /// Whether a column of an entry's key is NULL, so that a unique index allows the same columns again.
     pub fn has_null(&self, key: &[u8]) -> bool {
-        let Some((_, mut rest)) = self.split(key) else { return false };
+        let Some((_, mut rest)) = self.split(key).filter(|_| !self.nulls_not_distinct) else { return false };
         self.key_columns.iter().map_while(|column| column.decode(&mut rest).ok()).any(|value| value.is_null())
+    }
+
+    /// The values of `declared_columns` in an entry's key; `None`: it is no key of this index.
+    pub fn declared_values(&self, key: &[u8]) -> Option<Vec<Datum>> {
+        let (_, mut rest) = self.split(key)?;
+        let mut values = Vec::with_capacity(self.key_columns.len());
+        for column in &self.key_columns {
+            let mut value = column.decode(&mut rest).ok()?;
+            if let Some((_, ty)) = self.enums.iter().find(|used| used.0 == column.position) {
+                ty.name(&mut value).ok()?;
+            }
+            values.push(value);
+        }
+        Some(values.split_off(values.len() - self.declared_columns().len()))
     }
 
     /// Keys with the same columns in the other parts.
@@ -258,10 +288,18 @@ impl IndexCodec {
     }
     /// Whether an entry's key and value give the column at `position`.
     pub fn covers(&self, position: usize) -> bool {
-        self.is_primary || self.carries(position, None)
+        self.is_primary || self.holds(position, None)
     }
-    /// Whether the column at `position` goes along with an entry: in its key, or among the columns (`value_ids`) of its value.
+    /// Whether a row's entries depend on the column at `position`.
+    pub fn depends_on(&self, position: usize) -> bool {
+        self.covers(position) || self.inputs.contains(&position)
+    }
+    /// Whether the column at `position` goes along with an entry: in its key, or among the columns (`value_ids`) of its value. What
+    /// is computed from a column tells of it.
     pub fn carries(&self, position: usize, value_ids: Option<&[u32]>) -> bool {
+        self.holds(position, value_ids) || self.inputs.contains(&position)
+    }
+    fn holds(&self, position: usize, value_ids: Option<&[u32]>) -> bool {
         let in_key = |columns: &[KeyColumn]| columns.iter().any(|k| k.position == position);
         let is_wanted = |id| value_ids.is_none_or(|ids| ids.contains(&id));
         self.region == Some(position)
@@ -318,7 +356,7 @@ impl IndexCodec {
             has_null |= row[column.position].is_null();
             column.encode(out, &row[column.position]);
         }
-        if !self.is_primary && (!self.unique || has_null) {
+        if !self.is_primary && (!self.unique || has_null && !self.nulls_not_distinct) {
             for column in &self.suffix {
                 column.encode(out, &row[column.position]);
             }

@@ -127,6 +127,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
     }
+    if crate::index::has_gated_index(table) {
+        used.push(Feature::ComputedIndexes);
+    }
     if table.rewrite.is_some() {
         used.push(Feature::AlterColumnType);
     }

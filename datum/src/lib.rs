@@ -17,6 +17,7 @@ pub mod function;
 pub mod functions;
 pub mod in_range;
 pub mod interval;
+pub mod inverted;
 pub mod key;
 pub mod network;
 pub mod numeric;

@@ -56,6 +56,9 @@ pub static CLASSES: &[OperatorClass] = &[
     other(4219, "bpchar_pattern_ops", 2097, T::BPCHAR),
 ];
 
+/// The classes of GIN (`inverted`). Each has a family of its own, with its name.
+pub static INVERTED_CLASSES: &[OperatorClass] = &[default(10_064, "array_ops", 2745, T::ANYARRAY)];
+
 /// The rows of `pg_opfamily`: OID and name.
 pub static FAMILIES: &[(u32, &str)] = &[
     (397, "array_ops"),
@@ -99,7 +102,7 @@ impl OperatorClass {
     }
 
     pub fn by_oid(oid: u32) -> Option<&'static OperatorClass> {
-        CLASSES.iter().find(|class| class.oid == oid)
+        CLASSES.iter().chain(INVERTED_CLASSES).find(|class| class.oid == oid)
     }
 
     pub fn default_for(ty: T) -> Option<&'static OperatorClass> {

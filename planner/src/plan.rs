@@ -210,6 +210,13 @@ pub enum ColumnConstraint {
     },
     /// Begins with this text; no row if it is NULL. The condition that it follows from stays in the filter.
     Prefix(Scalar),
+    /// Of an inverted index, whose span has only these: the rows that may meet `key operator operand`. `key` is a position in
+    /// `IndexDescriptor::columns`. The condition stays in the filter.
+    Search {
+        key: usize,
+        operator: &'static str,
+        operand: Scalar,
+    },
 }
 
 /// Rows of a computed table.
@@ -822,7 +829,10 @@ fn reads_slot(e: &Scalar) -> bool {
 impl ColumnConstraint {
     /// Whether it admits a run of values, so that later columns of the index cannot narrow the span.
     pub fn is_range(&self) -> bool {
-        matches!(self, ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_))
+        matches!(
+            self,
+            ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. }
+        )
     }
 
     /// Whether it keeps out nothing but NULL.
@@ -835,6 +845,7 @@ impl ColumnConstraint {
             ColumnConstraint::Equal(e) | ColumnConstraint::InArray(e) | ColumnConstraint::Prefix(e) => {
                 vec![e]
             }
+            ColumnConstraint::Search { operand, .. } => vec![operand],
             ColumnConstraint::In(list) => list.iter().collect(),
             ColumnConstraint::IsNull => vec![],
             ColumnConstraint::Range { low, high } => low.iter().chain(high).map(|(e, _)| e).collect(),
@@ -849,6 +860,11 @@ impl Scan {
         let [span] = &self.spans[..] else { return None };
         let [ColumnConstraint::Prefix(prefix)] = &span.columns[..] else { return None };
         (self.index_join && !self.ordered && prefix.as_const().is_none()).then_some(prefix)
+    }
+
+    /// Whether it searches an inverted index. Its operands may turn out to rule out no row: `over_primary` must then run instead.
+    pub fn is_inverted(&self) -> bool {
+        self.index().is_some_and(catalog::IndexDescriptor::is_inverted)
     }
 
     /// A scan of the whole primary index in the same regions, with the same filter.

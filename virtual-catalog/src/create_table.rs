@@ -59,7 +59,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
     }
     out.extend(owners);
     for index in table.indexes.iter().filter(|i| i.is_public() && !i.constraint) {
-        out.push(print::index_definition(&name, table, index));
+        out.push(print::index_definition(catalog, &name, table, index, planner::bind::Style::Plain));
     }
     // After the indexes, since a foreign key may refer to one of its own table.
     for key in &table.foreign_keys {

@@ -2,6 +2,7 @@
 
 use super::{foreign_keys, names, print, privileges, relations, routines};
 use datum::{Datum, DatumError, TypeId as T};
+use planner::bind::Style;
 use tables::SessionCatalog;
 
 /// The number in an argument of type oid or integer; 0 where there is none.
@@ -42,8 +43,12 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_keywords" => super::keywords::all(),
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
-            let shown = print::expression(arg_text(args, 0), arg_bool(args, 2));
-            Datum::text(catalog.name_types(shown))
+            let (text, pretty) = (arg_text(args, 0), arg_bool(args, 2));
+            let of_index =
+                pretty.then(|| relations::pretty_index_expression(catalog, arg_oid(args, 1), text)).flatten();
+            Datum::text(
+                catalog.name_types(of_index.as_deref().unwrap_or_else(|| print::expression(text, pretty))),
+            )
         }
         "pg_get_indexdef" => index_definition(catalog, args),
         "pg_get_constraintdef" => text(constraint_definition(catalog, first, arg_bool(args, 1))),
@@ -127,9 +132,9 @@ fn visible(known: bool) -> Datum {
 }
 fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
     let Some((table, index)) = catalog.snapshot.index_by_oid(arg_oid(args, 0)) else { return Datum::Null };
-    let t = &table.descriptor;
+    let (t, style) = (&table.descriptor, Style::of(arg_bool(args, 2)));
     if let Some(at) = args.get(1).and_then(Datum::as_i64).filter(|at| *at != 0) {
-        return Datum::text(print::index_column(t, index, usize::try_from(at).unwrap_or(0)));
+        return Datum::text(print::index_column(catalog, t, index, usize::try_from(at).unwrap_or(0), style));
     }
     let schema = catalog.snapshot.schema_name(t.schema_id).unwrap_or_default();
     let qualified = || print::qualified(&schema, &t.name);
@@ -137,7 +142,7 @@ fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
         true => names::relation_name(catalog, table.id).unwrap_or_else(qualified),
         false => qualified(),
     };
-    Datum::text(print::index_definition(&name, t, index))
+    Datum::text(print::index_definition(catalog, &name, t, index, style))
 }
 fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Option<String> {
     if let Some((t, index)) = catalog.snapshot.index_by_oid(oid) {
@@ -177,6 +182,11 @@ fn index_property(catalog: &SessionCatalog, oid: u32, column: u32, property: &st
     let Some(at) = (column as usize).checked_sub(1) else { return Datum::Null };
     let Some(c) = index.columns.get(at) else { return Datum::Null };
     match property {
+        "asc" | "desc" | "nulls_first" | "nulls_last" | "orderable" | "returnable" | "search_array"
+            if index.method() != catalog::index::Method::Btree =>
+        {
+            Datum::Bool(false)
+        }
         "asc" => Datum::Bool(!c.descending),
         "desc" => Datum::Bool(c.descending),
         "nulls_first" => Datum::Bool(c.descending != c.nulls_reversed),

@@ -109,8 +109,10 @@ fn plain_column(
 ) -> ColumnDescriptor {
     let mut plain = column.clone();
     let is_filled = policy::uses(table).any(|(filled, _)| filled.id == column.id);
-    let is_in_key = table.all_indexes().any(|index| index.columns.iter().any(|c| c.column_id == column.id))
-        || table.foreign_keys.iter().any(|key| key.column_ids.contains(&column.id));
+    let is_in_key = table.all_indexes().any(|index| {
+        index.columns.iter().any(|c| c.column_id == column.id)
+            || index.input_column_ids().any(|id| id == column.id)
+    }) || table.foreign_keys.iter().any(|key| key.column_ids.contains(&column.id));
     // A policy computes its column again when rows are restored under it, so only a key needs the values.
     if is_hidden(table, column) && (!is_filled || is_in_key) {
         plain.hidden = false;

@@ -6,7 +6,10 @@ use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexDescriptor, TableDesc
 use datum::Datum;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
+use planner::bind::Style;
+use planner::bind::index::{shown, shown_key};
 use planner::parse::ast::ExprKind;
+use tables::SessionCatalog;
 pub use tables::names::qualified;
 use tables::snapshot::CatalogSnapshot;
 
@@ -32,7 +35,12 @@ fn column_name(table: &TableDescriptor, id: u32) -> String {
     table.column(id).map_or_else(String::new, |c| quote_ident(&c.name))
 }
 /// The columns of an index that order its keys, with what differs from ascending order with NULLs last.
-fn key_columns(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<String> {
+fn key_columns(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    style: Style,
+) -> Vec<String> {
     let options = |descending: bool, reversed: bool| match (descending, reversed) {
         (false, false) => "",
         (false, true) => " NULLS FIRST",
@@ -43,7 +51,7 @@ fn key_columns(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<String> 
     let columns = index.columns.iter();
     columns
         .map(|c| {
-            column_name(table, c.column_id)
+            shown_key(catalog, table, c, style)
                 + &class(c.operator_class)
                 + options(c.descending, c.nulls_reversed)
         })
@@ -54,28 +62,49 @@ fn include(table: &TableDescriptor, index: &IndexDescriptor) -> String {
     if stored.is_empty() { String::new() } else { format!(" INCLUDE ({})", stored.join(", ")) }
 }
 
-/// `pg_get_indexdef`: the whole index; without the schema where `pretty` and the table is visible.
-pub fn index_definition(table_name: &str, table: &TableDescriptor, index: &IndexDescriptor) -> String {
-    format!(
-        "CREATE {}INDEX {} ON {table_name} USING btree ({}){}",
+fn nulls(index: &IndexDescriptor) -> &'static str {
+    if index.nulls_not_distinct { " NULLS NOT DISTINCT" } else { "" }
+}
+
+/// `pg_get_indexdef`: the whole index.
+pub fn index_definition(
+    catalog: &SessionCatalog,
+    table_name: &str,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    style: Style,
+) -> String {
+    let predicate =
+        index.predicate.as_ref().map(|stored| format!(" WHERE {}", shown(catalog, table, stored, style)));
+    let text = format!(
+        "CREATE {}INDEX {} ON {table_name} USING {} ({}){}{}{}",
         if index.unique { "UNIQUE " } else { "" },
         quote_ident(&index.name),
-        key_columns(table, index).join(", "),
+        index.method().name(),
+        key_columns(catalog, table, index, style).join(", "),
         include(table, index),
-    )
+        nulls(index),
+        predicate.unwrap_or_default(),
+    );
+    catalog.name_types(&text).into_owned()
 }
 /// `pg_get_indexdef` of one column, counted from 1; empty where there is none.
-pub fn index_column(table: &TableDescriptor, index: &IndexDescriptor, at: usize) -> String {
-    let ids = index.columns.iter().map(|c| c.column_id).chain(index.stored_column_ids.iter().copied());
-    at.checked_sub(1)
-        .and_then(|at| ids.into_iter().nth(at))
-        .map_or_else(String::new, |id| column_name(table, id))
+pub fn index_column(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    at: usize,
+    style: Style,
+) -> String {
+    let keys = index.columns.iter().map(|key| shown_key(catalog, table, key, style));
+    let mut all = keys.chain(index.stored_column_ids.iter().map(|id| column_name(table, *id)));
+    catalog.name_types(&at.checked_sub(1).and_then(|at| all.nth(at)).unwrap_or_default()).into_owned()
 }
 /// `pg_get_constraintdef` of a primary key or unique constraint.
 pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> String {
     let kind = if index.id == table.primary.id { "PRIMARY KEY" } else { "UNIQUE" };
     let columns: Vec<String> = index.columns.iter().map(|c| column_name(table, c.column_id)).collect();
-    format!("{kind} ({}){}", columns.join(", "), include(table, index))
+    format!("{kind}{} ({}){}", nulls(index), columns.join(", "), include(table, index))
 }
 
 /// The expression of a generated column; one that is an operator's stands in parentheses, as PostgreSQL prints it.

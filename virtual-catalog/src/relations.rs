@@ -7,7 +7,8 @@ use catalog::descriptor::ElementState;
 use catalog::rights;
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
 use datum::operator_class::OperatorClass;
-use datum::{Datum, SqlType, TypeId as T};
+use datum::{Datum, SqlType, TypeId as T, inverted};
+use planner::bind::{Style, index::shown};
 use std::sync::Arc;
 use tables::SessionCatalog;
 
@@ -15,7 +16,6 @@ pub const PG_CLASS: u32 = 1259;
 pub const PG_CONSTRAINT: u32 = 2606;
 const PG_ATTRDEF: u32 = 2604;
 const AM_HEAP: u32 = 2;
-const AM_BTREE: u32 = 403;
 
 /// Indexes that the catalog shows: not the one over hidden row ids, and not a primary index in the making.
 pub fn shown_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
@@ -56,7 +56,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
         for index in shown_indexes(t) {
             row!(rows, {
-                oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_BTREE,
+                oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: index.method().oid(),
                 relfilenode: index.oid, reltuples: tuples.clone(), relpersistence: b'p', relkind: b'i',
                 relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
                 relreplident: b'n',
@@ -154,14 +154,14 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
         for index in shown_indexes(t) {
             for (i, id) in index_columns(index).enumerate() {
-                let Some(c) = t.column(id) else { continue };
-                let a = Attribute {
-                    relation: index.oid,
-                    name: &c.name,
-                    number: count(i + 1),
-                    ..Attribute::default()
-                };
-                attribute(rows, &a, c.sql_type());
+                let (name, ty) =
+                    match (t.column(id), index.columns.get(i).and_then(|key| key.expression.as_ref())) {
+                        (Some(column), _) => (&column.name, column.sql_type()),
+                        (None, Some(expression)) => (&expression.name, T(expression.type_oid).plain()),
+                        (None, None) => continue,
+                    };
+                let a = Attribute { relation: index.oid, name, number: count(i + 1), ..Attribute::default() };
+                attribute(rows, &a, ty);
             }
         }
     }
@@ -178,18 +178,41 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         }
     }
 }
-/// Key columns, then stored ones.
+/// Key columns, then stored ones; 0 stands for an expression.
 fn index_columns(index: &IndexDescriptor) -> impl Iterator<Item = u32> {
     index.columns.iter().map(|c| c.column_id).chain(index.stored_column_ids.iter().copied())
+}
+
+/// `indexprs` and `indpred`, which hold SQL text.
+fn index_expressions(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    style: Style,
+) -> [Option<String>; 2] {
+    let text = |expression| shown(catalog, table, expression, style);
+    let keys: Vec<String> =
+        index.columns.iter().filter_map(|key| key.expression.as_ref()).map(text).collect();
+    [(!keys.is_empty()).then(|| keys.join(", ")), index.predicate.as_deref().map(text)]
+}
+
+/// The pretty form of `indexprs` or `indpred` of one of a table's indexes; `None`: the text is neither.
+pub fn pretty_index_expression(catalog: &SessionCatalog, table_id: u32, text: &str) -> Option<String> {
+    let table = catalog.snapshot.table(table_id)?.descriptor;
+    table.indexes.iter().find_map(|index| {
+        let plain = index_expressions(catalog, &table, index, Style::Plain);
+        let at = plain.iter().position(|plain| plain.as_deref() == Some(text))?;
+        index_expressions(catalog, &table, index, Style::Pretty)[at].take()
+    })
 }
 
 pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
         for index in shown_indexes(t) {
-            let key_types = || {
-                index.columns.iter().map(|c| t.column(c.column_id).map_or(T::UNKNOWN, |c| c.sql_type().id))
-            };
+            let key_types = || index.columns.iter().map(|key| key.sql_type(t).id);
+            let [indexprs, indpred] = index_expressions(catalog, t, index, Style::Plain);
             let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
+                0 if index.is_inverted() => inverted::Class::listed(ty, 0).map_or(0, |class| class.oid),
                 0 => OperatorClass::default_for(ty).map_or(0, |class| class.oid),
                 named => named,
             };
@@ -201,6 +224,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 indexrelid: index.oid, indrelid: id, indnatts: count(index_columns(index).count()),
                 indnkeyatts: count(index.columns.len()), indisunique: index.unique || primary, indisprimary: primary,
+                indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
                 indimmediate: true, indisvalid: index.is_public(),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
@@ -286,7 +310,8 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 });
             }
             let class = if constraints.contains(&index.oid) { PG_CONSTRAINT } else { PG_CLASS };
-            for column in index_columns(index) {
+            let inputs = index.expressions().flat_map(|expression| expression.column_ids.iter().copied());
+            for column in index_columns(index).filter(|id| *id != 0).chain(inputs) {
                 row!(rows, {
                     classid: class, objid: index.oid, refclassid: PG_CLASS, refobjid: id,
                     refobjsubid: i32::from(attnum(column)), deptype: b'a',
@@ -369,7 +394,7 @@ pub fn pg_indexes(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for index in shown_indexes(t) {
             row!(rows, {
                 schemaname: &schema, tablename: &t.name, indexname: &index.name,
-                indexdef: print::index_definition(&print::qualified(&schema, &t.name), t, index),
+                indexdef: print::index_definition(catalog, &print::qualified(&schema, &t.name), t, index, Style::Plain),
             });
         }
     }

@@ -3,6 +3,7 @@
 use super::definition::{Rows, count, oid_vector, row};
 use super::routines;
 use catalog::EnumDescriptor;
+use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use datum::function::{CastContext, Volatility};
 use datum::operator_class::{self, OperatorClass};
@@ -13,7 +14,6 @@ use std::sync::OnceLock;
 use tables::SessionCatalog;
 
 const LANGUAGE_INTERNAL: u32 = 12;
-const AM_BTREE: u32 = 403;
 /// The collations of PostgreSQL that we order by: all by bytes.
 const COLLATIONS: [(u32, &str, u8); 3] = [(100, "default", b'd'), (950, "C", b'c'), (951, "POSIX", b'c')];
 
@@ -221,7 +221,9 @@ pub fn pg_aggregate(rows: &mut Rows<'_>) {
 }
 pub fn pg_am(rows: &mut Rows<'_>) {
     row!(rows, { oid: 2u32, amname: "heap", amhandler: 3u32, amtype: b't' });
-    row!(rows, { oid: AM_BTREE, amname: "btree", amhandler: 330u32, amtype: b'i' });
+    for (method, handler) in Method::ALL.into_iter().zip([330u32, 331, 333, 335]) {
+        row!(rows, { oid: method.oid(), amname: method.name(), amhandler: handler, amtype: b'i' });
+    }
 }
 pub fn pg_collation(rows: &mut Rows<'_>) {
     for (oid, name, provider) in COLLATIONS {
@@ -233,17 +235,21 @@ pub fn pg_collation(rows: &mut Rows<'_>) {
     }
 }
 pub fn pg_opclass(rows: &mut Rows<'_>) {
-    for &OperatorClass { oid, name, family, input, is_default } in operator_class::CLASSES {
+    let btree = operator_class::CLASSES.iter().map(|class| (Method::Btree, class));
+    let all = btree.chain(operator_class::INVERTED_CLASSES.iter().map(|class| (Method::Gin, class)));
+    for (method, &OperatorClass { oid, name, family, input, is_default }) in all {
         row!(rows, {
-            oid: oid, opcmethod: AM_BTREE, opcname: name, opcnamespace: PG_CATALOG_OID, opcowner: ROOT_ROLE_ID,
+            oid: oid, opcmethod: method.oid(), opcname: name, opcnamespace: PG_CATALOG_OID, opcowner: ROOT_ROLE_ID,
             opcfamily: family, opcintype: input, opcdefault: is_default,
         });
     }
 }
 pub fn pg_opfamily(rows: &mut Rows<'_>) {
-    for &(oid, name) in operator_class::FAMILIES {
+    let btree = operator_class::FAMILIES.iter().map(|&(oid, name)| (Method::Btree, oid, name));
+    let gin = operator_class::INVERTED_CLASSES.iter().map(|class| (Method::Gin, class.family, class.name));
+    for (method, oid, name) in btree.chain(gin) {
         row!(rows, {
-            oid: oid, opfmethod: AM_BTREE, opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
+            oid: oid, opfmethod: method.oid(), opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
         });
     }
 }

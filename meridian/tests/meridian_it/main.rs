@@ -15,6 +15,7 @@ mod demo;
 mod drivers;
 mod foreign_key_regions;
 mod foreign_keys;
+mod indexes;
 mod joins;
 mod fragments;
 mod known_places;

@@ -360,36 +360,9 @@ impl Binder<'_> {
                     .at(c.at));
                 }
             }
-            ConflictTarget::Columns(list) => {
-                let mut ids = Vec::new();
-                for e in list {
-                    let ExprKind::Column(parts) = &e.kind else {
-                        return Err(PlanError::not_supported("an expression as arbiter").at(e.at));
-                    };
-                    let name = parts.last().map_or("", String::as_str);
-                    let Some(col) = column_named(descriptor, name) else {
-                        return error(
-                            PlanErrorKind::UndefinedColumn(format!("column \"{name}\" does not exist")),
-                            e.at,
-                        );
-                    };
-                    ids.push(col.id);
-                }
-                ids.sort_unstable();
-                ids.dedup();
-                for i in unique() {
-                    let mut keys: Vec<u32> = i.columns.iter().map(|k| k.column_id).collect();
-                    keys.sort_unstable();
-                    if keys == ids {
-                        arbiters.push(i.id);
-                    }
-                }
-                if arbiters.is_empty() {
-                    let what =
-                        "there is no unique or exclusion constraint matching the ON CONFLICT specification"
-                            .to_string();
-                    return error(PlanErrorKind::InvalidColumnReference(what), 0);
-                }
+            ConflictTarget::Keys(keys, condition) => {
+                let alias = s.alias.as_deref().unwrap_or(&descriptor.name);
+                arbiters = self.arbiters(descriptor, alias, keys, condition.as_deref())?;
             }
             ConflictTarget::Constraint(name) => match unique().find(|i| i.name == *name) {
                 Some(i) => arbiters.push(i.id),

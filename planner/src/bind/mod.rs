@@ -2,9 +2,11 @@
 //! PostgreSQL's parse analysis. Columns carry identities unique in the statement; `rules` turns them into positions.
 
 mod aggregate;
+mod arbiter;
 mod assign;
 mod call;
 pub mod conversion;
+mod deparse;
 mod direct_arguments;
 mod dml;
 mod expr;
@@ -12,6 +14,7 @@ mod from;
 mod generated;
 mod group;
 mod hypothetical;
+pub mod index;
 mod query;
 mod recursive;
 mod residency;
@@ -24,6 +27,7 @@ mod target_reads;
 mod types;
 mod whole_row;
 
+pub use deparse::Style;
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use shown_default::shown_default;
 pub use statement::{bind, constant, execute_arguments};

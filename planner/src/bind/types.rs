@@ -5,7 +5,7 @@ use super::scope::REGION_TYPE;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, TypeName};
-use crate::parse::ddl::{AlterTable, ColumnDef, Ddl, TableConstraint};
+use crate::parse::ddl::{AlterTable, ColumnDef, Ddl, IndexKey, TableConstraint};
 use crate::parse::types;
 use crate::scalar::Scalar;
 use catalog::ColumnDescriptor;
@@ -60,6 +60,13 @@ impl Binder<'_> {
                 AlterTable::AddConstraint(c) => self.mark_constraint(c),
                 _ => Ok(()),
             }),
+            Ddl::CreateIndex(index) => {
+                let keys = index.columns.iter_mut().filter_map(|column| match &mut column.key {
+                    IndexKey::Expression(written) => Some(written),
+                    IndexKey::Column(_) => None,
+                });
+                keys.chain(&mut index.predicate).try_for_each(|written| self.mark_types(&mut written.sql))
+            }
             _ => Ok(()),
         }
     }

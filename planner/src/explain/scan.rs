@@ -32,12 +32,17 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     let fetch: Vec<String> =
         scan.fetch.iter().map(|id| t.column(*id).map_or("?".into(), |c| c.name.clone())).collect();
     let condition = |span: &IndexSpan| {
-        let columns = index.into_iter().flat_map(|i| i.key_columns());
-        let name = |id: u32| t.column(id).map_or("?", |c| &c.name);
-        let shown =
-            |(_, k): &(_, catalog::IndexColumn)| index.is_some_and(|i| i.shard_column_id != k.column_id);
-        let keys = span.columns.iter().zip(columns).filter(shown);
-        let parts: Vec<String> = keys.map(|(c, k)| constraint(name(k.column_id), c)).collect();
+        let columns: Vec<catalog::IndexColumn> = index.into_iter().flat_map(|i| i.key_columns()).collect();
+        let part = |(at, c): (usize, &ColumnConstraint)| {
+            let key = columns.get(if let ColumnConstraint::Search { key, .. } = c { *key } else { at })?;
+            let name = match &key.expression {
+                Some(expression) => crate::bind::index::with_names(t, expression),
+                None if index?.shard_column_id == key.column_id => return None,
+                None => t.column(key.column_id)?.name.clone(),
+            };
+            Some(constraint(&name, c))
+        };
+        let parts: Vec<String> = span.columns.iter().enumerate().filter_map(part).collect();
         parts.join(" AND ")
     };
     // Of a shard alone there is nothing to say here.
@@ -67,6 +72,7 @@ fn constraint(name: &str, c: &ColumnConstraint) -> String {
         ColumnConstraint::In(l) => format!("{name} IN ({})", list(&l.iter().map(v).collect::<Vec<_>>())),
         ColumnConstraint::InArray(a) => format!("{name} = ANY ({})", v(a)),
         ColumnConstraint::Prefix(e) => format!("{name} ^@ {}", v(e)),
+        ColumnConstraint::Search { operator, operand, .. } => format!("{name} {operator} {}", v(operand)),
         ColumnConstraint::IsNull => format!("{name} IS NULL"),
         c if c.is_not_null() => format!("{name} IS NOT NULL"),
         ColumnConstraint::Range { low, high } => {

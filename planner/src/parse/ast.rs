@@ -461,7 +461,8 @@ pub struct ConflictClause {
 #[derive(Clone, Debug)]
 pub enum ConflictTarget {
     None,
-    Columns(Vec<Expr>),
+    /// The keys of a unique index, and a condition that implies its predicate.
+    Keys(Vec<Expr>, Option<Box<Expr>>),
     Constraint(String),
 }
 

@@ -3,6 +3,7 @@
 
 use super::ast::{Expr, Statement, TypeName};
 use catalog::foreign_key::{Action, Timing};
+use catalog::index::Method;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
 use datum::{SqlType, TypeId};
@@ -390,6 +391,7 @@ pub enum TableConstraint {
         name: Option<String>,
         columns: Vec<String>,
         include: Vec<String>,
+        nulls_not_distinct: bool,
     },
     /// `using_index`: ALTER TABLE ... ADD CONSTRAINT ... USING INDEX.
     UsingIndex {
@@ -552,13 +554,29 @@ pub struct CreateIndex {
     pub if_not_exists: bool,
     pub unique: bool,
     pub concurrently: bool,
+    pub method: Method,
     pub columns: Vec<IndexColumnDef>,
     pub include: Vec<String>,
+    pub nulls_not_distinct: bool,
+    pub predicate: Option<WrittenExpr>,
+}
+
+/// An expression that will be kept as text.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WrittenExpr {
+    pub sql: String,
+    pub expr: Box<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum IndexKey {
+    Column(String),
+    Expression(WrittenExpr),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexColumnDef {
-    pub name: String,
+    pub key: IndexKey,
     pub operator_class: Option<&'static OperatorClass>,
     pub descending: bool,
     pub nulls_first: bool,

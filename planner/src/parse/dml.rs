@@ -47,16 +47,13 @@ impl Parser<'_> {
         if self.eat_all(&["on", "conflict"]) {
             let mut target = ConflictTarget::None;
             if self.is_punct('(') {
-                target = ConflictTarget::Columns(self.paren_list(|p| {
-                    let e = p.expr()?;
-                    if p.is_name() {
-                        return Err(PlanError::not_supported("an operator class in ON CONFLICT").at(p.at()));
-                    }
-                    Ok(e)
-                })?);
-                if self.is("where") {
-                    return Err(PlanError::not_supported("a partial index as arbiter").at(self.at()));
-                }
+                let keys = self.paren_list(|p| {
+                    let key = p.expr()?;
+                    // All classes of a type have the same equality.
+                    p.operator_class(catalog::index::Method::Btree)?;
+                    Ok(key)
+                })?;
+                target = ConflictTarget::Keys(keys, self.index_predicate()?.map(|written| written.expr));
             } else if self.eat_all(&["on", "constraint"]) {
                 target = ConflictTarget::Constraint(self.name()?);
             }

@@ -11,6 +11,7 @@ mod expr;
 mod foreign_key;
 mod grant;
 mod ignored;
+mod index;
 mod lexer;
 pub mod normal_form;
 mod parser;

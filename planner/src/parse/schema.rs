@@ -1,13 +1,11 @@
 //! CREATE, ALTER, DROP, COMMENT and their kin; tables and privileges have files of their own.
 
-use super::ast::*;
 use super::ddl::*;
 use super::lexer::Tok;
 use super::parser::Parser;
 use super::types::{resolve_or_defer, resolve_type};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use datum::TypeId;
-use datum::operator_class::OperatorClass;
 
 impl Parser<'_> {
     /// A schema statement, if the first word begins one.
@@ -287,19 +285,6 @@ impl Parser<'_> {
         Ok(Ddl::AlterType { name, action })
     }
 
-    fn operator_class(&mut self) -> Result<Option<&'static OperatorClass>> {
-        if !self.is_name() || self.is("nulls") {
-            return Ok(None);
-        }
-
-        let name = self.object_name()?;
-        let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
-        OperatorClass::by_name(&name.name).filter(|_| is_built_in).map(Some).ok_or_else(|| {
-            let text = format!("operator class \"{name}\" does not exist for access method \"btree\"");
-            PlanError::new(PlanErrorKind::UndefinedObject(text))
-        })
-    }
-
     fn create_index(&mut self, unique: bool) -> Result<Ddl> {
         let concurrently = self.eat("concurrently");
         let if_not_exists = self.eat_if_not_exists();
@@ -307,66 +292,26 @@ impl Parser<'_> {
         self.expect("on")?;
         self.eat("only");
         let table = self.object_name()?;
-        if self.eat("using") {
-            let at = self.at();
-            let method = self.name()?;
-            if method != "btree" {
-                return Err(PlanError::not_supported(format!("access method \"{method}\"")).at(at));
-            }
-        }
-        let columns = self.paren_list(|p| {
-            let at = p.at();
-            let expr = p.restricted_expr()?;
-            if let ExprKind::Collate { collation, .. } = &expr.kind {
-                p.ignore_collation(collation.last().map_or("", String::as_str));
-            }
-            let name = match expr.kind {
-                ExprKind::Column(mut parts) if parts.len() == 1 => parts.remove(0),
-                ExprKind::Collate { expr, .. } => match expr.kind {
-                    ExprKind::Column(mut parts) if parts.len() == 1 => parts.remove(0),
-                    _ => return Err(PlanError::not_supported("an index on an expression").at(at)),
-                },
-                _ => return Err(PlanError::not_supported("an index on an expression").at(at)),
-            };
-            if p.eat("collate") {
-                p.collation()?;
-            }
-            let operator_class = p.operator_class()?;
-            let descending = p.eat("desc");
-            if !descending {
-                p.eat("asc");
-            }
-            let nulls_first = if p.eat("nulls") {
-                let first = p.eat("first");
-                if !first {
-                    p.expect("last")?;
-                }
-                first
-            } else {
-                descending
-            };
-            Ok(IndexColumnDef { name, operator_class, descending, nulls_first })
-        })?;
-        let include = if self.eat("include") { self.paren_names()? } else { vec![] };
-        if self.eat_all(&["nulls", "not", "distinct"]) {
-            return Err(PlanError::not_supported("NULLS NOT DISTINCT").at(self.at()));
-        }
-        self.eat_all(&["nulls", "distinct"]);
+        let method = self.access_method()?;
+        let columns = self.paren_list(|p| p.index_column(method))?;
+        let include = self.included_columns()?;
+        let nulls_not_distinct = self.nulls_not_distinct();
         self.storage_parameters()?;
         if self.eat("tablespace") {
             self.tablespace()?;
         }
-        if self.is("where") {
-            return Err(PlanError::not_supported("a partial index").at(self.at()));
-        }
+        let predicate = self.index_predicate()?;
         Ok(Ddl::CreateIndex(CreateIndex {
             name,
             table,
             if_not_exists,
             unique,
             concurrently,
+            method,
             columns,
             include,
+            nulls_not_distinct,
+            predicate,
         }))
     }
 

@@ -172,14 +172,8 @@ impl Parser<'_> {
         let at = self.at();
         let constraint = if self.eat_all(&["primary", "key"]) || self.is("unique") {
             let primary = !self.eat("unique");
-            if !primary && self.is("nulls") {
-                self.pos += 1;
-                if self.eat("not") {
-                    return Err(PlanError::not_supported("NULLS NOT DISTINCT").at(at));
-                }
-                self.expect("distinct")?;
-            }
-            if self.eat_all(&["using", "index"]) {
+            let nulls_not_distinct = !primary && self.nulls_not_distinct();
+            if !nulls_not_distinct && self.eat_all(&["using", "index"]) {
                 TableConstraint::UsingIndex { name, primary, index: self.name()? }
             } else {
                 let columns = self.paren_names()?;
@@ -191,7 +185,7 @@ impl Parser<'_> {
                 if primary {
                     TableConstraint::PrimaryKey { name, columns, include }
                 } else {
-                    TableConstraint::Unique { name, columns, include }
+                    TableConstraint::Unique { name, columns, include, nulls_not_distinct }
                 }
             }
         } else if self.eat("check") {
@@ -282,8 +276,10 @@ impl Parser<'_> {
                 };
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.eat("unique") {
+                let nulls_not_distinct = self.nulls_not_distinct();
                 self.storage_parameters()?;
                 let c = TableConstraint::Unique {
+                    nulls_not_distinct,
                     name: constraint_name,
                     columns: vec![name.clone()],
                     include: vec![],

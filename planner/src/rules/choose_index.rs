@@ -3,6 +3,7 @@
 
 use super::compare_indexes::Offer;
 use super::implied_span::Confinement;
+use super::index_candidate::{Candidate, OrderKey, Subject, over_indexed_scan};
 use super::joins::equality;
 use super::{Rules, shard_key, used_by};
 use crate::eval::eval;
@@ -73,15 +74,10 @@ impl Rules<'_, '_> {
                 return;
             }
             RelKind::Sort { input, keys, .. } => {
-                let keys = keys.clone();
-                let mut chosen = None;
-                if let Some((scan, map)) = scan_with_columns(input) {
-                    let order = keys
-                        .iter()
-                        .map(|k| Some((map(column_of(&k.expr)?)?, k.descending, k.nulls_first)))
-                        .collect::<Option<Vec<_>>>();
-                    chosen = order.map(|keys| self.choose_for(scan, Some(&keys), &[], wanted));
-                }
+                let order: Option<Vec<OrderKey>> = keys.iter().map(|key| order_key(input, key)).collect();
+                let chosen = order
+                    .zip(scan_below(input))
+                    .map(|(order, scan)| self.choose_for(scan, Some(&order), &[], wanted));
                 match chosen {
                     Some(true) => {
                         let inner = std::mem::replace(&mut **input, Rel::one_row());
@@ -132,11 +128,11 @@ impl Rules<'_, '_> {
         by_span.then_some(trial)
     }
 
-    /// Chooses for one scan; `order`: keys (column id, descending, nulls first) that the rows should come in. Returns whether they do.
+    /// Chooses for one scan; `order`: keys that the rows should come in. Returns whether they do.
     pub(super) fn choose_for(
         &mut self,
         s: &mut Scan,
-        order: Option<&[(u32, bool, bool)]>,
+        order: Option<&[OrderKey]>,
         extra: &[Scalar],
         wanted: Wanted,
     ) -> bool {
@@ -146,10 +142,12 @@ impl Rules<'_, '_> {
         let mut choices: Vec<(i64, Choice, Option<bool>)> = Vec::new();
         let usable = std::iter::once(&table.primary).chain(table.indexes.iter().filter(|i| i.is_public()));
         for index in usable {
-            let choice = self.match_index(s, &table, index, &conditions, order);
-            let reverse = order.and_then(|keys| satisfied(&table, index, &choice.span, keys));
-            let mut score = narrowing(index, &choice.span);
-            let is_whole = choice.span.columns.iter().all(ColumnConstraint::is_not_null);
+            let Some(candidate) = self.candidate(s, index, &conditions) else { continue };
+            let choice = self.match_index(s, &table, &candidate, &conditions, order);
+            let reverse = order.and_then(|keys| satisfied(&table, &candidate, &choice.span, keys));
+            let mut score = narrowing(&candidate.index, &choice.span);
+            score += if index.predicate.is_some() { 35 } else { 0 };
+            let is_whole = choice.span.columns.iter().all(ColumnConstraint::is_not_null) && index.is_total();
             if order.is_some() && reverse.is_none() && is_whole && index.id != table.primary.id {
                 continue;
             }
@@ -180,7 +178,7 @@ impl Rules<'_, '_> {
             let (_, choice, reverse) = choices.swap_remove(at);
             (choice, reverse)
         } else {
-            (self.match_index(s, &table, &table.primary, &[], None), None)
+            (self.match_index(s, &table, &Candidate::plain(s, &table.primary, &[]), &[], None), None)
         };
 
         let is_open = choice.span.region.is_none() && !table.primary.partitions.is_empty();
@@ -209,14 +207,15 @@ impl Rules<'_, '_> {
         &mut self,
         s: &Scan,
         table: &TableDescriptor,
-        index: &IndexDescriptor,
+        candidate: &Candidate<'_>,
         conditions: &[Scalar],
-        order: Option<&[(u32, bool, bool)]>,
+        order: Option<&[OrderKey]>,
     ) -> Choice {
-        let mut span = IndexSpan::default();
+        let index = &*candidate.index;
+        let mut span = IndexSpan { columns: candidate.searches.clone(), ..IndexSpan::default() };
         let mut used = Vec::new();
         let mut pinned = 0;
-        let mut declared = &index.columns[..];
+        let mut declared = if index.is_inverted() { &[] } else { &index.columns[..] };
         let mut every_shard = false;
         if index.shard_column_id != 0 {
             match self.shards(s, index, conditions) {
@@ -234,14 +233,13 @@ impl Rules<'_, '_> {
         // The region column's place in the key if nothing is said of it.
         let mut any_region = None;
         for k in declared {
-            let Some(column) = table.column(k.column_id) else { break };
-            let Some(p) = s.fetch.iter().position(|f| *f == k.column_id) else { break };
-            let mut found = self.constraint(s.fetch_ids[p], column, conditions, &s.fetch_ids);
-            let mut without_null = not_null(s.fetch_ids[p], conditions).peekable();
+            let Some((column, id)) = candidate.column(s, k.column_id) else { break };
+            let mut found = self.constraint(id, column, &candidate.conditions, &candidate.own);
+            let mut without_null = not_null(id, &candidate.conditions).peekable();
             // Of use where rows are wanted in the column's order.
             if found.is_none()
                 && without_null.peek().is_some()
-                && order.is_some_and(|keys| keys.iter().any(|key| key.0 == k.column_id))
+                && order.is_some_and(|keys| keys.iter().any(|key| candidate.column_id(key) == k.column_id))
             {
                 let constraint = ColumnConstraint::Range { low: None, high: None };
                 found = Some(Found { constraint, used: vec![] });
@@ -282,6 +280,13 @@ impl Rules<'_, '_> {
             used.extend(found.used);
             span.region = Some(found.constraint);
         }
+        // Such a scan may turn to the primary index when it runs, with the same filter.
+        if !matches!(
+            span.columns.first(),
+            Some(ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. })
+        ) {
+            used.extend(&candidate.proven);
+        }
         let primary = index.id == table.primary.id;
         let held = |id: u32| {
             primary
@@ -290,10 +295,12 @@ impl Rules<'_, '_> {
                 || index.stored_column_ids.contains(&id)
                 || table.primary.columns.iter().any(|k| k.column_id == id)
         };
-        let named: HashSet<usize> = conditions.iter().flat_map(used_by).collect();
+        let left = conditions.iter().enumerate().filter(|(at, _)| !used.contains(at));
+        let named: HashSet<usize> = left.flat_map(|(_, condition)| used_by(condition)).collect();
         let is_asked_for = |id: &usize| self.needed.contains(id) || named.contains(id);
         let mut fetched = s.fetch.iter().zip(&s.fetch_ids);
-        let covered = fetched.all(|(c, id)| held(*c) || !is_asked_for(id)) && (primary || s.lock.is_none());
+        let covered = fetched.all(|(c, id)| held(*c) || !is_asked_for(id))
+            && (primary || s.lock.is_none() && !index.is_inverted());
         let unique = (index.unique || primary) && pinned == index.columns.len();
         Choice { index_id: index.id, span, used, unique, covered }
     }
@@ -419,8 +426,18 @@ impl Rules<'_, '_> {
     }
 }
 
+/// A key of a sort above `input`, if an index may have that order.
+fn order_key(input: &mut Rel, key: &SortKey) -> Option<OrderKey> {
+    let column = column_of(&key.expr).and_then(|id| scan_with_columns(input)?.1(id));
+    let subject = match column {
+        Some(id) => Subject::Column(id),
+        None => Subject::Expression(over_indexed_scan(input, &key.expr)?),
+    };
+    Some(OrderKey { subject, descending: key.descending, nulls_first: key.nulls_first })
+}
+
 /// Names none of the scan's own columns and may be computed beforehand.
-fn independent(value: &Scalar, own: &[usize]) -> bool {
+pub(super) fn independent(value: &Scalar, own: &[usize]) -> bool {
     !super::is_volatile(value) && used_by(value).iter().all(|c| !own.contains(c))
 }
 
@@ -433,6 +450,7 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
         _ if key.column_id == index.shard_column_id => 0,
         ColumnConstraint::Equal(_) => 100,
         ColumnConstraint::In(_) | ColumnConstraint::InArray(_) => 90,
+        ColumnConstraint::Search { .. } => 70,
         ColumnConstraint::IsNull => 60,
         ColumnConstraint::Range { low: Some(_), high: Some(_) } => 50,
         ColumnConstraint::Prefix(prefix) if prefix.as_const().is_some() => 50,
@@ -471,10 +489,11 @@ fn all_regions(
 /// Whether an index's order is the wanted one, given equality on a prefix; `Some(true)`: read backwards.
 fn satisfied(
     table: &TableDescriptor,
-    index: &IndexDescriptor,
+    candidate: &Candidate<'_>,
     span: &IndexSpan,
-    keys: &[(u32, bool, bool)],
+    keys: &[OrderKey],
 ) -> Option<bool> {
+    let index = Some(&*candidate.index).filter(|index| !index.is_inverted())?;
     let fixed = span.columns.iter().take_while(|c| matches!(c, ColumnConstraint::Equal(_))).count();
     // lists give several runs, which are not one order
     if span.columns[fixed..].iter().any(|c| !c.is_range()) {
@@ -483,13 +502,17 @@ fn satisfied(
     let fixed_ids: Vec<u32> = index.key_columns().take(fixed).map(|k| k.column_id).collect();
     let mut rest = index.key_columns().skip(fixed);
     let mut reverse: Option<bool> = None;
-    for (id, descending, nulls_first) in keys {
+    for key in keys {
+        let (id, OrderKey { descending, nulls_first, .. }) = (&candidate.column_id(key), key);
         if fixed_ids.contains(id) {
             continue;
         }
         let Some(k) = rest.next() else {
-            // a unique index read to its end leaves nothing to order
-            return if index.unique || index.id == table.primary.id {
+            // A unique index read to its end leaves nothing to order, unless several keys may have NULL.
+            let mut open = index.key_columns().skip(span.columns.len());
+            let is_strict = index.nulls_not_distinct
+                || open.all(|k| table.column(k.column_id).is_some_and(|c| c.not_null));
+            return if index.unique && is_strict || index.id == table.primary.id {
                 Some(reverse.unwrap_or(false))
             } else {
                 None

@@ -44,6 +44,7 @@ impl Rules<'_, '_> {
                 ColumnConstraint::IsNull => vec![Scalar::constant(Datum::Null, TypeId(column.type_oid))],
                 ColumnConstraint::InArray(_)
                 | ColumnConstraint::Range { .. }
+                | ColumnConstraint::Search { .. }
                 | ColumnConstraint::Prefix(_) => return None,
             };
             if rows.len() * values.len() > COMPUTED_MAX {

@@ -214,7 +214,7 @@ fn indexed_by(rel: &Rel, id: usize) -> Option<&TableRef> {
         && let Some(at) = s.fetch_ids.iter().position(|f| *f == id)
     {
         let first = |i: &catalog::IndexDescriptor| i.columns.first().map(|k| k.column_id);
-        let mut usable = s.table.descriptor.all_indexes().filter(|i| i.is_public());
+        let mut usable = s.table.descriptor.all_indexes().filter(|i| i.is_public() && i.is_total());
         return usable.any(|i| first(i) == Some(s.fetch[at])).then_some(&s.table);
     }
     rel.inputs().into_iter().find_map(|input| indexed_by(input, id))

@@ -11,7 +11,9 @@ mod fold;
 mod group_subqueries;
 mod hoist_subqueries;
 mod hold_repeated;
+mod implication;
 mod implied_span;
+mod index_candidate;
 mod inline_ctes;
 mod joins;
 mod number_columns;
@@ -24,6 +26,7 @@ mod split_or;
 mod unnest_subqueries;
 
 pub use fold::fold;
+pub use implication::implies;
 pub use number_columns::number_scalar;
 
 use crate::bind::Binder;
@@ -54,6 +57,7 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
                 match c {
                     ColumnConstraint::Equal(e)
                     | ColumnConstraint::InArray(e)
+                    | ColumnConstraint::Search { operand: e, .. }
                     | ColumnConstraint::Prefix(e) => out.push(e),
                     ColumnConstraint::In(list) => out.extend(list),
                     ColumnConstraint::IsNull => {}

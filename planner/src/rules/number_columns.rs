@@ -53,6 +53,7 @@ pub fn number_rel(rel: &mut Rel, outer: &mut Vec<Vec<usize>>) -> Result<()> {
                 match c {
                     ColumnConstraint::Equal(e)
                     | ColumnConstraint::InArray(e)
+                    | ColumnConstraint::Search { operand: e, .. }
                     | ColumnConstraint::Prefix(e) => number(e, &[], outer)?,
                     ColumnConstraint::In(list) => list.iter_mut().try_for_each(|e| number(e, &[], outer))?,
                     ColumnConstraint::IsNull => {}

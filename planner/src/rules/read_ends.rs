@@ -2,6 +2,7 @@
 //! nothing else reads these, each as a subquery that is evaluated once, and not all rows.
 
 use super::choose_index::{Wanted, column_of, scan_with_columns};
+use super::index_candidate::{OrderKey, Subject};
 use super::{Rules, used_by};
 use crate::bind::resolve::is_binary_coercible;
 use crate::plan::*;
@@ -61,7 +62,7 @@ impl Rules<'_, '_> {
         let not_null = (!column.not_null).then(|| Scalar::IsNull { arg: Box::new(value), negated: true });
         let is_ordered = self.choose_for(
             &mut scan,
-            Some(&[(column_id, descending, false)]),
+            Some(&[OrderKey { subject: Subject::Column(column_id), descending, nulls_first: false }]),
             not_null.as_slice(),
             Wanted::First,
         );

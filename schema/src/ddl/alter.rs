@@ -441,8 +441,8 @@ async fn add_constraint(
     constraint: &TableConstraint,
 ) -> SqlResult<()> {
     match constraint {
-        TableConstraint::PrimaryKey { name, columns, .. } => {
-            keys::add_primary_key(edit, id, table, name.as_deref(), columns).await
+        TableConstraint::PrimaryKey { name, columns, include } => {
+            keys::add_primary_key(edit, id, table, name.as_deref(), columns, include).await
         }
         TableConstraint::UsingIndex { name, primary: true, index } => {
             keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
@@ -450,8 +450,9 @@ async fn add_constraint(
         TableConstraint::UsingIndex { name, primary: false, index } => {
             keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
         }
-        TableConstraint::Unique { name, columns, include } => {
-            let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+        TableConstraint::Unique { name, columns, include, nulls_not_distinct } => {
+            let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            index.nulls_not_distinct = *nulls_not_distinct;
             index::add(edit, id, table, index).await
         }
         TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,

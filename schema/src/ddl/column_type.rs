@@ -115,6 +115,7 @@ pub async fn change(
         table.columns[at] = new;
     }
 
+    super::index_keys::follow_types(edit, &mut table)?;
     if !assignments.is_empty() {
         draft::add_step(edit, &mut table, before, assignments)?;
     }
@@ -164,10 +165,6 @@ fn check_use(table: &TableDescriptor, new: &ColumnDescriptor) -> SqlResult<()> {
     if new.identity != 0 && !is_integer(ty) {
         let text = "identity column type must be smallint, integer, or bigint";
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text));
-    }
-    if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.column_id == new.id) {
-        super::index::must_have_order(new)?;
-        super::operator_class::check_new_type(table, new)?;
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, Ta
 use datum::functions::string_any::quote_ident;
 use datum::{DatumError, TypeId, enums, types};
 use planner::PlanErrorKind;
+use planner::bind::index::{with_aliases, with_names};
 use planner::parse::ddl::{AlterType, ObjectName, ValuePlace};
 use planner::parse::types::replace_label;
 use std::sync::Arc;
@@ -189,6 +190,13 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
         for check in &mut table.checks {
             renamed.apply(edit, &mut check.check_sql, "SELECT (", &of_table)?;
         }
+        let mut indexes = std::mem::take(&mut table.indexes);
+        for expression in indexes.iter_mut().flat_map(|index| index.expressions_mut()) {
+            let mut sql = with_names(&table, expression);
+            renamed.apply(edit, &mut sql, "SELECT (", &of_table)?;
+            expression.sql = with_aliases(&table, &sql)?;
+        }
+        table.indexes = indexes;
         edit.put_table(table_id, table).await?;
     }
     Ok(())
@@ -286,6 +294,9 @@ pub fn dependents(edit: &Editor<'_>, id: u32, except: Option<u32>) -> Vec<String
                     c.name
                 ));
             }
+        }
+        for index in table.indexes.iter().filter(|index| index.expressions().any(|e| marked(&e.sql))) {
+            out.push(format!("index {} depends on type {}", index.name, name(TypeId(id))));
         }
         for check in table.checks.iter().filter(|c| marked(&c.check_sql)) {
             let ty = name(TypeId(id));

@@ -1,11 +1,11 @@
 //! Indexes: makes, drops and renames them.
 
-use super::{in_steps, locality, operator_class, references};
+use super::{in_steps, index_keys, locality, references};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
+use catalog::index::Method;
 use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
-use datum::TypeId;
 use futures::future::try_join_all;
 use planner::parse::ddl::{CreateIndex, ObjectName};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -21,7 +21,7 @@ fn column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
     let column = column.ok_or_else(|| {
         SqlError::new(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" does not exist"))
     })?;
-    must_have_order(column).map(|()| column.id)
+    Ok(column.id)
 }
 
 /// As `column_id`, for a column of a primary key or unique constraint.
@@ -34,20 +34,18 @@ fn key_column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
     })
 }
 
-/// # Errors
-/// 42704: values of the column's type cannot be keys.
-pub fn must_have_order(column: &catalog::ColumnDescriptor) -> SqlResult<()> {
-    let no_order = matches!(TypeId(column.type_oid), TypeId::JSON | TypeId::JSON_ARRAY);
-    if no_order || TypeId(column.type_oid).category() == 'X' {
-        return Err(SqlError::new(
-            SqlState::UNDEFINED_OBJECT,
-            format!(
-                "data type {} has no default operator class for access method \"btree\"",
-                column.sql_type()
-            ),
-        ));
+/// The keys of a primary key or unique constraint, which errors call `what`.
+fn constraint_keys(table: &TableDescriptor, columns: &[String], what: &str) -> SqlResult<Vec<IndexColumn>> {
+    let mut keys: Vec<IndexColumn> = Vec::new();
+    for column in columns {
+        let key = IndexColumn { column_id: key_column_id(table, column)?, ..Default::default() };
+        if keys.contains(&key) {
+            return Err(twice(column, what));
+        }
+        index_keys::check_type(table, &key, Method::Btree)?;
+        keys.push(key);
     }
-    Ok(())
+    Ok(keys)
 }
 
 async fn new_index(
@@ -128,6 +126,9 @@ pub async fn refer_to_new_primary(
             state: ElementState::DeleteOnly as i32,
             replaces: old.id,
             primary_id,
+            predicate: old.predicate,
+            nulls_not_distinct: old.nulls_not_distinct,
+            method: old.method,
             ..index
         });
     }
@@ -148,20 +149,15 @@ pub async fn primary_key(
     table: &mut TableDescriptor,
     name: Option<&str>,
     columns: &[String],
+    include: &[String],
 ) -> SqlResult<IndexDescriptor> {
     let name = constraint_name(edit, table, name, "", "pkey")?;
-    let mut key = Vec::new();
-    for column in columns {
-        let id = key_column_id(table, column)?;
-        if key.iter().any(|c: &IndexColumn| c.column_id == id) {
-            return Err(twice(column, "primary key"));
-        }
-        key.push(IndexColumn { column_id: id, ..Default::default() });
-    }
+    let key = constraint_keys(table, columns, "primary key")?;
+    let stored = include.iter().map(|c| key_column_id(table, c)).collect::<SqlResult<_>>()?;
     for part in &key {
         table.columns.iter_mut().filter(|c| c.id == part.column_id).for_each(|c| c.not_null = true);
     }
-    let index = new_index(edit, table, name, true, key, Vec::new()).await?;
+    let index = new_index(edit, table, name, true, key, stored).await?;
     Ok(IndexDescriptor { constraint: true, ..index })
 }
 
@@ -198,16 +194,10 @@ pub async fn unique(
     columns: &[String],
     include: &[String],
 ) -> SqlResult<IndexDescriptor> {
-    let name = constraint_name(edit, table, name, &columns.join("_"), "key")?;
-    let mut key = Vec::new();
-    for column in columns {
-        let id = key_column_id(table, column)?;
-        if key.iter().any(|c: &IndexColumn| c.column_id == id) {
-            return Err(twice(column, "unique"));
-        }
-        key.push(IndexColumn { column_id: id, ..Default::default() });
-    }
-    let stored = include.iter().map(|c| column_id(table, c)).collect::<SqlResult<_>>()?;
+    let mut key = constraint_keys(table, columns, "unique")?;
+    let stored = include.iter().map(|c| key_column_id(table, c)).collect::<SqlResult<_>>()?;
+    let name =
+        constraint_name(edit, table, name, &index_keys::names(table, &mut key, include).join("_"), "key")?;
     let index = new_index(edit, table, name, true, key, stored).await?;
     Ok(IndexDescriptor { constraint: true, ..index })
 }
@@ -216,22 +206,11 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     let (table_id, old) = edit.owned_table(&create.table)?;
     edit.let_jobs_end(table_id)?;
     let mut table = (*old).clone();
-    let mut key = Vec::new();
-    let version = edit.session.catalog.snapshot.cluster_version;
-    for column in &create.columns {
-        let column_id = column_id(&table, &column.name)?;
-        let ty = table.column(column_id).map_or(TypeId::UNKNOWN, |c| c.sql_type().id);
-        key.push(IndexColumn {
-            column_id,
-            operator_class: operator_class::stored(column.operator_class, ty, version)?,
-            descending: column.descending,
-            // By default NULLs come last ascending and first descending.
-            nulls_reversed: column.nulls_first != column.descending,
-        });
-    }
+    let (mut key, predicate) =
+        index_keys::of_statement(edit, &table, create, |name| column_id(&table, name))?;
     let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
 
-    let column_names: Vec<&str> = create.columns.iter().map(|c| c.name.as_str()).collect();
+    let column_names = index_keys::names(&table, &mut key, &create.include);
     let name = match &create.name {
         Some(n) if edit.name_taken(table.schema_id, n) => {
             if create.if_not_exists {
@@ -244,7 +223,12 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
     };
 
-    let index = new_index(edit, &mut table, name, create.unique, key, stored).await?;
+    let index = IndexDescriptor {
+        predicate: predicate.map(Box::new),
+        nulls_not_distinct: create.nulls_not_distinct,
+        method: create.method as i32,
+        ..new_index(edit, &mut table, name, create.unique, key, stored).await?
+    };
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await
 }
@@ -256,6 +240,9 @@ pub async fn add(
     mut table: TableDescriptor,
     index: IndexDescriptor,
 ) -> SqlResult<()> {
+    if index.is_gated() {
+        edit.snapshot().cluster_version.require(catalog::Feature::ComputedIndexes)?;
+    }
     if table.columns.iter().any(|column| !column.is_public() && index.holds_column(column.id)) {
         edit.snapshot().cluster_version.require(catalog::Feature::IndexOnNewColumn)?;
     }

@@ -22,6 +22,7 @@ pub async fn add_primary_key(
     mut table: TableDescriptor,
     name: Option<&str>,
     columns: &[String],
+    include: &[String],
 ) -> SqlResult<()> {
     if !table.has_hidden_primary() {
         return Err(SqlError::new(
@@ -38,13 +39,13 @@ pub async fn add_primary_key(
     locality::regions_must_rest(&*edit.database()?)?;
     if index::is_unfilled(edit, &table, id).await? {
         let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
-        let primary = index::primary_key(edit, &mut table, name, columns).await?;
+        let primary = index::primary_key(edit, &mut table, name, columns, include).await?;
         table.columns.retain(|c| !hidden.contains(&c.id));
         table.primary = primary;
         return edit.put_table(id, table).await;
     }
     let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
-    let mut primary = index::primary_key(edit, &mut table, name, columns).await?;
+    let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
     let made_not_null =
         nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
     primary.state = ElementState::DeleteOnly as i32;
@@ -86,12 +87,13 @@ pub async fn primary_key_using(
     index: &str,
 ) -> SqlResult<()> {
     let index = adoptable(&draft, index)?.clone();
-    let columns = index.columns.iter().filter_map(|key| draft.column(key.column_id));
-    let columns: Vec<String> = columns.map(|column| column.name.clone()).collect();
+    let name_of = |id: u32| draft.column(id).map(|column| column.name.clone());
+    let columns: Vec<String> = index.columns.iter().filter_map(|key| name_of(key.column_id)).collect();
+    let include: Vec<String> = index.stored_column_ids.iter().filter_map(|id| name_of(*id)).collect();
 
     draft.indexes.retain(|other| other.id != index.id);
     edit.put_table(id, draft.clone()).await?;
-    add_primary_key(edit, id, draft, Some(name), &columns).await
+    add_primary_key(edit, id, draft, Some(name), &columns, &include).await
 }
 
 /// ADD UNIQUE USING INDEX: the index takes the constraint's name.
@@ -128,6 +130,10 @@ fn adoptable<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t IndexD
     }
     let text = match index.columns.iter().position(|key| key.descending || key.nulls_reversed) {
         _ if !index.unique => format!("\"{name}\" is not a unique index"),
+        _ if index.columns.iter().any(|key| key.expression.is_some()) => {
+            format!("index \"{name}\" contains expressions")
+        }
+        _ if index.predicate.is_some() => format!("\"{name}\" is a partial index"),
         Some(at) => {
             format!("index \"{name}\" column number {} does not have default sorting behavior", at + 1)
         }

@@ -89,7 +89,7 @@ async fn try_rows(edit: &Editor<'_>, conversion: &Conversion) -> SqlResult<()> {
             let row =
                 conversion.convert_checked(&old.decode(&stored.key, &stored.value)?, reader.read_ts())?;
             for index in new.codec.indexes.iter().filter(|index| index.unique) {
-                let key = index.codec.encode_key(&row)?;
+                let Some(key) = index.key(&row)? else { continue };
                 if keys.contains(&key) {
                     return Err(new.duplicate(index, Some(&key)));
                 }

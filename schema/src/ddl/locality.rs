@@ -164,7 +164,9 @@ pub fn settle_uniqueness(
         return Ok(());
     }
     let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
-    let names: Vec<&str> = columns.iter().filter(in_key).map(|c| c.name.as_str()).collect();
+    let expressions = index.columns.iter().filter_map(|key| key.expression.as_ref()).map(|e| e.name.as_str());
+    let names: Vec<&str> =
+        columns.iter().filter(in_key).map(|c| c.name.as_str()).chain(expressions).collect();
     let text = format!(
         "unique ({}) of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which PLACEMENT RESTRICTED forbids",
         names.join(", ")

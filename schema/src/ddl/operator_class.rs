@@ -1,7 +1,7 @@
 //! The operator class of an index's column: whether it suits the column's type, and what the descriptor keeps of it.
 
+use catalog::Feature;
 use catalog::version::ClusterVersion;
-use catalog::{ColumnDescriptor, Feature, TableDescriptor};
 use datum::TypeId;
 use datum::operator_class::OperatorClass;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -19,16 +19,12 @@ pub fn stored(class: Option<&OperatorClass>, ty: TypeId, version: ClusterVersion
     Ok(if is_forgotten || OperatorClass::default_for(ty) == Some(class) { 0 } else { class.oid })
 }
 
-/// Checks the classes that indexes name for a column against its new type.
+/// Checks the class that a key has stored against the key's type.
 ///
 /// # Errors
 /// As `stored`.
-pub fn check_new_type(table: &TableDescriptor, new: &ColumnDescriptor) -> SqlResult<()> {
-    // An index without a name has been dropped.
-    let keys = table.all_indexes().filter(|index| index.is_named()).flat_map(|index| &index.columns);
-    keys.filter(|key| key.column_id == new.id)
-        .filter_map(|key| OperatorClass::by_oid(key.operator_class))
-        .try_for_each(|class| must_accept(class, new.sql_type().id))
+pub fn check_stored(oid: u32, ty: TypeId) -> SqlResult<()> {
+    OperatorClass::by_oid(oid).map_or(Ok(()), |class| must_accept(class, ty))
 }
 
 fn must_accept(class: &OperatorClass, ty: TypeId) -> SqlResult<()> {

@@ -85,12 +85,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
         Some(TableConstraint::PrimaryKey { name, columns, include }) => {
-            if !include.is_empty() {
-                return Err(SqlError::unsupported(
-                    "INCLUDE in a primary key is not supported: it holds every column",
-                ));
-            }
-            let index = index::primary_key(edit, &mut table, name.as_deref(), columns).await?;
+            let index = index::primary_key(edit, &mut table, name.as_deref(), columns, include).await?;
             table.primary = index;
         }
         _ => table.primary = hidden_primary(edit, &mut table)?,
@@ -101,8 +96,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
-            TableConstraint::Unique { name, columns, include } => {
-                let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            TableConstraint::Unique { name, columns, include, nulls_not_distinct } => {
+                let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+                index.nulls_not_distinct = *nulls_not_distinct;
                 table.indexes.push(index);
             }
             TableConstraint::ForeignKey(_) => {}

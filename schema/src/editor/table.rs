@@ -34,6 +34,8 @@ impl Editor<'_> {
         let defaults = table.columns.iter().flat_map(|c| [&c.default_sql, &c.generated_sql]).flatten();
         let defaults = defaults.map(String::as_str);
         let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
+        let texts =
+            texts.chain(table.indexes.iter().flat_map(|index| index.expressions()).map(|e| e.sql.as_str()));
         let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
         ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
         if let Some(rewrite) = &table.rewrite {

@@ -5,11 +5,12 @@
 
 use super::finding::Finding;
 use super::subject::Subject;
-use catalog::{IndexDescriptor, row::IndexCodec};
+use catalog::IndexDescriptor;
 use datum::Datum;
 use kv::{Bytes, DomicileId, Key};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use tables::SqlResult;
+use tables::compiled::table::IndexEntry;
 
 /// Stands for a set of entries, whatever their order.
 #[derive(Default, PartialEq)]
@@ -29,29 +30,38 @@ impl Digest {
 
 pub struct IndexCheck<'s> {
     subject: &'s Subject,
-    codec: IndexCodec,
+    index: IndexEntry,
     expected: Digest,
     finding: Finding,
 }
 
 impl<'s> IndexCheck<'s> {
     pub fn new(subject: &'s Subject, index: &IndexDescriptor) -> SqlResult<IndexCheck<'s>> {
-        let codec = IndexCodec::new(subject.table.id, &subject.table.descriptor, index)?;
         let finding = Finding::new(&index.name, if index.unique { "unique index" } else { "index" });
-        Ok(IndexCheck { subject, codec, expected: Digest::default(), finding })
+        Ok(IndexCheck {
+            subject,
+            index: IndexEntry::new(&subject.table, index)?,
+            expected: Digest::default(),
+            finding,
+        })
     }
 
     pub fn note_rows(&mut self, rows: &[Vec<Datum>]) {
-        let entries = self.entries(rows);
-        entries.iter().for_each(|(key, value)| self.expected.add(key, value));
-        self.finding.checked += rows.len() as u64;
-        self.finding.missing += (rows.len() - entries.len()) as u64;
+        for row in rows {
+            let Ok(entries) = self.index.entries(row) else {
+                self.finding.checked += 1;
+                self.finding.missing += 1;
+                continue;
+            };
+            entries.iter().for_each(|(key, value)| self.expected.add(key, value));
+            self.finding.checked += entries.len() as u64;
+        }
     }
 
     /// Call it when all rows are noted.
     pub async fn finish(mut self, domicile: DomicileId) -> SqlResult<Finding> {
         let subject = self.subject;
-        let (mut stored, mut pages) = (Digest::default(), subject.pages(&self.codec, domicile));
+        let (mut stored, mut pages) = (Digest::default(), subject.pages(&self.index.codec, domicile));
         while let Some(page) = pages.read().await? {
             page.iter().for_each(|entry| stored.add(&entry.key, &entry.value));
         }
@@ -67,11 +77,9 @@ impl<'s> IndexCheck<'s> {
         Ok(Finding { dangling: stored.entries.saturating_sub(claimed), ..self.finding })
     }
 
-    /// A row whose key is too long for the index has no entry.
+    /// A row whose key fails, or is too long for the index, has no entry.
     fn entries(&self, rows: &[Vec<Datum>]) -> Vec<(Key, Bytes)> {
-        rows.iter()
-            .filter_map(|row| Some((self.codec.encode_key(row).ok()?, self.codec.encode_value(row))))
-            .collect()
+        rows.iter().flat_map(|row| self.index.entries(row).unwrap_or_default()).collect()
     }
 
     async fn look_up(&mut self, rows: &[Vec<Datum>]) -> SqlResult<()> {
@@ -84,8 +92,8 @@ impl<'s> IndexCheck<'s> {
                 continue;
             };
             // An earlier version of the table may have encoded the same values differently.
-            match self.subject.decode(&self.codec, key, &stored) {
-                Some(held) if self.codec.encode_value(&held) == expected => {}
+            match self.subject.decode(&self.index.codec, key, &stored) {
+                Some(held) if self.index.codec.encode_value(&held) == expected => {}
                 Some(held) if self.fits_its_row(key, &held).await? => self.finding.duplicate += 1,
                 _ => self.finding.wrong += 1,
             }
@@ -101,6 +109,6 @@ impl<'s> IndexCheck<'s> {
             .get(row_key.clone())
             .await?
             .and_then(|value| self.subject.decode(primary, &row_key, &value));
-        Ok(self.entries(row.as_slice()) == [(key.clone(), self.codec.encode_value(held))])
+        Ok(self.entries(row.as_slice()).contains(&(key.clone(), self.index.codec.encode_value(held))))
     }
 }

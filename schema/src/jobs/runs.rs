@@ -8,7 +8,6 @@
 
 use super::context::Context;
 use super::pass::{self, Gathered, PageWork};
-use catalog::row::IndexCodec;
 use datum::Datum;
 use futures::future::BoxFuture;
 use kv::block::BlockBuilder;
@@ -17,6 +16,8 @@ use kv::{DomicileId, Key, Timestamp, key, reply::Row, request::Ingest};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use tables::compiled::row_entries::{Parts, RowEntries};
+use tables::compiled::table::IndexEntry;
 use tables::error::SqlResult;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
@@ -53,21 +54,17 @@ pub trait Build: Send + Sync + 'static {
 #[derive(Default)]
 pub struct Encoded {
     targets: Vec<BlockBuilder>,
-    key: Vec<u8>,
-    value: Vec<u8>,
+    entries: RowEntries,
 }
 
 impl Encoded {
-    pub fn push(&mut self, target: usize, codec: &IndexCodec, row: &[Datum]) -> SqlResult<()> {
-        self.key.clear();
-        self.value.clear();
-        codec.encode_key_into(row, &mut self.key)?;
-        codec.encode_value_into(row, &mut self.value);
+    pub fn push(&mut self, target: usize, index: &IndexEntry, row: &[Datum]) -> SqlResult<()> {
+        index.encode(row, Parts::Whole, &mut self.entries)?;
 
         if self.targets.len() <= target {
             self.targets.resize_with(target + 1, BlockBuilder::default);
         }
-        self.targets[target].push(&self.key, Some(&self.value));
+        self.entries.iter().for_each(|(key, value)| self.targets[target].push(key, Some(value)));
         background::step();
         Ok(())
     }

@@ -9,6 +9,7 @@
 //! ```
 //! The second rests on keys being unique over the regions: only complete keys of unique indexes come as keys.
 
+use super::postings::Postings;
 use super::skip_locked::SEARCH;
 use super::span::Target;
 use crate::error::SqlResult;
@@ -60,6 +61,8 @@ pub struct Entries {
     /// Pages that have moved the read timestamp; `None`: the reader may stop early.
     overtaken: Option<u32>,
     values: Values,
+    /// Of an inverted index: what is searched in each part, whose span is all of it.
+    postings: Option<Box<Postings>>,
 }
 
 /// Says whether entries of a region may be read here. Asked before each read there, for most reads find what they want nearby.
@@ -139,7 +142,11 @@ impl Entries {
             near_first: false,
             overtaken: None,
             values,
+            postings: None,
         }
+    }
+    pub(super) fn searching(self, postings: Option<Box<Postings>>) -> Entries {
+        Entries { postings, ..self }
     }
     /// Leaves other columns than these where they are.
     pub fn with_columns(mut self, columns: &ColumnIds) -> Entries {
@@ -180,6 +187,9 @@ impl Entries {
     /// # Errors
     /// As reads of the transaction.
     pub async fn next(&mut self, txn: &Transaction, options: PageOptions) -> SqlResult<Option<Page>> {
+        if self.postings.is_some() {
+            return Box::pin(self.next_found(txn, options)).await;
+        }
         match &mut self.lanes[..] {
             [] => Ok(None),
             [lane] => {
@@ -215,6 +225,20 @@ impl Entries {
             [first, ..] if !first.keys.is_empty() => self.next_keys(txn).await.map(Some),
             _ => self.next_of_all(txn, options).await,
         }
+    }
+
+    /// Searches an inverted index, one region after the other.
+    async fn next_found(&mut self, txn: &Transaction, options: PageOptions) -> SqlResult<Option<Page>> {
+        let (Some(postings), Some(lane)) = (&mut self.postings, self.lanes.first()) else { return Ok(None) };
+        permit(self.guard.as_ref(), lane)?;
+        let limits = limits(false, self.page_rows, &self.values, options);
+        self.page_rows = (self.page_rows * 4).min(PAGE_ROWS_MAX);
+
+        let found = postings.next(txn, &lane.spans[0].start, limits).await?;
+        if found.is_none() {
+            self.lanes.remove(0);
+        }
+        Ok(Some(Page { entries: found.unwrap_or_default(), locked: false }))
     }
 
     /// Some keys, in the nearest region and then in the others. The keys of all regions have the same columns in the same order.

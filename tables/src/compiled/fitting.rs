@@ -71,15 +71,16 @@ impl Fitting {
             let row = self.check(stored)?;
             for &tag in &self.indexes {
                 let index = &self.codec.indexes[tag];
-                let (key, value) = (index.codec.encode_key(&row)?, index.codec.encode_value(&row));
-                if !index.unique {
-                    txn.put(key, value).await.map_err(named)?;
-                    continue;
+                for (key, value) in index.entries(&row)? {
+                    if !index.unique {
+                        txn.put(key, value).await.map_err(named)?;
+                        continue;
+                    }
+                    for other in self.codec.elsewhere(tag, &key) {
+                        txn.require_absent(other, tag as u64).await.map_err(named)?;
+                    }
+                    txn.insert(key, value, tag as u64).await.map_err(named)?;
                 }
-                for other in self.codec.elsewhere(tag, &key, &row) {
-                    txn.require_absent(other, tag as u64).await.map_err(named)?;
-                }
-                txn.insert(key, value, tag as u64).await.map_err(named)?;
             }
         }
         txn.end_statement().await.map_err(named)
@@ -93,7 +94,7 @@ impl Fitting {
         let error = self
             .codec
             .name_table(SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(&index.name));
-        match self.codec.describe_key(index, key, &self.ctx) {
+        match index.describe_key(&self.codec.table, key, &self.ctx) {
             Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
             None => error,
         }

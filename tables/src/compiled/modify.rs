@@ -81,6 +81,13 @@ struct Settled<'a> {
     known_unique: &'a [usize],
 }
 
+/// The keys at which a new row may conflict, each with the number of its arbiter.
+struct ArbiterKeys {
+    /// Those of the row's own region first: one for each arbiter whose predicate it meets.
+    all: Vec<(usize, Key)>,
+    own: usize,
+}
+
 /// What accumulates over the batches of one statement.
 pub struct Progress {
     pub count: u64,
@@ -305,28 +312,14 @@ impl Write {
         for (row, full) in batch.iter().zip(&rows) {
             self.check(cx, checks, row, full)?;
         }
-        // Arbiter keys of all rows, locked and read together: (arbiter, key), those in the row's own region first.
-        let mut keys: Vec<Vec<(usize, Key)>> = Vec::with_capacity(rows.len());
-        for row in &rows {
-            let mut mine = Vec::with_capacity(conflict.arbiters.len());
-            for at in &conflict.arbiters {
-                mine.push((*at, self.codec.indexes[*at].codec.encode_key(row)?));
-            }
-            for n in 0..conflict.arbiters.len() {
-                let index = &self.codec.indexes[mine[n].0];
-                if index.over_regions && !known_unique.contains(&mine[n].0) {
-                    let elsewhere = index.codec.elsewhere(&mine[n].1).map(|k| (mine[n].0, k));
-                    let elsewhere: Vec<_> = elsewhere.collect();
-                    mine.extend(elsewhere);
-                }
-            }
-            keys.push(mine);
-        }
+        // The keys of all rows are locked and read together.
+        let keys = rows.iter().map(|row| self.arbiter_keys(conflict, row, known_unique));
+        let keys = keys.collect::<SqlResult<Vec<_>>>()?;
         let found = self.lock_arbiters(cx, &keys, conflict).await?;
         let settled: Vec<usize> = known_unique.iter().chain(&conflict.arbiters).copied().collect();
         let mut rekeyed = Rekeyed::default();
         for (n, full) in rows.iter().enumerate() {
-            let mine = &keys[n];
+            let mine = &keys[n].all;
             let is_taken = |k: &&(usize, Key)| {
                 (found.contains_key(&k.1) && !progress.freed.contains(&k.1)) || progress.seen.contains(&k.1)
             };
@@ -367,6 +360,27 @@ impl Write {
         rekeyed.lock(&cx.txn).await
     }
 
+    fn arbiter_keys(
+        &self,
+        conflict: &Conflict,
+        row: &[Datum],
+        known_unique: &[usize],
+    ) -> SqlResult<ArbiterKeys> {
+        let (mut all, mut elsewhere) = (Vec::with_capacity(conflict.arbiters.len()), Vec::new());
+        for at in &conflict.arbiters {
+            let index = &self.codec.indexes[*at];
+            let Some(key) = index.key(row)? else { continue };
+            if index.over_regions && !known_unique.contains(at) {
+                elsewhere.extend(index.codec.elsewhere(&key).map(|other| (*at, other)));
+            }
+            all.push((*at, key));
+        }
+
+        let own = all.len();
+        all.append(&mut elsewhere);
+        Ok(ArbiterKeys { all, own })
+    }
+
     /// Later rows of the statement find an updated row at its new keys, and its old ones free.
     fn move_arbiters(
         &self,
@@ -376,28 +390,27 @@ impl Write {
         progress: &mut Progress,
     ) -> SqlResult<()> {
         for at in &conflict.arbiters {
-            let codec = &self.codec.indexes[*at].codec;
-            let (old, new) = (codec.encode_key(old)?, codec.encode_key(new)?);
-            progress.freed.extend((old != new).then_some(old));
-            progress.seen.insert(new);
+            let index = &self.codec.indexes[*at];
+            let (old, new) = (index.key(old)?, index.key(new)?);
+            progress.freed.extend(old.filter(|old| Some(old) != new.as_ref()));
+            progress.seen.extend(new);
         }
         Ok(())
     }
 
     /// Locks, for each arbiter of each row, the one key that decides: where the row is, or in the row's own region if it is nowhere.
-    /// (Locking both would let two statements about one row wait for each other.) The first keys of a row are those of its own
-    /// region, one for each arbiter. Returns what is there; without its value if nobody reads that.
+    /// (Locking both would let two statements about one row wait for each other.) Returns
+    /// what is there; without its value if nobody reads that.
     async fn lock_arbiters(
         &self,
         cx: &WriteContext,
-        keys: &[Vec<(usize, Key)>],
+        keys: &[ArbiterKeys],
         conflict: &Conflict,
     ) -> SqlResult<HashMap<Key, kv::Bytes>> {
-        let own = conflict.arbiters.len();
-        let there = locate_arbiters(&cx.txn, keys, own).await?;
-        let mut wanted = Vec::with_capacity(keys.len() * own);
-        for row in keys {
-            for (arbiter, key) in &row[..own] {
+        let there = locate_arbiters(&cx.txn, keys).await?;
+        let mut wanted = Vec::with_capacity(keys.len() * conflict.arbiters.len());
+        for ArbiterKeys { all: row, own } in keys {
+            for (arbiter, key) in &row[..*own] {
                 let of_it = row.iter().filter(|(a, k)| a == arbiter && there.contains(k)).map(|(_, k)| k);
                 let before = wanted.len();
                 wanted.extend(of_it.cloned());
@@ -460,13 +473,10 @@ impl Write {
 }
 
 /// The keys that exist, of the rows whose arbiters span regions. An arbiter is unique over all of them, so the other regions are
-/// asked only about what the row's own region does not have. The first `own` keys of a row are those of its own region.
-async fn locate_arbiters(
-    txn: &txn::Transaction,
-    keys: &[Vec<(usize, Key)>],
-    own: usize,
-) -> SqlResult<HashSet<Key>> {
-    let spread: Vec<_> = keys.iter().filter(|row| row.len() > own).map(|row| row.split_at(own)).collect();
+/// asked only about what the row's own region does not have.
+async fn locate_arbiters(txn: &txn::Transaction, keys: &[ArbiterKeys]) -> SqlResult<HashSet<Key>> {
+    let spread: Vec<_> =
+        keys.iter().filter(|row| row.all.len() > row.own).map(|row| row.all.split_at(row.own)).collect();
     let near = spread.iter().flat_map(|(near, _)| *near).map(|(_, key)| key.clone()).collect();
     let mut there = existing_keys(txn, near).await?;
 

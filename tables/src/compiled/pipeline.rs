@@ -8,6 +8,7 @@ pub use single::SingleRow;
 
 use super::entries::{Entries, Entry, PageOptions, get};
 use super::eval::{Env, eval, is_compilable, passes};
+use super::postings::Postings;
 use super::skip_locked::{SEARCH, Search};
 use super::span;
 use super::table::{TableCodec, Tables};
@@ -30,8 +31,15 @@ pub struct Pipeline {
     source: Source,
     /// From the source upwards.
     stages: Vec<Stage>,
-    /// What runs instead if this text is empty (`Scan::uncertain_prefix`).
-    without_prefix: Option<(Scalar, Arc<Pipeline>)>,
+    /// What runs instead if the index turns out to rule out no row.
+    over_primary: Option<(Doubt, Arc<Pipeline>)>,
+}
+
+enum Doubt {
+    /// This text may be empty (`Scan::uncertain_prefix`).
+    Prefix(Scalar),
+    /// The search of an inverted index may have no terms.
+    Terms,
 }
 
 enum Source {
@@ -109,17 +117,18 @@ impl Pipeline {
         };
         stages.reverse();
 
-        let mut without_prefix = None;
+        let mut over_primary = None;
         if let RelKind::Scan(scan) = &at.kind
-            && let Some(prefix) = scan.uncertain_prefix()
+            && let Some(doubt) = (scan.uncertain_prefix().cloned().map(Doubt::Prefix))
+                .or(scan.is_inverted().then_some(Doubt::Terms))
             && let Some(op) = ScanOp::compile(&scan.over_primary(), tables)?
         {
             let whole =
-                Pipeline { source: Source::Scan(Box::new(op)), stages: stages.clone(), without_prefix: None };
-            without_prefix = Some((prefix.clone(), Arc::new(whole)));
+                Pipeline { source: Source::Scan(Box::new(op)), stages: stages.clone(), over_primary: None };
+            over_primary = Some((doubt, Arc::new(whole)));
         }
 
-        let pipeline = Pipeline { source, stages, without_prefix };
+        let pipeline = Pipeline { source, stages, over_primary };
         Ok(pipeline.is_compilable().then_some(pipeline))
     }
     fn is_compilable(&self) -> bool {
@@ -178,6 +187,10 @@ impl ScanOp {
 }
 
 impl ScanOp {
+    fn postings(&self, env: Env<'_>) -> SqlResult<Option<Box<Postings>>> {
+        Postings::of(&self.codec, &self.codec.indexes[self.index], &self.spans, env)
+    }
+
     /// The primary keys of the rows of entries. `full`: room for a row.
     fn row_keys(&self, entries: &[Entry], full: &mut [Datum]) -> SqlResult<Vec<Key>> {
         let row_key = |(key, value): &Entry| {
@@ -291,9 +304,13 @@ impl Cursor {
     /// # Errors
     /// For the client, or for a retry.
     pub async fn next(&mut self) -> SqlResult<Option<RowBatch>> {
-        if let (State::Start, Some((prefix, whole))) = (&self.state, &self.pipeline.without_prefix) {
+        if let (State::Start, Some((doubt, whole))) = (&self.state, &self.pipeline.over_primary) {
             let env = Env { ctx: &self.ctx, params: &self.params, slots: &self.slots };
-            if eval(prefix, &[], env)?.as_str() == Some("") {
+            let is_useless = match (doubt, &self.pipeline.source) {
+                (Doubt::Prefix(prefix), _) => eval(prefix, &[], env)?.as_str() == Some(""),
+                (Doubt::Terms, source) => matches!(source, Source::Scan(op) if op.postings(env)?.is_none()),
+            };
+            if is_useless {
                 self.pipeline = whole.clone();
             }
         }
@@ -363,6 +380,7 @@ impl Cursor {
             let targets = span::targets(&index.codec, index.unique, &op.spans, env)?;
             let home = self.txn.gateway_region();
             let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
+                .searching(op.postings(env)?)
                 .with_columns(&op.entry_columns)
                 .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
             self.scan_left =

@@ -28,8 +28,9 @@ impl Rekeyed {
     /// # Errors
     /// The row's key cannot be encoded.
     pub fn note(&mut self, codec: &TableCodec, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
-        for index in codec.indexes.iter().filter(|index| index.unique && index.state == ElementState::Public)
-        {
+        // No foreign key refers to a computed index.
+        let keys = codec.indexes.iter().filter(|index| index.unique && !index.is_computed());
+        for index in keys.filter(|index| index.state == ElementState::Public) {
             if index.codec.encode_key(old)? != index.codec.encode_key(new)? {
                 self.0.push(codec.primary().encode_key(old)?);
                 break;

@@ -56,7 +56,9 @@ fn regions(span: &IndexSpan, env: Env<'_>) -> SqlResult<Option<Vec<Datum>>> {
             });
         }
         Some(ColumnConstraint::IsNull) => &[],
-        Some(ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_)) => {
+        Some(
+            ColumnConstraint::Range { .. } | ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. },
+        ) => {
             return Err(SqlError::internal("a range of regions was not left to the filter"));
         }
     };
@@ -135,6 +137,8 @@ fn one(
                 }
                 _ => return Ok(()),
             },
+            // `Postings` reads within the whole part.
+            ColumnConstraint::Search { .. } => break,
             ColumnConstraint::IsNull => {
                 has_null = true;
                 prefixes.iter_mut().for_each(|p| column.encode(p, &Datum::Null));

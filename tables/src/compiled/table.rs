@@ -2,15 +2,18 @@
 
 use super::eval::{Env, eval};
 use super::rewrite::mirror::Mirror;
+use super::row_entries::{Computation, Parts, RowEntries};
+use super::stored::OneTable;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::policy::{WRITTEN, Watch};
 use catalog::descriptor::ElementState;
 use catalog::row::IndexCodec;
-use catalog::{CatalogError, IndexDescriptor, TableDescriptor};
+use catalog::{IndexDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext, TypeId, text_format};
 use kv::request::ColumnIds;
-use kv::{DomicileId, Key};
+use kv::{Bytes, DomicileId, Key};
 use planner::TableRef;
+use planner::bind::{Style, index::shown_key};
 use planner::plan::Check;
 use std::sync::Arc;
 
@@ -29,6 +32,82 @@ pub struct IndexEntry {
     pub is_replaced: bool,
     /// Its keys are unique over all regions, in each of which it has a part.
     pub over_regions: bool,
+    /// Each row has exactly one entry.
+    pub is_total: bool,
+    computation: Option<Box<Computation>>,
+}
+
+impl IndexEntry {
+    /// # Errors
+    /// The descriptor is malformed.
+    pub fn new(table: &TableRef, index: &IndexDescriptor) -> SqlResult<IndexEntry> {
+        let d = &table.descriptor;
+        let holds_rows = index.id == d.primary.id || d.new_primary.as_ref().is_some_and(|p| p.id == index.id);
+        Ok(IndexEntry {
+            id: index.id,
+            name: index.name.clone(),
+            unique: index.unique,
+            state: index.element_state(),
+            codec: IndexCodec::new(table.id, d, index)?,
+            holds_rows,
+            is_replaced: index.element_state() == ElementState::WriteOnly
+                && !index.is_named()
+                && (holds_rows || index.primary_id != 0),
+            over_regions: (index.unique || holds_rows) && index.is_unique_over_regions(),
+            is_filling: index.element_state() == ElementState::WriteOnly
+                && (index.unique || holds_rows)
+                && index.is_named()
+                && !d.is_kept_apart(index),
+            is_total: index.is_total(),
+            computation: Computation::of(table, index),
+        })
+    }
+
+    pub fn is_computed(&self) -> bool {
+        self.computation.is_some()
+    }
+
+    /// Replaces `out` by the entries of a row, which is laid out as the table's columns.
+    ///
+    /// # Errors
+    /// For the client: an expression fails, a key is too long, or the region is unknown. `out` is empty then.
+    pub fn encode(&self, row: &[Datum], parts: Parts, out: &mut RowEntries) -> SqlResult<()> {
+        out.encode(&self.codec, self.computation.as_deref(), row, parts)
+    }
+
+    /// As `encode`, as copies.
+    pub fn entries(&self, row: &[Datum]) -> SqlResult<Vec<(Key, Bytes)>> {
+        let mut entries = RowEntries::default();
+        self.encode(row, Parts::Whole, &mut entries)?;
+        Ok(entries
+            .iter()
+            .map(|(key, value)| (Key::copy_from_slice(key), Bytes::copy_from_slice(value)))
+            .collect())
+    }
+
+    /// The key of a row in an index that is not inverted. `None`: the row does not meet the predicate.
+    pub fn key(&self, row: &[Datum]) -> SqlResult<Option<Key>> {
+        if !self.is_computed() {
+            return Ok(Some(self.codec.encode_key(row)?));
+        }
+        Ok(self.entries(row)?.pop().map(|(key, _)| key))
+    }
+
+    /// Names and values of a key, as messages print them.
+    pub fn describe_key(&self, table: &TableRef, key: &Key, ctx: &EvalContext) -> Option<(String, String)> {
+        let d = &*table.descriptor;
+        let name = |key: &catalog::IndexColumn| match d.column(key.column_id) {
+            Some(column) => column.name.clone(),
+            None => shown_key(&OneTable(table), d, key, Style::Pretty),
+        };
+        let names: Vec<String> =
+            d.written_indexes().find(|index| index.id == self.id)?.columns.iter().map(name).collect();
+
+        let values = self.codec.declared_values(key)?;
+        let shown =
+            values.iter().zip(self.codec.declared_columns()).map(|(value, key)| show(value, key.ty, ctx));
+        Some((names.join(", "), shown.collect::<Vec<_>>().join(", ")))
+    }
 }
 
 /// See the module. Made once for each plan.
@@ -50,27 +129,8 @@ impl TableCodec {
     /// The descriptor is malformed.
     pub fn new(table: &TableRef) -> SqlResult<TableCodec> {
         let d = &table.descriptor;
-        let entry = |index: &IndexDescriptor| {
-            let holds_rows =
-                index.id == d.primary.id || d.new_primary.as_ref().is_some_and(|p| p.id == index.id);
-            Ok::<_, CatalogError>(IndexEntry {
-                id: index.id,
-                name: index.name.clone(),
-                unique: index.unique,
-                state: index.element_state(),
-                codec: IndexCodec::new(table.id, d, index)?,
-                holds_rows,
-                is_replaced: index.element_state() == ElementState::WriteOnly
-                    && !index.is_named()
-                    && (holds_rows || index.primary_id != 0),
-                over_regions: (index.unique || holds_rows) && index.is_unique_over_regions(),
-                is_filling: index.element_state() == ElementState::WriteOnly
-                    && (index.unique || holds_rows)
-                    && index.is_named()
-                    && !d.is_kept_apart(index),
-            })
-        };
-        let mut indexes = d.written_indexes().map(entry).collect::<Result<Vec<_>, _>>()?;
+        let mut indexes =
+            d.written_indexes().map(|index| IndexEntry::new(table, index)).collect::<SqlResult<Vec<_>>>()?;
         if let Some(primary) = indexes.first_mut() {
             (primary.unique, primary.state) = (true, ElementState::Public);
             (primary.is_filling, primary.is_replaced) = (false, false);
@@ -166,34 +226,13 @@ impl TableCodec {
         )
         .with_constraint(index.name.clone());
         let error = self.name_table(error);
-        match self.describe_key(index, key, ctx) {
+        match index.describe_key(&self.table, key, ctx) {
             Some((names, values)) => {
                 let detail = format!("Key ({names})=({values}) already exists.");
                 of_row(error, key).with_detail(detail)
             }
             None => error,
         }
-    }
-    /// Names and values of an index key, as messages print them.
-    pub(super) fn describe_key(
-        &self,
-        index: &IndexEntry,
-        key: &Key,
-        ctx: &EvalContext,
-    ) -> Option<(String, String)> {
-        let columns = &self.descriptor().columns;
-        let mut values = vec![Datum::Null; columns.len()];
-        // Only key columns are wanted, and an empty row is a valid value.
-        let (_, mut rest) = index.codec.split(key)?;
-        for column in &index.codec.key_columns {
-            values[column.position] = decode_key_column(column, &mut rest)?;
-        }
-        index.codec.name_enums(&vec![true; columns.len()], &mut values).ok()?;
-        let at: Vec<usize> = index.codec.declared_columns().iter().map(|k| k.position).collect();
-        let names: Vec<&str> = at.iter().map(|p| columns[*p].name.as_str()).collect();
-        let shown: Vec<String> =
-            at.iter().map(|p| show(&values[*p], TypeId(columns[*p].type_oid), ctx)).collect();
-        Some((names.join(", "), shown.join(", ")))
     }
     /// Checks a new row: `seen` is laid out as the checks want it, `row` as the descriptor.
     ///
@@ -283,15 +322,6 @@ const SHOWN_CHARS_MAX: usize = 64;
 
 pub(super) fn show(value: &Datum, ty: TypeId, ctx: &EvalContext) -> String {
     if value.is_null() { "null".to_owned() } else { text_format::output(value, ty, ctx) }
-}
-
-fn decode_key_column(column: &catalog::row::KeyColumn, rest: &mut &[u8]) -> Option<Datum> {
-    let decoded = if column.descending {
-        datum::key::decode_descending(column.ty, rest)
-    } else {
-        datum::key::decode(column.ty, rest)
-    };
-    decoded.ok()
 }
 
 /// Codecs of the tables of one plan.

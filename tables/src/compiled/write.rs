@@ -14,7 +14,9 @@
 //!
 //! Source: Rae et al., "Online, Asynchronous Schema Change in F1", VLDB 2013, section 3.
 
+use super::rewrite::draft::is_same;
 use super::rewrite::mirror::RowChange;
+use super::row_entries::{Parts, RowEntries};
 use super::table::{IndexEntry, TableCodec};
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
@@ -28,9 +30,6 @@ enum Present {
     Own(Bytes),
     Other,
 }
-
-/// Room for the encoded entries of most rows.
-const ENTRY_BYTES: usize = 512;
 
 /// Bytes of moved entries that wait for the end of their statement.
 const MOVED_BYTES_MAX: usize = 8 << 20;
@@ -85,35 +84,37 @@ impl TableCodec {
     pub async fn insert(&self, txn: &Transaction, row: &[Datum], known_unique: &[usize]) -> SqlResult<()> {
         self.primary().check_region(row)?;
         let made_for_it = self.primary().key_columns.iter().any(|k| Some(k.position) == self.row_id);
-        let mut entry = Vec::with_capacity(ENTRY_BYTES);
+        let mut entries = RowEntries::default();
         for (tag, index) in self.indexes.iter().enumerate() {
             if index.state == ElementState::DeleteOnly {
                 continue;
             }
 
-            let (key, value) = encode_entry(index, row, &mut entry)?;
-            let write = if tag == 0 && made_for_it {
-                // Its key is a row id made for this row.
-                EntryWrite::InsertNew(value, tag as u64)
-            } else if (index.unique || index.holds_rows) && !index.is_replaced {
-                if !known_unique.contains(&tag) {
-                    for other in self.elsewhere(tag, key, row) {
-                        Box::pin(txn.require_absent(other, tag as u64)).await?;
+            index.encode(row, Parts::Whole, &mut entries)?;
+            for (key, value) in entries.iter() {
+                let write = if tag == 0 && made_for_it {
+                    // Its key is a row id made for this row.
+                    EntryWrite::InsertNew(value, tag as u64)
+                } else if (index.unique || index.holds_rows) && !index.is_replaced {
+                    if !known_unique.contains(&tag) {
+                        for other in self.elsewhere(tag, key) {
+                            Box::pin(txn.require_absent(other, tag as u64)).await?;
+                        }
                     }
-                }
-                EntryWrite::Insert(value, tag as u64)
-            } else {
-                EntryWrite::Put(value)
-            };
-            txn.write_entry(key, write).await?;
+                    EntryWrite::Insert(value, tag as u64)
+                } else {
+                    EntryWrite::Put(value)
+                };
+                txn.write_entry(key, write).await?;
+            }
         }
         self.write_mirror(txn, None, Some(row)).await
     }
 
     /// The keys in other regions that must be absent for a new key of an index to be unique.
-    pub(super) fn elsewhere(&self, tag: usize, key: &[u8], row: &[Datum]) -> Vec<Key> {
+    pub(super) fn elsewhere(&self, tag: usize, key: &[u8]) -> Vec<Key> {
         let index = &self.indexes[tag];
-        if !index.over_regions || index.codec.key_columns.iter().any(|k| row[k.position].is_null()) {
+        if !index.over_regions || index.codec.has_null(key) {
             return Vec::new();
         }
         index.codec.elsewhere(key).collect()
@@ -124,11 +125,12 @@ impl TableCodec {
     /// # Errors
     /// As the transaction's writes.
     pub async fn delete(&self, txn: &Transaction, row: &[Datum]) -> SqlResult<()> {
-        let mut key = Vec::with_capacity(ENTRY_BYTES);
+        let mut entries = RowEntries::default();
         for index in &self.indexes {
-            key.clear();
-            index.codec.encode_key_into(row, &mut key)?;
-            self.take_out(txn, index, &key, row).await?;
+            stored_keys(index, row, &mut entries)?;
+            for key in entries.keys() {
+                self.take_out(txn, index, key, row).await?;
+            }
         }
         self.write_mirror(txn, Some(row), None).await
     }
@@ -192,53 +194,34 @@ impl TableCodec {
             self.primary().check_region(new)?;
         }
 
-        let (mut old_key, mut entry) = (Vec::with_capacity(ENTRY_BYTES), Vec::with_capacity(ENTRY_BYTES));
-        let copy = Bytes::copy_from_slice;
+        let (mut before, mut after) = (RowEntries::default(), RowEntries::default());
         for (tag, index) in self.indexes.iter().enumerate() {
-            old_key.clear();
-            index.codec.encode_key_into(old, &mut old_key)?;
+            if index.is_computed() && index.state == ElementState::Public && is_untouched(index, old, new) {
+                continue;
+            }
+            stored_keys(index, old, &mut before)?;
             if index.state == ElementState::DeleteOnly {
-                txn.write_entry(&old_key, EntryWrite::Delete).await?;
-                continue;
-            }
-            let (new_key, new_value) = encode_entry(index, new, &mut entry)?;
-            if old_key == new_key && index.is_filling {
-                let expected = match Box::pin(self.look(txn, index, &old_key, old)).await? {
-                    Present::Nothing => None,
-                    Present::Own(value) => Some(value),
-                    Present::Other => {
-                        return Err(self.unique_violation(
-                            tag as u64,
-                            &copy(&old_key),
-                            &EvalContext::default(),
-                        ));
-                    }
-                };
-                Box::pin(txn.cput(copy(new_key), copy(new_value), expected, tag as u64)).await?;
-                continue;
-            }
-            if old_key == new_key {
-                // An entry that stays as it is needs no write; the row itself is written also then, for its lock.
-                if index.holds_rows
-                    || index.state != ElementState::Public
-                    || index.codec.encode_value(old) != new_value
-                {
-                    txn.write_entry(new_key, EntryWrite::Put(new_value)).await?;
+                for key in before.keys() {
+                    txn.write_entry(key, EntryWrite::Delete).await?;
                 }
                 continue;
             }
-            self.take_out(txn, index, &old_key, old).await?;
-            let is_unique = (index.unique || index.holds_rows) && !index.is_replaced;
-            // A row that only moves takes its uniqueness with it.
-            let columns = |key| index.codec.split(key).map(|k| k.1);
-            let is_new = columns(&old_key) != columns(new_key);
-            let elsewhere = if is_unique && is_new { self.elsewhere(tag, new_key, new) } else { Vec::new() };
-            moved.push(MovedEntry {
-                key: copy(new_key),
-                value: copy(new_value),
-                unique_tag: is_unique.then_some(tag as u64),
-                elsewhere,
-            });
+
+            index.encode(new, Parts::Whole, &mut after)?;
+            let mut old_keys = before.keys().peekable();
+            for (key, value) in after.iter() {
+                while let Some(gone) = old_keys.next_if(|old_key| *old_key < key) {
+                    self.take_out(txn, index, gone, old).await?;
+                }
+                if old_keys.next_if_eq(&key).is_some() {
+                    self.keep(txn, tag, key, value, old).await?;
+                } else {
+                    moved.push(self.moved_entry(tag, key, value, &before));
+                }
+            }
+            for gone in old_keys {
+                self.take_out(txn, index, gone, old).await?;
+            }
         }
 
         // Indexes that are being built or dropped are kept right row by row.
@@ -249,6 +232,50 @@ impl TableCodec {
             Box::pin(moved.write(txn)).await?;
         }
         self.write_mirror(txn, Some(old), Some(new)).await
+    }
+
+    /// Writes an entry of the row `old` that keeps its key.
+    async fn keep(
+        &self,
+        txn: &Transaction,
+        tag: usize,
+        key: &[u8],
+        value: &[u8],
+        old: &[Datum],
+    ) -> SqlResult<()> {
+        let (index, copy) = (&self.indexes[tag], Bytes::copy_from_slice);
+        if index.is_filling {
+            let expected = match Box::pin(self.look(txn, index, key, old)).await? {
+                Present::Nothing => None,
+                Present::Own(value) => Some(value),
+                Present::Other => {
+                    return Err(self.unique_violation(tag as u64, &copy(key), &EvalContext::default()));
+                }
+            };
+            return Ok(Box::pin(txn.cput(copy(key), copy(value), expected, tag as u64)).await?);
+        }
+
+        // An entry that stays as it is needs no write; the row itself is written also then, for its lock.
+        if index.holds_rows || index.state != ElementState::Public || index.codec.encode_value(old) != value {
+            txn.write_entry(key, EntryWrite::Put(value)).await?;
+        }
+        Ok(())
+    }
+
+    /// An entry whose key is none of those that its row had `before`.
+    fn moved_entry(&self, tag: usize, key: &[u8], value: &[u8], before: &RowEntries) -> MovedEntry {
+        let index = &self.indexes[tag];
+        let is_unique = (index.unique || index.holds_rows) && !index.is_replaced;
+        // A row that only moves takes its uniqueness with it.
+        let columns = index.codec.split(key).map(|(_, columns)| columns);
+        let is_new =
+            || before.keys().all(|old| index.codec.split(old).map(|(_, columns)| columns) != columns);
+        MovedEntry {
+            key: Key::copy_from_slice(key),
+            value: Bytes::copy_from_slice(value),
+            unique_tag: is_unique.then_some(tag as u64),
+            elsewhere: if is_unique && is_new() { self.elsewhere(tag, key) } else { Vec::new() },
+        }
     }
 
     async fn write_mirror(
@@ -271,15 +298,15 @@ impl TableCodec {
     }
 }
 
-/// The key and the value of a row's entry, in `buffer`.
-fn encode_entry<'b>(
-    index: &IndexEntry,
-    row: &[Datum],
-    buffer: &'b mut Vec<u8>,
-) -> SqlResult<(&'b [u8], &'b [u8])> {
-    buffer.clear();
-    index.codec.encode_key_into(row, buffer)?;
-    let key_len = buffer.len();
-    index.codec.encode_value_into(row, buffer);
-    Ok(buffer.split_at(key_len))
+/// The keys of a stored row. While an index is built, a row for which they fail has none, and can be mended or deleted.
+fn stored_keys(index: &IndexEntry, row: &[Datum], out: &mut RowEntries) -> SqlResult<()> {
+    index.encode(row, Parts::Keys, out).or_else(|error| match index.state {
+        ElementState::Public => Err(error),
+        ElementState::DeleteOnly | ElementState::WriteOnly => Ok(()),
+    })
+}
+
+/// Whether an update leaves alone all that the entries of an index depend on.
+fn is_untouched(index: &IndexEntry, old: &[Datum], new: &[Datum]) -> bool {
+    (0..old.len()).all(|at| !index.codec.depends_on(at) || is_same(&old[at], &new[at]))
 }

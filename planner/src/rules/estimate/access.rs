@@ -1,7 +1,7 @@
 //! How much of an index a span reads.
 
-use super::profile::TableFacts;
-use super::selectivity::elements;
+use super::profile::{Profile, TableFacts};
+use super::selectivity::{elements, selectivity};
 use crate::plan::{ColumnConstraint, IndexSpan, Scan};
 use crate::scalar::Scalar;
 use catalog::{IndexDescriptor, TableDescriptor};
@@ -44,14 +44,14 @@ impl Access {
         span: &IndexSpan,
         facts: &TableFacts,
     ) -> Access {
-        let is_whole = span.columns.iter().all(ColumnConstraint::is_not_null);
+        let is_whole = span.columns.iter().all(ColumnConstraint::is_not_null) && index.is_total();
         let is_remote = facts.is_remote && span.region.is_none();
         let mut access = Access { seeks: 1.0, is_whole, is_remote, is_known: true, ..Access::default() };
         if is_whole {
             return Access { rows: facts.rows.max(SCANNED_ROWS_MIN), ..access };
         }
 
-        let mut share = 1.0;
+        let mut share = indexed_share(table, index, facts);
         for (constraint, key) in span.columns.iter().zip(index.key_columns()) {
             access.seeks *= match constraint {
                 ColumnConstraint::In(list) => list.len() as f64,
@@ -77,6 +77,16 @@ impl Access {
     }
 }
 
+/// The share of the rows that meet the predicate of an index.
+fn indexed_share(table: &TableDescriptor, index: &IndexDescriptor, facts: &TableFacts) -> f64 {
+    let Some(predicate) = facts.computed_index(index.id).and_then(|index| index.bound.predicate.clone())
+    else {
+        return 1.0;
+    };
+    let columns = table.columns.iter().map(|column| facts.column(table, column.id)).enumerate().collect();
+    selectivity(&[&predicate], &Profile { rows: facts.rows, columns, ..Profile::default() })
+}
+
 /// The share of the rows that meet a constraint, and whether the statistics tell it.
 fn column_share(
     constraint: &ColumnConstraint,
@@ -93,6 +103,7 @@ fn column_share(
         ColumnConstraint::In(list) => column.listed(list),
         ColumnConstraint::InArray(array) => column.in_array(array),
         ColumnConstraint::IsNull => column.null_fraction,
+        ColumnConstraint::Search { .. } => return (SLICE, false),
         ColumnConstraint::Range { low, high } => column.range(bound(low), bound(high)),
         ColumnConstraint::Prefix(prefix) => {
             let known = prefix.as_const().and_then(Datum::as_str).zip(column.values());

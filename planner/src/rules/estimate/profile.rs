@@ -1,6 +1,7 @@
 //! What is known or assumed about the rows of a table or of an operator.
 
 use super::values::Values;
+use crate::bind::index::BoundIndex;
 use crate::plan::Scan;
 use crate::scalar::Scalar;
 use crate::statistics::TableStatistics;
@@ -26,13 +27,36 @@ pub struct TableFacts {
     pub statistics: Option<Arc<TableStatistics>>,
     pub rows: f64,
     pub is_remote: bool,
+    computed_indexes: Vec<Arc<ComputedIndex>>,
+}
+
+pub struct ComputedIndex {
+    id: u32,
+    pub bound: BoundIndex,
 }
 
 impl TableFacts {
     pub fn of(table: &TableRef, view: &dyn CatalogView) -> TableFacts {
         let statistics = view.statistics(table.id).filter(|known| known.rows >= 1.0);
         let rows = statistics.as_ref().map_or(TABLE_ROWS, |known| known.rows);
-        TableFacts { statistics, rows, is_remote: view.is_remote(table) }
+
+        // An index does not bind while a statement renames a label that it names. It is of no use then.
+        let computed =
+            table.descriptor.indexes.iter().filter(|index| index.is_public() && index.is_computed());
+        let computed_indexes = computed.filter_map(|index| {
+            let bound = BoundIndex::new(view, &table.descriptor, index).ok()?;
+            Some(Arc::new(ComputedIndex { id: index.id, bound }))
+        });
+        TableFacts {
+            statistics,
+            rows,
+            is_remote: view.is_remote(table),
+            computed_indexes: computed_indexes.collect(),
+        }
+    }
+
+    pub fn computed_index(&self, id: u32) -> Option<&ComputedIndex> {
+        self.computed_indexes.iter().map(|index| &**index).find(|index| index.id == id)
     }
 
     pub fn column(&self, table: &TableDescriptor, id: u32) -> ColumnProfile {
@@ -63,7 +87,8 @@ impl TableFacts {
 }
 
 fn unique_keys(table: &TableDescriptor) -> impl Iterator<Item = &[catalog::IndexColumn]> {
-    let unique = table.indexes.iter().filter(|index| index.unique && index.is_public());
+    let unique =
+        table.indexes.iter().filter(|index| index.unique && index.is_public() && !index.is_computed());
     std::iter::once(&table.primary).chain(unique).map(|index| &index.columns[..])
 }
 

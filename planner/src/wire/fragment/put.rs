@@ -100,6 +100,7 @@ impl TreeWriter {
             ColumnConstraint::In(values) => self.variant(1).scalars(values),
             ColumnConstraint::InArray(array) => self.variant(2).scalar(array),
             ColumnConstraint::Prefix(text) => self.variant(3).scalar(text),
+            ColumnConstraint::Search { .. } => None,
             ColumnConstraint::IsNull => self.bare_variant(4),
             ColumnConstraint::Range { low, high } => {
                 self.variant(5).optional(low, Self::bound)?;

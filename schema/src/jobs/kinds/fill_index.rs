@@ -22,11 +22,13 @@ use kv::block::Block;
 use kv::reply::{Contested, Row};
 use kv::request::Ingest;
 use kv::{Bytes, DomicileId, Key, Timestamp};
+use planner::TableRef;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
+use tables::compiled::table::IndexEntry;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
@@ -62,7 +64,7 @@ pub async fn check_over_regions(worker: &Worker, table_id: u32, fill: &Fill) -> 
 }
 
 struct Target {
-    codec: IndexCodec,
+    index: IndexEntry,
     /// Positions that a new primary key needs filled.
     not_null: Vec<usize>,
     unique: bool,
@@ -70,30 +72,28 @@ struct Target {
     is_uncontested: bool,
     /// Its keys must differ between the regions, too, and nothing that exists says that they do.
     over_regions: bool,
-    name: String,
 }
 
 impl Target {
-    fn new(build: &BuildIndex, table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<Target> {
-        let codec = IndexCodec::new(build.table_id, table, index)?;
+    fn new(build: &BuildIndex, table: &TableRef, index: &IndexDescriptor) -> SqlResult<Target> {
+        let (entry, table) = (IndexEntry::new(table, index)?, &table.descriptor);
         let is_primary = table.new_primary.as_ref().is_some_and(|p| p.id == index.id);
         let unique = index.unique && !table.is_kept_apart(index);
         // SET LOCALITY keeps the primary key, and with it what is known of it.
         let is_known = is_primary && build.old_locality.is_some();
-        let key = codec.key_columns.iter().map(|k| k.position);
+        let key = entry.codec.key_columns.iter().map(|k| k.position);
         Ok(Target {
             not_null: if is_primary { key.collect() } else { Vec::new() },
             unique,
             is_uncontested: !index.unique && !is_primary,
             over_regions: unique && !is_known && index.is_unique_over_regions(),
-            name: index.name.clone(),
-            codec,
+            index: entry,
         })
     }
 }
 
 pub struct Fill {
-    table: TableDescriptor,
+    table: TableRef,
     source: IndexCodec,
     targets: Vec<Target>,
     /// The open transaction whose rows count, too.
@@ -118,7 +118,7 @@ impl Build for Fill {
             self.targets
                 .iter()
                 .enumerate()
-                .try_for_each(|(number, target)| out.push(number, &target.codec, row))
+                .try_for_each(|(number, target)| out.push(number, &target.index, row))
         })
     }
 
@@ -155,17 +155,17 @@ impl Fill {
             return Ok(None);
         }
         let source = IndexCodec::new(table_id, &table, &table.primary)?;
-        let wanted = table.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
+        let table = TableRef { id: table_id, version: 0, descriptor: Arc::new(table) };
+        let wanted = table.descriptor.all_indexes().filter(|i| i.id == index_id || i.primary_id == index_id);
         let targets = wanted.map(|index| Target::new(build, &table, index)).collect::<SqlResult<Vec<_>>>()?;
         Ok(Some(Fill { table, source, targets, client: None, domicile: None }))
     }
 
     /// For secondary indexes in whatever state.
-    pub fn of_indexes(table: &planner::TableRef, ids: &[u32]) -> SqlResult<Fill> {
-        let (build, table) =
-            (BuildIndex { table_id: table.id, ..Default::default() }, (*table.descriptor).clone());
-        let source = IndexCodec::new(build.table_id, &table, &table.primary)?;
-        let wanted = table.indexes.iter().filter(|index| ids.contains(&index.id));
+    pub fn of_indexes(table: &TableRef, ids: &[u32]) -> SqlResult<Fill> {
+        let (build, table) = (BuildIndex { table_id: table.id, ..Default::default() }, table.clone());
+        let source = IndexCodec::new(table.id, &table.descriptor, &table.descriptor.primary)?;
+        let wanted = table.descriptor.indexes.iter().filter(|index| ids.contains(&index.id));
         let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
         Ok(Fill { table, source, targets, client: None, domicile: None })
     }
@@ -189,15 +189,16 @@ impl Fill {
 
     /// Gives `each` the columns that the targets need.
     fn decode(&self, rows: &[Row], each: &mut impl FnMut(&Row, &[Datum]) -> SqlResult<()>) -> SqlResult<()> {
-        let mut row = vec![Datum::Null; self.table.columns.len()];
-        let wanted: Vec<bool> =
-            (0..row.len()).map(|at| self.targets.iter().any(|target| target.codec.covers(at))).collect();
+        let mut row = vec![Datum::Null; self.table.descriptor.columns.len()];
+        let wanted: Vec<bool> = (0..row.len())
+            .map(|at| self.targets.iter().any(|target| target.index.codec.depends_on(at)))
+            .collect();
         let not_null: Vec<usize> = self.targets.iter().flat_map(|target| target.not_null.clone()).collect();
 
         for stored in rows {
             self.source.decode(&stored.key, &stored.value, &wanted, &mut row)?;
             if let Some(&at) = not_null.iter().find(|at| row[**at].is_null()) {
-                return Err(contains_nulls(&self.table, at));
+                return Err(contains_nulls(&self.table.descriptor, at));
             }
             each(stored, &row)?;
         }
@@ -206,10 +207,10 @@ impl Fill {
 
     /// The stored row that an entry of a target is of.
     fn owner(&self, target: usize, key: &Key, value: &Bytes) -> SqlResult<Key> {
-        let mut row = vec![Datum::Null; self.table.columns.len()];
+        let mut row = vec![Datum::Null; self.table.descriptor.columns.len()];
         let mut wanted = vec![false; row.len()];
         self.source.row_key().for_each(|p| wanted[p] = true);
-        let codec = &self.targets[target].codec;
+        let codec = &self.targets[target].index.codec;
         codec.decode(key, value, &wanted, &mut row)?;
         let owner = self.source.encode_key(&row)?;
         if self.source.row_key().all(|position| codec.covers(position)) {
@@ -226,7 +227,7 @@ impl Fill {
     /// # Errors
     /// 23505.
     async fn check_over_regions(&self, db: &Db, target: usize) -> SqlResult<()> {
-        let codec = &self.targets[target].codec;
+        let codec = &self.targets[target].index.codec;
         let now = db.clock().now().to_timestamp();
         let reader = db.begin(TxnOptions {
             name: "unique over regions".into(),
@@ -245,8 +246,7 @@ impl Fill {
                     let both = [other.clone(), entry.0.clone()];
                     let still = db.begin(Default::default()).get_many(&both).await?;
                     if still.iter().all(Option::is_some) {
-                        let row = self.owner(target, &entry.0, &entry.1)?;
-                        return Err(self.duplicate(target, &Entry { key: entry.0, value: entry.1, row }));
+                        return Err(self.duplicate(target, &entry.0));
                     }
                 }
                 last = Some(entry);
@@ -309,13 +309,10 @@ impl Fill {
         rows: &[Row],
         present: Option<&Bytes>,
     ) -> SqlResult<Option<Bytes>> {
-        let (codec, mut entries) = (&self.targets[target].codec, Vec::new());
+        let (index, mut entries) = (&self.targets[target].index, Vec::new());
         self.decode(rows, &mut |stored, row| {
-            entries.push(Entry {
-                key: codec.encode_key(row)?,
-                value: codec.encode_value(row),
-                row: stored.key.clone(),
-            });
+            let own = index.entries(row)?.into_iter();
+            entries.extend(own.map(|(key, value)| Entry { key, value, row: stored.key.clone() }));
             Ok(())
         })?;
 
@@ -324,30 +321,17 @@ impl Fill {
             ([], _) => Ok(None),
             ([one], None) => Ok(Some(one.value.clone())),
             ([one], Some(there)) if self.owner(target, key, there)? == one.row => Ok(None),
-            ([first, ..], _) => Err(self.duplicate(target, first)),
+            _ => Err(self.duplicate(target, key)),
         }
     }
-    fn duplicate(&self, target: usize, entry: &Entry) -> SqlError {
-        let Target { codec, name, .. } = &self.targets[target];
-        let mut error =
-            SqlError::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{name}\""))
-                .with_constraint(name.clone());
-        error = of_table(&self.table, error);
-        let mut row = vec![Datum::Null; self.table.columns.len()];
-        let wanted: Vec<bool> = (0..row.len()).map(|p| codec.covers(p)).collect();
-        if codec.decode(&entry.key, &entry.value, &wanted, &mut row).is_ok() {
-            let ctx = EvalContext::default();
-            let key = codec.declared_columns();
-            let columns: Vec<&str> =
-                key.iter().map(|k| self.table.columns[k.position].name.as_str()).collect();
-            let values: Vec<String> =
-                key.iter().map(|k| datum::text_format::output(&row[k.position], k.ty, &ctx)).collect();
-            error = error.with_detail(format!(
-                "Key ({})=({}) is duplicated.",
-                columns.join(", "),
-                values.join(", ")
-            ));
+    fn duplicate(&self, target: usize, key: &Key) -> SqlError {
+        let index = &self.targets[target].index;
+        let text = format!("could not create unique index \"{}\"", index.name);
+        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(index.name.clone());
+        let error = of_table(&self.table.descriptor, error);
+        match index.describe_key(&self.table, key, &EvalContext::default()) {
+            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
+            None => error,
         }
-        error
     }
 }

@@ -1,7 +1,7 @@
 //! The passes of a rewrite over the stored rows: fill the new shape, then prove that its unique keys are unique.
 //!
 //! Every entry of the new shape belongs to a row that exists, because writers delete a row's entries with the row. So an index is
-//! complete, and no two rows share a key, exactly if it has as many entries as the table has rows.
+//! complete, and no two rows share a key, exactly if it has as many entries as there are rows that meet its predicate.
 //!
 //! Counting is needless if the fill has compared all keys and met no writer at any: from then on, a writer finds the entry of each
 //! key that is taken.
@@ -66,7 +66,7 @@ impl Build for Fill {
     fn encode(&self, rows: &[Row], at: Timestamp, out: &mut Encoded) -> SqlResult<()> {
         let indexes: Vec<_> = self.conversion.new_indexes().collect();
         self.conversion.convert_stored(rows, at, &mut |row| {
-            indexes.iter().enumerate().try_for_each(|(target, index)| out.push(target, &index.codec, row))
+            indexes.iter().enumerate().try_for_each(|(target, index)| out.push(target, index, row))
         })
     }
 
@@ -94,9 +94,8 @@ fn converted(conversion: &Conversion, rows: &[Row]) -> SqlResult<Vec<Vec<Datum>>
     rows.iter().map(|row| conversion.convert(&conversion.old.decode(&row.key, &row.value)?)).collect()
 }
 
-fn sorted_entries(index: &IndexCodec, rows: &[Vec<Datum>]) -> SqlResult<Vec<(Key, Bytes)>> {
-    let entries = rows.iter().map(|row| Ok((index.encode_key(row)?, index.encode_value(row))));
-    let mut entries = entries.collect::<SqlResult<Vec<_>>>()?;
+fn sorted_entries(index: &IndexEntry, rows: &[Vec<Datum>]) -> SqlResult<Vec<(Key, Bytes)>> {
+    let mut entries = rows.iter().map(|row| index.entries(row)).collect::<SqlResult<Vec<_>>>()?.concat();
     entries.sort_unstable();
     Ok(entries)
 }
@@ -123,8 +122,12 @@ pub async fn check_unique(cx: &Context, part: &Part, conversion: &Conversion) ->
 
     let rows = count(&reader, source.clone()).await?;
     for index in unproved {
-        if count(&reader, span_in(&index.codec, part)).await? != rows {
-            let key = contested_key(&reader, source, conversion, &index.codec).await?;
+        let expected = match index.is_total {
+            true => rows,
+            false => count_indexed(&reader, source.clone(), conversion, index).await?,
+        };
+        if count(&reader, span_in(&index.codec, part)).await? != expected {
+            let key = contested_key(&reader, source, conversion, index).await?;
             return Err(conversion.new.duplicate(index, key.as_ref()));
         }
     }
@@ -135,7 +138,7 @@ pub async fn check_unique(cx: &Context, part: &Part, conversion: &Conversion) ->
 async fn check_moved(reader: &Transaction, source: Option<Span>, conversion: &Conversion) -> SqlResult<()> {
     for (old, index) in conversion.old.codec.descriptor().all_indexes().zip(&conversion.new.codec.indexes) {
         if old.unique_by_region
-            && let Some(key) = contested_key(reader, source.clone(), conversion, &index.codec).await?
+            && let Some(key) = contested_key(reader, source.clone(), conversion, index).await?
         {
             return Err(conversion.new.duplicate(index, Some(&key)));
         }
@@ -159,12 +162,26 @@ async fn count(reader: &Transaction, span: Option<Span>) -> SqlResult<usize> {
     Ok(count)
 }
 
+/// The rows that meet the predicate of an index.
+async fn count_indexed(
+    reader: &Transaction,
+    source: Option<Span>,
+    conversion: &Conversion,
+    index: &IndexEntry,
+) -> SqlResult<usize> {
+    let (mut pages, mut count) = (Pages::of_rows(source), 0);
+    while let Some(page) = pages.next(reader).await? {
+        count += sorted_entries(index, &converted(conversion, &page)?)?.len();
+    }
+    Ok(count)
+}
+
 /// A key at which a row does not find its own entry. Rows that have become equal in every column show none.
 async fn contested_key(
     reader: &Transaction,
     source: Option<Span>,
     conversion: &Conversion,
-    index: &IndexCodec,
+    index: &IndexEntry,
 ) -> SqlResult<Option<Key>> {
     // With a volatile column, no row finds its own entry.
     let mut pages = Pages::of_rows(source.filter(|_| conversion.volatile_columns().is_empty()));

@@ -95,8 +95,9 @@ impl End {
             }
         };
         let public = (0..codec.indexes.len()).filter(|at| codec.indexes[*at].state == ElementState::Public);
+        let total = public.filter(|at| codec.indexes[*at].is_total);
         let best =
-            public.map(by_index).max_by_key(|end| (end.is_point(), end.leading.len(), Reverse(end.index)));
+            total.map(by_index).max_by_key(|end| (end.is_point(), end.leading.len(), Reverse(end.index)));
         best.expect("the primary index is public")
     }
 

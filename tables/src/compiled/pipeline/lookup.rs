@@ -75,7 +75,7 @@ struct Block<'a> {
 }
 
 impl Lookup {
-    /// `None`: the scan locks rows or keeps an order, so that each probe needs a scan of its own.
+    /// `None`: the scan locks rows, keeps an order, or searches an inverted index, so that each probe needs a scan of its own.
     ///
     /// # Errors
     /// A descriptor is malformed.
@@ -86,7 +86,8 @@ impl Lookup {
         ctx: EvalContext,
         txn: Transaction,
     ) -> SqlResult<Option<Lookup>> {
-        if scan.lock.is_some() || scan.ordered || !scan.filter.iter().all(is_compilable) {
+        if scan.lock.is_some() || scan.ordered || scan.is_inverted() || !scan.filter.iter().all(is_compilable)
+        {
             return Ok(None);
         }
         let Some(op) = ScanOp::compile(scan, &mut Tables::default())? else { return Ok(None) };

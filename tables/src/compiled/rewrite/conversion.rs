@@ -91,7 +91,7 @@ impl Shape {
     pub fn duplicate(&self, index: &IndexEntry, key: Option<&Key>) -> SqlError {
         let text = format!("could not create unique index \"{}\"", index.name);
         let error = SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(index.name.clone());
-        match key.and_then(|key| self.codec.describe_key(index, key, &self.ctx)) {
+        match key.and_then(|key| index.describe_key(&self.codec.table, key, &self.ctx)) {
             Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
             None => error,
         }
@@ -228,7 +228,7 @@ impl Conversion {
         let (codec, volatile) = (&self.new.codec, self.volatile_columns());
         let is_indexed = |at: usize| {
             codec.primary().row_key().any(|key| key == at)
-                || codec.indexes.iter().any(|index| !index.holds_rows && index.codec.covers(at))
+                || codec.indexes.iter().any(|index| !index.holds_rows && index.codec.depends_on(at))
         };
         let mut columns = codec.descriptor().columns.iter().enumerate();
         columns

@@ -8,12 +8,14 @@
 
 use super::conversion::Conversion;
 use super::draft::Reversal;
+use crate::compiled::entries::Entry;
 use crate::compiled::table::TableCodec;
 use crate::error::SqlResult;
 use catalog::TableDescriptor;
 use catalog::descriptor::ElementState;
 use catalog::rewrite::RewriteStage;
 use datum::Datum;
+use kv::Key;
 use planner::TableRef;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -146,30 +148,32 @@ impl Mirror {
             }
 
             let after = after.filter(|_| index.state != ElementState::DeleteOnly);
-            // A key that is too long was never written.
-            let old_key = before.and_then(|row| index.codec.encode_key(row).ok());
-            let new_key = after.map(|row| index.codec.encode_key(row)).transpose()?;
-            let keeps_key = old_key == new_key;
-            if let Some(key) = old_key.clone().filter(|_| !keeps_key) {
-                txn.delete(key).await?;
+            // A row whose key fails or is too long has got no entries.
+            let old = before.and_then(|row| index.entries(row).ok()).unwrap_or_default();
+            let new = after.map(|row| index.entries(row)).transpose()?.unwrap_or_default();
+            for (key, _) in old.iter().filter(|(key, _)| !has_key(&new, key)) {
+                txn.delete(key.clone()).await?;
             }
 
-            let Some((row, key)) = after.zip(new_key) else { continue };
-            let value = index.codec.encode_value(row);
-            if keeps_key || !index.unique {
-                txn.put(key, value).await?;
-                continue;
-            }
-            if index.over_regions {
-                // A row that moves to another region has just deleted its own entry there.
-                let others: Vec<_> =
-                    index.codec.elsewhere(&key).filter(|k| Some(k) != old_key.as_ref()).collect();
-                for other in others {
-                    txn.require_absent(other, tag).await?;
+            for (key, value) in new {
+                if has_key(&old, &key) || !index.unique {
+                    txn.put(key, value).await?;
+                    continue;
                 }
+                if index.over_regions {
+                    // A row that moves to another region has just deleted its own entry there.
+                    let others: Vec<_> = index.codec.elsewhere(&key).filter(|k| !has_key(&old, k)).collect();
+                    for other in others {
+                        txn.require_absent(other, tag).await?;
+                    }
+                }
+                txn.insert(key, value, tag).await?;
             }
-            txn.insert(key, value, tag).await?;
         }
         Ok(())
     }
+}
+
+fn has_key(sorted: &[Entry], key: &Key) -> bool {
+    sorted.binary_search_by(|entry| entry.0.cmp(key)).is_ok()
 }

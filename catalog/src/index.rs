@@ -1,0 +1,118 @@
+//! What an index may have beyond columns: expressions, a predicate, and an access method.
+
+use crate::descriptor::{IndexColumn, IndexDescriptor, TableDescriptor};
+use datum::{SqlType, TypeId, inverted};
+
+/// The access method that CREATE INDEX named. All but GIN are stored and read as btrees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum Method {
+    Btree = 0,
+    Hash = 1,
+    Brin = 2,
+    Gin = 3,
+}
+
+impl Method {
+    pub const ALL: [Method; 4] = [Method::Btree, Method::Hash, Method::Gin, Method::Brin];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Method::Btree => "btree",
+            Method::Hash => "hash",
+            Method::Brin => "brin",
+            Method::Gin => "gin",
+        }
+    }
+
+    /// In `pg_am`.
+    pub fn oid(self) -> u32 {
+        match self {
+            Method::Btree => 403,
+            Method::Hash => 405,
+            Method::Brin => 3580,
+            Method::Gin => 2742,
+        }
+    }
+}
+
+/// An immutable expression over a row: a key of an index, or its predicate.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct IndexExpression {
+    /// It names columns by their ids (`IndexExpression::alias`), so that it means the same whatever they are called.
+    #[prost(string, tag = "1")]
+    pub sql: String,
+    #[prost(uint32, repeated, tag = "2")]
+    pub column_ids: Vec<u32>,
+    #[prost(uint32, tag = "3")]
+    pub type_oid: u32,
+    /// Of a key: its name in `pg_attribute`.
+    #[prost(string, tag = "4")]
+    pub name: String,
+}
+
+impl IndexExpression {
+    /// What `sql` calls a column.
+    pub fn alias(column_id: u32) -> String {
+        format!("c{column_id}")
+    }
+}
+
+impl IndexColumn {
+    pub fn sql_type(&self, table: &TableDescriptor) -> SqlType {
+        match &self.expression {
+            Some(expression) => TypeId(expression.type_oid).plain(),
+            None => table.column(self.column_id).map_or(TypeId::UNKNOWN.plain(), |column| column.sql_type()),
+        }
+    }
+
+    /// Its class as a key of an inverted index.
+    pub fn inverted_class(&self, table: &TableDescriptor) -> Option<inverted::Class> {
+        inverted::Class::of(self.sql_type(table).id, self.operator_class)
+    }
+}
+
+impl IndexDescriptor {
+    /// Whether a row has an entry for each term of its keys.
+    pub fn is_inverted(&self) -> bool {
+        self.method() == Method::Gin
+    }
+
+    /// Whether it takes more than a row's columns to tell its entries.
+    pub fn is_computed(&self) -> bool {
+        self.is_inverted() || self.expressions().next().is_some()
+    }
+
+    /// Whether each row has exactly one entry.
+    pub fn is_total(&self) -> bool {
+        self.predicate.is_none() && !self.is_inverted()
+    }
+
+    /// Whether it stands behind `Feature::ComputedIndexes`.
+    pub fn is_gated(&self) -> bool {
+        self.is_computed() || self.nulls_not_distinct || self.method() != Method::Btree
+    }
+
+    /// Those of its keys, then its predicate.
+    pub fn expressions(&self) -> impl Iterator<Item = &IndexExpression> {
+        self.columns.iter().filter_map(|key| key.expression.as_ref()).chain(self.predicate.as_deref())
+    }
+
+    pub fn expressions_mut(&mut self) -> impl Iterator<Item = &mut IndexExpression> {
+        self.columns.iter_mut().filter_map(|key| key.expression.as_mut()).chain(self.predicate.as_deref_mut())
+    }
+
+    /// The columns that entries are computed from and need not hold. One may come twice.
+    pub fn input_column_ids(&self) -> impl Iterator<Item = u32> {
+        let split = self.columns.iter().filter(|key| self.is_inverted() && key.expression.is_none());
+        split.map(|key| key.column_id).chain(self.expressions().flat_map(|e| e.column_ids.iter().copied()))
+    }
+}
+
+/// Whether a table has an index that stands behind `Feature::ComputedIndexes`.
+pub(crate) fn has_gated_index(table: &TableDescriptor) -> bool {
+    table.occupied_indexes().any(IndexDescriptor::is_gated)
+        || std::iter::once(&table.primary)
+            .chain(&table.new_primary)
+            .any(|key| !key.stored_column_ids.is_empty())
+}

@@ -1,0 +1,64 @@
+//! Infers the unique indexes that the keys and the condition of ON CONFLICT mean.
+
+use super::generated::NamedColumn;
+use super::index::BoundIndex;
+use super::same::same;
+use super::{Binder, error};
+use crate::error::{PlanErrorKind, Result};
+use crate::parse::ast::{Expr, ExprKind};
+use crate::rules::{fold, implies, number_scalar};
+use crate::scalar::Scalar;
+use catalog::{ColumnDescriptor, TableDescriptor};
+
+impl Binder<'_> {
+    /// The ids of the indexes that have just these keys, in any order, and whose predicates the condition implies.
+    pub(super) fn arbiters(
+        &mut self,
+        table: &TableDescriptor,
+        alias: &str,
+        keys: &[Expr],
+        condition: Option<&Expr>,
+    ) -> Result<Vec<u32>> {
+        let named = |c: &ColumnDescriptor| NamedColumn {
+            name: if c.is_public() { c.name.clone() } else { String::new() },
+            ..c.into()
+        };
+        let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
+        let (scope, ids) = self.definition_scope(alias, &columns);
+        let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
+        let keys: Result<Vec<Scalar>> = keys.iter().map(|key| self.arbiter_part(key, &ids)).collect();
+        let condition = condition.map(|condition| self.arbiter_part(condition, &ids)).transpose();
+        self.scopes = scopes;
+        let (keys, condition) = (keys?, condition?);
+
+        let within = |some: &[Scalar], all: &[Scalar]| some.iter().all(|a| all.iter().any(|b| same(a, b)));
+        let mut arbiters = Vec::new();
+        for index in table.all_indexes().filter(|index| index.unique && index.is_public()) {
+            let bound = BoundIndex::new(self.view, table, index)?;
+            let is_implied =
+                bound.predicate.is_none_or(|predicate| implies(condition.as_slice(), &predicate));
+            if is_implied && within(&keys, &bound.keys) && within(&bound.keys, &keys) {
+                arbiters.push(index.id);
+            }
+        }
+        if arbiters.is_empty() {
+            let what = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
+            return error(PlanErrorKind::InvalidColumnReference(what.to_owned()), 0);
+        }
+        Ok(arbiters)
+    }
+
+    fn arbiter_part(&mut self, mut expr: &Expr, ids: &[usize]) -> Result<Scalar> {
+        while let ExprKind::Collate { expr: inner, .. } = &expr.kind {
+            expr = inner;
+        }
+        let mut bound = self.stored_expr(expr, "index expressions")?;
+        if bound.has_subquery() {
+            let what = "cannot use subquery in index expression".to_owned();
+            return error(PlanErrorKind::FeatureNotSupported(what), expr.location());
+        }
+        number_scalar(&mut bound, ids)?;
+        fold(&mut bound);
+        Ok(bound)
+    }
+}

@@ -1,0 +1,265 @@
+//! The expressions of an index: what they may be, how the descriptor keeps them, and what they compute.
+//!
+//! An entry must be the same whichever session writes it. So a literal such as `'2024-01-01'::timestamptz` gets its value once,
+//! when the index is defined.
+
+use super::Binder;
+use super::deparse::{Style, deparse};
+use super::generated::NamedColumn;
+use super::scope::column_named;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{Expr, ExprKind};
+use crate::parse::ddl::WrittenExpr;
+use crate::parse::parse_expr;
+use crate::parse::stored::{column_names, rename_columns};
+use crate::rules::{fold, is_immutable, number_scalar};
+use crate::scalar::Scalar;
+use crate::view::CatalogView;
+use catalog::index::IndexExpression;
+use catalog::{ColumnDescriptor, IndexColumn, IndexDescriptor, TableDescriptor};
+use datum::functions::string_any::quote_ident;
+use datum::{EvalContext, TypeId};
+
+/// What an expression is to its index.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    Key,
+    Predicate,
+}
+
+impl Place {
+    fn name(self) -> &'static str {
+        match self {
+            Place::Key => "index expression",
+            Place::Predicate => "index predicate",
+        }
+    }
+
+    fn plural(self) -> &'static str {
+        match self {
+            Place::Key => "index expressions",
+            Place::Predicate => "index predicates",
+        }
+    }
+}
+
+/// The keys and the predicate of an index, folded, over a row laid out as its table's columns.
+pub struct BoundIndex {
+    /// One for each of `IndexDescriptor::columns`.
+    pub keys: Vec<Scalar>,
+    pub predicate: Option<Scalar>,
+}
+
+impl BoundIndex {
+    /// # Errors
+    /// An expression does not fit the table's columns.
+    pub fn new(
+        view: &dyn CatalogView,
+        table: &TableDescriptor,
+        index: &IndexDescriptor,
+    ) -> Result<BoundIndex> {
+        let folded = |expression: &IndexExpression, place| -> Result<Scalar> {
+            let mut bound = bind_stored(view, table, &expression.sql, place)?;
+            fold(&mut bound);
+            Ok(bound)
+        };
+        let key = |key: &IndexColumn| match &key.expression {
+            Some(expression) => folded(expression, Place::Key),
+            None => {
+                let at = table.columns.iter().position(|column| column.id == key.column_id);
+                let lost = || PlanErrorKind::Internal(format!("index \"{}\" lacks a column", index.name));
+                Ok(Scalar::column(at.ok_or_else(|| PlanError::new(lost()))?, key.sql_type(table)))
+            }
+        };
+
+        Ok(BoundIndex {
+            keys: index.columns.iter().map(key).collect::<Result<_>>()?,
+            predicate: index.predicate.as_ref().map(|stored| folded(stored, Place::Predicate)).transpose()?,
+        })
+    }
+}
+
+/// Checks an expression of CREATE INDEX, and gives it the form that the descriptor keeps. `ctx`: of the session.
+///
+/// # Errors
+/// For the client.
+pub fn define(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    written: &WrittenExpr,
+    place: Place,
+    ctx: &EvalContext,
+) -> Result<IndexExpression> {
+    let name = |c: &ColumnDescriptor| {
+        // A generated column that is not public has yet to be computed.
+        let is_there = c.is_public() || !c.is_leaving() && c.generated_sql.is_none();
+        if is_there && Some(c.id) != table.row_id() { c.name.clone() } else { String::new() }
+    };
+    let mut bound = bind_over(view, table, name, &written.expr, place)?;
+    if bound.has_subquery() {
+        let text = format!("cannot use subquery in {}", place.name());
+        return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)).at(written.expr.location()));
+    }
+
+    let mut column_ids = Vec::new();
+    for name in column_names(&written.expr) {
+        let what = || format!("an index on a whole row or system column (\"{name}\")");
+        column_ids.push(column_id(table, &name).ok_or_else(|| PlanError::not_supported(what()))?);
+    }
+    if bound.any(&mut |part| matches!(part, Scalar::WholeRow { .. })) {
+        return Err(PlanError::not_supported("an index on a whole row"));
+    }
+
+    let mut sql = written.sql.clone();
+    if bound.any(&mut |part| is_open_literal(part)) {
+        settle_literals(&mut bound, ctx)?;
+        sql = deparse(&bound, &names(table), Style::Plain).ok_or_else(|| {
+            PlanError::not_supported(format!(
+                "a date or time that depends on the session in this {}",
+                place.name()
+            ))
+            .with_hint("Write it in ISO format, with its offset from UTC.")
+        })?;
+    }
+
+    let name = match super::query::column_name(&written.expr) {
+        (name, 1..) if !matches!(written.expr.kind, ExprKind::Bool(_)) => name,
+        _ => "expr".to_owned(),
+    };
+    let mut expression = IndexExpression { sql: with_aliases(table, &sql)?, column_ids, type_oid: 0, name };
+    check(view, table, &mut expression, place)?;
+    Ok(expression)
+}
+
+/// Checks a stored expression against the types that the table's columns have now, and notes its own type.
+///
+/// # Errors
+/// For the client, without a position.
+pub fn check(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    expression: &mut IndexExpression,
+    place: Place,
+) -> Result<()> {
+    let bound = bind_stored(view, table, &expression.sql, place).map_err(|mut error| {
+        error.0.position = None;
+        error
+    })?;
+
+    if !is_immutable(&bound) || bound.any(&mut |part| goes_by_changing_text(part)) {
+        let text = format!("functions in {} must be marked IMMUTABLE", place.name());
+        return Err(PlanError::new(PlanErrorKind::InvalidObjectDefinition(text)));
+    }
+    expression.type_oid = bound.ty().id.0;
+    Ok(())
+}
+
+/// Whether it casts by the text of a type whose text depends on settings or on the catalog, as the label of an enum does.
+fn goes_by_changing_text(expr: &Scalar) -> bool {
+    let changes = |ty: TypeId| {
+        let ty = ty.element().unwrap_or(ty);
+        ty.is_enum() || ty.is_reg() || ty == TypeId::RECORD || matches!(ty.category(), 'D' | 'T')
+    };
+    matches!(expr, Scalar::CastViaText { arg, ty } if changes(arg.ty().id) || changes(ty.id))
+}
+
+/// The text of a stored expression with the names that its columns have now.
+pub fn with_names(table: &TableDescriptor, expression: &IndexExpression) -> String {
+    let name = |alias: &str| {
+        table.columns.iter().find(|c| IndexExpression::alias(c.id) == alias).map(|c| c.name.clone())
+    };
+    rename_columns(&expression.sql, name).unwrap_or_else(|_| expression.sql.clone())
+}
+
+/// The reverse of `with_names`.
+///
+/// # Errors
+/// The text does not parse.
+pub fn with_aliases(table: &TableDescriptor, sql: &str) -> Result<String> {
+    rename_columns(sql, |name| column_id(table, name).map(IndexExpression::alias))
+}
+
+/// A stored expression as `pg_get_expr` prints it; as it was written if `deparse` does not know its form.
+pub fn shown(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    expression: &IndexExpression,
+    style: Style,
+) -> String {
+    let bound = bind_stored(view, table, &expression.sql, Place::Key).ok();
+    let binds = |sql: &String| {
+        with_aliases(table, sql).and_then(|sql| bind_stored(view, table, &sql, Place::Key)).is_ok()
+    };
+    let printed = bound.and_then(|bound| deparse(&bound, &names(table), style)).filter(binds);
+    printed.unwrap_or_else(|| with_names(table, expression))
+}
+
+/// A key as it stands in the list of CREATE INDEX, where only a column or a call needs no parentheses.
+pub fn shown_key(view: &dyn CatalogView, table: &TableDescriptor, key: &IndexColumn, style: Style) -> String {
+    use ExprKind as K;
+    let Some(expression) = &key.expression else {
+        return table.column(key.column_id).map_or_else(String::new, |column| quote_ident(&column.name));
+    };
+
+    let text = shown(view, table, expression, style);
+    let is_call = |e: Expr| matches!(e.kind, K::Call(_) | K::Coalesce(_) | K::NullIf(..) | K::MinMax { .. });
+    let is_bare = !text.starts_with('(') && text.ends_with(')') && parse_expr(&text).is_ok_and(is_call);
+    if is_bare { text } else { format!("({text})") }
+}
+
+fn names(table: &TableDescriptor) -> Vec<String> {
+    table.columns.iter().map(|column| quote_ident(&column.name)).collect()
+}
+
+fn column_id(table: &TableDescriptor, name: &str) -> Option<u32> {
+    let coming = || table.columns.iter().find(|column| column.name == name);
+    column_named(table, name).or_else(coming).map(|column| column.id)
+}
+
+fn bind_stored(view: &dyn CatalogView, table: &TableDescriptor, sql: &str, place: Place) -> Result<Scalar> {
+    let mut bound = bind_over(view, table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
+    settle_literals(&mut bound, &EvalContext::default())?;
+    Ok(bound)
+}
+
+fn bind_over(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    name: impl Fn(&ColumnDescriptor) -> String,
+    expr: &Expr,
+    place: Place,
+) -> Result<Scalar> {
+    let named = |c: &ColumnDescriptor| NamedColumn { name: name(c), ty: c.sql_type(), generated: false };
+    let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
+    let mut binder = Binder::new(view, Vec::new());
+    let (scope, ids) = binder.definition_scope(&table.name, &columns);
+    binder.scopes.push(scope);
+
+    let mut bound = binder.stored_expr(expr, place.plural())?;
+    if place == Place::Predicate {
+        bound = binder.coerce_bool(bound, "WHERE", expr.location())?;
+    }
+    number_scalar(&mut bound, &ids)?;
+    Ok(bound)
+}
+
+/// Whether it is a literal of a date or time whose value depends on the session.
+fn is_open_literal(expr: &Scalar) -> bool {
+    let Scalar::CastViaText { arg, ty } = expr else { return false };
+    arg.as_const().is_some()
+        && arg.ty().id == TypeId::UNKNOWN
+        && ty.id.element().unwrap_or(ty.id).category() == 'D'
+}
+
+fn settle_literals(expr: &mut Scalar, ctx: &EvalContext) -> Result<()> {
+    let mut result = Ok(());
+    expr.transform(&mut |part| {
+        if is_open_literal(part) {
+            match crate::eval::eval(part, &[], &[], &[], ctx) {
+                Ok(value) => *part = Scalar::constant(value, part.ty()),
+                Err(error) => result = Err(PlanError::from(error)),
+            }
+        }
+    });
+    result
+}

@@ -1,0 +1,126 @@
+//! The parts of an index's definition: access method, keys, included columns and predicate.
+
+use super::ast::ExprKind;
+use super::ddl::{IndexColumnDef, IndexKey, WrittenExpr};
+use super::parser::Parser;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::index::Method;
+use datum::operator_class::{INVERTED_CLASSES, OperatorClass};
+
+/// 0A000, in PostgreSQL's words.
+fn method_lacks(method: Method, what: &str) -> PlanError {
+    let text = format!("access method \"{}\" does not support {what}", method.name());
+    PlanError::new(PlanErrorKind::FeatureNotSupported(text))
+}
+
+impl Parser<'_> {
+    /// `[USING method]`
+    pub(super) fn access_method(&mut self) -> Result<Method> {
+        if !self.eat("using") {
+            return Ok(Method::Btree);
+        }
+        let (at, name) = (self.at(), self.name()?);
+        Method::ALL.into_iter().find(|method| method.name() == name).ok_or_else(|| match name.as_str() {
+            "gist" | "spgist" | "rtree" => {
+                PlanError::not_supported(format!("access method \"{name}\"")).at(at)
+            }
+            _ => PlanError::new(PlanErrorKind::UndefinedObject(format!(
+                "access method \"{name}\" does not exist"
+            ))),
+        })
+    }
+
+    pub(super) fn index_column(&mut self, method: Method) -> Result<IndexColumnDef> {
+        let key = self.index_key()?;
+        let operator_class = self.operator_class(method)?;
+
+        let descending = self.eat("desc");
+        if (descending || self.eat("asc")) && method != Method::Btree {
+            return Err(method_lacks(method, "ASC/DESC options"));
+        }
+        let mut nulls_first = descending;
+        if self.eat("nulls") {
+            nulls_first = self.eat("first");
+            if !nulls_first {
+                self.expect("last")?;
+            }
+            if method != Method::Btree {
+                return Err(method_lacks(method, "NULLS FIRST/LAST options"));
+            }
+        }
+        Ok(IndexColumnDef { key, operator_class, descending, nulls_first })
+    }
+
+    fn index_key(&mut self) -> Result<IndexKey> {
+        let start = self.start();
+        let expr = self.restricted_expr()?;
+        let sql = self.text_since(start);
+        if self.eat("collate") {
+            self.collation()?;
+        }
+
+        let mut bare = &expr;
+        while let ExprKind::Collate { expr, collation } = &bare.kind {
+            self.ignore_collation(collation.last().map_or("", String::as_str));
+            bare = expr;
+        }
+        Ok(match &bare.kind {
+            ExprKind::Column(parts) if parts.len() == 1 => IndexKey::Column(parts[0].clone()),
+            _ => IndexKey::Expression(WrittenExpr { sql, expr: Box::new(expr) }),
+        })
+    }
+
+    pub(super) fn operator_class(&mut self, method: Method) -> Result<Option<&'static OperatorClass>> {
+        if !self.is_name() || self.is("nulls") {
+            return Ok(None);
+        }
+
+        let name = self.object_name()?;
+        let class = match method {
+            Method::Btree | Method::Hash => OperatorClass::by_name(&name.name),
+            Method::Gin => INVERTED_CLASSES.iter().find(|class| class.name == name.name),
+            Method::Brin if name.name.ends_with("_bloom_ops") || name.name.ends_with("_minmax_multi_ops") => {
+                return Err(PlanError::not_supported(format!("operator class \"{name}\"")).at(name.at));
+            }
+            Method::Brin => name
+                .name
+                .strip_suffix("_minmax_ops")
+                .and_then(|ty| OperatorClass::by_name(&format!("{ty}_ops"))),
+        };
+        let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
+        class.filter(|_| is_built_in).map(Some).ok_or_else(|| {
+            let text =
+                format!("operator class \"{name}\" does not exist for access method \"{}\"", method.name());
+            PlanError::new(PlanErrorKind::UndefinedObject(text))
+        })
+    }
+
+    /// `[INCLUDE (column, ...)]` of CREATE INDEX.
+    pub(super) fn included_columns(&mut self) -> Result<Vec<String>> {
+        if !self.eat("include") {
+            return Ok(Vec::new());
+        }
+        self.paren_list(|p| match p.index_key()? {
+            IndexKey::Column(name) => Ok(name),
+            IndexKey::Expression(_) => {
+                let text = "expressions are not supported in included columns".to_owned();
+                Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)))
+            }
+        })
+    }
+
+    /// `[NULLS [NOT] DISTINCT]`; says whether NOT was there.
+    pub(super) fn nulls_not_distinct(&mut self) -> bool {
+        !self.eat_all(&["nulls", "distinct"]) && self.eat_all(&["nulls", "not", "distinct"])
+    }
+
+    /// `[WHERE condition]`
+    pub(super) fn index_predicate(&mut self) -> Result<Option<WrittenExpr>> {
+        if !self.eat("where") {
+            return Ok(None);
+        }
+        let start = self.start();
+        let expr = Box::new(self.expr()?);
+        Ok(Some(WrittenExpr { sql: self.text_since(start), expr }))
+    }
+}

@@ -1,0 +1,223 @@
+//! An index as one scan sees it. Each expression of its key becomes a column of its own, in the scan's conditions and order too,
+//! so that `choose_index` matches it like any other.
+
+use super::choose_index::independent;
+use super::{Rules, implies};
+use crate::bind::same::same;
+use crate::plan::{ColumnConstraint, Rel, RelKind, Scan};
+use crate::scalar::Scalar;
+use catalog::{ColumnDescriptor, IndexDescriptor};
+use datum::TypeId;
+use std::borrow::Cow;
+
+/// No column has this id.
+const NO_COLUMN: u32 = 0;
+
+/// One key of the order that a scan's rows should come in.
+pub(super) struct OrderKey {
+    pub subject: Subject,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+pub(super) enum Subject {
+    Column(u32),
+    /// Over the identities of the scan's columns.
+    Expression(Scalar),
+}
+
+pub(super) struct Candidate<'a> {
+    /// Its computed keys name the columns of `computed`.
+    pub index: Cow<'a, IndexDescriptor>,
+    /// The scan's, at the same positions.
+    pub conditions: Cow<'a, [Scalar]>,
+    computed: Vec<ComputedKey>,
+    /// The identities of the scan's columns and of the computed keys.
+    pub own: Cow<'a, [usize]>,
+    /// The positions of the conditions that every row of a partial index meets.
+    pub proven: Vec<usize>,
+    /// What an inverted index is asked.
+    pub searches: Vec<ColumnConstraint>,
+}
+
+struct ComputedKey {
+    column: ColumnDescriptor,
+    identity: usize,
+    expr: Scalar,
+}
+
+impl<'a> Candidate<'a> {
+    pub fn plain(scan: &'a Scan, index: &'a IndexDescriptor, conditions: &'a [Scalar]) -> Candidate<'a> {
+        Candidate {
+            index: Cow::Borrowed(index),
+            conditions: Cow::Borrowed(conditions),
+            computed: Vec::new(),
+            own: Cow::Borrowed(&scan.fetch_ids),
+            proven: Vec::new(),
+            searches: Vec::new(),
+        }
+    }
+
+    /// A column of the key, and its identity in `conditions`. `None`: the scan does not fetch it.
+    pub fn column<'c>(&'c self, scan: &'c Scan, id: u32) -> Option<(&'c ColumnDescriptor, usize)> {
+        if let Some(key) = self.computed.iter().find(|key| key.column.id == id) {
+            return Some((&key.column, key.identity));
+        }
+        let at = scan.fetch.iter().position(|fetched| *fetched == id)?;
+        Some((scan.table.descriptor.column(id)?, scan.fetch_ids[at]))
+    }
+
+    /// The id of the column that an order is by.
+    pub fn column_id(&self, key: &OrderKey) -> u32 {
+        match &key.subject {
+            Subject::Column(id) => *id,
+            Subject::Expression(expr) => {
+                self.computed.iter().find(|key| same(&key.expr, expr)).map_or(NO_COLUMN, |key| key.column.id)
+            }
+        }
+    }
+}
+
+impl Rules<'_, '_> {
+    /// `None`: the index may lack rows that the scan wants.
+    pub(super) fn candidate<'a>(
+        &mut self,
+        scan: &'a Scan,
+        index: &'a IndexDescriptor,
+        conditions: &'a [Scalar],
+    ) -> Option<Candidate<'a>> {
+        let mut candidate = Candidate::plain(scan, index, conditions);
+        if !index.is_computed() {
+            return Some(candidate);
+        }
+        let facts = self.facts(&scan.table);
+        let bound = &facts.computed_index(index.id)?.bound;
+
+        if let Some(predicate) = &bound.predicate {
+            let predicate = [by_identities(scan, predicate)];
+            if !implies(conditions, &predicate[0]) {
+                return None;
+            }
+            candidate.proven =
+                (0..conditions.len()).filter(|at| implies(&predicate, &conditions[*at])).collect();
+        }
+
+        let keys: Vec<Scalar> = bound.keys.iter().map(|key| by_identities(scan, key)).collect();
+        if index.is_inverted() {
+            candidate.searches = searches(scan, index, &keys, conditions);
+            return (!candidate.searches.is_empty()).then_some(candidate);
+        }
+
+        for (at, expr) in
+            keys.into_iter().enumerate().filter(|(at, _)| index.columns[*at].expression.is_some())
+        {
+            let (id, identity) = (u32::MAX - at as u32, self.binder.fresh());
+            let column = ColumnDescriptor { id, type_oid: expr.ty().id.0, typmod: -1, ..Default::default() };
+            candidate.index.to_mut().columns[at].column_id = id;
+            candidate.own.to_mut().push(identity);
+            candidate.computed.push(ComputedKey { column, identity, expr });
+        }
+        if !candidate.computed.is_empty() {
+            let Candidate { conditions, computed, .. } = &mut candidate;
+            conditions.to_mut().iter_mut().for_each(|condition| name_keys(condition, computed));
+        }
+        Some(candidate)
+    }
+}
+
+/// Turns an expression over a table's row into one over a scan's columns. Those that it does not fetch match nothing.
+fn by_identities(scan: &Scan, expr: &Scalar) -> Scalar {
+    let mut expr = expr.clone();
+    expr.transform(&mut |part| {
+        if let Scalar::Column { index, .. } = part {
+            let id = scan.table.descriptor.columns[*index].id;
+            *index = scan
+                .fetch
+                .iter()
+                .position(|fetched| *fetched == id)
+                .map_or(usize::MAX, |at| scan.fetch_ids[at]);
+        }
+    });
+    expr
+}
+
+fn name_keys(expr: &mut Scalar, keys: &[ComputedKey]) {
+    match keys.iter().find(|key| expr.as_const().is_none() && same(&key.expr, expr)) {
+        Some(key) => *expr = Scalar::column(key.identity, expr.ty()),
+        None => expr.for_each_child_mut(&mut |child| name_keys(child, keys)),
+    }
+}
+
+fn searches(
+    scan: &Scan,
+    index: &IndexDescriptor,
+    keys: &[Scalar],
+    conditions: &[Scalar],
+) -> Vec<ColumnConstraint> {
+    let mut found = Vec::new();
+    for condition in conditions {
+        let Scalar::Operator { operator, args, .. } = condition else { continue };
+        let [left, right] = &args[..] else { continue };
+        let turned = match operator.name {
+            "@>" => Some("<@"),
+            "<@" => Some("@>"),
+            "&&" | "=" => Some(operator.name),
+            _ => None,
+        };
+
+        for (operator, subject, operand) in
+            [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)))
+        {
+            let serves = |at: &usize| {
+                let class = index.columns[*at].inverted_class(&scan.table.descriptor);
+                same(unlabelled(&keys[*at]), unlabelled(subject))
+                    && class.is_some_and(|class| class.serves(operator))
+            };
+            if let Some(key) = (0..keys.len()).find(serves).filter(|_| independent(operand, &scan.fetch_ids))
+            {
+                found.push(ColumnConstraint::Search { key, operator, operand: operand.clone() });
+            }
+        }
+    }
+    found
+}
+
+/// An array without a relabelling that leaves the equality of its elements as it is.
+fn unlabelled(expr: &Scalar) -> &Scalar {
+    let is_text = |expr: &Scalar| matches!(expr.ty().id.element(), Some(TypeId::TEXT | TypeId::VARCHAR));
+    match expr {
+        Scalar::Relabel { arg, ty } if ty.id == arg.ty().id || is_text(expr) && is_text(arg) => {
+            unlabelled(arg)
+        }
+        _ => expr,
+    }
+}
+
+/// An expression over the output of projections, as one over the scan below them. `None`: there is no such scan, or none of its
+/// indexes has an expression as a key.
+pub(super) fn over_indexed_scan(mut rel: &Rel, expr: &Scalar) -> Option<Scalar> {
+    let mut projections = Vec::new();
+    while let RelKind::Project { input, exprs } = &rel.kind {
+        projections.push((&rel.columns, exprs));
+        rel = input;
+    }
+    let RelKind::Scan(scan) = &rel.kind else { return None };
+    scan.table
+        .descriptor
+        .indexes
+        .iter()
+        .flat_map(|index| &index.columns)
+        .find(|key| key.expression.is_some())?;
+
+    let mut expr = expr.clone();
+    for (columns, exprs) in projections {
+        expr.transform(&mut |part| {
+            if let Scalar::Column { index, .. } = part
+                && let Some(at) = columns.iter().position(|column| column.id == *index)
+            {
+                *part = exprs[at].clone();
+            }
+        });
+    }
+    Some(expr)
+}

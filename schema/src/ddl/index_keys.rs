@@ -1,0 +1,133 @@
+//! The keys and the predicate of an index: what each access method takes, and what a new type of a column does to them.
+
+use super::operator_class;
+use crate::editor::Editor;
+use catalog::index::{IndexExpression, Method};
+use catalog::{IndexColumn, TableDescriptor};
+use datum::{TypeId, inverted};
+use planner::bind::index::{Place, check, define};
+use planner::parse::ddl::{CreateIndex, IndexKey};
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// The keys of CREATE INDEX, and its predicate. `column_id` finds a column by its name.
+///
+/// # Errors
+/// For the client.
+pub fn of_statement(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    create: &CreateIndex,
+    column_id: impl Fn(&str) -> SqlResult<u32>,
+) -> SqlResult<(Vec<IndexColumn>, Option<IndexExpression>)> {
+    check_method(create)?;
+    let (version, ctx) = (edit.session.catalog.snapshot.cluster_version, &edit.session.eval);
+    let defined = |written, place| define(&edit.catalog, table, written, place, ctx);
+    let predicate =
+        create.predicate.as_ref().map(|written| defined(written, Place::Predicate)).transpose()?;
+
+    let mut keys = Vec::new();
+    for column in &create.columns {
+        let mut key = IndexColumn {
+            descending: column.descending,
+            // By default NULLs come last ascending and first descending.
+            nulls_reversed: column.nulls_first != column.descending,
+            ..Default::default()
+        };
+        match &column.key {
+            IndexKey::Column(name) => key.column_id = column_id(name)?,
+            IndexKey::Expression(written) => key.expression = Some(defined(written, Place::Key)?),
+        }
+
+        let ty = key.sql_type(table).id;
+        let is_default = |oid: &u32| inverted::Class::listed(ty, 0).is_some_and(|class| class.oid == *oid);
+        let named = operator_class::stored(column.operator_class, ty, version)?;
+        key.operator_class = Some(named).filter(|oid| !is_default(oid)).unwrap_or(0);
+        check_type(table, &key, create.method)?;
+        keys.push(key);
+    }
+    Ok((keys, predicate))
+}
+
+fn check_method(create: &CreateIndex) -> SqlResult<()> {
+    let lacking = match create.method {
+        Method::Btree => return Ok(()),
+        _ if create.unique => "unique indexes",
+        _ if !create.include.is_empty() => "included columns",
+        Method::Hash if create.columns.len() > 1 => "multicolumn indexes",
+        _ => return Ok(()),
+    };
+    Err(SqlError::unsupported(format!(
+        "access method \"{}\" does not support {lacking}",
+        create.method.name()
+    )))
+}
+
+/// # Errors
+/// 42704, 42804, 42P16: the method cannot index values of the key's type.
+pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) -> SqlResult<()> {
+    let ty = key.sql_type(table).id;
+    if let Some(expression) = key.expression.as_ref().filter(|_| ty.category() == 'P') {
+        let text = format!("column \"{}\" has pseudo-type {ty}", expression.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
+    }
+    operator_class::check_stored(key.operator_class, ty)?;
+
+    let has_order = !matches!(ty, TypeId::JSON | TypeId::JSON_ARRAY) && ty.category() != 'X';
+    let has_class = match method {
+        Method::Btree | Method::Hash => true,
+        Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E'),
+        Method::Gin => key.inverted_class(table).is_some(),
+    };
+    if has_order && has_class {
+        return Ok(());
+    }
+    let text =
+        format!("data type {ty} has no default operator class for access method \"{}\"", method.name());
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text).with_hint(
+        "You must specify an operator class for the index or define a default operator class for the data type.",
+    ))
+}
+
+/// Binds the indexes of a table anew, whose columns have got other types.
+///
+/// # Errors
+/// For the client: an index does not fit them.
+pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
+    let mut indexes = table.indexes.clone();
+    for index in &mut indexes {
+        if let Some(predicate) = &mut index.predicate {
+            check(&edit.catalog, table, predicate, Place::Predicate)?;
+        }
+        for expression in index.columns.iter_mut().filter_map(|key| key.expression.as_mut()) {
+            check(&edit.catalog, table, expression, Place::Key)?;
+        }
+    }
+    table.indexes = indexes;
+
+    // An index without a name has been dropped.
+    let mut named = table.all_indexes().filter(|index| index.is_named());
+    named
+        .try_for_each(|index| index.columns.iter().try_for_each(|key| check_type(table, key, index.method())))
+}
+
+/// The names of an index's columns, of which its own name is made. A repeated one gets a number, which an expression keeps.
+pub fn names(table: &TableDescriptor, keys: &mut [IndexColumn], included: &[String]) -> Vec<String> {
+    let mut names: Vec<String> = Vec::new();
+    let mut add = |name: &str| {
+        let numbered = (1..=names.len()).map(|number| format!("{name}{number}"));
+        let free = std::iter::once(name.to_owned()).chain(numbered).find(|name| !names.contains(name));
+        names.extend(free.clone());
+        free.unwrap_or_default()
+    };
+
+    for key in keys {
+        match &mut key.expression {
+            Some(expression) => expression.name = add(&expression.name),
+            None => drop(add(table.column(key.column_id).map_or("", |column| &column.name))),
+        }
+    }
+    for name in included {
+        add(name);
+    }
+    names
+}

@@ -1,0 +1,179 @@
+//! Searches an inverted index: unites the entries of each group's terms, and intersects the groups.
+//!
+//! The entries of one term are its *posting list*, sorted by the primary key. All lists are read side by side, a page at a time, so
+//! memory does not grow with their length. A list skips ahead to the first row that every group may still have.
+
+use super::entries::Entry;
+use super::eval::{Env, eval};
+use super::row_entries::{inverted_class, stored_term};
+use super::table::{IndexEntry, TableCodec};
+use crate::error::SqlResult;
+use datum::Datum;
+use datum::inverted::Groups;
+use kv::{Key, Span};
+use planner::plan::{ColumnConstraint, IndexSpan};
+use std::collections::{BTreeMap, VecDeque};
+use txn::{ScanOptions, Transaction};
+
+/// Further groups, and a group with more terms, are left to the filter.
+const GROUPS_MAX: usize = 16;
+const GROUP_TERMS_MAX: usize = 10_000;
+/// The pages of all lists share so many rows, but each has the second number at least.
+const ROUND_ROWS_MAX: u64 = 16_384;
+const PAGE_ROWS_MIN: u64 = 16;
+/// Lists that are read at the same time.
+const READS_MAX: usize = 64;
+
+/// A search, in one part of the index after the other.
+pub struct Postings {
+    /// Terms in their key form.
+    terms: Groups,
+    /// Of the part at hand, by group; empty between parts.
+    lists: Vec<Vec<List>>,
+}
+
+struct List {
+    /// What its keys begin with. The rest of a key tells the row.
+    prefix: Vec<u8>,
+    /// Read, and not yet compared.
+    entries: VecDeque<Entry>,
+    unread: Option<Span>,
+}
+
+impl Postings {
+    /// `None`: the index is not inverted, or the conditions rule out no row by its terms.
+    ///
+    /// # Errors
+    /// An operand fails.
+    pub fn of(
+        table: &TableCodec,
+        index: &IndexEntry,
+        spans: &[IndexSpan],
+        env: Env<'_>,
+    ) -> SqlResult<Option<Box<Postings>>> {
+        let mut terms = Groups::new();
+        for constraint in spans.iter().flat_map(|span| &span.columns) {
+            let ColumnConstraint::Search { key, operator, operand } = constraint else { return Ok(None) };
+            let Some(descriptor) = table.descriptor().index(index.id) else { return Ok(None) };
+            let class = inverted_class(table.descriptor(), descriptor, *key)?;
+            let encoded = |term: &Vec<u8>| {
+                let mut out = Vec::new();
+                index.codec.key_columns[0].encode(&mut out, &Datum::bytea(stored_term(*key, term)));
+                out
+            };
+            let groups = class.search(operator, &eval(operand, &[], env)?);
+            terms.extend(groups.iter().map(|group| group.iter().map(encoded).collect::<Vec<_>>()));
+        }
+
+        terms.retain(|group| group.len() <= GROUP_TERMS_MAX);
+        terms.sort_unstable();
+        terms.dedup();
+        terms.truncate(GROUPS_MAX);
+        Ok((!terms.is_empty()).then(|| Box::new(Postings { terms, lists: Vec::new() })))
+    }
+
+    /// One entry for each of the next rows in the part with this prefix, perhaps none. After `None` it can search another part.
+    ///
+    /// # Errors
+    /// As reads of the transaction.
+    pub async fn next(
+        &mut self,
+        txn: &Transaction,
+        part: &[u8],
+        options: ScanOptions,
+    ) -> SqlResult<Option<Vec<Entry>>> {
+        if self.lists.is_empty() {
+            let lists =
+                |group: &Vec<Vec<u8>>| group.iter().map(|term| List::new([part, term].concat())).collect();
+            self.lists = self.terms.iter().map(lists).collect();
+        }
+        if !self.skip_ahead() {
+            self.lists.clear();
+            return Ok(None);
+        }
+        self.read(txn, options).await?;
+        Ok(Some(self.take_common()))
+    }
+
+    /// Drops what lies before the first row that every group may have. Says whether there may be one.
+    fn skip_ahead(&mut self) -> bool {
+        let firsts = self.lists.iter().map(|group| group.iter().filter_map(List::first_row).min());
+        let Some(row) = firsts.collect::<Option<Vec<_>>>().and_then(|rows| rows.into_iter().max()) else {
+            return false;
+        };
+        self.lists.iter_mut().flatten().for_each(|list| list.skip_to(&row));
+        true
+    }
+
+    /// Reads a page of each list that has few entries at hand.
+    async fn read(&mut self, txn: &Transaction, mut options: ScanOptions) -> SqlResult<()> {
+        let count = self.lists.iter().map(Vec::len).sum::<usize>() as u64;
+        options.keys_max = options.keys_max.min(ROUND_ROWS_MAX / count).max(PAGE_ROWS_MIN);
+
+        let mut reads = Vec::new();
+        for list in self.lists.iter_mut().flatten() {
+            if list.unread.is_some() && (list.entries.len() as u64) < options.keys_max / 2 {
+                reads.push(list.read(txn, options.clone()));
+            }
+        }
+        while !reads.is_empty() {
+            futures::future::try_join_all(reads.split_off(reads.len().saturating_sub(READS_MAX))).await?;
+        }
+        Ok(())
+    }
+
+    /// Compares the lists as far as all of them have been read.
+    fn take_common(&mut self) -> Vec<Entry> {
+        let end = self.lists.iter().flatten().filter_map(List::first_unread_row).min();
+        let mut groups = self.lists.iter_mut().map(|group| {
+            group.iter_mut().flat_map(|list| list.take_before(end.as_ref())).collect::<BTreeMap<Key, Entry>>()
+        });
+
+        let mut common = groups.next().unwrap_or_default();
+        for group in groups {
+            common.retain(|row, _| group.contains_key(row));
+        }
+        common.into_values().collect()
+    }
+}
+
+impl List {
+    fn new(prefix: Vec<u8>) -> List {
+        List { unread: Some(Span::prefix(&prefix)), prefix, entries: VecDeque::new() }
+    }
+
+    fn row_of(&self, key: &Key) -> Key {
+        key.slice(self.prefix.len()..)
+    }
+
+    fn first_unread_row(&self) -> Option<Key> {
+        self.unread.as_ref().map(|span| self.row_of(&span.start))
+    }
+
+    /// No row of the list lies before it. `None`: the list has ended.
+    fn first_row(&self) -> Option<Key> {
+        self.entries.front().map(|(key, _)| self.row_of(key)).or_else(|| self.first_unread_row())
+    }
+
+    fn skip_to(&mut self, row: &Key) {
+        self.take_before(Some(row));
+        if let Some(span) = self.unread.as_mut().filter(|span| span.start[self.prefix.len()..] < row[..]) {
+            span.start = [&self.prefix[..], &row[..]].concat().into();
+        }
+    }
+
+    /// The entries before a row, or all, each with its row.
+    fn take_before(&mut self, end: Option<&Key>) -> Vec<(Key, Entry)> {
+        let start = self.prefix.len();
+        let count = self.entries.partition_point(|(key, _)| end.is_none_or(|end| key[start..] < end[..]));
+        self.entries.drain(..count).map(|entry| (entry.0.slice(start..), entry)).collect()
+    }
+
+    async fn read(&mut self, txn: &Transaction, options: ScanOptions) -> SqlResult<()> {
+        let Some(span) = self.unread.take() else { return Ok(()) };
+        let page = txn.scan(span, options).await?;
+        self.unread = page.resume.filter(|rest| rest.start < rest.end);
+        self.entries.extend(page.rows.into_iter().map(|row| (row.key, row.value)));
+        Ok(())
+    }
+}
