@@ -402,6 +402,12 @@ pub struct IndexDescriptor {
     pub nulls_not_distinct: bool,
     #[prost(enumeration = "crate::index::Method", tag = "332")]
     pub method: i32,
+    /// Of a unique constraint: when it is checked.
+    #[prost(enumeration = "crate::foreign_key::Timing", tag = "333")]
+    pub timing: i32,
+    /// It is the index of a deferrable primary key. The rows lie under hidden row ids, since two may have its key for a while.
+    #[prost(bool, tag = "334")]
+    pub stands_for_primary: bool,
     /// The primary index to whose key its entries refer; 0: `TableDescriptor::primary`.
     #[prost(uint32, tag = "10")]
     pub primary_id: u32,
@@ -795,14 +801,14 @@ impl TableDescriptor {
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come
     /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
-        self.all_indexes().filter(|index| index.unique && index.is_named() && !index.is_computed()).filter(
-            move |index| {
+        self.all_indexes()
+            .filter(|index| index.is_always_unique() && index.is_named() && !index.is_computed())
+            .filter(move |index| {
                 let declared = || index.columns.iter().map(|c| c.column_id);
                 declared().all(|id| column_ids.contains(&id))
                     && column_ids
                         .iter()
                         .all(|id| *id == index.region_column_id || declared().any(|d| d == *id))
-            },
-        )
+            })
     }
 }

@@ -1,6 +1,7 @@
-//! What an index may have beyond columns: expressions, a predicate, and an access method.
+//! What an index may have beyond columns: expressions, a predicate, an access method, and a check that may be deferred.
 
 use crate::descriptor::{IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::foreign_key::Timing;
 use datum::{SqlType, TypeId, inverted};
 
 /// The access method that CREATE INDEX named. All but GIN are stored and read as btrees.
@@ -88,9 +89,21 @@ impl IndexDescriptor {
         self.predicate.is_none() && !self.is_inverted()
     }
 
+    pub fn is_deferrable(&self) -> bool {
+        self.timing() != Timing::NotDeferrable
+    }
+
+    /// Whether no two rows have the same key even within a transaction.
+    pub fn is_always_unique(&self) -> bool {
+        self.unique && !self.is_deferrable()
+    }
+
     /// Whether it stands behind `Feature::ComputedIndexes`.
     pub fn is_gated(&self) -> bool {
-        self.is_computed() || self.nulls_not_distinct || self.method() != Method::Btree
+        self.is_computed()
+            || self.nulls_not_distinct
+            || self.is_deferrable()
+            || self.method() != Method::Btree
     }
 
     /// Those of its keys, then its predicate.
@@ -106,6 +119,18 @@ impl IndexDescriptor {
     pub fn input_column_ids(&self) -> impl Iterator<Item = u32> {
         let split = self.columns.iter().filter(|key| self.is_inverted() && key.expression.is_none());
         split.map(|key| key.column_id).chain(self.expressions().flat_map(|e| e.column_ids.iter().copied()))
+    }
+}
+
+impl TableDescriptor {
+    /// The index of the PRIMARY KEY constraint.
+    pub fn primary_key(&self) -> Option<&IndexDescriptor> {
+        let deferrable = self.indexes.iter().find(|index| index.stands_for_primary && index.constraint);
+        deferrable.or_else(|| (!self.has_hidden_primary()).then_some(&self.primary))
+    }
+
+    pub fn is_primary_key(&self, index: &IndexDescriptor) -> bool {
+        self.primary_key().is_some_and(|key| key.id == index.id)
     }
 }
 

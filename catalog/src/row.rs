@@ -371,6 +371,16 @@ impl IndexCodec {
         Ok(())
     }
 
+    /// The key of a row's entry in a unique index, made distinct from that of any other row. `None`: it is that already.
+    pub fn distinct_key(&self, key: &[u8], row: &[Datum]) -> Option<Key> {
+        if self.suffix.is_empty() || self.has_null(key) {
+            return None;
+        }
+        let mut out = key.to_vec();
+        self.suffix.iter().for_each(|column| column.encode(&mut out, &row[column.position]));
+        Some(out.into())
+    }
+
     /// The value of a row's entry.
     pub fn encode_value(&self, row: &[Datum]) -> Bytes {
         let mut out = Vec::with_capacity(16 * self.value_columns.len() + 1);

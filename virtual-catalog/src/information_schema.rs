@@ -3,6 +3,7 @@
 use super::definition::{self, Definition, Rows, count, row};
 use super::{names, print, privileges, relations, roles};
 use catalog::descriptor::privilege;
+use catalog::foreign_key::Timing;
 use catalog::rights::{self, Need};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{SqlType, TypeId as T};
@@ -212,19 +213,21 @@ fn not_null_name(catalog: &SessionCatalog, t: &TableDescriptor, c: &ColumnDescri
     format!("{}_{id}_{}_not_null", t.schema_id, c.id)
 }
 pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let said = |holds: bool| if holds { YES } else { NO };
     for (schema, t) in seen_tables(catalog) {
-        let keys = relations::key_constraints(t).map(|i| match i.id == t.primary.id {
-            true => (i.name.clone(), "PRIMARY KEY", None),
-            false => (i.name.clone(), "UNIQUE", Some(YES)),
+        let keys = relations::key_constraints(t).map(|i| match t.is_primary_key(i) {
+            true => (i.name.clone(), "PRIMARY KEY", None, i.timing()),
+            false => (i.name.clone(), "UNIQUE", Some(said(!i.nulls_not_distinct)), i.timing()),
         });
-        let checks = t.checks.iter().map(|c| (c.name.clone(), "CHECK", None));
+        let checks = t.checks.iter().map(|c| (c.name.clone(), "CHECK", None, Timing::NotDeferrable));
         let not_null = t.visible_columns().filter(|c| c.not_null);
-        let not_null = not_null.map(|c| (not_null_name(catalog, t, c), "CHECK", None));
-        for (name, kind, nulls_distinct) in keys.chain(checks).chain(not_null) {
+        let not_null = not_null.map(|c| (not_null_name(catalog, t, c), "CHECK", None, Timing::NotDeferrable));
+        for (name, kind, nulls_distinct, timing) in keys.chain(checks).chain(not_null) {
             row!(rows, {
                 constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: name,
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, constraint_type: kind,
-                is_deferrable: NO, initially_deferred: NO, enforced: YES, nulls_distinct: nulls_distinct,
+                is_deferrable: said(timing != Timing::NotDeferrable), enforced: YES,
+                initially_deferred: said(timing == Timing::InitiallyDeferred), nulls_distinct: nulls_distinct,
             });
         }
     }

@@ -1,6 +1,7 @@
 //! SQL text of the catalog's objects, as PostgreSQL prints it: names, indexes, constraints, access lists.
 
 use catalog::descriptor::{Grant, privilege};
+use catalog::foreign_key::Timing;
 use catalog::rights::{self, Acl};
 use catalog::{ColumnDescriptor, ConstraintDescriptor, IndexDescriptor, TableDescriptor};
 use datum::Datum;
@@ -102,9 +103,14 @@ pub fn index_column(
 }
 /// `pg_get_constraintdef` of a primary key or unique constraint.
 pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> String {
-    let kind = if index.id == table.primary.id { "PRIMARY KEY" } else { "UNIQUE" };
+    let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
     let columns: Vec<String> = index.columns.iter().map(|c| column_name(table, c.column_id)).collect();
-    format!("{kind}{} ({}){}", nulls(index), columns.join(", "), include(table, index))
+    let timing = match index.timing() {
+        Timing::NotDeferrable => "",
+        Timing::InitiallyImmediate => " DEFERRABLE",
+        Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
+    };
+    format!("{kind}{} ({}){}{timing}", nulls(index), columns.join(", "), include(table, index))
 }
 
 /// The expression of a generated column; one that is an operator's stands in parentheses, as PostgreSQL prints it.

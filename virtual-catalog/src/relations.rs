@@ -4,6 +4,7 @@ use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vecto
 use super::statistics::Shown;
 use super::{defaults, names, print, types};
 use catalog::descriptor::ElementState;
+use catalog::foreign_key::Timing;
 use catalog::rights;
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
 use datum::operator_class::OperatorClass;
@@ -220,12 +221,12 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let option = |c: &catalog::IndexColumn| {
                 i16::from(c.descending) | i16::from(c.descending != c.nulls_reversed) << 1
             };
-            let primary = index.id == t.primary.id;
+            let primary = t.is_primary_key(index);
             row!(rows, {
                 indexrelid: index.oid, indrelid: id, indnatts: count(index_columns(index).count()),
                 indnkeyatts: count(index.columns.len()), indisunique: index.unique || primary, indisprimary: primary,
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
-                indimmediate: true, indisvalid: index.is_public(),
+                indimmediate: !index.is_deferrable(), indisvalid: index.is_public(),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
                 indcollation: oid_vector(key_types().map(|t| types::layout(t).collation)),
@@ -252,7 +253,8 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             // The constraint has its index's number: they are numbers of different tables.
             row!(rows, {
                 oid: index.oid, conname: &index.name, connamespace: t.schema_id,
-                contype: if index.id == t.primary.id { b'p' } else { b'u' }, convalidated: true, conrelid: id,
+                contype: if t.is_primary_key(index) { b'p' } else { b'u' }, convalidated: true, conrelid: id,
+                condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true,
                 connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.column_id))),
             });

@@ -1,4 +1,5 @@
 //! Partial, expression and inverted indexes: they follow random writes, are used where they may be, and change no answer.
+//! Deferrable keys where one session cannot show them.
 
 use super::demo::Demo;
 use super::sql::{refused, rows, run};
@@ -73,10 +74,21 @@ async fn write_at_random(client: &Client, seed: u64, statements: usize) {
     }
 }
 
-async fn assert_sound(client: &Client) {
+/// Connections to a new database, in each of its two regions.
+async fn two_regions(demo: &Demo) -> (Client, Client) {
+    let root = connect(&demo.url).await.expect("a connection");
+    run(&root, r#"create database wide primary region "eu-west" regions "us-east""#).await;
+    let [here, there] = [0, 1].map(|at| demo.urls[at].replace("/app?", "/wide?"));
+    (connect(&here).await.expect("a connection"), connect(&there).await.expect("a connection"))
+}
+
+async fn assert_checks_clean(client: &Client) {
     let findings = rows(client, "check table t").await;
     assert!(findings.lines().all(|line| line.ends_with("|0|") || line.ends_with("|0|NULL")), "{findings}");
+}
 
+async fn assert_sound(client: &Client) {
+    assert_checks_clean(client).await;
     for (condition, index) in CONDITIONS {
         let query = format!("select id, name from t where {condition} order by id + 0");
         let plan = rows(client, &format!("explain select * from t where {condition}")).await;
@@ -119,13 +131,7 @@ async fn indexes_follow_random_writes_while_they_are_built_and_rewritten() {
 #[tokio::test(flavor = "multi_thread")]
 async fn indexes_hold_over_regions() {
     let demo = Demo::start();
-    run(
-        &connect(&demo.url).await.expect("a connection"),
-        r#"create database wide primary region "eu-west" regions "us-east""#,
-    )
-    .await;
-    let here = connect(&demo.urls[0].replace("/app?", "/wide?")).await.expect("a connection");
-    let there = connect(&demo.urls[1].replace("/app?", "/wide?")).await.expect("a connection");
+    let (here, there) = two_regions(&demo).await;
     run(&here, &format!("{TABLE} locality regional by row; {}", INDEXES.join("; "))).await;
     for seed in 0..2 {
         write_at_random(&here, seed, 25).await;
@@ -178,4 +184,26 @@ async fn long_lists_orders_joins_and_parameters_use_the_indexes() {
     let plan = rows(&client, &format!("explain {join}")).await;
     assert!(plan.contains("Lookup") && plan.contains("using by_name"), "{plan}");
     assert_eq!(rows(&client, join).await, "7");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deferred_keys_hold_between_transactions_and_regions() {
+    let demo = Demo::start();
+    let (here, there) = two_regions(&demo).await;
+    let table = "create table t (id int primary key, k int unique deferrable initially deferred)";
+    run(&here, &format!("{table} locality regional by row; insert into t values (1, 1)")).await;
+    run(&there, "insert into t values (2, 2)").await;
+
+    run(&here, "begin; update t set k = 2 where id = 1").await;
+    assert_eq!(rows(&here, "select id from t where k = 2 order by id").await, "1\n2");
+    run(&here, "update t set k = 1 where id = 2; commit").await;
+    refused(&there, "insert into t values (3, 2)", "23505", "t_k_key").await;
+
+    run(&here, "begin; insert into t values (3, 7)").await;
+    run(&there, "begin; insert into t values (4, 7); commit").await;
+    let error = here.batch_execute("commit").await.expect_err("a duplicate");
+    assert_eq!(error.code(), Some(&SqlState::UNIQUE_VIOLATION), "{error:?}");
+
+    assert_eq!(rows(&here, "select id, k from t order by k").await, "2|1\n1|2\n4|7");
+    assert_checks_clean(&here).await;
 }

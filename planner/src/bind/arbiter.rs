@@ -8,7 +8,8 @@ use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
 use crate::rules::{fold, implies, number_scalar};
 use crate::scalar::Scalar;
-use catalog::{ColumnDescriptor, TableDescriptor};
+use catalog::{ColumnDescriptor, IndexColumn, TableDescriptor};
+use datum::operator_class::OperatorClass;
 
 impl Binder<'_> {
     /// The ids of the indexes that have just these keys, in any order, and whose predicates the condition implies.
@@ -16,7 +17,7 @@ impl Binder<'_> {
         &mut self,
         table: &TableDescriptor,
         alias: &str,
-        keys: &[Expr],
+        written: &[(Expr, Option<&OperatorClass>)],
         condition: Option<&Expr>,
     ) -> Result<Vec<u32>> {
         let named = |c: &ColumnDescriptor| NamedColumn {
@@ -26,18 +27,24 @@ impl Binder<'_> {
         let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
         let (scope, ids) = self.definition_scope(alias, &columns);
         let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
-        let keys: Result<Vec<Scalar>> = keys.iter().map(|key| self.arbiter_part(key, &ids)).collect();
+        let keys: Result<Vec<Scalar>> = written.iter().map(|(key, _)| self.arbiter_part(key, &ids)).collect();
         let condition = condition.map(|condition| self.arbiter_part(condition, &ids)).transpose();
         self.scopes = scopes;
         let (keys, condition) = (keys?, condition?);
 
-        let within = |some: &[Scalar], all: &[Scalar]| some.iter().all(|a| all.iter().any(|b| same(a, b)));
         let mut arbiters = Vec::new();
         for index in table.all_indexes().filter(|index| index.unique && index.is_public()) {
             let bound = BoundIndex::new(self.view, table, index)?;
             let is_implied =
                 bound.predicate.is_none_or(|predicate| implies(condition.as_slice(), &predicate));
-            if is_implied && within(&keys, &bound.keys) && within(&bound.keys, &keys) {
+            let has_key = |(key, (_, class)): (&Scalar, &(Expr, Option<&OperatorClass>))| {
+                let mut own = bound.keys.iter().zip(&index.columns);
+                own.any(|(own, column)| {
+                    same(own, key) && class.is_none_or(|class| is_of_family(table, column, class))
+                })
+            };
+            let is_named = |own: &Scalar| keys.iter().any(|key| same(own, key));
+            if is_implied && keys.iter().zip(written).all(has_key) && bound.keys.iter().all(is_named) {
                 arbiters.push(index.id);
             }
         }
@@ -61,4 +68,10 @@ impl Binder<'_> {
         fold(&mut bound);
         Ok(bound)
     }
+}
+
+fn is_of_family(table: &TableDescriptor, key: &IndexColumn, class: &OperatorClass) -> bool {
+    let own = OperatorClass::by_oid(key.operator_class)
+        .or_else(|| OperatorClass::default_for(key.sql_type(table).id));
+    own.is_some_and(|own| (own.family, own.input) == (class.family, class.input))
 }

@@ -373,6 +373,10 @@ impl Binder<'_> {
                 }
             },
         }
+        if unique().any(|i| i.is_deferrable() && (arbiters.is_empty() || arbiters.contains(&i.id))) {
+            let what = "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
+            return Err(datum::DatumError::ObjectNotInPrerequisiteState(what.to_owned()).into());
+        }
         if !arbiters.is_empty() {
             self.need(AccessObject::Table(table.id), privilege::SELECT);
         }

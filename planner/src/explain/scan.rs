@@ -128,7 +128,7 @@ fn regions(scan: &Scan, index: &catalog::IndexDescriptor) -> String {
     };
     // A key that names its region is a different one in each.
     let is_named = index.columns.iter().any(|c| c.column_id == index.region_column_id);
-    let how = if index.unique && !is_named && scan.spans.iter().all(is_point) {
+    let how = if index.is_always_unique() && !is_named && scan.spans.iter().all(is_point) {
         "the nearest first, the others for what is not there"
     } else {
         "at once"

@@ -462,7 +462,7 @@ pub struct ConflictClause {
 pub enum ConflictTarget {
     None,
     /// The keys of a unique index, and a condition that implies its predicate.
-    Keys(Vec<Expr>, Option<Box<Expr>>),
+    Keys(Vec<(Expr, Option<&'static datum::operator_class::OperatorClass>)>, Option<Box<Expr>>),
     Constraint(String),
 }
 

@@ -386,18 +386,21 @@ pub enum TableConstraint {
         name: Option<String>,
         columns: Vec<String>,
         include: Vec<String>,
+        timing: Timing,
     },
     Unique {
         name: Option<String>,
         columns: Vec<String>,
         include: Vec<String>,
         nulls_not_distinct: bool,
+        timing: Timing,
     },
     /// `using_index`: ALTER TABLE ... ADD CONSTRAINT ... USING INDEX.
     UsingIndex {
         name: Option<String>,
         primary: bool,
         index: String,
+        timing: Timing,
     },
     Check {
         name: Option<String>,

@@ -47,12 +47,8 @@ impl Parser<'_> {
         if self.eat_all(&["on", "conflict"]) {
             let mut target = ConflictTarget::None;
             if self.is_punct('(') {
-                let keys = self.paren_list(|p| {
-                    let key = p.expr()?;
-                    // All classes of a type have the same equality.
-                    p.operator_class(catalog::index::Method::Btree)?;
-                    Ok(key)
-                })?;
+                let keys =
+                    self.paren_list(|p| Ok((p.expr()?, p.operator_class(catalog::index::Method::Btree)?)))?;
                 target = ConflictTarget::Keys(keys, self.index_predicate()?.map(|written| written.expr));
             } else if self.eat_all(&["on", "constraint"]) {
                 target = ConflictTarget::Constraint(self.name()?);

@@ -105,10 +105,9 @@ impl Parser<'_> {
                 return Err(cannot_be_marked("CHECK", "DEFERRABLE").at(at));
             }
             TableConstraint::Check { not_valid, .. } => *not_valid = attributes.not_valid,
-            _ if is_deferrable => {
-                return Err(PlanError::not_supported("a deferrable unique or primary key").at(at));
-            }
-            _ => {}
+            TableConstraint::PrimaryKey { timing, .. }
+            | TableConstraint::Unique { timing, .. }
+            | TableConstraint::UsingIndex { timing, .. } => *timing = attributes.timing,
         }
         Ok(constraint)
     }

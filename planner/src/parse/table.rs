@@ -7,6 +7,7 @@ use super::parser::Parser;
 use super::stored::{column_names, rename_columns};
 use super::types::resolve_or_defer;
 use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::foreign_key::Timing;
 use datum::TypeId;
 
 impl Parser<'_> {
@@ -172,9 +173,10 @@ impl Parser<'_> {
         let at = self.at();
         let constraint = if self.eat_all(&["primary", "key"]) || self.is("unique") {
             let primary = !self.eat("unique");
+            let timing = Timing::NotDeferrable;
             let nulls_not_distinct = !primary && self.nulls_not_distinct();
             if !nulls_not_distinct && self.eat_all(&["using", "index"]) {
-                TableConstraint::UsingIndex { name, primary, index: self.name()? }
+                TableConstraint::UsingIndex { name, primary, index: self.name()?, timing }
             } else {
                 let columns = self.paren_names()?;
                 let include = if self.eat("include") { self.paren_names()? } else { vec![] };
@@ -183,9 +185,9 @@ impl Parser<'_> {
                     self.tablespace()?;
                 }
                 if primary {
-                    TableConstraint::PrimaryKey { name, columns, include }
+                    TableConstraint::PrimaryKey { name, columns, include, timing }
                 } else {
-                    TableConstraint::Unique { name, columns, include, nulls_not_distinct }
+                    TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing }
                 }
             }
         } else if self.eat("check") {
@@ -273,6 +275,7 @@ impl Parser<'_> {
                     name: constraint_name,
                     columns: vec![name.clone()],
                     include: vec![],
+                    timing: Timing::NotDeferrable,
                 };
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.eat("unique") {
@@ -283,6 +286,7 @@ impl Parser<'_> {
                     name: constraint_name,
                     columns: vec![name.clone()],
                     include: vec![],
+                    timing: Timing::NotDeferrable,
                 };
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.eat("check") {

@@ -301,7 +301,7 @@ impl Rules<'_, '_> {
         let mut fetched = s.fetch.iter().zip(&s.fetch_ids);
         let covered = fetched.all(|(c, id)| held(*c) || !is_asked_for(id))
             && (primary || s.lock.is_none() && !index.is_inverted());
-        let unique = (index.unique || primary) && pinned == index.columns.len();
+        let unique = (index.is_always_unique() || primary) && pinned == index.columns.len();
         Choice { index_id: index.id, span, used, unique, covered }
     }
     /// What the conditions say of one column: equality before lists before ranges.
@@ -512,7 +512,7 @@ fn satisfied(
             let mut open = index.key_columns().skip(span.columns.len());
             let is_strict = index.nulls_not_distinct
                 || open.all(|k| table.column(k.column_id).is_some_and(|c| c.not_null));
-            return if index.unique && is_strict || index.id == table.primary.id {
+            return if index.is_always_unique() && is_strict || index.id == table.primary.id {
                 Some(reverse.unwrap_or(false))
             } else {
                 None

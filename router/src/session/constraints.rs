@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::compiled::foreign_key::{self, Changes, Links, Scope};
 use tables::compiled::table::TableCodec;
+use tables::compiled::unsettled::EntryList;
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{Hold, TxnError};
 
@@ -46,10 +47,15 @@ impl Session {
     pub(super) async fn end_write(
         &mut self,
         scope: Option<Scope>,
-        changes: Changes,
+        mut changes: Changes,
         mode: Mode,
     ) -> SqlResult<()> {
         self.loading.wanted.lacks.check()?;
+        let unsettled = changes.unsettled.take();
+        if !unsettled.is_empty() {
+            Box::pin(self.settle(unsettled, mode)).await.map_err(|error| self.name_conflict(error))?;
+        }
+
         let ended = match (scope, mode.autocommit) {
             (None, true) => self.commit().await,
             (None, false) => self.transaction().end_statement().await.map_err(SqlError::from),
@@ -59,6 +65,15 @@ impl Session {
             }
         };
         ended.map_err(|error| self.name_conflict(error))
+    }
+
+    /// Checks the deferrable unique constraints of a statement, or leaves them to the transaction.
+    async fn settle(&mut self, lists: Vec<EntryList>, mode: Mode) -> SqlResult<()> {
+        let (txn, ctx) = (self.transaction(), self.eval_context());
+        if mode.autocommit {
+            self.txn.deferred.set_all(ConstraintMode::Immediate);
+        }
+        self.txn.deferred.take_entries(lists, &txn, &ctx).await
     }
 
     async fn commit_with_references(&mut self, scope: &Scope, changes: Changes) -> SqlResult<()> {
@@ -222,8 +237,13 @@ fn deferrable_named(
         let tables = || snapshot.tables_with_constraint(schema_id, name).map(|(_, t)| t);
         let count = tables().count();
         let keys = tables().flat_map(|table| &table.foreign_keys);
-        let oids: Vec<u32> =
-            keys.filter(|k| k.name == *name && k.timing() != Timing::NotDeferrable).map(|k| k.oid).collect();
+        let unique =
+            tables().flat_map(|table| &table.indexes).filter(|i| i.name == *name && i.is_deferrable());
+        let oids: Vec<u32> = keys
+            .filter(|k| k.name == *name && k.timing() != Timing::NotDeferrable)
+            .map(|k| k.oid)
+            .chain(unique.map(|index| index.oid))
+            .collect();
 
         if oids.len() < count && mode == ConstraintMode::Deferred {
             return Err(SqlError::new(

@@ -380,7 +380,8 @@ impl CopyJob<'_> {
 
         let full = if self.is_in_place { &*row } else { &spread[..] };
         self.codec.check_row(&self.plan.checks, row, full, Env { ctx: self.ctx, params: &[], slots: &[] })?;
-        if let Err(e) = self.codec.insert(&self.txn, full, &self.known_unique).await {
+        let unsettled = Some(&mut self.changes.unsettled);
+        if let Err(e) = self.codec.insert_deferring(&self.txn, full, &self.known_unique, unsettled).await {
             // The conflict is of some buffered row, not of this line.
             let e = self.session.name_conflict(e);
             return Err(if e.0.context.is_none() {

@@ -128,7 +128,7 @@ pub async fn one(
         AlterTable::DropNotNull { column } => {
             let at = position(&table, column)?;
             let column_id = table.columns[at].id;
-            if table.primary.columns.iter().any(|c| c.column_id == column_id) {
+            if table.primary_key().is_some_and(|key| key.columns.iter().any(|c| c.column_id == column_id)) {
                 return Err(SqlError::new(
                     SqlState::INVALID_TABLE_DEFINITION,
                     format!("column \"{column}\" is in a primary key"),
@@ -441,18 +441,24 @@ async fn add_constraint(
     constraint: &TableConstraint,
 ) -> SqlResult<()> {
     match constraint {
-        TableConstraint::PrimaryKey { name, columns, include } => {
-            keys::add_primary_key(edit, id, table, name.as_deref(), columns, include).await
+        TableConstraint::PrimaryKey { name, columns, include, timing } => {
+            keys::add_primary_key(
+                edit,
+                id,
+                table,
+                keys::NewKey { name: name.as_deref(), columns, include, timing: *timing },
+            )
+            .await
         }
-        TableConstraint::UsingIndex { name, primary: true, index } => {
-            keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
+        TableConstraint::UsingIndex { name, primary: true, index, timing } => {
+            keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index, *timing).await
         }
-        TableConstraint::UsingIndex { name, primary: false, index } => {
-            keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
+        TableConstraint::UsingIndex { name, primary: false, index, timing } => {
+            keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index, *timing).await
         }
-        TableConstraint::Unique { name, columns, include, nulls_not_distinct } => {
+        TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing } => {
             let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
-            index.nulls_not_distinct = *nulls_not_distinct;
+            (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
             index::add(edit, id, table, index).await
         }
         TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,

@@ -6,6 +6,7 @@ use super::column_type::{self, TypeChange};
 use super::{draft, in_steps, index, keys, sequence};
 use crate::attached;
 use crate::editor::{Editor, undefined_table};
+use catalog::foreign_key::Timing;
 use catalog::{Feature, TableDescriptor};
 use planner::parse::ddl::{AlterTable, ObjectName, TableConstraint};
 use planner::{CatalogView, Relation};
@@ -222,6 +223,11 @@ async fn needs_rewrite(
             is_in_key(name) || alter::generated_from(table, name)?.iter().any(is_in_key)
         }
         AlterTable::AddConstraint(TableConstraint::UsingIndex { primary, .. }) => *primary,
+        AlterTable::AddConstraint(TableConstraint::PrimaryKey { timing, .. })
+            if *timing != Timing::NotDeferrable =>
+        {
+            true
+        }
         AlterTable::AddConstraint(TableConstraint::PrimaryKey { .. }) if attached::is_allowed(edit) => {
             all.len() > 1 || !keys::is_built_after_commit(edit, id)?
         }

@@ -164,7 +164,14 @@ fn delete_set_columns(table: &TableDescriptor, def: &ForeignKeyDef, key: &[u32])
 
 /// The named columns, or those of the primary key.
 fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
+    let deferrable = |what: &str| {
+        let text = format!("cannot use a deferrable {what} for referenced table \"{}\"", parent.name);
+        SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+    };
     if names.is_empty() {
+        if parent.primary_key().is_some_and(|key| key.is_deferrable()) {
+            return Err(deferrable("primary key"));
+        }
         let primary =
             parent.new_primary.iter().chain([&parent.primary]).find(|i| i.constraint && !i.is_leaving());
         return primary.map(|index| index.columns.iter().map(|c| c.column_id).collect()).ok_or_else(|| {
@@ -178,6 +185,11 @@ fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u
         return Err(invalid("foreign key referenced-columns list must not contain duplicates"));
     }
     if parent.key_indexes(&ids).next().is_none() {
+        let mut keys =
+            parent.indexes.iter().filter(|index| index.is_deferrable()).map(|index| &index.columns);
+        if keys.any(|key| key.len() == ids.len() && key.iter().all(|c| ids.contains(&c.column_id))) {
+            return Err(deferrable("unique constraint"));
+        }
         return Err(invalid(format!(
             "there is no unique constraint matching given keys for referenced table \"{}\"",
             parent.name

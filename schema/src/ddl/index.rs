@@ -3,6 +3,7 @@
 use super::{in_steps, index_keys, locality, references};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
+use catalog::foreign_key::Timing;
 use catalog::index::Method;
 use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
@@ -129,6 +130,8 @@ pub async fn refer_to_new_primary(
             predicate: old.predicate,
             nulls_not_distinct: old.nulls_not_distinct,
             method: old.method,
+            timing: old.timing,
+            stands_for_primary: old.stands_for_primary,
             ..index
         });
     }
@@ -159,6 +162,20 @@ pub async fn primary_key(
     }
     let index = new_index(edit, table, name, true, key, stored).await?;
     Ok(IndexDescriptor { constraint: true, ..index })
+}
+
+/// Gives a table without rows, or a draft, a deferrable primary key.
+pub async fn add_deferrable_primary_key(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    name: Option<&str>,
+    columns: &[String],
+    include: &[String],
+    timing: Timing,
+) -> SqlResult<()> {
+    let index = primary_key(edit, table, name, columns, include).await?;
+    table.indexes.push(IndexDescriptor { timing: timing as i32, stands_for_primary: true, ..index });
+    Ok(())
 }
 
 fn twice(column: &str, what: &str) -> SqlError {

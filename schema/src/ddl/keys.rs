@@ -5,6 +5,7 @@ use super::{index, locality, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
+use catalog::foreign_key::Timing;
 use catalog::job::{BuildIndex, JobDetails};
 use catalog::{IndexDescriptor, TableDescriptor};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -15,16 +16,21 @@ pub fn is_built_after_commit(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
     Ok(attached::is_lone(edit) && !attached::owns(edit, id) && !attached::tries_in_place(edit, &table)?)
 }
 
+pub struct NewKey<'a> {
+    pub name: Option<&'a str>,
+    pub columns: &'a [String],
+    pub include: &'a [String],
+    pub timing: Timing,
+}
+
 /// A new primary index is built and swapped in; the hidden row id goes with the old one.
 pub async fn add_primary_key(
     edit: &mut Editor<'_>,
     id: u32,
     mut table: TableDescriptor,
-    name: Option<&str>,
-    columns: &[String],
-    include: &[String],
+    NewKey { name, columns, include, timing }: NewKey<'_>,
 ) -> SqlResult<()> {
-    if !table.has_hidden_primary() {
+    if table.primary_key().is_some() {
         return Err(SqlError::new(
             SqlState::INVALID_TABLE_DEFINITION,
             format!("multiple primary keys for table \"{}\" are not allowed", table.name),
@@ -32,6 +38,11 @@ pub async fn add_primary_key(
     }
     for column in columns.iter().filter(|name| planner::column_named(&table, name).is_none()) {
         position(&table, column)?;
+    }
+    if timing != Timing::NotDeferrable {
+        // `alter_statement` has made the table a draft.
+        index::add_deferrable_primary_key(edit, &mut table, name, columns, include, timing).await?;
+        return edit.put_table(id, table).await;
     }
     if !table.is_draft() {
         index::must_rest(&table)?;
@@ -85,6 +96,7 @@ pub async fn primary_key_using(
     mut draft: TableDescriptor,
     name: &str,
     index: &str,
+    timing: Timing,
 ) -> SqlResult<()> {
     let index = adoptable(&draft, index)?.clone();
     let name_of = |id: u32| draft.column(id).map(|column| column.name.clone());
@@ -93,7 +105,13 @@ pub async fn primary_key_using(
 
     draft.indexes.retain(|other| other.id != index.id);
     edit.put_table(id, draft.clone()).await?;
-    add_primary_key(edit, id, draft, Some(name), &columns, &include).await
+    add_primary_key(
+        edit,
+        id,
+        draft,
+        NewKey { name: Some(name), columns: &columns, include: &include, timing },
+    )
+    .await
 }
 
 /// ADD UNIQUE USING INDEX: the index takes the constraint's name.
@@ -103,6 +121,7 @@ pub async fn unique_using(
     mut table: TableDescriptor,
     name: &str,
     index: &str,
+    timing: Timing,
 ) -> SqlResult<()> {
     let index_id = adoptable(&table, index)?.id;
     must_be_free(&table, name)?;
@@ -116,7 +135,7 @@ pub async fn unique_using(
     }
 
     for index in table.indexes.iter_mut().filter(|index| index.id == index_id) {
-        (index.name, index.constraint) = (name.to_owned(), true);
+        (index.name, index.constraint, index.timing) = (name.to_owned(), true, timing as i32);
     }
     edit.put_table(id, table).await
 }

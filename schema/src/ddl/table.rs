@@ -4,6 +4,7 @@ use super::defaults::{self, Dropped};
 use super::references;
 use super::{foreign_key, index, locality, policy_column, sequence};
 use crate::editor::{Editor, undefined_table};
+use catalog::foreign_key::Timing;
 use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexColumn, IndexDescriptor, SequenceDescriptor,
@@ -84,7 +85,14 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
-        Some(TableConstraint::PrimaryKey { name, columns, include }) => {
+        Some(TableConstraint::PrimaryKey { name, columns, include, timing })
+            if *timing != Timing::NotDeferrable =>
+        {
+            table.primary = hidden_primary(edit, &mut table)?;
+            index::add_deferrable_primary_key(edit, &mut table, name.as_deref(), columns, include, *timing)
+                .await?;
+        }
+        Some(TableConstraint::PrimaryKey { name, columns, include, .. }) => {
             let index = index::primary_key(edit, &mut table, name.as_deref(), columns, include).await?;
             table.primary = index;
         }
@@ -96,9 +104,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
-            TableConstraint::Unique { name, columns, include, nulls_not_distinct } => {
+            TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing } => {
                 let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
-                index.nulls_not_distinct = *nulls_not_distinct;
+                (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
                 table.indexes.push(index);
             }
             TableConstraint::ForeignKey(_) => {}

@@ -21,6 +21,7 @@ pub mod stored;
 pub mod table;
 pub mod row_locks;
 mod travel;
+pub mod unsettled;
 pub mod write;
 pub mod fitting;
 mod field;

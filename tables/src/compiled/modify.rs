@@ -206,7 +206,9 @@ impl Write {
                 for row in batch {
                     let full = self.spread(cx, &row);
                     self.check(cx, checks, &row, &full)?;
-                    self.codec.insert(&cx.txn, &full, known_unique).await?;
+                    self.codec
+                        .insert_deferring(&cx.txn, &full, known_unique, Some(&mut progress.changes.unsettled))
+                        .await?;
                     progress.changes.inserted(&full)?;
                     self.codec.show_written(&full, &cx.eval);
                     progress.count += 1;
@@ -232,7 +234,8 @@ impl Write {
                     compute(&self.generated, std::slice::from_mut(&mut new), env)?;
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
-                    self.codec.update_among(&cx.txn, &old_full, &new_full, &mut progress.moved).await?;
+                    let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
+                    self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
                     progress.changes.updated(&old_full, &new_full)?;
                     self.codec.show_written(&new_full, &cx.eval);
@@ -341,7 +344,9 @@ impl Write {
                 compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
                 let new_full = self.spread(cx, &new);
                 self.check(cx, checks, &new, &new_full)?;
-                self.codec.update(&cx.txn, &existing, &new_full).await?;
+                let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
+                self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
+                moved.write(&cx.txn).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;
                 self.move_arbiters(conflict, &existing, &new_full, progress)?;
                 progress.changes.updated(&existing, &new_full)?;
@@ -350,7 +355,9 @@ impl Write {
                 give(returning, &new, cx, returned)?;
                 continue;
             }
-            self.codec.insert(&cx.txn, full, &settled).await?;
+            self.codec
+                .insert_deferring(&cx.txn, full, &settled, Some(&mut progress.changes.unsettled))
+                .await?;
             progress.changes.inserted(full)?;
             self.codec.show_written(full, &cx.eval);
             progress.seen.extend(mine.iter().map(|k| k.1.clone()));

@@ -377,7 +377,7 @@ impl Cursor {
         self.state = State::Reading(None);
         if let Source::Scan(op) = &pipeline.source {
             let index = &op.codec.indexes[op.index];
-            let targets = span::targets(&index.codec, index.unique, &op.spans, env)?;
+            let targets = span::targets(&index.codec, index.has_point_keys(), &op.spans, env)?;
             let home = self.txn.gateway_region();
             let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
                 .searching(op.postings(env)?)

@@ -57,7 +57,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let home = txn.gateway_region();
     let guard = Travel::of(&table, &[(number, &columns)]).map(|travel| travel.guard(home, env.ctx));
 
-    let targets = span::targets(&index.codec, index.unique, &scan.spans, env)?;
+    let targets = span::targets(&index.codec, index.has_point_keys(), &scan.spans, env)?;
     let has_keys = targets.iter().any(|target| !target.keys.is_empty());
     let needs_merge = scan.ordered && targets.iter().filter(|target| !target.spans.is_empty()).count() > 1;
     let spans: usize = targets.iter().map(|target| target.spans.len()).sum();

@@ -34,6 +34,8 @@ pub struct IndexEntry {
     pub over_regions: bool,
     /// Each row has exactly one entry.
     pub is_total: bool,
+    /// It is unique, but entries of this transaction may wait behind their key (`unsettled`).
+    pub is_deferrable: bool,
     computation: Option<Box<Computation>>,
 }
 
@@ -59,8 +61,14 @@ impl IndexEntry {
                 && index.is_named()
                 && !d.is_kept_apart(index),
             is_total: index.is_total(),
+            is_deferrable: index.is_deferrable(),
             computation: Computation::of(table, index),
         })
+    }
+
+    /// Whether a reader finds all there is for a complete key at just that key.
+    pub fn has_point_keys(&self) -> bool {
+        self.unique && !self.is_deferrable
     }
 
     pub fn is_computed(&self) -> bool {

@@ -18,6 +18,7 @@ use super::rewrite::draft::is_same;
 use super::rewrite::mirror::RowChange;
 use super::row_entries::{Parts, RowEntries};
 use super::table::{IndexEntry, TableCodec};
+use super::unsettled::{self, Unsettled};
 use crate::error::SqlResult;
 use catalog::descriptor::ElementState;
 use datum::{Datum, EvalContext};
@@ -82,6 +83,17 @@ impl TableCodec {
     /// # Errors
     /// As the transaction's writes; 54000 for a key that is too long.
     pub async fn insert(&self, txn: &Transaction, row: &[Datum], known_unique: &[usize]) -> SqlResult<()> {
+        self.insert_deferring(txn, row, known_unique, None).await
+    }
+
+    /// As `insert`. With `unsettled`, deferrable constraints are left to the caller's check; without, they are like any other.
+    pub async fn insert_deferring(
+        &self,
+        txn: &Transaction,
+        row: &[Datum],
+        known_unique: &[usize],
+        mut unsettled: Option<&mut Unsettled>,
+    ) -> SqlResult<()> {
         self.primary().check_region(row)?;
         let made_for_it = self.primary().key_columns.iter().any(|k| Some(k.position) == self.row_id);
         let mut entries = RowEntries::default();
@@ -92,6 +104,11 @@ impl TableCodec {
 
             index.encode(row, Parts::Whole, &mut entries)?;
             for (key, value) in entries.iter() {
+                if let Some(unsettled) = unsettled.as_deref_mut().filter(|_| index.is_deferrable)
+                    && Box::pin(unsettled.put(txn, &self.table, index, (key, value), row)).await?
+                {
+                    continue;
+                }
                 let write = if tag == 0 && made_for_it {
                     // Its key is a row id made for this row.
                     EntryWrite::InsertNew(value, tag as u64)
@@ -142,6 +159,11 @@ impl TableCodec {
         key: &[u8],
         row: &[Datum],
     ) -> SqlResult<()> {
+        if index.is_deferrable
+            && let Some(distinct) = Box::pin(unsettled::find(txn, index, key, row)).await?
+        {
+            return Ok(txn.write_entry(&distinct, EntryWrite::Delete).await?);
+        }
         if index.is_filling && matches!(Box::pin(self.look(txn, index, key, row)).await?, Present::Other) {
             return Ok(());
         }
@@ -189,6 +211,18 @@ impl TableCodec {
         new: &[Datum],
         moved: &mut MovedEntries,
     ) -> SqlResult<()> {
+        self.update_deferring(txn, old, new, moved, None).await
+    }
+
+    /// As `update_among`, with `unsettled` as for `insert_deferring`.
+    pub async fn update_deferring(
+        &self,
+        txn: &Transaction,
+        old: &[Datum],
+        new: &[Datum],
+        moved: &mut MovedEntries,
+        mut unsettled: Option<&mut Unsettled>,
+    ) -> SqlResult<()> {
         let region = self.primary().region();
         if region.is_some_and(|at| old[at].label() != new[at].label()) {
             self.primary().check_region(new)?;
@@ -213,11 +247,21 @@ impl TableCodec {
                 while let Some(gone) = old_keys.next_if(|old_key| *old_key < key) {
                     self.take_out(txn, index, gone, old).await?;
                 }
-                if old_keys.next_if_eq(&key).is_some() {
+                // An entry of a deferrable index may not lie at its key, so any change writes it anew.
+                let is_anew = || index.is_deferrable && !is_untouched(index, old, new);
+                if old_keys.next_if(|old_key| *old_key == key && !is_anew()).is_some() {
                     self.keep(txn, tag, key, value, old).await?;
-                } else {
-                    moved.push(self.moved_entry(tag, key, value, &before));
+                    continue;
                 }
+                if let Some(gone) = old_keys.next_if_eq(&key) {
+                    self.take_out(txn, index, gone, old).await?;
+                }
+                if let Some(unsettled) = unsettled.as_deref_mut().filter(|_| index.is_deferrable)
+                    && Box::pin(unsettled.put(txn, &self.table, index, (key, value), new)).await?
+                {
+                    continue;
+                }
+                moved.push(self.moved_entry(tag, key, value, &before));
             }
             for gone in old_keys {
                 self.take_out(txn, index, gone, old).await?;

@@ -24,10 +24,11 @@ SELECT count(*) FROM ix WHERE live AND n = 5 AND gone IS NULL
 INSERT INTO ix (id, email) VALUES (6, 'ANN@x') ON CONFLICT (lower(email)) DO NOTHING
 INSERT INTO ix (id, email) VALUES (6, 'ANN@x') ON CONFLICT (email) WHERE gone IS NULL DO NOTHING
 INSERT INTO ix (id, email) VALUES (6, 'ANN@x') ON CONFLICT (lower(email)) WHERE gone IS NULL DO UPDATE SET n = ix.n + 1 RETURNING id, n
-INSERT INTO ix (id, email, gone) VALUES (6, 'ANN@x', 'infinity'), (7, 'ann@x', NULL), (8, 'cy@x', NULL), (9, 'CY@x', NULL) ON CONFLICT (lower(email) text_pattern_ops) WHERE gone IS NULL AND n > 0 DO NOTHING RETURNING id
+INSERT INTO ix (id, email, gone) VALUES (6, 'ANN@x', 'infinity'), (7, 'ann@x', NULL), (8, 'cy@x', NULL), (9, 'CY@x', NULL) ON CONFLICT (lower(email) text_ops) WHERE gone IS NULL AND n > 0 DO NOTHING RETURNING id
 INSERT INTO ix (id, email) VALUES (10, 'di@x'), (11, 'DI@x') ON CONFLICT (lower(email)) WHERE gone IS NULL DO UPDATE SET n = 1
 INSERT INTO ix (id, email) VALUES (10, 'cy@X'), (11, 'Cy@x') ON CONFLICT (lower(email)) WHERE gone IS NULL DO UPDATE SET gone = 'infinity' RETURNING id
 INSERT INTO ix (id, email) VALUES (12, 'ann@x') ON CONFLICT DO NOTHING RETURNING id
+INSERT INTO ix (id) VALUES (12) ON CONFLICT (lower(email) text_pattern_ops) WHERE gone IS NULL DO NOTHING
 INSERT INTO ix (id) VALUES (12) ON CONFLICT (lower(nothing)) DO NOTHING
 CREATE INDEX ON ix ((n + random()))
 CREATE INDEX ON ix (n) WHERE gone > now()
@@ -134,3 +135,39 @@ UPDATE ix_tags SET ns = ns || 7 WHERE ns && '{1,2}' RETURNING id, ns
 DELETE FROM ix_tags WHERE ns @> '{7,3}' RETURNING id
 ALTER TABLE ix_tags ALTER COLUMN ns TYPE bigint[]
 SELECT id FROM ix_tags WHERE ns @> '{7}'
+CREATE TABLE ix_order (id int PRIMARY KEY, place int UNIQUE DEFERRABLE, code text, CONSTRAINT ix_code UNIQUE (code) INCLUDE (place) DEFERRABLE INITIALLY DEFERRED)
+INSERT INTO ix_order VALUES (1, 1, 'a'), (2, 2, 'b'), (3, 3, 'c'), (4, NULL, NULL), (5, NULL, NULL)
+INSERT INTO ix_order VALUES (6, 1, 'x')
+INSERT INTO ix_order VALUES (6, 6, 'x'), (7, 7, 'x')
+UPDATE ix_order SET place = 4 - place
+UPDATE ix_order SET place = 1 WHERE id = 2; UPDATE ix_order SET place = 2 WHERE id = 3
+BEGIN; SET CONSTRAINTS ix_order_place_key DEFERRED; UPDATE ix_order SET place = 1 WHERE id = 2; UPDATE ix_order SET place = 2 WHERE id = 3; COMMIT
+BEGIN; INSERT INTO ix_order VALUES (6, 6, 'a'); UPDATE ix_order SET id = id + 10, place = place + 10 WHERE code = 'a'; DELETE FROM ix_order WHERE id = 11; COMMIT
+INSERT INTO ix_order VALUES (7, 7, 'b'); UPDATE ix_order SET place = 8 WHERE id = 7
+INSERT INTO ix_order VALUES (7, 7, 'b'); SET CONSTRAINTS ALL IMMEDIATE; DELETE FROM ix_order WHERE id = 7
+INSERT INTO ix_order VALUES (7, 7, 'b'); ALTER TABLE ix_order ADD COLUMN more int
+INSERT INTO ix_order VALUES (7, 7, 'b'); DELETE FROM ix_order WHERE id = 7
+BEGIN; INSERT INTO ix_order VALUES (8, 8, 'h'); SAVEPOINT s; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK TO s; INSERT INTO ix_order VALUES (9, 9, 'h'); ROLLBACK TO s; COMMIT
+INSERT INTO ix_order VALUES (9, 9, 'h')
+SELECT * FROM ix_order ORDER BY id
+SELECT code, place FROM ix_order WHERE code IN ('a', 'b', 'h')
+INSERT INTO ix_order VALUES (9, 9, 'h') ON CONFLICT (code) DO NOTHING
+INSERT INTO ix_order VALUES (9, 9, 'h') ON CONFLICT DO NOTHING
+INSERT INTO ix_order VALUES (2, 9, 'c'), (3, 9, 'b') ON CONFLICT (id) DO UPDATE SET code = excluded.code RETURNING *
+CREATE TABLE ix_follower (place int REFERENCES ix_order (place))
+CREATE TABLE ix_late (id int PRIMARY KEY DEFERRABLE INITIALLY DEFERRED, n int)
+INSERT INTO ix_late VALUES (1, 1), (2, 1)
+INSERT INTO ix_late VALUES (NULL, 1)
+INSERT INTO ix_late VALUES (1, 3)
+INSERT INTO ix_late VALUES (1, 3); DELETE FROM ix_late WHERE id = 1 AND n = 1
+SELECT * FROM ix_late ORDER BY id
+CREATE TABLE ix_follower (id int REFERENCES ix_late)
+ALTER TABLE ix_late ADD PRIMARY KEY (n)
+ALTER TABLE ix_late ALTER COLUMN id DROP NOT NULL
+ALTER TABLE ix_late ADD UNIQUE (n) DEFERRABLE
+ALTER TABLE ix_late DROP CONSTRAINT ix_late_pkey
+INSERT INTO ix_late VALUES (1, 4)
+ALTER TABLE ix_late ADD PRIMARY KEY (id) DEFERRABLE
+ALTER TABLE ix_late ADD PRIMARY KEY (n, id) DEFERRABLE
+SELECT conname, contype, condeferrable, condeferred, pg_get_constraintdef(oid), indimmediate, indisprimary FROM pg_constraint JOIN pg_index ON indexrelid = conindid WHERE conrelid IN ('ix_late'::regclass, 'ix_order'::regclass)
+SELECT constraint_name, constraint_type, is_deferrable, initially_deferred, nulls_distinct FROM information_schema.table_constraints WHERE table_name IN ('ix_order', 'ix_nulls') AND constraint_type <> 'CHECK'

@@ -87,8 +87,10 @@ impl TableFacts {
 }
 
 fn unique_keys(table: &TableDescriptor) -> impl Iterator<Item = &[catalog::IndexColumn]> {
-    let unique =
-        table.indexes.iter().filter(|index| index.unique && index.is_public() && !index.is_computed());
+    let unique = table
+        .indexes
+        .iter()
+        .filter(|index| index.is_always_unique() && index.is_public() && !index.is_computed());
     std::iter::once(&table.primary).chain(unique).map(|index| &index.columns[..])
 }
 

@@ -4,6 +4,7 @@ use super::end::End;
 use super::keys::KeyList;
 use super::link::{Link, Links, Scope, Side};
 use super::parents::{self, Batch};
+use crate::compiled::unsettled::Unsettled;
 use crate::error::SqlResult;
 use catalog::foreign_key::Action;
 use datum::{Datum, value_format};
@@ -66,6 +67,8 @@ pub struct Changes {
     written: Vec<(Suspects, usize)>,
     /// For each foreign key that refers to the table, and each event.
     removed: Vec<Removals>,
+    /// What a client's statement leaves to the checks of deferrable unique constraints. Its end takes it out first.
+    pub unsettled: Unsettled,
 }
 
 impl Changes {

@@ -1,4 +1,4 @@
-//! Suspect keys of a transaction that wait for COMMIT or SET CONSTRAINTS, and which constraints are deferred.
+//! Suspect keys and unsettled entries of a transaction that wait for COMMIT or SET CONSTRAINTS, and which constraints are deferred.
 //!
 //! A rollback to a savepoint forgets the keys that came since. It also brings back those that were checked since, because the
 //! parents that were found may be rolled back.
@@ -6,19 +6,22 @@
 use super::changes::Suspects;
 use super::link::Scope;
 use super::verify::{Written, verify};
+use crate::compiled::unsettled::EntryList;
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::ForeignKey;
 use catalog::foreign_key::Timing;
-use datum::{SqlType, TypeId};
+use datum::{EvalContext, SqlType, TypeId};
 use planner::parse::ddl::ConstraintMode;
 use std::collections::BTreeMap;
-use txn::Hold;
+use txn::{Hold, Transaction};
 
 #[derive(Default)]
 pub struct Deferred {
     modes: Modes,
     /// In the order in which they got their first key.
     queues: Vec<Queue>,
+    /// Of deferrable unique constraints, each with whether it still waits. A settled one stays while there are savepoints.
+    entries: Vec<(EntryList, bool)>,
     savepoints: Vec<Mark>,
 }
 
@@ -39,6 +42,8 @@ struct Mark {
     modes: Modes,
     /// Of each queue: `checked`, and the end of its keys.
     positions: Vec<(usize, usize)>,
+    /// Of each list of entries: whether it waited.
+    waiting: Vec<bool>,
 }
 
 impl Queue {
@@ -59,8 +64,12 @@ fn are_alike(a: &Suspects, b: &Suspects) -> bool {
 
 impl Deferred {
     pub fn is_deferred(&self, key: &ForeignKey) -> bool {
-        let said = self.modes.by_oid.get(&key.oid).copied().or(self.modes.all);
-        match (key.timing(), said) {
+        self.defers(key.oid, key.timing())
+    }
+
+    fn defers(&self, oid: u32, timing: Timing) -> bool {
+        let said = self.modes.by_oid.get(&oid).copied().or(self.modes.all);
+        match (timing, said) {
             (Timing::NotDeferrable, _) => false,
             (_, Some(mode)) => mode == ConstraintMode::Deferred,
             (timing, None) => timing == Timing::InitiallyDeferred,
@@ -82,13 +91,47 @@ impl Deferred {
     }
 
     pub fn is_pending(&self) -> bool {
-        self.queues.iter().any(Queue::is_pending)
+        self.queues.iter().any(Queue::is_pending) || self.entries.iter().any(|(_, waits)| *waits)
     }
 
     /// Whether changes of this table's rows wait for a check.
     pub fn is_pending_on(&self, table_id: u32) -> bool {
         let table = |suspects: &Suspects| suspects.link.end(suspects.side).codec.table.id;
         self.queues.iter().any(|queue| queue.is_pending() && table(&queue.suspects) == table_id)
+            || self.entries.iter().any(|(list, waits)| *waits && list.table.id == table_id)
+    }
+
+    /// Ends a statement's part in deferrable unique constraints: settles its entries, or keeps them if they are deferred.
+    ///
+    /// # Errors
+    /// As `EntryList::settle`.
+    pub async fn take_entries(
+        &mut self,
+        lists: Vec<EntryList>,
+        txn: &Transaction,
+        ctx: &EvalContext,
+    ) -> SqlResult<()> {
+        for list in lists {
+            match self.defers(list.index.oid, list.index.timing()) {
+                true => self.entries.push((list, true)),
+                false => list.settle(txn, ctx).await?,
+            }
+        }
+        Ok(())
+    }
+
+    async fn settle_due(&mut self, scope: &Scope) -> SqlResult<()> {
+        for at in 0..self.entries.len() {
+            let (list, waits) = &self.entries[at];
+            if *waits && !self.defers(list.index.oid, list.index.timing()) {
+                list.settle(&scope.txn, &scope.eval).await?;
+                self.entries[at].1 = false;
+            }
+        }
+        if self.savepoints.is_empty() {
+            self.entries.retain(|(_, waits)| *waits);
+        }
+        Ok(())
     }
 
     pub(super) fn add(&mut self, suspects: Suspects) -> SqlResult<()> {
@@ -102,8 +145,10 @@ impl Deferred {
     /// Checks the keys of the constraints that are not deferred any more.
     ///
     /// # Errors
-    /// 23503; 40001 if another transaction has changed a key's type; as reads of the transaction.
+    /// 23503, 23505; 40001 if another transaction has changed a key's type; as reads of the transaction.
     pub async fn check_due(&mut self, scope: &Scope, hold: Hold) -> SqlResult<()> {
+        self.settle_due(scope).await?;
+
         let (mut due, mut lists) = (Vec::new(), Vec::new());
         for (at, queue) in self.queues.iter().enumerate().filter(|(_, queue)| queue.is_pending()) {
             let Suspects { link, side, keys } = &queue.suspects;
@@ -136,7 +181,8 @@ impl Deferred {
 
     pub fn push_savepoint(&mut self) {
         let positions = self.queues.iter().map(|queue| (queue.checked, queue.suspects.keys.end())).collect();
-        self.savepoints.push(Mark { modes: self.modes.clone(), positions });
+        let waiting = self.entries.iter().map(|(_, waits)| *waits).collect();
+        self.savepoints.push(Mark { modes: self.modes.clone(), positions, waiting });
     }
 
     /// Forgets the savepoint with this number, and those after it.
@@ -149,6 +195,8 @@ impl Deferred {
         self.savepoints.truncate(at + 1);
         let mark = &self.savepoints[at];
         self.modes = mark.modes.clone();
+        self.entries.truncate(mark.waiting.len());
+        self.entries.iter_mut().zip(&mark.waiting).for_each(|((_, waits), waited)| *waits = *waited);
         self.queues.truncate(mark.positions.len());
         for (queue, (checked, end)) in self.queues.iter_mut().zip(&mark.positions) {
             queue.checked = *checked;

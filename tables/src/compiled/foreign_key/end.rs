@@ -122,7 +122,7 @@ impl End {
     pub fn is_point(&self) -> bool {
         let is_used =
             |n: usize| self.leading.contains(&n) || Some(self.positions[n]) == self.index().region();
-        self.codec.indexes[self.index].unique
+        self.codec.indexes[self.index].has_point_keys()
             && self.leading.len() == self.index().declared_columns().len()
             && (0..self.positions.len()).all(is_used)
     }

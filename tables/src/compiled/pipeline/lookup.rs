@@ -128,7 +128,7 @@ impl Lookup {
 
     /// The distinct targets, and for each probe the number of its own.
     fn distinct_targets(&self, probes: Vec<Vec<Datum>>) -> SqlResult<(Vec<Vec<Target>>, Vec<usize>)> {
-        let is_unique = self.op.codec.indexes[self.op.index].unique;
+        let is_unique = self.op.codec.indexes[self.op.index].has_point_keys();
         let (mut known, mut numbers) =
             (HashMap::with_capacity(probes.len()), Vec::with_capacity(probes.len()));
         let mut params = self.params.to_vec();

@@ -130,7 +130,11 @@ fn complete_key(op: &ScanOp) -> Option<Vec<Scalar>> {
     let index = &op.codec.indexes[op.index];
     let ([span], [_]) = (&op.spans[..], index.codec.parts()) else { return None };
     let has_regions = index.codec.region().is_some() || span.region.is_some() || op.travel.is_some();
-    if has_regions || op.index_join || !index.unique || span.columns.len() != index.codec.key_columns.len() {
+    if has_regions
+        || op.index_join
+        || !index.has_point_keys()
+        || span.columns.len() != index.codec.key_columns.len()
+    {
         return None;
     }
 
