@@ -141,3 +141,33 @@ pub(crate) fn has_gated_index(table: &TableDescriptor) -> bool {
             .chain(&table.new_primary)
             .any(|key| !key.stored_column_ids.is_empty())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{ClusterVersion, DescriptorKind};
+
+    #[test]
+    fn the_previous_release_gets_no_index_that_it_would_misread() {
+        let admits = |version: ClusterVersion, index: &IndexDescriptor| {
+            let table = TableDescriptor { indexes: vec![index.clone()], ..Default::default() };
+            version.admit(100, DescriptorKind::Table(table)).is_ok()
+        };
+        let plain = IndexDescriptor { stored_column_ids: vec![1], ..Default::default() };
+        assert!(admits(ClusterVersion::V0_5, &plain));
+
+        let computed = IndexColumn { expression: Some(IndexExpression::default()), ..Default::default() };
+        for index in [
+            IndexDescriptor { columns: vec![computed], ..plain.clone() },
+            IndexDescriptor { predicate: Some(Box::default()), ..plain.clone() },
+            IndexDescriptor { nulls_not_distinct: true, ..plain.clone() },
+            IndexDescriptor { method: Method::Hash as i32, ..plain.clone() },
+            IndexDescriptor { timing: Timing::InitiallyImmediate as i32, ..plain.clone() },
+        ] {
+            assert!(
+                !admits(ClusterVersion::V0_5, &index) && admits(ClusterVersion::V0_6, &index),
+                "{index:?}"
+            );
+        }
+    }
+}

@@ -50,6 +50,13 @@ fn values(rng: &mut StdRng) -> String {
     all.map(|value| if rng.random_ratio(1, 7) { "null".to_owned() } else { value }).join(", ")
 }
 
+/// A key that another region has got since a transaction began makes it restart, which then finds the duplicate.
+fn is_conflict(error: &tokio_postgres::Error) -> bool {
+    error
+        .code()
+        .is_some_and(|code| [SqlState::UNIQUE_VIOLATION, SqlState::T_R_SERIALIZATION_FAILURE].contains(code))
+}
+
 async fn write_at_random(client: &Client, seed: u64, statements: usize) {
     let mut rng = StdRng::seed_from_u64(seed);
     for _ in 0..statements {
@@ -68,8 +75,7 @@ async fn write_at_random(client: &Client, seed: u64, statements: usize) {
             _ => format!("{insert} on conflict do nothing"),
         };
         if let Err(error) = client.batch_execute(&sql).await {
-            let expected = [SqlState::UNIQUE_VIOLATION, SqlState::T_R_SERIALIZATION_FAILURE];
-            assert!(error.code().is_some_and(|code| expected.contains(code)), "{sql}: {error:?}");
+            assert!(is_conflict(&error), "{sql}: {error:?}");
         }
     }
 }
@@ -202,7 +208,7 @@ async fn deferred_keys_hold_between_transactions_and_regions() {
     run(&here, "begin; insert into t values (3, 7)").await;
     run(&there, "begin; insert into t values (4, 7); commit").await;
     let error = here.batch_execute("commit").await.expect_err("a duplicate");
-    assert_eq!(error.code(), Some(&SqlState::UNIQUE_VIOLATION), "{error:?}");
+    assert!(is_conflict(&error), "{error:?}");
 
     assert_eq!(rows(&here, "select id, k from t order by k").await, "2|1\n1|2\n4|7");
     assert_checks_clean(&here).await;

@@ -288,7 +288,7 @@ impl Parser<'_> {
     fn create_index(&mut self, unique: bool) -> Result<Ddl> {
         let concurrently = self.eat("concurrently");
         let if_not_exists = self.eat_if_not_exists();
-        let name = if self.is("on") { None } else { Some(self.name()?) };
+        let name = if self.is("on") && !if_not_exists { None } else { Some(self.name()?) };
         self.expect("on")?;
         self.eat("only");
         let table = self.object_name()?;

@@ -4,6 +4,7 @@ mod catalog_view;
 mod costs;
 mod errors;
 mod fragments;
+mod implication;
 mod oracle;
 mod plans;
 mod programs;

@@ -7,7 +7,7 @@ use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
 use catalog::job::{BuildIndex, JobDetails};
-use catalog::{IndexDescriptor, TableDescriptor};
+use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
@@ -124,6 +124,14 @@ pub async fn unique_using(
     timing: Timing,
 ) -> SqlResult<()> {
     let index_id = adoptable(&table, index)?.id;
+    let needs_it =
+        |key: &ForeignKey| table.key_indexes(&key.parent_column_ids).any(|index| index.id == index_id);
+    if timing != Timing::NotDeferrable
+        && edit.snapshot().references_to(id).iter().any(|(_, key)| needs_it(key))
+    {
+        let text = format!("index \"{index}\" cannot become deferrable while a foreign key refers to it");
+        return Err(SqlError::unsupported(text).with_hint("Drop the foreign key first."));
+    }
     must_be_free(&table, name)?;
     if name != index {
         if edit.name_taken(table.schema_id, name) {
@@ -147,7 +155,11 @@ fn adoptable<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t IndexD
         let text = format!("index \"{name}\" is already associated with a constraint");
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
     }
-    let text = match index.columns.iter().position(|key| key.descending || key.nulls_reversed) {
+    let text = match index
+        .columns
+        .iter()
+        .position(|key| key.descending || key.nulls_reversed || key.operator_class != 0)
+    {
         _ if !index.unique => format!("\"{name}\" is not a unique index"),
         _ if index.columns.iter().any(|key| key.expression.is_some()) => {
             format!("index \"{name}\" contains expressions")

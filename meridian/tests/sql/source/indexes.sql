@@ -57,6 +57,8 @@ CREATE TABLE ix_parent (a int, b int)
 CREATE UNIQUE INDEX ix_some ON ix_parent (a) WHERE b > 0
 CREATE TABLE ix_child (a int REFERENCES ix_parent (a))
 ALTER TABLE ix_parent ADD UNIQUE USING INDEX ix_some
+CREATE UNIQUE INDEX ix_class ON ix_parent (a oid_ops); ALTER TABLE ix_parent ADD UNIQUE USING INDEX ix_class
+CREATE INDEX IF NOT EXISTS ON ix_parent (a)
 INSERT INTO ix_parent VALUES (1, 1), (1, 0), (1, -1), (2, 5)
 SELECT b FROM ix_parent WHERE a = 1
 SELECT b FROM ix_parent WHERE a = 1 AND b >= 0

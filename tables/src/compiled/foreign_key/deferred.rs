@@ -120,18 +120,16 @@ impl Deferred {
         Ok(())
     }
 
-    async fn settle_due(&mut self, scope: &Scope) -> SqlResult<()> {
-        for at in 0..self.entries.len() {
-            let (list, waits) = &self.entries[at];
+    /// Settles the entries that are not deferred any more, and gives the numbers of their lists.
+    async fn settle_due(&self, scope: &Scope) -> SqlResult<Vec<usize>> {
+        let mut settled = Vec::new();
+        for (at, (list, waits)) in self.entries.iter().enumerate() {
             if *waits && !self.defers(list.index.oid, list.index.timing()) {
                 list.settle(&scope.txn, &scope.eval).await?;
-                self.entries[at].1 = false;
+                settled.push(at);
             }
         }
-        if self.savepoints.is_empty() {
-            self.entries.retain(|(_, waits)| *waits);
-        }
-        Ok(())
+        Ok(settled)
     }
 
     pub(super) fn add(&mut self, suspects: Suspects) -> SqlResult<()> {
@@ -147,7 +145,7 @@ impl Deferred {
     /// # Errors
     /// 23503, 23505; 40001 if another transaction has changed a key's type; as reads of the transaction.
     pub async fn check_due(&mut self, scope: &Scope, hold: Hold) -> SqlResult<()> {
-        self.settle_due(scope).await?;
+        let settled = self.settle_due(scope).await?;
 
         let (mut due, mut lists) = (Vec::new(), Vec::new());
         for (at, queue) in self.queues.iter().enumerate().filter(|(_, queue)| queue.is_pending()) {
@@ -170,6 +168,11 @@ impl Deferred {
         scope.txn.see_own_writes();
         verify(scope, &lists, Written::MayHaveGone, hold).await?;
 
+        // Only now, for a statement that fails is undone and may run again.
+        settled.into_iter().for_each(|at| self.entries[at].1 = false);
+        if self.savepoints.is_empty() {
+            self.entries.retain(|(_, waits)| *waits);
+        }
         for at in due {
             let kept =
                 self.savepoints.last().and_then(|mark| mark.positions.get(at)).map_or(0, |(_, end)| *end);
