@@ -106,6 +106,16 @@ impl Rewrite {
 }
 
 impl TableDescriptor {
+    /// The table itself, and its other shape while it is rewritten.
+    pub fn shapes(&self) -> impl Iterator<Item = &TableDescriptor> {
+        std::iter::once(self).chain(self.rewrite.iter().map(|rewrite| &rewrite.other))
+    }
+
+    /// The assignments of all steps of its rewrite.
+    pub fn conversions(&self) -> impl Iterator<Item = &Assignment> {
+        self.rewrite.iter().flat_map(|rewrite| &rewrite.steps).flat_map(|step| &step.assignments)
+    }
+
     pub fn rewrite_stage(&self) -> Option<RewriteStage> {
         self.rewrite.as_ref().map(|rewrite| rewrite.stage())
     }

@@ -54,6 +54,7 @@ pub enum Feature {
     /// Indexes with expressions, conditions, included columns or other rules of uniqueness.
     ComputedIndexes,
 
+    /// Columns of the types jsonb and jsonpath.
     Jsonb,
 
     Views,
@@ -113,6 +114,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
 fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     /// cidr, macaddr8, macaddr and inet, each with its array type.
     const NETWORK_TYPES: [u32; 8] = [650, 651, 774, 775, 829, 1040, 869, 1041];
+    /// jsonb and jsonpath, each with its array type.
+    const JSONB_TYPES: [u32; 4] = [3802, 3807, 4072, 4073];
 
     let mut used = Vec::new();
     if !table.index_comments.is_empty() || !table.constraint_comments.is_empty() {
@@ -123,6 +126,15 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     }
     if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
         used.push(Feature::NetworkTypes);
+    }
+    let converted = table.conversions().map(|assignment| &assignment.column);
+    if table
+        .shapes()
+        .flat_map(|shape| &shape.columns)
+        .chain(converted)
+        .any(|column| JSONB_TYPES.contains(&column.type_oid))
+    {
+        used.push(Feature::Jsonb);
     }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);

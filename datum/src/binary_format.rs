@@ -24,6 +24,8 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
         Datum::Float8(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Numeric(n) => n.send_into(out),
         Datum::Text(s) | Datum::Json(s) => out.extend_from_slice(s.as_bytes()),
+        Datum::Jsonb(document) => document.send_into(out),
+        Datum::JsonPath(path) => path.send_into(out),
         Datum::Enum(v) => out.extend_from_slice(v.label().as_bytes()),
         Datum::Bytea(b) => out.extend_from_slice(b),
         Datum::Interval(i) => {
@@ -96,6 +98,15 @@ pub fn utf8(body: &[u8]) -> Result<&str, DatumError> {
     Ok(text)
 }
 
+/// The text of a format that is a version number and then text.
+pub(crate) fn versioned_text(ty: TypeId, version: u8, body: &[u8]) -> Result<&str, DatumError> {
+    match body {
+        [first, text @ ..] if *first == version => utf8(text),
+        [other, ..] => Err(invalid(ty, format!("version number {other} where {version} is expected"))),
+        [] => Err(invalid(ty, "insufficient data left in message")),
+    }
+}
+
 /// Reads the body of a value that is not NULL and applies the modifier.
 ///
 /// # Errors
@@ -149,7 +160,9 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         TypeId::MACADDR => Datum::Macaddr(exact(id, body)?),
         TypeId::MACADDR8 if body.len() == 6 => Datum::Macaddr8(mac::widen(exact(id, body)?)),
         TypeId::MACADDR8 => Datum::Macaddr8(exact(id, body)?),
-        TypeId::JSON => crate::functions::json::parse(utf8(body)?)?,
+        TypeId::JSON => crate::json::parse(utf8(body)?)?,
+        TypeId::JSONB => Datum::Jsonb(crate::Jsonb::receive(body)?),
+        TypeId::JSONPATH => Datum::JsonPath(crate::JsonPath::receive(body)?),
         TypeId::OID => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_reg() => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_enum() => ctx.enums.get(id)?.value(utf8(body)?)?,

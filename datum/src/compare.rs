@@ -34,6 +34,8 @@ pub fn compare(ty: TypeId, a: &Datum, b: &Datum) -> Ordering {
         (Datum::Macaddr8(a), Datum::Macaddr8(b)) => a.cmp(b),
         (Datum::Enum(a), Datum::Enum(b)) => a.place().cmp(b.place()),
         (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
+        (Datum::Jsonb(a), Datum::Jsonb(b)) => crate::jsonb::compare::compare(a.root(), b.root()),
+        (Datum::JsonPath(a), Datum::JsonPath(b)) => a.source().cmp(b.source()),
         (Datum::Oid(a), Datum::Oid(b)) => a.cmp(b),
         (Datum::Array(a), Datum::Array(b)) => compare_arrays(a, b),
         (Datum::Record(a), Datum::Record(b)) => {
@@ -112,6 +114,8 @@ fn kind(d: &Datum) -> u8 {
         Datum::Void => 15,
         Datum::Null => 16,
         Datum::Json(_) => 17,
+        Datum::Jsonb(_) => 22,
+        Datum::JsonPath(_) => 23,
         Datum::Enum(_) => 18,
         Datum::Inet(_) | Datum::Cidr(_) => 19,
         Datum::Macaddr(_) => 20,

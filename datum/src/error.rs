@@ -18,6 +18,9 @@ pub enum DatumError {
     /// 22P02
     #[error("invalid cidr value: \"{0}\"")]
     CidrWithHostBits(String),
+    /// About JSON or a path into it; the error names its condition.
+    #[error("{0}")]
+    Json(Box<crate::json::error::JsonError>),
     /// 22P03
     #[error("incorrect binary data format for type {type_name}: {why}")]
     InvalidBinaryRepresentation { type_name: String, why: String },
@@ -180,6 +183,7 @@ impl DatumError {
                 ))
             }
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
+            DatumError::Json(error) => error.detail.clone(),
             _ => None,
         }
     }

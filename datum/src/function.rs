@@ -22,7 +22,7 @@ pub struct Function {
     pub name: &'static str,
     /// Declared argument types; may be pseudo-types (anyelement, anyarray, any).
     pub args: &'static [TypeId],
-    /// The last argument may repeat (its declared type is then the element's, or ANY).
+    /// The last argument may repeat (its declared type is then ANY, or the array of the arguments' type).
     pub variadic: bool,
     /// How many trailing arguments may be left out.
     pub optional: u8,
@@ -104,6 +104,7 @@ pub struct Aggregate {
 impl Aggregate {
     /// Whether its state holds every value, so that it grows with the rows and depends on their order.
     pub fn keeps_values(&self) -> bool {
-        crate::aggregates::collect::AGGREGATES.iter().any(|collector| collector.oid == self.oid)
+        let collectors = [crate::aggregates::collect::AGGREGATES, crate::aggregates::json::AGGREGATES];
+        collectors.into_iter().flatten().any(|collector| collector.oid == self.oid)
     }
 }

@@ -13,11 +13,14 @@
 //! interval       microseconds with months of 30 days, 10 bytes, sign bit flipped
 //! inet, cidr     network, length of the mask, address (both addresses: 4 or 16, then so many bytes)
 //! macaddr(8)     6 or 8 bytes
+//! jsonb          see `jsonb`
 //! enum           the member's place, 0x00
 //! array          elements as columns, 0x00, lower bound        record  fields as columns, 0x00
 //! ```
 //! Invariant: no encoding of a type is a proper prefix of another of the same type. The bytes are on disk: a golden test
 //! pins them.
+
+mod jsonb;
 
 use crate::numeric::Small;
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
@@ -53,6 +56,7 @@ pub fn type_is_lossy(ty: TypeId) -> bool {
         | TypeId::FLOAT4
         | TypeId::FLOAT8
         | TypeId::BPCHAR
+        | TypeId::JSONB
         | TypeId::RECORD
         | TypeId::ANYARRAY => true,
         _ => ty.element().is_some_and(type_is_lossy),
@@ -68,7 +72,7 @@ pub fn datum_is_lossy(ty: TypeId, datum: &Datum) -> bool {
         Datum::Float8(v) => *v == 0.0 && v.is_sign_negative(),
         Datum::Text(s) => ty == TypeId::BPCHAR && s.ends_with(' '),
         Datum::Array(a) => a.values.iter().any(|v| datum_is_lossy(a.element, v)),
-        Datum::Record(_) | Datum::Void => true,
+        Datum::Jsonb(_) | Datum::Record(_) | Datum::Void => true,
         _ => false,
     }
 }
@@ -164,6 +168,8 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
         Datum::Bytea(b) => put_bytes(out, b),
         // Not of an index: json has no order. Grouping by the text is what is left.
         Datum::Json(s) => put_bytes(out, s.as_bytes()),
+        Datum::JsonPath(path) => put_bytes(out, path.source().as_bytes()),
+        Datum::Jsonb(document) => jsonb::put(out, document),
         Datum::Char(c) => out.push(*c),
         Datum::Interval(i) => {
             let v = i.comparison_value() ^ (1 << 79);
@@ -336,6 +342,7 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
             Datum::Text(Arc::from(String::from_utf8(bytes).map_err(|_| corrupt("text is not UTF-8"))?))
         }
         TypeId::BYTEA => Datum::Bytea(Arc::from(r.bytes()?)),
+        TypeId::JSONB => Datum::Jsonb(jsonb::read(r)?),
         TypeId::CHAR => Datum::Char(r.byte()?),
         TypeId::INTERVAL => {
             let bytes: [u8; 10] = r.array()?;

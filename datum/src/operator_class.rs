@@ -38,6 +38,7 @@ pub static CLASSES: &[OperatorClass] = &[
     default(1978, "int4_ops", 1976, T::INT4),
     default(3124, "int8_ops", 1976, T::INT8),
     default(10_022, "interval_ops", 1982, T::INTERVAL),
+    default(10_088, "jsonb_ops", 4033, T::JSONB),
     default(10_028, "name_ops", 1994, T::NAME),
     default(3125, "numeric_ops", 1988, T::NUMERIC),
     default(1981, "oid_ops", 1989, T::OID),
@@ -79,6 +80,7 @@ pub static FAMILIES: &[(u32, &str)] = &[
     (2994, "record_ops"),
     (3371, "macaddr8_ops"),
     (3522, "enum_ops"),
+    (4033, "jsonb_ops"),
 ];
 
 /// The type whose operators compare values of `ty`.

@@ -2,6 +2,8 @@
 //!
 //! Rows are made on demand, so that `generate_series` over a large range costs no memory.
 
+mod json;
+
 use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;
 use crate::functions::args::{Timestamp, Timestamptz, get, session};
@@ -32,7 +34,7 @@ pub struct TableFunction {
     pub optional: u8,
     /// The type of the value; RECORD: see `columns`. May be polymorphic.
     pub result: T,
-    /// Names and types of the columns where the result is a record; otherwise the one column has the function's name.
+    /// Names and types of the columns that the function declares; without them, its one column has the function's name.
     pub columns: &'static [(&'static str, T)],
     /// NULL argument: no rows, without a call.
     pub strict: bool,
@@ -260,8 +262,12 @@ fn generate_instants(ctx: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>,
     time_series(start.0, stop.0, get(args, 2)?, Some(Zone::of_session(ctx)))
 }
 
-/// All table functions.
-pub static FUNCTIONS: &[TableFunction] = &[
+/// All table functions, for `pg_proc`.
+pub fn all() -> impl Iterator<Item = &'static TableFunction> {
+    FUNCTIONS.iter().chain(json::FUNCTIONS)
+}
+
+static FUNCTIONS: &[TableFunction] = &[
     TableFunction {
         columns: &[("option_name", T::TEXT), ("option_value", T::TEXT)],
         ..t(2289, "pg_options_to_table", &[T::TEXT_ARRAY], T::RECORD, options_to_table)
@@ -312,7 +318,7 @@ pub fn by_name(name: &str) -> &'static [&'static TableFunction] {
     static NAMES: OnceLock<HashMap<&'static str, Vec<&'static TableFunction>>> = OnceLock::new();
     let names = NAMES.get_or_init(|| {
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
-        for function in FUNCTIONS {
+        for function in all() {
             names.entry(function.name).or_default().push(function);
         }
         names
@@ -322,7 +328,7 @@ pub fn by_name(name: &str) -> &'static [&'static TableFunction] {
 
 /// The table function of a `pg_proc` OID.
 pub fn by_oid(oid: u32) -> Option<&'static TableFunction> {
-    FUNCTIONS.iter().find(|f| f.oid == oid)
+    all().find(|f| f.oid == oid)
 }
 
 #[cfg(test)]

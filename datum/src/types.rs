@@ -71,6 +71,8 @@ types! {
     OID 26 "oid" "oid" 4 'N' true 1028 0;
     OIDVECTOR 30 "oidvector" "oidvector" -1 'A' false 1013 26;
     JSON 114 "json" "json" -1 'U' false 199 0;
+    JSONB 3802 "jsonb" "jsonb" -1 'U' false 3807 0;
+    JSONPATH 4072 "jsonpath" "jsonpath" -1 'U' false 4073 0;
     FLOAT4 700 "float4" "real" 4 'N' false 1021 0;
     FLOAT8 701 "float8" "double precision" 8 'N' true 1022 0;
     UNKNOWN 705 "unknown" "unknown" -2 'X' false 0 0;
@@ -94,6 +96,8 @@ types! {
     REGROLE 4096 "regrole" "regrole" 4 'N' false 4097 0;
     REGNAMESPACE 4089 "regnamespace" "regnamespace" 4 'N' false 4090 0;
     JSON_ARRAY 199 "_json" "json[]" -1 'A' false 0 114;
+    JSONB_ARRAY 3807 "_jsonb" "jsonb[]" -1 'A' false 0 3802;
+    JSONPATH_ARRAY 4073 "_jsonpath" "jsonpath[]" -1 'A' false 0 4072;
     BOOL_ARRAY 1000 "_bool" "boolean[]" -1 'A' false 0 16;
     BYTEA_ARRAY 1001 "_bytea" "bytea[]" -1 'A' false 0 17;
     CHAR_ARRAY 1002 "_char" "\"char\"[]" -1 'A' false 0 18;
@@ -173,6 +177,10 @@ impl TypeId {
     /// `pg_type.typlen`.
     pub fn width(self) -> i16 {
         if self.is_enum() { 4 } else { self.info().map_or(-1, |i| i.len) }
+    }
+    /// Whether values can be compared, and so be grouped and be keys.
+    pub fn has_order(self) -> bool {
+        !matches!(self.element().unwrap_or(self), TypeId::JSON | TypeId::JSONPATH)
     }
     /// Whether it is one of the reg* types: an OID that prints as a name.
     pub fn is_reg(self) -> bool {

@@ -1,6 +1,6 @@
 //! A value of any type.
 
-use crate::{Array, EnumValue, Inet, Interval, Numeric, Record, TypeId};
+use crate::{Array, EnumValue, Inet, Interval, JsonPath, Jsonb, Numeric, Record, TypeId};
 use std::sync::Arc;
 
 /// One SQL value. Cheap to clone: what is long is shared.
@@ -33,6 +33,8 @@ pub enum Datum {
     Macaddr8([u8; 8]),
     /// Well-formed text.
     Json(Arc<str>),
+    Jsonb(Jsonb),
+    JsonPath(JsonPath),
     /// oid and the reg* types.
     Oid(u32),
     Array(Arc<Array>),
@@ -68,6 +70,8 @@ impl Datum {
             Datum::Macaddr(_) => TypeId::MACADDR,
             Datum::Macaddr8(_) => TypeId::MACADDR8,
             Datum::Json(_) => TypeId::JSON,
+            Datum::Jsonb(_) => TypeId::JSONB,
+            Datum::JsonPath(_) => TypeId::JSONPATH,
             Datum::Oid(_) => TypeId::OID,
             Datum::Array(a) => a.element.array().unwrap_or(TypeId::ANYARRAY),
             Datum::Enum(v) => v.ty,
@@ -104,6 +108,16 @@ impl Datum {
         match self {
             Datum::Enum(value) => Some(value.label()),
             _ => self.as_str(),
+        }
+    }
+    /// Bytes that a string or a document holds outside the datum itself.
+    pub fn payload_bytes(&self) -> usize {
+        match self {
+            Datum::Text(text) | Datum::Json(text) => text.len(),
+            Datum::Bytea(bytes) => bytes.len(),
+            Datum::Jsonb(document) => document.size(),
+            Datum::JsonPath(path) => path.source().len(),
+            _ => 0,
         }
     }
     /// The value of any integer type.

@@ -6,6 +6,7 @@
 //!                numeric               scale varint, then zigzag varint (small) or length varint and two's complement
 //!                interval              months, days, microseconds as zigzag varints
 //!                inet, cidr            length of the mask, 4 or 16, so many bytes;   macaddr(8)   6 or 8 bytes
+//!                jsonb                 length varint, version, value (`jsonb::node`);   jsonpath   as text, as it was written
 //!                array                 element oid, lower bound, count, values;   record   count, values
 //!                enum                  length varint, the member's place; in memory: type, length varint, place NUL label
 //! ```
@@ -14,7 +15,7 @@
 pub mod peek;
 
 use crate::numeric::{SMALL_SCALE_MAX, Small};
-use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
+use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, JsonPath, Jsonb, Numeric, TypeId};
 use num_bigint::BigInt;
 use num_traits::ToPrimitive;
 use std::sync::Arc;
@@ -54,6 +55,8 @@ const MACADDR: u8 = 0x1E;
 const MACADDR8: u8 = 0x1F;
 /// Never stored.
 const RECORD_NAMED: u8 = 0x20;
+const JSONB: u8 = 0x21;
+const JSONPATH: u8 = 0x22;
 
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
@@ -145,6 +148,14 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
         Datum::Json(s) => {
             out.push(JSON);
             bytes(out, s.as_bytes());
+        }
+        Datum::Jsonb(document) => {
+            out.push(JSONB);
+            document.store(out);
+        }
+        Datum::JsonPath(path) => {
+            out.push(JSONPATH);
+            bytes(out, path.source().as_bytes());
         }
         Datum::Oid(v) => {
             out.push(OID);
@@ -326,6 +337,10 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         NUMERIC_NEG_INFINITY => Datum::Numeric(Numeric::NegInfinity),
         TEXT => Datum::Text(Arc::from(take_text(input)?)),
         JSON => Datum::Json(Arc::from(take_text(input)?)),
+        JSONB => Datum::Jsonb(Jsonb::from_stored(take_bytes(input)?)?),
+        JSONPATH => {
+            Datum::JsonPath(JsonPath::parse(take_text(input)?).map_err(|_| corrupt("malformed jsonpath"))?)
+        }
         BYTEA => Datum::Bytea(Arc::from(take_bytes(input)?)),
         CHAR => Datum::Char(byte(input)?),
         DATE => Datum::Date(take_i32(input)?),
@@ -390,7 +405,7 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
             take_varint(input)?;
             take_bytes(input)?;
         }
-        TEXT | BYTEA | JSON | ENUM => {
+        TEXT | BYTEA | JSON | JSONB | JSONPATH | ENUM => {
             take_bytes(input)?;
         }
         ENUM_NAMED => {

@@ -60,11 +60,9 @@ impl Charge {
 /// Bytes of a row, an estimate.
 pub(crate) fn row_size(row: &[Datum]) -> usize {
     let long = |d: &Datum| match d {
-        Datum::Text(s) => s.len(),
-        Datum::Bytea(b) => b.len(),
         Datum::Array(a) => a.values.len() * size_of::<Datum>(),
         Datum::Record(r) => r.len() * size_of::<Datum>(),
-        _ => 0,
+        other => other.payload_bytes(),
     };
     size_of::<Row>() + row.iter().map(|d| size_of::<Datum>() + long(d)).sum::<usize>()
 }

@@ -2,6 +2,7 @@
 //! workspace that knows SQLSTATE (with `workload`, where it plays a client).
 
 use datum::DatumError;
+use datum::json::error::Condition;
 use kv::DomicileId;
 use planner::REGION_COLUMN;
 use std::fmt;
@@ -60,6 +61,14 @@ states! {
     INVALID_ROW_COUNT_IN_OFFSET "2201X";
     SEQUENCE_LIMIT_EXCEEDED "2200H";
     ARRAY_SUBSCRIPT_ERROR "2202E";
+    INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION "22031";
+    INVALID_SQL_JSON_SUBSCRIPT "22033";
+    NON_NUMERIC_SQL_JSON_ITEM "22036";
+    SINGLETON_SQL_JSON_ITEM_REQUIRED "22038";
+    SQL_JSON_ARRAY_NOT_FOUND "22039";
+    SQL_JSON_MEMBER_NOT_FOUND "2203A";
+    SQL_JSON_NUMBER_NOT_FOUND "2203B";
+    SQL_JSON_OBJECT_NOT_FOUND "2203C";
     INVALID_TEXT_REPRESENTATION "22P02";
     INVALID_BINARY_REPRESENTATION "22P03";
     BAD_COPY_FILE_FORMAT "22P04";
@@ -350,12 +359,33 @@ impl From<NotUtf8> for SqlError {
     }
 }
 
+fn json_state(condition: Condition) -> SqlState {
+    match condition {
+        Condition::InvalidTextRepresentation => SqlState::INVALID_TEXT_REPRESENTATION,
+        Condition::UntranslatableCharacter => SqlState::UNTRANSLATABLE_CHARACTER,
+        Condition::InvalidParameterValue => SqlState::INVALID_PARAMETER_VALUE,
+        Condition::NullValueNotAllowed => SqlState::NULL_VALUE_NOT_ALLOWED,
+        Condition::SyntaxError => SqlState::SYNTAX_ERROR,
+        Condition::FeatureNotSupported => SqlState::FEATURE_NOT_SUPPORTED,
+        Condition::StatementTooComplex => SqlState::STATEMENT_TOO_COMPLEX,
+        Condition::InvalidDatetimeArgument => SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION,
+        Condition::InvalidSubscript => SqlState::INVALID_SQL_JSON_SUBSCRIPT,
+        Condition::NonNumericItem => SqlState::NON_NUMERIC_SQL_JSON_ITEM,
+        Condition::SingletonRequired => SqlState::SINGLETON_SQL_JSON_ITEM_REQUIRED,
+        Condition::ArrayNotFound => SqlState::SQL_JSON_ARRAY_NOT_FOUND,
+        Condition::MemberNotFound => SqlState::SQL_JSON_MEMBER_NOT_FOUND,
+        Condition::NumberNotFound => SqlState::SQL_JSON_NUMBER_NOT_FOUND,
+        Condition::ObjectNotFound => SqlState::SQL_JSON_OBJECT_NOT_FOUND,
+    }
+}
+
 impl From<DatumError> for SqlError {
     fn from(e: DatumError) -> SqlError {
         let code = match &e {
             DatumError::InvalidTextRepresentation { .. } | DatumError::InvalidEnumLabel { .. } => {
                 SqlState::INVALID_TEXT_REPRESENTATION
             }
+            DatumError::Json(error) => json_state(error.condition),
             DatumError::UnknownEnumPlace(_) => SqlState::SERIALIZATION_FAILURE,
             DatumError::InvalidBinaryRepresentation { .. } => SqlState::INVALID_BINARY_REPRESENTATION,
             DatumError::NumericValueOutOfRange(_) => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
@@ -413,6 +443,10 @@ impl From<DatumError> for SqlError {
         match e {
             DatumError::MacaddrOutOfRange => {
                 error.with_hint("Only an address of the form xx:xx:xx:ff:fe:xx:xx:xx has a macaddr.")
+            }
+            DatumError::Json(json) => {
+                (error.0.hint, error.0.context) = (json.hint, json.context);
+                error
             }
             DatumError::SequenceEmpty(id) => error
                 .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
@@ -507,6 +541,9 @@ impl From<planner::PlanError> for SqlError {
         };
         (out.0.position, out.0.detail, out.0.hint) =
             (detail.position, detail.detail.or(of_value), detail.hint);
+        if let K::Datum(DatumError::Json(json)) = detail.kind {
+            (out.0.hint, out.0.context) = (json.hint, json.context);
+        }
         out
     }
 }

@@ -88,7 +88,7 @@ pub fn all() -> &'static [Routine] {
             kind: b'w',
             ..Routine::scalar()
         });
-        let set = table_functions::FUNCTIONS.iter().map(|t| Routine {
+        let set = table_functions::all().map(|t| Routine {
             oid: t.oid,
             name: t.name,
             args: t.args.to_vec(),

@@ -156,7 +156,7 @@ fn volatility(v: Volatility) -> u8 {
 }
 pub fn pg_proc(rows: &mut Rows<'_>) {
     for r in routines::all() {
-        let variadic = r.args.last().filter(|_| r.variadic).map_or(0, |t| t.0);
+        let variadic = r.args.last().filter(|_| r.variadic).map_or(0, |t| t.element().unwrap_or(*t).0);
         row!(rows, {
             oid: r.oid, proname: r.name, pronamespace: PG_CATALOG_OID, proowner: ROOT_ROLE_ID,
             prolang: LANGUAGE_INTERNAL, procost: Datum::Float4(1.0),

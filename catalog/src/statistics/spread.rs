@@ -43,8 +43,9 @@ impl<'a> Sampled<'a> {
         let stands_out = |rows: f64| usual.is_none_or(|usual| rows > usual + 2.0 * rows.sqrt() + 0.5);
 
         let mut groups = self.groups;
-        groups
-            .retain(|(value, _)| !matches!(value, Datum::Json(_)) && pack([value]).len() <= VALUE_BYTES_MAX);
+        groups.retain(|(value, _)| {
+            !matches!(value, Datum::Json(_) | Datum::JsonPath(_)) && pack([value]).len() <= VALUE_BYTES_MAX
+        });
         let mut common: Vec<usize> =
             (0..groups.len()).filter(|at| groups[*at].1 > 1 && stands_out(groups[*at].1.into())).collect();
         common.sort_by_key(|at| std::cmp::Reverse(groups[*at].1));

@@ -236,7 +236,7 @@ fn array_agg(types: &[T]) -> Box<dyn Accumulator> {
     let element = types.first().copied().filter(|t| !matches!(t.category(), 'P' | 'X'));
     Box::new(ArrayAgg { element, values: Vec::new(), held: 0 })
 }
-const fn sees_null(row: Aggregate) -> Aggregate {
+pub(super) const fn sees_null(row: Aggregate) -> Aggregate {
     Aggregate { skips_null: false, ..row }
 }
 

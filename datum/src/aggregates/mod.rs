@@ -2,6 +2,7 @@
 
 pub mod collect;
 pub mod float;
+pub mod json;
 pub mod numeric;
 pub mod simple;
 
@@ -23,7 +24,7 @@ pub(crate) const fn aggregate(
 }
 
 static CHAPTERS: &[&[Aggregate]] =
-    &[simple::AGGREGATES, numeric::AGGREGATES, float::AGGREGATES, collect::AGGREGATES];
+    &[simple::AGGREGATES, numeric::AGGREGATES, float::AGGREGATES, collect::AGGREGATES, json::AGGREGATES];
 
 /// All aggregates, for `pg_proc`.
 pub fn all() -> impl Iterator<Item = &'static Aggregate> {

@@ -66,12 +66,10 @@ impl Accumulator for Fold {
 /// Bytes behind a value's pointer, an estimate.
 pub(super) fn held(value: &Datum) -> usize {
     match value {
-        Datum::Text(s) => s.len(),
-        Datum::Bytea(b) => b.len(),
         Datum::Array(a) => a.values.iter().map(|v| size_of::<Datum>() + held(v)).sum(),
         Datum::Record(r) => r.iter().map(|v| size_of::<Datum>() + held(v)).sum(),
         Datum::Numeric(_) => 16,
-        _ => 0,
+        other => other.payload_bytes(),
     }
 }
 

@@ -4,6 +4,7 @@
 //! strings when written), of arrays element by element, and of untyped literals by input functions.
 
 mod convert;
+mod json;
 mod table;
 
 use crate::function::{CastContext, EvalFn, Volatility};
@@ -50,6 +51,7 @@ static BY_TEXT: &[ByText] = by_text! {
     FLOAT4_ARRAY FLOAT8_ARRAY OID_ARRAY TIMESTAMP_ARRAY DATE_ARRAY TIMESTAMPTZ_ARRAY INTERVAL_ARRAY NUMERIC_ARRAY
     REGCLASS_ARRAY REGTYPE_ARRAY UUID_ARRAY RECORD CSTRING VOID
     INET CIDR MACADDR MACADDR8 INET_ARRAY CIDR_ARRAY MACADDR_ARRAY MACADDR8_ARRAY
+    JSON JSONB JSONPATH JSON_ARRAY JSONB_ARRAY JSONPATH_ARRAY
 };
 const STRINGS: [TypeId; 4] = [TypeId::TEXT, TypeId::VARCHAR, TypeId::BPCHAR, TypeId::NAME];
 

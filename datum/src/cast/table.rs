@@ -1,6 +1,7 @@
 //! The rows of `pg_cast` in PostgreSQL 15 for our types (without those that only apply a modifier).
 
 use super::convert::*;
+use super::json::*;
 use crate::function::CastContext::{Assignment, Explicit, Implicit};
 use crate::function::Volatility::{Immutable, Stable};
 use crate::{Cast, TypeId as T};
@@ -88,6 +89,15 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT8 REGPROCEDURE Implicit Immutable to_oid;
     INT8 REGROLE Implicit Immutable to_oid;
     INT8 REGTYPE Implicit Immutable to_oid;
+    JSON JSONB Assignment Immutable JSON_TO_JSONB;
+    JSONB BOOL Explicit Immutable JSONB_TO_BOOL;
+    JSONB FLOAT4 Explicit Immutable JSONB_TO_FLOAT4;
+    JSONB FLOAT8 Explicit Immutable JSONB_TO_FLOAT8;
+    JSONB INT2 Explicit Immutable JSONB_TO_INT2;
+    JSONB INT4 Explicit Immutable JSONB_TO_INT4;
+    JSONB INT8 Explicit Immutable JSONB_TO_INT8;
+    JSONB JSON Assignment Immutable jsonb_to_json;
+    JSONB NUMERIC Explicit Immutable JSONB_TO_NUMERIC;
     MACADDR MACADDR8 Implicit Immutable to_macaddr8;
     MACADDR8 MACADDR Implicit Immutable to_macaddr;
     NAME BPCHAR Assignment Immutable same;

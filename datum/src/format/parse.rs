@@ -3,6 +3,8 @@
 //! A template's fields take as many digits as they are wide, or all there are where a separator or the end follows.
 //! Separators match any separators; letters of the template skip a character each.
 
+pub(crate) mod standard;
+
 use super::datetime::{Case, DAYS, Key, Length, MONTHS, Node, ROMAN_MONTHS, parse};
 use crate::DatumError;
 use crate::datetime::{

@@ -1,159 +1,130 @@
-//! The `json` type and its constructors (manual 9.16): text that was checked and is kept as it was written. There are no
-//! operators into it, and no `jsonb`.
+//! The functions that make values of `json` and `jsonb` of SQL values, and rows of them (manual 9.16).
 
-use super::{n, ns, variadic};
+use super::args::{eval, get};
+use super::{f, fs, n, ns, optional, variadic};
 use crate::function::Function;
-use crate::{Datum, DatumError, EvalContext, TypeId as T, context::DateStyle};
-use std::sync::Arc;
+use crate::json::convert::{self, to_jsonb, to_jsonb_array, to_jsonb_object, write_array, write_json};
+use crate::json::error::Condition;
+use crate::json::part::Part;
+use crate::json::populate::RowType;
+use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+use std::borrow::Cow;
 
-/// Checks a text and makes it a value.
-///
-/// # Errors
-/// 22P02.
-pub fn parse(text: &str) -> Result<Datum, DatumError> {
-    match serde_json::from_str::<serde_json::Value>(text) {
-        Ok(_) => Ok(Datum::Json(Arc::from(text))),
-        Err(_) => Err(DatumError::MalformedText("invalid input syntax for type json".to_string())),
-    }
+type Members<'a> = Vec<(Cow<'a, str>, &'a Datum)>;
+
+/// `to_json`, and `row_to_json` and `array_to_json` with their flag for line feeds.
+fn to_json(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let has_line_feeds = args.len() > 1 && get(args, 1)?;
+    let mut out = String::new();
+    write_json(ctx, &mut out, get(args, 0)?, if has_line_feeds { ",\n " } else { "," })?;
+    Ok(Datum::Json(out.into()))
 }
 
-fn quote(out: &mut String, text: &str) {
-    out.push_str(&serde_json::Value::from(text).to_string());
+fn build_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let mut out = String::new();
+    write_array(ctx, &mut out, args, ", ")?;
+    Ok(Datum::Json(out.into()))
 }
 
-fn list<'a>(ctx: &EvalContext, out: &mut String, values: impl Iterator<Item = &'a Datum>, separator: &str) {
-    out.push('[');
-    for (i, value) in values.enumerate() {
-        if i > 0 {
-            out.push_str(separator);
-        }
-        write(ctx, out, value);
-    }
-    out.push(']');
+fn build_jsonb_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    to_jsonb_array(ctx, args).map(Datum::Jsonb)
 }
 
-/// Appends a value as JSON: numbers and booleans bare, times as ISO 8601 has them, the rest as text.
-fn write(ctx: &EvalContext, out: &mut String, value: &Datum) {
-    match value {
-        Datum::Null | Datum::Void => out.push_str("null"),
-        Datum::Bool(b) => out.push_str(if *b { "true" } else { "false" }),
-        Datum::Json(text) => out.push_str(text),
-        Datum::Array(a) => list(ctx, out, a.values.iter(), ","),
-        Datum::Record(fields) => {
-            out.push('{');
-            for (i, field) in fields.iter().enumerate() {
-                out.push_str(if i > 0 { "," } else { "" });
-                match fields.names() {
-                    Some(names) => quote(out, &names[i]),
-                    None => quote(out, &format!("f{}", i + 1)),
-                }
-                out.push(':');
-                write(ctx, out, field);
-            }
-            out.push('}');
-        }
-        Datum::Date(_) | Datum::Timestamp(_) | Datum::Timestamptz(_) => {
-            let iso = EvalContext { date_style: DateStyle::Iso, ..ctx.clone() };
-            let mut text = super::output::output(&iso, value).replacen(' ', "T", 1);
-            // `+00` is `+00:00` here.
-            if matches!(value, Datum::Timestamptz(_)) && text.rfind(['+', '-']) == text.len().checked_sub(3) {
-                text.push_str(":00");
-            }
-            quote(out, &text);
-        }
-        other => {
-            let text = super::output::output(ctx, other);
-            let number = matches!(
-                other,
-                Datum::Int2(_)
-                    | Datum::Int4(_)
-                    | Datum::Int8(_)
-                    | Datum::Float4(_)
-                    | Datum::Float8(_)
-                    | Datum::Numeric(_)
-            );
-            // NaN and the infinities have no form of their own.
-            if number && text.ends_with(|c: char| c.is_ascii_digit()) {
-                out.push_str(&text);
-            } else {
-                quote(out, &text);
-            }
-        }
-    }
-}
-
-fn build_object(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    if !args.len().is_multiple_of(2) {
-        let what = "argument list must have even number of elements".to_string();
-        return Err(DatumError::InvalidParameterValue(what));
+/// Makes an object of the type `RESULT`.
+fn object<const RESULT: u32>(ctx: &EvalContext, members: Members<'_>) -> Result<Datum, DatumError> {
+    if T(RESULT) == T::JSONB {
+        return to_jsonb_object(ctx, members.into_iter()).map(Datum::Jsonb);
     }
     let mut out = String::from("{");
-    for (i, pair) in args.chunks_exact(2).enumerate() {
-        if pair[0].is_null() {
-            let what = format!("argument {}: key must not be null", 2 * i + 1);
-            return Err(DatumError::NullValueNotAllowed(what));
-        }
-        if matches!(pair[0], Datum::Array(_) | Datum::Record(_) | Datum::Json(_)) {
-            let what = "key value must be scalar, not array, composite, or json".to_string();
-            return Err(DatumError::InvalidParameterValue(what));
-        }
-        out.push_str(if i > 0 { ", " } else { "" });
-        quote(&mut out, &super::output::cast_to_text(ctx, &pair[0]));
-        out.push_str(" : ");
-        write(ctx, &mut out, &pair[1]);
+    for (index, (key, value)) in members.iter().enumerate() {
+        out.push_str(if index > 0 { ", " } else { "" });
+        convert::write_member(ctx, &mut out, key, value)?;
     }
     out.push('}');
     Ok(Datum::Json(out.into()))
 }
-fn build_array(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let mut out = String::new();
-    list(ctx, &mut out, args.iter(), ", ");
-    Ok(Datum::Json(out.into()))
+
+fn build_object<const RESULT: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let invalid = |what: &str| Condition::InvalidParameterValue.error(what);
+    if !args.len().is_multiple_of(2) {
+        let hint = format!(
+            "The arguments of {}_build_object() must consist of alternating keys and values.",
+            T(RESULT)
+        );
+        return Err(invalid("argument list must have even number of elements").with_hint(hint).into());
+    }
+
+    let mut members = Vec::with_capacity(args.len() / 2);
+    for (pair, number) in args.chunks_exact(2).zip((1usize..).step_by(2)) {
+        if pair[0].is_null() {
+            return Err(DatumError::from(match T(RESULT) {
+                T::JSONB => invalid(&format!("argument {number}: key must not be null")),
+                _ => invalid(&format!("argument {number} cannot be null"))
+                    .with_hint("Object keys should be text."),
+            }));
+        }
+        members.push((convert::key(ctx, &pair[0])?, &pair[1]));
+    }
+    object::<RESULT>(ctx, members)
 }
-fn to_json(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let Some(value) = args.first().filter(|v| !v.is_null()) else { return Ok(Datum::Null) };
-    let mut out = String::new();
-    write(ctx, &mut out, value);
-    Ok(Datum::Json(out.into()))
+
+/// `json_object` of one array with keys and values by turns, or of an array of keys and one of values.
+fn object_of_arrays<const RESULT: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let first = &get::<&Array>(args, 0)?.values;
+    let second = if args.len() > 1 { Some(&get::<&Array>(args, 1)?.values) } else { None };
+    let unfit = |what: &str| Err(DatumError::ArraySubscriptError(what.into()));
+    let pairs: Vec<(&Datum, &Datum)> = match second {
+        None if !first.len().is_multiple_of(2) => return unfit("array must have even number of elements"),
+        None => first.chunks_exact(2).map(|pair| (&pair[0], &pair[1])).collect(),
+        Some(values) if values.is_empty() != first.is_empty() => {
+            return unfit("wrong number of array subscripts");
+        }
+        Some(values) if values.len() != first.len() => return unfit("mismatched array dimensions"),
+        Some(values) => first.iter().zip(values).collect(),
+    };
+
+    let members = pairs.into_iter().map(|(key, value)| Some((Cow::Borrowed(key.as_str()?), value)));
+    let null_key = || DatumError::NullValueNotAllowed("null value not allowed for object key".into());
+    object::<RESULT>(ctx, members.collect::<Option<_>>().ok_or_else(null_key)?)
 }
+
+fn to_record(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    RowType::of_call(args.get(1))?.populate(ctx, &Datum::Null, get(args, 0)?).map(Datum::Record)
+}
+
+fn populate_record(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let base: &Datum = get(args, 0)?;
+    let Some(object) = get::<Option<Part<'_>>>(args, 1)? else { return Ok(base.clone()) };
+    RowType::of_call(args.get(2))?.populate(ctx, base, object).map(Datum::Record)
+}
+
+const JSON: u32 = T::JSON.0;
+const JSONB: u32 = T::JSONB.0;
 
 pub static FUNCTIONS: &[Function] = &[
-    variadic(ns(3200, "json_build_object", &[T::ANY], T::JSON, build_object)),
-    n(3201, "json_build_object", &[], T::JSON, build_object),
+    fs(3176, "to_json", &[T::ANYELEMENT], T::JSON, to_json),
+    fs(3787, "to_jsonb", &[T::ANYELEMENT], T::JSONB, eval!(ctx, |value: &Datum| to_jsonb(ctx, value))),
+    fs(3153, "array_to_json", &[T::ANYARRAY], T::JSON, to_json),
+    fs(3154, "array_to_json", &[T::ANYARRAY, T::BOOL], T::JSON, to_json),
+    fs(3155, "row_to_json", &[T::RECORD], T::JSON, to_json),
+    fs(3156, "row_to_json", &[T::RECORD, T::BOOL], T::JSON, to_json),
     variadic(ns(3198, "json_build_array", &[T::ANY], T::JSON, build_array)),
     n(3199, "json_build_array", &[], T::JSON, build_array),
-    ns(3176, "to_json", &[T::ANYELEMENT], T::JSON, to_json),
-    ns(3155, "row_to_json", &[T::RECORD], T::JSON, to_json),
-    ns(3153, "array_to_json", &[T::ANYARRAY], T::JSON, to_json),
+    variadic(ns(3271, "jsonb_build_array", &[T::ANY], T::JSONB, build_jsonb_array)),
+    ns(3272, "jsonb_build_array", &[], T::JSONB, build_jsonb_array),
+    variadic(ns(3200, "json_build_object", &[T::ANY], T::JSON, build_object::<JSON>)),
+    n(3201, "json_build_object", &[], T::JSON, build_object::<JSON>),
+    variadic(ns(3273, "jsonb_build_object", &[T::ANY], T::JSONB, build_object::<JSONB>)),
+    ns(3274, "jsonb_build_object", &[], T::JSONB, build_object::<JSONB>),
+    f(3202, "json_object", &[T::TEXT_ARRAY], T::JSON, object_of_arrays::<JSON>),
+    f(3203, "json_object", &[T::TEXT_ARRAY, T::TEXT_ARRAY], T::JSON, object_of_arrays::<JSON>),
+    f(3263, "jsonb_object", &[T::TEXT_ARRAY], T::JSONB, object_of_arrays::<JSONB>),
+    f(3264, "jsonb_object", &[T::TEXT_ARRAY, T::TEXT_ARRAY], T::JSONB, object_of_arrays::<JSONB>),
+    fs(3204, "json_to_record", &[T::JSON], T::RECORD, to_record),
+    fs(3490, "jsonb_to_record", &[T::JSONB], T::RECORD, to_record),
+    optional(
+        1,
+        ns(3960, "json_populate_record", &[T::ANYELEMENT, T::JSON, T::BOOL], T::ANYELEMENT, populate_record),
+    ),
+    ns(3209, "jsonb_populate_record", &[T::ANYELEMENT, T::JSONB], T::ANYELEMENT, populate_record),
 ];
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn text(value: Result<Datum, DatumError>) -> String {
-        super::super::output::output(&EvalContext::default(), &value.unwrap())
-    }
-
-    #[test]
-    fn values_print_as_postgresql_prints_them() {
-        let ctx = EvalContext::default();
-        let nested = build_array(&ctx, &[Datum::Null, Datum::Float8(f64::NAN), Datum::Int4(-1)]);
-        let args = [Datum::text("a\"\n"), nested.unwrap(), Datum::Int4(1), Datum::Timestamptz(0)];
-        assert_eq!(
-            text(build_object(&ctx, &args)),
-            r#"{"a\"\n" : [null, "NaN", -1], "1" : "2000-01-01T00:00:00+00:00"}"#
-        );
-        let array = Datum::array(T::TEXT, vec![Datum::text("x"), Datum::Bool(true)]);
-        assert_eq!(text(to_json(&ctx, &[array])), r#"["x",true]"#);
-        assert!(build_object(&ctx, &args[..3]).is_err());
-        assert!(build_object(&ctx, &[Datum::Null, Datum::Null]).is_err());
-    }
-
-    #[test]
-    fn text_stays_as_it_was_written() {
-        assert_eq!(text(parse("{\"b\": 1,  \"b\": 1.0}")), "{\"b\": 1,  \"b\": 1.0}");
-        assert!(parse("{a: 1}").is_err());
-        assert!(parse("").is_err());
-    }
-}

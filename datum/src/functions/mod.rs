@@ -13,6 +13,8 @@ pub mod enums;
 pub(crate) mod float;
 pub mod formatting;
 pub mod json;
+pub mod json_access;
+pub mod json_path;
 pub mod math;
 pub mod math_numeric;
 pub mod network;
@@ -89,6 +91,8 @@ static CHAPTERS: &[&[Function]] = &[
     enums::FUNCTIONS,
     array::FUNCTIONS,
     json::FUNCTIONS,
+    json_access::FUNCTIONS,
+    json_path::FUNCTIONS,
     session::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
@@ -155,6 +159,19 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
         ],
         "pg_stat_statements_reset" => &[("userid", ZERO), ("dbid", ZERO), ("queryid", ZERO)],
         "parse_ident" => &[("str", None), ("strict", Some("true"))],
+        "jsonb_set" | "jsonb_set_lax" => &[
+            ("jsonb_in", None),
+            ("path", None),
+            ("replacement", None),
+            ("create_if_missing", Some("true")),
+            ("null_value_treatment", Some("use_json_null")),
+        ],
+        "jsonb_insert" => {
+            &[("jsonb_in", None), ("path", None), ("replacement", None), ("insert_after", Some("false"))]
+        }
+        _ if name.starts_with("jsonb_path_") => {
+            &[("target", None), ("path", None), ("vars", Some("{}")), ("silent", Some("false"))]
+        }
         _ => &[],
     }
 }
@@ -193,7 +210,7 @@ mod tests {
         let functions = all().map(|f| (f.oid, f.name, f.args));
         let aggregates = crate::aggregates::all().map(|a| (a.oid, a.name, a.args));
         let windows = crate::window::FUNCTIONS.iter().map(|w| (w.oid, w.name, w.args));
-        let tables = crate::table_functions::FUNCTIONS.iter().map(|t| (t.oid, t.name, t.args));
+        let tables = crate::table_functions::all().map(|t| (t.oid, t.name, t.args));
         for (oid, name, args) in functions.chain(aggregates).chain(windows).chain(tables) {
             assert!(oids.insert(oid), "oid {oid} of {name} is there twice");
             assert!(signatures.insert((name, args)), "{name} {args:?} is there twice");

@@ -27,6 +27,8 @@ pub(crate) fn type_of(datum: &Datum) -> T {
         Datum::Macaddr(_) => T::MACADDR,
         Datum::Macaddr8(_) => T::MACADDR8,
         Datum::Json(_) => T::JSON,
+        Datum::Jsonb(_) => T::JSONB,
+        Datum::JsonPath(_) => T::JSONPATH,
         Datum::Oid(_) => T::OID,
         Datum::Array(array) => array.element.array().unwrap_or(T::TEXT_ARRAY),
         Datum::Enum(value) => value.ty,

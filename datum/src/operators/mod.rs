@@ -48,6 +48,8 @@ static CHAPTERS: &[&[Operator]] = &[
     datetime::OPERATORS,
     crate::functions::array::OPERATORS,
     crate::functions::enums::OPERATORS,
+    crate::functions::json_access::OPERATORS,
+    crate::functions::json_path::OPERATORS,
     crate::functions::network::OPERATORS,
 ];
 

@@ -4,7 +4,7 @@
 use super::call::no_function;
 use super::resolve::{Overload, choose_overload};
 use super::same::{same, same_window};
-use super::{Binder, error};
+use super::{Binder, error, json};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Bound, Call, Expr, ExprKind, OrderItem, Over, WindowSpec};
 use crate::plan::{
@@ -12,6 +12,7 @@ use crate::plan::{
     WindowCall, WindowFrame, WindowFunction,
 };
 use crate::scalar::Scalar;
+use datum::json::populate::RowType;
 use datum::{Aggregate, CastContext, SqlType, TypeId};
 
 /// What one SELECT has met so far. Ids are those of the columns that will carry the values.
@@ -228,13 +229,18 @@ impl Binder<'_> {
             let what = "aggregate function calls cannot contain set-returning function calls".to_string();
             return error(PlanErrorKind::FeatureNotSupported(what), at);
         }
-        let exprs: Vec<&Expr> = call.args.iter().map(|a| &a.expr).collect();
-        let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
-        let set = self.set_call(name, args, &exprs, at)?;
+        let set = if json::makes_rows(name) {
+            self.recordset_in_list(name, call, at)?
+        } else {
+            let exprs: Vec<&Expr> = call.args.iter().map(|a| &a.expr).collect();
+            let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
+            self.set_call(name, args, &exprs, at)?
+        };
         let (id, ty) = (self.fresh(), set.value_type());
-        if let SetFunction::Table(function) = set.function {
-            let names = function.columns.iter().map(|(name, _)| *name);
-            self.record_fields.insert(id, names.zip(set.types.iter().copied()).collect());
+        if let (SetFunction::Table(function), TypeId::RECORD) = (set.function, ty.id) {
+            let names = function.columns.iter().map(|(name, _)| (*name).into()).collect();
+            let declared = RowType { names, types: set.types.clone() };
+            self.record_fields.insert(id, json::row_type_of(name, &set.args).unwrap_or(declared));
         }
         self.state().sets.push((id, set));
         Ok(Scalar::Placeholder { index: id, ty })

@@ -7,7 +7,7 @@ use crate::parse::ast::{self, Expr, ExprKind};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use catalog::ColumnDescriptor;
-use datum::{CastContext, SqlType};
+use datum::{CastContext, SqlType, TypeId};
 
 impl Binder<'_> {
     /// SET: positions in `columns`, and values over the scope at hand (columns by identity).
@@ -88,7 +88,8 @@ impl Binder<'_> {
         old: Option<Scalar>,
     ) -> Result<Scalar> {
         let ty = c.sql_type();
-        let Some(element) = ty.id.element() else {
+        let is_jsonb = ty.id == TypeId::JSONB;
+        let Some(element) = ty.id.element().or(is_jsonb.then_some(TypeId::JSONB)) else {
             let what = format!("cannot subscript type {} because it does not support subscripting", ty.id);
             return error(PlanErrorKind::DatatypeMismatch(what), part.at);
         };
@@ -97,7 +98,17 @@ impl Binder<'_> {
         let own =
             target.and_then(|t| t.columns.iter().find(|x| *x.column.name == *c.name)).map(|x| x.scalar());
         let array = old.or(own).ok_or_else(|| PlanError::internal("a column outside its table"))?;
+        if is_jsonb {
+            let new = self.part_value(value, ty, c)?;
+            return self.jsonb_assignment(array, part, new);
+        }
+
         let (lower, upper) = match &part.kind {
+            ExprKind::Subscript { expr, .. } | ExprKind::Slice { expr, .. }
+                if !matches!(expr.kind, ExprKind::Column(_)) =>
+            {
+                return Err(PlanError::not_supported("an array of more than one dimension").at(part.at));
+            }
             ExprKind::Subscript { index, .. } => (self.subscript_index(index)?, None),
             ExprKind::Slice { lower: Some(l), upper: Some(u), .. } => {
                 (self.subscript_index(l)?, Some(self.subscript_index(u)?))
@@ -107,6 +118,12 @@ impl Binder<'_> {
             }
         };
         let wanted = if upper.is_some() { ty } else { SqlType::new(element, ty.typmod) };
+        let new = self.part_value(value, wanted, c)?;
+        Ok(Scalar::SetPart { array: Box::new(array), lower, upper, value: Box::new(new), ty })
+    }
+
+    /// The value that is assigned to a part of a column.
+    fn part_value(&mut self, value: &Expr, wanted: SqlType, c: &ColumnDescriptor) -> Result<Scalar> {
         let new = self.plain_expr(value, "UPDATE")?;
         if !can_coerce(new.ty().id, wanted.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
@@ -118,8 +135,7 @@ impl Binder<'_> {
             .with_hint("You will need to rewrite or cast the expression.")
             .at(value.location()));
         }
-        let new = self.coerce(new, wanted, CastContext::Assignment, value.location())?;
-        Ok(Scalar::SetPart { array: Box::new(array), lower, upper, value: Box::new(new), ty })
+        self.coerce(new, wanted, CastContext::Assignment, value.location())
     }
 
     /// A column that SET names, and its position in the row.

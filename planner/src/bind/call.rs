@@ -53,6 +53,9 @@ impl Binder<'_> {
         if !datum::table_functions::by_name(&name).is_empty() && datum::functions::by_name(&name).is_empty() {
             return self.set_call_in_list(&name, call, at);
         }
+        if super::json::makes_rows(&name) {
+            return self.record_call(&name, call, at);
+        }
         let exprs: Vec<&Expr> =
             call.args.iter().map(|a| &a.expr).filter(|e| !self.is_void_parameter(e)).collect();
         let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
@@ -107,7 +110,7 @@ impl Binder<'_> {
             Ok((i, signature)) => {
                 let function = functions[i];
                 let spread = variadic && function.variadic;
-                if spread && actual.last().is_none_or(|t| t.element().is_none()) {
+                if spread && signature.args.last().is_none_or(|t| t.element().is_none()) {
                     let what = "VARIADIC argument must be an array".to_string();
                     return error(
                         PlanErrorKind::DatatypeMismatch(what),
@@ -226,7 +229,7 @@ fn collation_for(arg: &Scalar, written: &Expr) -> Result<Scalar> {
 }
 
 /// A call with named arguments as one without.
-fn in_position(name: &str, call: &Call, at: usize) -> Result<Call> {
+pub(super) fn in_position(name: &str, call: &Call, at: usize) -> Result<Call> {
     let parameters = datum::functions::parameters(name);
     let mut given: Vec<Option<&Expr>> = vec![None; parameters.len().max(call.args.len())];
     for (i, a) in call.args.iter().enumerate() {

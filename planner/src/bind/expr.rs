@@ -166,6 +166,9 @@ impl Binder<'_> {
             }
             ExprKind::Subscript { expr, index } => {
                 let array = self.expr(expr)?;
+                if array.ty().id == TypeId::JSONB {
+                    return self.jsonb_subscript(array, index);
+                }
                 if array.ty().id == TypeId::NAME {
                     let function = &datum::functions::session::NAME_BYTE;
                     let args = vec![array, *self.subscript_index(index)?];
@@ -186,6 +189,9 @@ impl Binder<'_> {
             }
             ExprKind::Slice { expr, lower, upper } => {
                 let array = self.expr(expr)?;
+                if array.ty().id == TypeId::JSONB {
+                    return Err(super::json::no_slices(at));
+                }
                 if array.ty().id.element().is_none() {
                     let what = format!(
                         "cannot subscript type {} because it does not support subscripting",
@@ -221,6 +227,9 @@ impl Binder<'_> {
     }
     /// `(t).column`, `(row(1, 2)).f1`.
     fn field(&mut self, expr: &Expr, name: &str, at: usize) -> Result<Scalar> {
+        if name == "*" {
+            return Err(no_expansion(at));
+        }
         if let ExprKind::Column(parts) | ExprKind::Star(parts) = &expr.kind
             && self.scope_table(None, parts.last().map_or("", String::as_str), at).is_ok()
         {
@@ -248,23 +257,31 @@ impl Binder<'_> {
         }
     }
 
-    /// A field of a record that a set-returning function has made.
+    /// A field of a record that a function has made.
     fn record_field(&self, record: Scalar, name: &str, at: usize) -> Result<Scalar> {
-        let known = match &record {
-            Scalar::Column { index, .. } | Scalar::Placeholder { index, .. } => self.record_fields.get(index),
-            _ => None,
-        };
-        let Some(fields) = known else {
+        let Some(fields) = self.row_type(&record) else {
             return Err(
                 PlanError::not_supported(format!("selection of field \"{name}\" of a row value")).at(at)
             );
         };
 
-        let Some(index) = fields.iter().position(|(field, _)| *field == name) else {
+        let Some(index) = fields.names.iter().position(|field| **field == *name) else {
             let what = format!("could not identify column \"{name}\" in record data type");
             return error(PlanErrorKind::UndefinedColumn(what), at);
         };
-        Ok(Scalar::Field { arg: Box::new(record), index, ty: fields[index].1 })
+        Ok(Scalar::Field { arg: Box::new(record), index, ty: fields.types[index] })
+    }
+
+    /// The fields that `(row).*` stands for in a select list, with their names.
+    pub(super) fn expanded(&mut self, row: &Expr, at: usize) -> Result<Vec<(String, Scalar)>> {
+        let row = self.expr(row)?;
+        let fields = self.row_type(&row).ok_or_else(|| no_expansion(at))?;
+        let mut out = Vec::with_capacity(fields.types.len());
+        for (index, (name, ty)) in fields.names.iter().zip(fields.types).enumerate() {
+            let field = Scalar::Field { arg: Box::new(row.clone()), index, ty };
+            out.push((name.to_string(), self.settle(field, at)?));
+        }
+        Ok(out)
     }
 
     pub(super) fn subscript_index(&mut self, e: &Expr) -> Result<Box<Scalar>> {
@@ -600,6 +617,10 @@ impl Binder<'_> {
         let ty = array_of(element.id, at)?;
         Ok(Scalar::Array { element: element.id, items, ty: SqlType::new(ty, element.typmod) })
     }
+}
+
+fn no_expansion(at: usize) -> PlanError {
+    PlanError::not_supported("expansion of a row expression with .*").at(at)
 }
 
 fn array_of(element: TypeId, at: usize) -> Result<TypeId> {

@@ -1,7 +1,9 @@
 //! Binds the FROM clause: tables, joins, subqueries, functions.
 
+use super::call::in_position;
+use super::json::makes_rows;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
-use super::whole_row::Presence;
+use super::whole_row::{Presence, stand_for_value};
 use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Alias, ExprKind, FunctionItem, JoinConstraint, JoinType, OperatorName, TableExpr};
@@ -321,16 +323,24 @@ impl Binder<'_> {
         let mut calls = Vec::new();
         let mut columns = Vec::new();
         let mut first_name = String::new();
+        let mut is_scalar = false;
         for item in items {
-            if !item.column_types.is_empty() {
-                let (_, ty) = &item.column_types[0];
-                self.resolve_type(ty)?;
-                return Err(PlanError::not_supported("a column definition list").at(at));
-            }
             let mut name = String::from("function");
             let mut call = None;
             if let ExprKind::Call(c) = &item.expr.kind {
                 name = self.function_name(c, item.expr.at)?;
+                let has_names = c.args.iter().any(|a| a.name.is_some());
+                let positional = has_names.then(|| in_position(&name, c, item.expr.at)).transpose()?;
+                let c = positional.as_ref().unwrap_or(c);
+                if makes_rows(&name) {
+                    let (call, names) = self.rows_in_from(&name, c, &item.column_types, item.expr.at)?;
+                    columns.extend(names.iter().zip(&call.types).map(|(n, ty)| self.function_column(n, *ty)));
+                    if calls.is_empty() {
+                        first_name = name;
+                    }
+                    calls.push(call);
+                    continue;
+                }
                 if !datum::table_functions::by_name(&name).is_empty() {
                     let exprs: Vec<_> = c.args.iter().map(|a| &a.expr).collect();
                     let args = exprs
@@ -338,7 +348,7 @@ impl Binder<'_> {
                         .map(|e| self.plain_expr(e, "functions in FROM"))
                         .collect::<Result<Vec<_>>>()?;
                     // unnest of several arrays is ROWS FROM of one each
-                    if name == "unnest" && args.len() > 1 {
+                    if name == "unnest" && args.len() > 1 && item.column_types.is_empty() {
                         for (a, e) in args.into_iter().zip(&exprs) {
                             let one = self.set_call("unnest", vec![a], &[e], e.at)?;
                             columns.push(self.function_column("unnest", one.types[0]));
@@ -361,10 +371,13 @@ impl Binder<'_> {
                     SetCall { function: SetFunction::Scalar, args: vec![value], types }
                 }
             };
-            let single = call.types.len() == 1;
+            if !item.column_types.is_empty() {
+                return Err(needless_definitions(&call).at(at));
+            }
+            is_scalar = items.len() == 1 && call.types.len() == 1 && !ordinality;
             for (i, ty) in call.types.iter().enumerate() {
                 let label = match call.function {
-                    SetFunction::Table(f) if !single => f.columns.get(i).map_or(name.as_str(), |(n, _)| *n),
+                    SetFunction::Table(f) if !f.columns.is_empty() => f.columns[i].0,
                     // a lone column takes the alias of the table, as PostgreSQL does
                     _ => match alias {
                         Some(a) if items.len() == 1 => a.name.as_str(),
@@ -381,12 +394,27 @@ impl Binder<'_> {
         if ordinality {
             columns.push(self.function_column("ordinality", TypeId::INT8.plain()));
         }
-        let scope = alias_scope(&columns, alias, &first_name, at)?;
+        let mut scope = alias_scope(&columns, alias, &first_name, at)?;
+        if is_scalar {
+            stand_for_value(&mut scope.tables[0]);
+        }
         Ok((Rel::new(RelKind::TableFunction { calls, ordinality }, columns), scope))
     }
     fn function_column(&mut self, name: &str, ty: datum::SqlType) -> Column {
         Column { id: self.fresh(), name: name.into(), ty, source: None }
     }
+}
+
+/// The error for a column definition list after a function that has columns of its own.
+fn needless_definitions(call: &SetCall) -> PlanError {
+    let why = match call.types[..] {
+        [only] if only.id == TypeId::RECORD => {
+            return PlanError::not_supported("this column definition list");
+        }
+        [_] => "only allowed for functions returning \"record\"",
+        _ => "redundant for a function with OUT parameters",
+    };
+    PlanError::new(PlanErrorKind::SyntaxError(format!("a column definition list is {why}")))
 }
 
 fn using_column(scope: &Scope, name: &str, side: &str, at: usize) -> Result<ScopeColumn> {

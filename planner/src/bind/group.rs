@@ -219,7 +219,7 @@ pub(super) fn grouping_call(positions: Vec<usize>) -> AggregateCall {
 
 /// Refuses to group values of a type that has no equality.
 pub(super) fn check_equality(ty: SqlType, at: usize) -> Result<()> {
-    if ty.id.element().unwrap_or(ty.id) != TypeId::JSON {
+    if ty.id.has_order() {
         return Ok(());
     }
     let what = format!("could not identify an equality operator for type {}", ty.id);

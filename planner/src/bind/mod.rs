@@ -12,6 +12,7 @@ mod from;
 mod generated;
 mod group;
 mod hypothetical;
+mod json;
 mod query;
 mod recursive;
 mod residency;
@@ -62,7 +63,7 @@ pub struct Binder<'a> {
     /// IS NULL does not make text of a parameter without a type.
     null_tests_untyped: bool,
     /// Names and types of the fields of columns that hold a function's records, by the column's identity.
-    record_fields: HashMap<usize, Vec<(&'static str, SqlType)>>,
+    record_fields: HashMap<usize, datum::json::populate::RowType>,
     /// Direct arguments of ordered-set aggregates with their positions in the text, by the number of their placeholder.
     direct_arguments: HashMap<usize, (Scalar, usize)>,
     markers: whole_row::Markers,

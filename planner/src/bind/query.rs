@@ -313,6 +313,10 @@ impl Binder<'_> {
                         group: None,
                     }));
                 }
+                ExprKind::Field { expr, name } if name == "*" => {
+                    let fields = self.expanded(expr, at)?.into_iter();
+                    out.extend(fields.map(|(name, expr)| Target { expr, name, at, group: None }));
+                }
                 _ => {
                     let mut expr = self.expr(&item.expr)?;
                     if !untyped || !matches!(expr, Scalar::Const { .. } | Scalar::Param { .. }) {

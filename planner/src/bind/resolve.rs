@@ -209,7 +209,8 @@ impl Overload {
                 return None;
             }
             let mut out = self.args[..fixed].to_vec();
-            out.resize(n, *self.args.last()?);
+            let repeated = *self.args.last()?;
+            out.resize(n, repeated.element().unwrap_or(repeated));
             return Some(out);
         }
         let min = self.args.len() - usize::from(self.optional).min(self.args.len());

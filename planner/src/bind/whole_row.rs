@@ -5,7 +5,7 @@
 //! statement is bound without them, and once more if it turns out to need one.
 
 use super::Binder;
-use super::scope::{Scope, ScopeTable};
+use super::scope::{Scope, ScopeColumn, ScopeTable};
 use crate::error::Result;
 use crate::parse::ast::{Expr, ExprKind};
 use crate::plan::{Column, Rel};
@@ -29,6 +29,13 @@ pub enum Presence {
     Witness(Column),
     /// An outer join may pad the table, and markers are off.
     Unmarked,
+}
+
+/// Lets the name of a function in FROM that has one column stand for that column's value, not for a row. The value becomes
+/// a hidden column with a name that nobody can write.
+pub(super) fn stand_for_value(table: &mut ScopeTable) {
+    let column = Column { name: "".into(), ..table.columns[0].column.clone() };
+    table.columns.push(ScopeColumn { column, hidden: true, expr: None });
 }
 
 impl Binder<'_> {
@@ -62,6 +69,10 @@ impl Binder<'_> {
     }
 
     pub(super) fn whole_row(&mut self, table: &ScopeTable) -> Scalar {
+        if let Some(value) = table.columns.iter().find(|c| c.hidden && c.column.name.is_empty()) {
+            return value.scalar();
+        }
+
         let witness = match &table.presence {
             Presence::Always => None,
             Presence::Witness(column) => Some(Box::new(Scalar::column(column.id, column.ty))),

@@ -102,9 +102,9 @@ impl Parser<'_> {
             } else if *p.peek_at(1) == Tok::Punct('[') {
                 let at = p.at();
                 let name = p.name()?;
-                part = Some(p.subscript(Expr::new(at, ExprKind::Column(vec![name.clone()])))?);
-                if matches!(p.peek(), Tok::Punct('.' | '[')) {
-                    return Err(PlanError::not_supported("an array of more than one dimension").at(p.at()));
+                part = Some(p.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?);
+                if p.is_punct('.') {
+                    return Err(PlanError::not_supported("assignment to a field of an element").at(p.at()));
                 }
                 vec![(name, at)]
             } else {
@@ -115,6 +115,11 @@ impl Parser<'_> {
             }
             Ok(Assignment { columns, is_list, part, value: p.expr()? })
         })
+    }
+    /// All the subscripts that follow `target`.
+    fn subscripts(&mut self, target: Expr) -> Result<Expr> {
+        let part = self.subscript(target)?;
+        if self.is_punct('[') { self.nested(|p| p.subscripts(part)) } else { Ok(part) }
     }
     /// The alias of a target table; SET is not reserved but never one.
     fn target_alias(&mut self) -> Result<Option<String>> {

@@ -413,7 +413,8 @@ impl Parser<'_> {
                     self.pos += 1;
                     return Ok(Expr::new(expr.at, ExprKind::Star(parts)));
                 }
-                return Err(PlanError::not_supported("expansion of a row expression with .*").at(at));
+                self.pos += 1;
+                return Ok(Expr::new(at, ExprKind::Field { expr: Box::new(expr), name: "*".into() }));
             }
             let name = self.label()?;
             expr = Expr::new(at, ExprKind::Field { expr: Box::new(expr), name });

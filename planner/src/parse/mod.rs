@@ -18,6 +18,7 @@ mod policy;
 mod query;
 pub mod redact;
 mod region;
+mod release_0_5;
 mod schema;
 mod session;
 mod show;

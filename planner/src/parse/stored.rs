@@ -3,6 +3,7 @@
 
 use super::ast::{Expr, ExprKind};
 use super::lexer::{Tok, Token, tokenize};
+use super::release_0_5::is_unknown_to_0_5;
 use crate::error::Result;
 use catalog::{Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -31,10 +32,12 @@ pub fn names_column(sql: &str, column: &str) -> Result<bool> {
     Ok(column_names(&super::parse_expr(sql)?).iter().any(|n| n == column))
 }
 
-/// The gated features that the defaults, checks and generated columns of a table use.
+/// The gated features that the defaults, checks, generated columns and conversions of a table use.
 pub fn expression_features(table: &TableDescriptor) -> Vec<Feature> {
-    let of_columns = table.columns.iter().flat_map(|c| c.default_sql.iter().chain(&c.generated_sql));
-    let texts = of_columns.chain(table.checks.iter().map(|check| &check.check_sql));
+    let columns = table.shapes().flat_map(|shape| &shape.columns);
+    let of_columns = columns.flat_map(|c| c.default_sql.iter().chain(&c.generated_sql));
+    let of_checks = table.shapes().flat_map(|shape| &shape.checks).map(|check| &check.check_sql);
+    let texts = of_columns.chain(of_checks).chain(table.conversions().map(|assignment| &assignment.sql));
 
     let mut used = Vec::new();
     for expr in texts.filter_map(|sql| super::parse_expr(sql).ok()) {
@@ -42,6 +45,7 @@ pub fn expression_features(table: &TableDescriptor) -> Vec<Feature> {
             used.extend(names_network_addresses(&e.kind).then_some(Feature::NetworkTypes));
             used.extend(is_new_expression(&e.kind, table).then_some(Feature::NewExpressions));
             used.extend(is_unknown_to_0_2(&e.kind).then_some(Feature::ExpressionsOf0_3));
+            used.extend(is_unknown_to_0_5(&e.kind).then_some(Feature::ExpressionsOf0_6));
         });
     }
     used

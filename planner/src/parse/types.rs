@@ -108,10 +108,11 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
         Some(info) => info,
         None => {
             return Err(match name.name.as_str() {
-                "json" | "jsonb" | "xml" | "money" | "time" | "timetz" | "bit" | "varbit" | "point"
-                | "line" | "lseg" | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery"
-                | "int4range" | "int8range" | "numrange" | "tsrange" | "tstzrange" | "daterange"
-                | "hstore" | "pg_lsn" => PlanError::not_supported(format!("type {}", name.name)),
+                "xml" | "money" | "time" | "timetz" | "bit" | "varbit" | "point" | "line" | "lseg"
+                | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery" | "int4range"
+                | "int8range" | "numrange" | "tsrange" | "tstzrange" | "daterange" | "hstore" | "pg_lsn" => {
+                    PlanError::not_supported(format!("type {}", name.name))
+                }
                 _ => undefined(),
             });
         }

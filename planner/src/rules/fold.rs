@@ -96,6 +96,7 @@ fn is_about_value(error: &DatumError) -> bool {
             | E::InvalidArgumentForLogarithm(_)
             | E::InvalidArgumentForPowerFunction(_)
             | E::InvalidRegularExpression(_)
+            | E::Json(_)
     )
 }
 

@@ -29,10 +29,8 @@ fn no_cursor(name: &str) -> SqlError {
 /// Memory of a row, an estimate.
 fn row_bytes(row: &[Datum]) -> usize {
     let heap = |d: &Datum| match d {
-        Datum::Text(s) => s.len(),
-        Datum::Bytea(b) => b.len(),
         Datum::Array(a) => row_bytes(&a.values),
-        _ => 0,
+        other => other.payload_bytes(),
     };
     row.iter().map(|d| size_of::<Datum>() + heap(d)).sum()
 }

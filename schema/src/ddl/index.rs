@@ -37,7 +37,7 @@ fn key_column_id(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
 /// # Errors
 /// 42704: values of the column's type cannot be keys.
 pub fn must_have_order(column: &catalog::ColumnDescriptor) -> SqlResult<()> {
-    let no_order = matches!(TypeId(column.type_oid), TypeId::JSON | TypeId::JSON_ARRAY);
+    let no_order = !TypeId(column.type_oid).has_order();
     if no_order || TypeId(column.type_oid).category() == 'X' {
         return Err(SqlError::new(
             SqlState::UNDEFINED_OBJECT,
