@@ -309,7 +309,7 @@ fn describe(rel: &Rel, node: &mut Node) {
 }
 
 fn set_call(c: &SetCall, inputs: &[String]) -> String {
-    let args: Vec<String> = c.args.iter().map(|a| show(a, inputs)).collect();
+    let args: Vec<String> = expression::written(&c.args).iter().map(|a| show(a, inputs)).collect();
     match c.function {
         SetFunction::Table(f) => format!("{}({})", f.name, list(&args)),
         SetFunction::Scalar => list(&args),

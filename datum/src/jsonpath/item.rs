@@ -52,6 +52,11 @@ impl<'a> Item<'a> {
         self.node().map_or(0, Node::size)
     }
 
+    /// Bytes that were written to make it.
+    pub fn copied_bytes(&self) -> usize {
+        if let Item::Made(value) = self { value.size() } else { 0 }
+    }
+
     fn part(&self, pick: impl for<'n> FnOnce(Node<'n>) -> Option<Node<'n>>) -> Option<Item<'a>> {
         match self {
             Item::Found(node) => pick(*node).map(Item::Found),

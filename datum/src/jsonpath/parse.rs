@@ -191,9 +191,9 @@ impl Parser<'_> {
             expanded: false,
             literal: written.contains('q'),
         };
-        regex::compile(&pattern, flags)?;
+        let engine = regex::compile(&pattern, flags)?;
         let letters = FLAG_LETTERS.chars().filter(|letter| written.contains(*letter)).collect();
-        Ok(Predicate::LikeRegex { text, pattern, letters, flags })
+        Ok(Predicate::LikeRegex { text, pattern, letters, engine })
     }
 
     fn sum(&mut self) -> Result<Expr> {

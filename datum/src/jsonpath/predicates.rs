@@ -5,7 +5,6 @@ use super::run::{Run, Scope};
 use super::syntax::{Comparison, Expr, Predicate};
 use crate::json::Kind;
 use crate::jsonb::compare::compare_values;
-use crate::pattern::regex;
 use std::cmp::Ordering;
 
 /// `None` is unknown.
@@ -23,8 +22,7 @@ impl<'a> Run<'a> {
             Predicate::Exists(expr) => self.exists(expr, scope).map(Some),
             Predicate::Compare(comparison, left, right) => self.compare(*comparison, left, right, scope),
             Predicate::StartsWith(text, prefix) => self.starts_with(text, prefix, scope),
-            Predicate::LikeRegex { text, pattern, flags, .. } => {
-                let engine = regex::compile(pattern, *flags).map_err(Stop::Failed)?;
+            Predicate::LikeRegex { text, engine, .. } => {
                 self.of_any_text(text, scope, |text| engine.is_match(text).map(Some).map_err(Stop::Failed))
             }
         };

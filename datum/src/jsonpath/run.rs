@@ -191,7 +191,8 @@ impl<'a> Run<'a> {
         self.pass(item, onward)
     }
 
-    fn variable(&self, name: &str) -> Result<Node<'a>, Stop> {
+    fn variable(&mut self, name: &str) -> Result<Node<'a>, Stop> {
+        self.spend(name.len())?;
         let Some(variables) = self.query.variables else { return Ok(Node::NULL) };
         let missing = || DatumError::UndefinedObject(format!("could not find jsonpath variable \"{name}\""));
         variables.field(name).ok_or_else(|| Stop::Failed(missing()))
@@ -253,7 +254,7 @@ impl<'a> Run<'a> {
 
     /// Takes an item through the remaining steps.
     pub fn pass(&mut self, item: Item<'a>, onward: &mut Onward<'a, '_>) -> Result<(), Stop> {
-        self.spend(if let Item::Made(value) = &item { value.size() } else { 0 })?;
+        self.spend(item.copied_bytes())?;
         let Some((step, steps)) = onward.steps.split_first() else {
             let Output::All(items) = onward.out else { return Err(Stop::Exists) };
             self.work += WORK_PER_KEPT_ITEM;
@@ -263,15 +264,13 @@ impl<'a> Run<'a> {
 
         let onward = &mut Onward { steps, scope: onward.scope, out: onward.out };
         if self.is_lax && item.is(Kind::Array) && step.unwraps_arrays() {
-            return item.children().try_for_each(|element| {
-                self.spend(0)?;
-                self.step(step, element, onward)
-            });
+            return item.children().try_for_each(|element| self.step(step, element, onward));
         }
         self.step(step, item, onward)
     }
 
     fn step(&mut self, step: &'a Step, item: Item<'a>, onward: &mut Onward<'a, '_>) -> Result<(), Stop> {
+        self.spend(if let Step::Key(key) = step { key.len() } else { 0 })?;
         let scope = onward.scope;
         let only_for = |condition, accessor: &str, kind: Kind| {
             scope.mismatch(condition, || {
@@ -342,7 +341,9 @@ impl<'a> Run<'a> {
     }
 
     fn index(&mut self, expr: &'a Expr, scope: &Scope<'a>) -> Result<i64, Stop> {
-        let why = match single_number(&self.sequence(expr, scope)?).map(|number| number.trunc(0).to_i32()) {
+        let items = self.sequence(expr, scope)?;
+        self.spend(items.first().map_or(0, Item::size))?;
+        let why = match single_number(&items).map(|number| number.trunc(0).to_i32()) {
             Some(Ok(index)) => return Ok(index.into()),
             Some(Err(_)) => "out of integer range",
             None => "not a single numeric value",
@@ -372,7 +373,7 @@ impl<'a> Run<'a> {
                 continue;
             };
             *position += 1;
-            self.spend(0)?;
+            self.spend(child.copied_bytes())?;
 
             let level = open.len() as u32;
             if level >= first || (first, last) == (LEVEL_LAST, LEVEL_LAST) && !child.is_container() {

@@ -3,7 +3,7 @@
 use crate::DatumError;
 use crate::format::parse::standard::Template;
 use crate::jsonb::Jsonb;
-use crate::pattern::regex::Flags;
+use crate::pattern::engine::Engine;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
@@ -68,7 +68,7 @@ pub(super) enum Predicate {
         text: Expr,
         pattern: String,
         letters: String,
-        flags: Flags,
+        engine: Engine,
     },
 }
 

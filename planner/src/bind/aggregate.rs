@@ -196,12 +196,13 @@ impl Binder<'_> {
         let actual: Vec<TypeId> = args.iter().map(|a| a.ty().id).collect();
         let (i, s) =
             choose_overload(&overloads, &actual, false).map_err(|amb| no_function(name, &actual, amb, at))?;
-        let args = args
+        let mut args = args
             .into_iter()
             .zip(&s.args)
             .zip(&exprs)
             .map(|((a, ty), e)| self.coerce(a, ty.plain(), CastContext::Implicit, e.at))
             .collect::<Result<Vec<_>>>()?;
+        json::spell_names(name, &mut args);
         Ok((all[i], args, s.result.plain()))
     }
     pub(super) fn grouping(&mut self, args: &[Expr], at: usize) -> Result<Scalar> {

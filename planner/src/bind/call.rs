@@ -117,12 +117,13 @@ impl Binder<'_> {
                         arg_at(actual.len().saturating_sub(1)),
                     );
                 }
-                let args = args
+                let mut args = args
                     .into_iter()
                     .zip(&signature.args)
                     .enumerate()
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
+                super::json::spell_names(name, &mut args);
                 let ty = signature.result.plain();
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);

@@ -272,16 +272,27 @@ impl Binder<'_> {
         Ok(Scalar::Field { arg: Box::new(record), index, ty: fields.types[index] })
     }
 
-    /// The fields that `(row).*` stands for in a select list, with their names.
-    pub(super) fn expanded(&mut self, row: &Expr, at: usize) -> Result<Vec<(String, Scalar)>> {
-        let row = self.expr(row)?;
+    /// The fields that an item of a select list stands for, with their names, if it is `(row).*` of no table.
+    pub(super) fn expanded(&mut self, item: &Expr) -> Result<Option<Vec<(String, Scalar)>>> {
+        let at = item.at;
+        let row = match &item.kind {
+            ExprKind::Field { expr, name } if name == "*" => self.expr(expr)?,
+            ExprKind::Star(parts) if !parts.is_empty() && self.starred_table(parts, at).is_err() => {
+                match self.column(parts, at) {
+                    Ok(column) if column.ty().id == TypeId::RECORD => column,
+                    _ => return Ok(None),
+                }
+            }
+            _ => return Ok(None),
+        };
+
         let fields = self.row_type(&row).ok_or_else(|| no_expansion(at))?;
         let mut out = Vec::with_capacity(fields.types.len());
         for (index, (name, ty)) in fields.names.iter().zip(fields.types).enumerate() {
             let field = Scalar::Field { arg: Box::new(row.clone()), index, ty };
             out.push((name.to_string(), self.settle(field, at)?));
         }
-        Ok(out)
+        Ok(Some(out))
     }
 
     pub(super) fn subscript_index(&mut self, e: &Expr) -> Result<Box<Scalar>> {

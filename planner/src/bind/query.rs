@@ -291,6 +291,10 @@ impl Binder<'_> {
         let mut out = Vec::new();
         for item in items {
             let at = item.expr.at;
+            if let Some(fields) = self.expanded(&item.expr)? {
+                out.extend(fields.into_iter().map(|(name, expr)| Target { expr, name, at, group: None }));
+                continue;
+            }
             match &item.expr.kind {
                 ExprKind::Star(parts) => {
                     let columns = match parts.as_slice() {
@@ -312,10 +316,6 @@ impl Binder<'_> {
                         at,
                         group: None,
                     }));
-                }
-                ExprKind::Field { expr, name } if name == "*" => {
-                    let fields = self.expanded(expr, at)?.into_iter();
-                    out.extend(fields.map(|(name, expr)| Target { expr, name, at, group: None }));
                 }
                 _ => {
                     let mut expr = self.expr(&item.expr)?;

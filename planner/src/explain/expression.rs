@@ -2,6 +2,7 @@
 
 use crate::scalar::{RowComparison, Scalar};
 use datum::EvalContext;
+use datum::json::populate::RowType;
 use std::fmt::Write;
 
 pub(super) fn list(items: &[String]) -> String {
@@ -31,7 +32,7 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
         Scalar::Outer { level, index, .. } => format!("outer{level}.{index}"),
         Scalar::Param { index, .. } => format!("${}", index + 1),
         Scalar::Slot { index, .. } => format!("(InitPlan {})", index + 1),
-        Scalar::Call { function, args, .. } => format!("{}({})", function.name, all(args)),
+        Scalar::Call { function, args, .. } => format!("{}({})", function.name, all(written(args))),
         Scalar::Operator { operator, args, .. } => match args.as_slice() {
             [l, r] => format!("({} {} {})", s(l), operator.name, s(r)),
             _ => format!("({} {})", operator.name, all(args)),
@@ -104,4 +105,10 @@ impl std::fmt::Debug for Scalar {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&show(self, &[]))
     }
+}
+
+/// The arguments of a call without the row type, and what follows it, that the binder has added.
+pub(super) fn written(args: &[Scalar]) -> &[Scalar] {
+    let row_type = args.iter().position(|arg| arg.as_const().and_then(RowType::from_datum).is_some());
+    &args[..row_type.unwrap_or(args.len())]
 }

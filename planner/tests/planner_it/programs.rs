@@ -35,12 +35,13 @@ fn placed(sql: &str) -> String {
     tree(&plan, Costs::Hidden, &mut |rel, node| place(plan.road, rel, node)).text().join("\n")
 }
 
-const QUERIES: [&str; 7] = [
+const QUERIES: [&str; 8] = [
     "select a from u where v > 1.50 and d < date '2020-01-01' or a is null",
     "select a from u where case a when 1 then v when 2 then null else -v end is distinct from $1::int",
     "select a from u where (a in (1, 2, id)) is not true and not a = any (array[id, 3]) and (array[a])[1] > 0",
     "select a from u where coalesce(nullif(a, 1), greatest(id, 2))::text like '1%' and (a, v) < (id, 2)",
     "select a from u where a::varchar(2)::int = 1 and v::numeric(5, 1) > 0 and array[a]::int8[] <> '{1}'",
+    "select a from u where to_jsonb(a) @> '1.0' and (to_jsonb(v))[0] @@ '$ > 1' and (a::text::json ->> 'k') is null",
     "select v, d from u order by v desc nulls last, extract(year from d) limit 10",
     "select a % 2, count(*), sum(v * 2) filter (where id > 1), max(d) from u group by 1",
 ];

@@ -12,10 +12,13 @@ use txn::Db;
 
 /// The first database. Its schema `public` has the next id.
 const APP: u32 = reserved::FIRST_USER_ID;
-const GATED: [&str; 4] = [
+const GATED: [&str; 7] = [
     "create table children (parent int references parents)",
     "alter table parents alter column size type bigint",
     "create table peers (address text check (family(address::inet) = 4))",
+    "create table notes (doc jsonb)",
+    "create table drafts (doc json check (doc ->> 'title' <> ''))",
+    "create table shapes (doc json, kind text generated always as (json_typeof(doc)) stored)",
     "alter table parents add column code int; create index on parents (code)",
 ];
 
