@@ -19,6 +19,7 @@ mod policy;
 mod query;
 pub mod redact;
 mod region;
+mod release_0_5;
 mod schema;
 mod session;
 mod show;

@@ -4,7 +4,7 @@ use super::operator_class;
 use crate::editor::Editor;
 use catalog::index::{IndexExpression, Method};
 use catalog::{IndexColumn, TableDescriptor};
-use datum::{TypeId, inverted};
+use datum::inverted;
 use planner::bind::index::{Place, check, define};
 use planner::parse::ddl::{CreateIndex, IndexKey};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -72,7 +72,7 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
     }
     operator_class::check_stored(key.operator_class, ty)?;
 
-    let has_order = !matches!(ty, TypeId::JSON | TypeId::JSON_ARRAY) && ty.category() != 'X';
+    let has_order = ty.has_order() && ty.category() != 'X';
     let has_class = match method {
         Method::Btree | Method::Hash => true,
         Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E'),
