@@ -2,6 +2,7 @@
 //!
 //! A search may find more values than meet its condition, never fewer. The bytes of terms are on disk.
 
+use crate::jsonb::gin::{self, Search};
 use crate::operator_class::{INVERTED_CLASSES, OperatorClass};
 use crate::{Datum, TypeId, key};
 
@@ -17,6 +18,7 @@ const NO_ELEMENT: Term = Vec::new();
 pub enum Class {
     /// `array_ops`, with the type of the elements.
     Array(TypeId),
+    Jsonb(gin::Class),
 }
 
 impl Class {
@@ -28,15 +30,19 @@ impl Class {
 
     /// As `listed`.
     pub fn of(ty: TypeId, named: u32) -> Option<Class> {
-        Class::listed(ty, named)?;
-        ty.element().map(Class::Array)
+        match Class::listed(ty, named)?.name {
+            "jsonb_ops" => Some(Class::Jsonb(gin::Class::KeysAndValues)),
+            "jsonb_path_ops" => Some(Class::Jsonb(gin::Class::Paths)),
+            _ => ty.element().map(Class::Array),
+        }
     }
 
     /// In any order, perhaps with repetitions. NULL has none.
     pub fn terms(self, value: &Datum) -> Vec<Term> {
-        match self {
-            _ if value.is_null() => Vec::new(),
-            Class::Array(element) => {
+        match (self, value) {
+            (Class::Jsonb(class), Datum::Jsonb(document)) => class.keys(document),
+            (_, Datum::Null) | (Class::Jsonb(_), _) => Vec::new(),
+            (Class::Array(element), _) => {
                 let terms = element_terms(element, value);
                 if terms.is_empty() { vec![NO_ELEMENT] } else { terms }
             }
@@ -47,6 +53,7 @@ impl Class {
     pub fn serves(self, operator: &str) -> bool {
         match self {
             Class::Array(_) => matches!(operator, "@>" | "<@" | "&&" | "="),
+            Class::Jsonb(class) => class.serves(operator),
         }
     }
 
@@ -60,7 +67,12 @@ impl Class {
                 vec![[element_terms(element, operand), vec![NO_ELEMENT]].concat()]
             }
             (Class::Array(_), "=") => all_of(self.terms(operand)),
-            _ => Vec::new(),
+            (Class::Array(_), _) => Vec::new(),
+            (Class::Jsonb(class), _) => match class.search(operator, operand) {
+                Search::All(terms) => all_of(terms),
+                Search::Any(terms) => vec![terms],
+                Search::Everything => Vec::new(),
+            },
         }
     }
 }

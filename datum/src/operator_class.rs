@@ -58,7 +58,11 @@ pub static CLASSES: &[OperatorClass] = &[
 ];
 
 /// The classes of GIN (`inverted`). Each has a family of its own, with its name.
-pub static INVERTED_CLASSES: &[OperatorClass] = &[default(10_064, "array_ops", 2745, T::ANYARRAY)];
+pub static INVERTED_CLASSES: &[OperatorClass] = &[
+    default(10_064, "array_ops", 2745, T::ANYARRAY),
+    default(10_090, "jsonb_ops", 4036, T::JSONB),
+    other(10_091, "jsonb_path_ops", 4037, T::JSONB),
+];
 
 /// The rows of `pg_opfamily`: OID and name.
 pub static FAMILIES: &[(u32, &str)] = &[

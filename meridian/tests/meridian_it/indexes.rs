@@ -180,6 +180,16 @@ async fn long_lists_orders_joins_and_parameters_use_the_indexes() {
         assert_eq!(found, count, "{operator} {tags:?}");
     }
 
+    run(
+        &client,
+        "create table d as select id, jsonb_build_object('n', n, 'tags', tags) as doc from t where id <= 300",
+    )
+    .await;
+    run(&client, "create index by_doc on d using gin (doc jsonb_path_ops); prepare wanted (jsonb) as select count(*) from d where doc @> $1").await;
+    let plan = rows(&client, "explain select * from d where doc @@ '$.n == 3'").await;
+    assert!(plan.contains("using by_doc"), "{plan}");
+    assert_eq!(rows(&client, r#"execute wanted ('{"n": 3, "tags": [1]}')"#).await, "50");
+
     let first = "select lower(name) from t where live order by lower(name) desc limit 2";
     let plan = rows(&client, &format!("explain {first}")).await;
     assert!(plan.contains("Backward using by_name") && !plan.contains("Sort"), "{plan}");

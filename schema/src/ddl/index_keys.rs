@@ -4,7 +4,7 @@ use super::operator_class;
 use crate::editor::Editor;
 use catalog::index::{IndexExpression, Method};
 use catalog::{IndexColumn, TableDescriptor};
-use datum::inverted;
+use datum::{TypeId, inverted};
 use planner::bind::index::{Place, check, define};
 use planner::parse::ddl::{CreateIndex, IndexKey};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -75,7 +75,7 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
     let has_order = ty.has_order() && ty.category() != 'X';
     let has_class = match method {
         Method::Btree | Method::Hash => true,
-        Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E'),
+        Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E') && ty != TypeId::JSONB,
         Method::Gin => key.inverted_class(table).is_some(),
     };
     if has_order && has_class {

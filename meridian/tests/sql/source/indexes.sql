@@ -173,3 +173,37 @@ ALTER TABLE ix_late ADD PRIMARY KEY (id) DEFERRABLE
 ALTER TABLE ix_late ADD PRIMARY KEY (n, id) DEFERRABLE
 SELECT conname, contype, condeferrable, condeferred, pg_get_constraintdef(oid), indimmediate, indisprimary FROM pg_constraint JOIN pg_index ON indexrelid = conindid WHERE conrelid IN ('ix_late'::regclass, 'ix_order'::regclass)
 SELECT constraint_name, constraint_type, is_deferrable, initially_deferred, nulls_distinct FROM information_schema.table_constraints WHERE table_name IN ('ix_order', 'ix_nulls') AND constraint_type <> 'CHECK'
+CREATE TABLE ix_docs (id int PRIMARY KEY, doc jsonb, same jsonb GENERATED ALWAYS AS (doc) STORED)
+INSERT INTO ix_docs VALUES (1, '{"a": 1, "b": {"c": ["x", 2.0]}}'), (2, '{"a": 1.0, "x": null}'), (3, '["a", {"b": 2}]'), (4, '{}'), (5, '"a"'), (6, NULL), (7, '{"a": "x", "b": {"c": "x"}}')
+CREATE INDEX ON ix_docs USING gin (doc jsonb_ops)
+CREATE INDEX ON ix_docs USING gin (same jsonb_path_ops)
+CREATE INDEX ON ix_docs USING gin ((doc -> 'b'))
+CREATE UNIQUE INDEX ON ix_docs ((doc ->> 'a'), (doc['b']['c'])) WHERE doc ? 'b'
+CREATE INDEX ON ix_docs (doc jsonb_path_ops)
+CREATE INDEX ON ix_docs USING gin (id jsonb_path_ops)
+CREATE INDEX ON ix_docs USING brin (doc)
+SELECT indexname, indexdef FROM pg_indexes WHERE tablename = 'ix_docs' AND indexdef LIKE '%gin%'
+SELECT opcname, opcdefault FROM pg_index JOIN pg_opclass o ON o.oid = indclass[0] WHERE indrelid = 'ix_docs'::regclass
+INSERT INTO ix_docs VALUES (8, '{"a": "x", "b": {"c": "x", "d": 1}}')
+SELECT id FROM ix_docs WHERE doc @> '{"a": 1}'
+SELECT id FROM ix_docs WHERE same @> '{"a": 1}'
+SELECT id FROM ix_docs WHERE '{"b": {"c": [2]}}' <@ doc
+SELECT id FROM ix_docs WHERE same @> '{"b": {"c": ["x"]}}'
+SELECT id FROM ix_docs WHERE doc <@ '{"a": 1, "x": null}'
+SELECT id FROM ix_docs WHERE doc @> '{}'
+SELECT id FROM ix_docs WHERE same @> '{"b": {}}'
+SELECT id FROM ix_docs WHERE doc @> '"a"'
+SELECT id FROM ix_docs WHERE same @> '"a"'
+SELECT id FROM ix_docs WHERE doc ? 'a'
+SELECT id FROM ix_docs WHERE same ? 'x'
+SELECT id FROM ix_docs WHERE doc ?| '{x,b}'
+SELECT id FROM ix_docs WHERE doc ?& '{a,b}'
+SELECT id FROM ix_docs WHERE doc ?& '{}'
+SELECT id FROM ix_docs WHERE doc -> 'b' ? 'c'
+SELECT id FROM ix_docs WHERE doc @@ '$.b.c[*] == "x"'
+SELECT id FROM ix_docs WHERE same @@ '$.b.c == "x" && $.a == 1'
+SELECT id FROM ix_docs WHERE same @? '$.b ? (@ == 2)'
+SELECT id FROM ix_docs WHERE doc @? '$.x'
+UPDATE ix_docs SET doc = doc - 'a' || '{"n": 1}' WHERE doc @> '{"a": 1}' RETURNING id
+SELECT id FROM ix_docs WHERE same @> '{"n": 1}' AND NOT doc ? 'a'
+SELECT id FROM ix_docs WHERE doc @> '{"a": 1}'
