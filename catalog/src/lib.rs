@@ -9,6 +9,7 @@ pub mod descriptor;
 pub mod extension;
 pub mod scaffold;
 pub mod rewrite;
+pub mod index;
 mod legacy;
 pub mod names;
 pub mod locks;

@@ -19,6 +19,9 @@ pub enum DatumError {
     /// 22P02
     #[error("invalid cidr value: \"{0}\"")]
     CidrWithHostBits(String),
+    /// About JSON or a path into it; the error names its condition.
+    #[error("{0}")]
+    Json(Box<crate::json::error::JsonError>),
     /// 22P03
     #[error("incorrect binary data format for type {type_name}: {why}")]
     InvalidBinaryRepresentation { type_name: String, why: String },
@@ -187,6 +190,7 @@ impl DatumError {
                 ))
             }
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
+            DatumError::Json(error) => error.detail.clone(),
             _ => None,
         }
     }

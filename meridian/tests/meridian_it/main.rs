@@ -17,6 +17,7 @@ mod drivers;
 mod extensions;
 mod foreign_key_regions;
 mod foreign_keys;
+mod indexes;
 mod joins;
 mod fragments;
 mod known_places;

@@ -5,8 +5,9 @@ use super::{index, locality, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
+use catalog::foreign_key::Timing;
 use catalog::job::{BuildIndex, JobDetails};
-use catalog::{IndexDescriptor, TableDescriptor};
+use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
@@ -15,15 +16,21 @@ pub fn is_built_after_commit(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
     Ok(attached::is_lone(edit) && !attached::owns(edit, id) && !attached::tries_in_place(edit, &table)?)
 }
 
+pub struct NewKey<'a> {
+    pub name: Option<&'a str>,
+    pub columns: &'a [String],
+    pub include: &'a [String],
+    pub timing: Timing,
+}
+
 /// A new primary index is built and swapped in; the hidden row id goes with the old one.
 pub async fn add_primary_key(
     edit: &mut Editor<'_>,
     id: u32,
     mut table: TableDescriptor,
-    name: Option<&str>,
-    columns: &[String],
+    NewKey { name, columns, include, timing }: NewKey<'_>,
 ) -> SqlResult<()> {
-    if !table.has_hidden_primary() {
+    if table.primary_key().is_some() {
         return Err(SqlError::new(
             SqlState::INVALID_TABLE_DEFINITION,
             format!("multiple primary keys for table \"{}\" are not allowed", table.name),
@@ -32,19 +39,24 @@ pub async fn add_primary_key(
     for column in columns.iter().filter(|name| planner::column_named(&table, name).is_none()) {
         position(&table, column)?;
     }
+    if timing != Timing::NotDeferrable {
+        // `alter_statement` has made the table a draft.
+        index::add_deferrable_primary_key(edit, &mut table, name, columns, include, timing).await?;
+        return edit.put_table(id, table).await;
+    }
     if !table.is_draft() {
         index::must_rest(&table)?;
     }
     locality::regions_must_rest(&*edit.database()?)?;
     if index::is_unfilled(edit, &table, id).await? {
         let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
-        let primary = index::primary_key(edit, &mut table, name, columns).await?;
+        let primary = index::primary_key(edit, &mut table, name, columns, include).await?;
         table.columns.retain(|c| !hidden.contains(&c.id));
         table.primary = primary;
         return edit.put_table(id, table).await;
     }
     let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
-    let mut primary = index::primary_key(edit, &mut table, name, columns).await?;
+    let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
     let made_not_null =
         nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
     primary.state = ElementState::DeleteOnly as i32;
@@ -84,14 +96,22 @@ pub async fn primary_key_using(
     mut draft: TableDescriptor,
     name: &str,
     index: &str,
+    timing: Timing,
 ) -> SqlResult<()> {
     let index = adoptable(&draft, index)?.clone();
-    let columns = index.columns.iter().filter_map(|key| draft.column(key.column_id));
-    let columns: Vec<String> = columns.map(|column| column.name.clone()).collect();
+    let name_of = |id: u32| draft.column(id).map(|column| column.name.clone());
+    let columns: Vec<String> = index.columns.iter().filter_map(|key| name_of(key.column_id)).collect();
+    let include: Vec<String> = index.stored_column_ids.iter().filter_map(|id| name_of(*id)).collect();
 
     draft.indexes.retain(|other| other.id != index.id);
     edit.put_table(id, draft.clone()).await?;
-    add_primary_key(edit, id, draft, Some(name), &columns).await
+    add_primary_key(
+        edit,
+        id,
+        draft,
+        NewKey { name: Some(name), columns: &columns, include: &include, timing },
+    )
+    .await
 }
 
 /// ADD UNIQUE USING INDEX: the index takes the constraint's name.
@@ -101,8 +121,17 @@ pub async fn unique_using(
     mut table: TableDescriptor,
     name: &str,
     index: &str,
+    timing: Timing,
 ) -> SqlResult<()> {
     let index_id = adoptable(&table, index)?.id;
+    let needs_it =
+        |key: &ForeignKey| table.key_indexes(&key.parent_column_ids).any(|index| index.id == index_id);
+    if timing != Timing::NotDeferrable
+        && edit.snapshot().references_to(id).iter().any(|(_, key)| needs_it(key))
+    {
+        let text = format!("index \"{index}\" cannot become deferrable while a foreign key refers to it");
+        return Err(SqlError::unsupported(text).with_hint("Drop the foreign key first."));
+    }
     must_be_free(&table, name)?;
     if name != index {
         if edit.name_taken(table.schema_id, name) {
@@ -114,7 +143,7 @@ pub async fn unique_using(
     }
 
     for index in table.indexes.iter_mut().filter(|index| index.id == index_id) {
-        (index.name, index.constraint) = (name.to_owned(), true);
+        (index.name, index.constraint, index.timing) = (name.to_owned(), true, timing as i32);
     }
     edit.put_table(id, table).await
 }
@@ -126,8 +155,16 @@ fn adoptable<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t IndexD
         let text = format!("index \"{name}\" is already associated with a constraint");
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
     }
-    let text = match index.columns.iter().position(|key| key.descending || key.nulls_reversed) {
+    let text = match index
+        .columns
+        .iter()
+        .position(|key| key.descending || key.nulls_reversed || key.operator_class != 0)
+    {
         _ if !index.unique => format!("\"{name}\" is not a unique index"),
+        _ if index.columns.iter().any(|key| key.expression.is_some()) => {
+            format!("index \"{name}\" contains expressions")
+        }
+        _ if index.predicate.is_some() => format!("\"{name}\" is a partial index"),
         Some(at) => {
             format!("index \"{name}\" column number {} does not have default sorting behavior", at + 1)
         }

@@ -12,6 +12,7 @@ mod foreign_key_regions;
 mod schema;
 mod operator_class;
 mod like;
+mod index_keys;
 mod table;
 mod in_steps;
 mod add_column;

@@ -4,6 +4,7 @@ use super::defaults::{self, Dropped};
 use super::references;
 use super::{foreign_key, index, like, locality, policy_column, sequence};
 use crate::editor::{Editor, undefined_table};
+use catalog::foreign_key::Timing;
 use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexColumn, IndexDescriptor, SequenceDescriptor,
@@ -86,13 +87,15 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
-        Some(TableConstraint::PrimaryKey { name, columns, include }) => {
-            if !include.is_empty() {
-                return Err(SqlError::unsupported(
-                    "INCLUDE in a primary key is not supported: it holds every column",
-                ));
-            }
-            let index = index::primary_key(edit, &mut table, name.as_deref(), columns).await?;
+        Some(TableConstraint::PrimaryKey { name, columns, include, timing })
+            if *timing != Timing::NotDeferrable =>
+        {
+            table.primary = hidden_primary(edit, &mut table)?;
+            index::add_deferrable_primary_key(edit, &mut table, name.as_deref(), columns, include, *timing)
+                .await?;
+        }
+        Some(TableConstraint::PrimaryKey { name, columns, include, .. }) => {
+            let index = index::primary_key(edit, &mut table, name.as_deref(), columns, include).await?;
             table.primary = index;
         }
         _ => match copied.iter().find(|copied| copied.has_primary_key()) {
@@ -106,8 +109,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
-            TableConstraint::Unique { name, columns, include } => {
-                let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing } => {
+                let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+                (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
                 table.indexes.push(index);
             }
             TableConstraint::ForeignKey(_) => {}

@@ -95,8 +95,9 @@ impl End {
             }
         };
         let public = (0..codec.indexes.len()).filter(|at| codec.indexes[*at].state == ElementState::Public);
+        let total = public.filter(|at| codec.indexes[*at].is_total);
         let best =
-            public.map(by_index).max_by_key(|end| (end.is_point(), end.leading.len(), Reverse(end.index)));
+            total.map(by_index).max_by_key(|end| (end.is_point(), end.leading.len(), Reverse(end.index)));
         best.expect("the primary index is public")
     }
 
@@ -121,7 +122,7 @@ impl End {
     pub fn is_point(&self) -> bool {
         let is_used =
             |n: usize| self.leading.contains(&n) || Some(self.positions[n]) == self.index().region();
-        self.codec.indexes[self.index].unique
+        self.codec.indexes[self.index].has_point_keys()
             && self.leading.len() == self.index().declared_columns().len()
             && (0..self.positions.len()).all(is_used)
     }
