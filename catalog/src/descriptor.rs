@@ -412,6 +412,9 @@ pub struct IndexDescriptor {
     /// It is the index of a deferrable primary key. The rows lie under hidden row ids, since two may have its key for a while.
     #[prost(bool, tag = "334")]
     pub stands_for_primary: bool,
+    /// It is the unique index of an EXCLUDE constraint, all of whose operators are `=`.
+    #[prost(bool, tag = "360")]
+    pub is_exclusion: bool,
     /// The primary index to whose key its entries refer; 0: `TableDescriptor::primary`.
     #[prost(uint32, tag = "10")]
     pub primary_id: u32,
@@ -809,7 +812,8 @@ impl TableDescriptor {
     /// in any order, and may name the region of a REGIONAL BY ROW table beside those of the index.
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
         self.all_indexes()
-            .filter(|index| index.is_always_unique() && index.is_named() && !index.is_computed())
+            .filter(|index| index.is_always_unique() && index.is_named())
+            .filter(|index| !index.is_computed() && !index.is_exclusion)
             .filter(move |index| {
                 let declared = || index.columns.iter().map(|c| c.column_id);
                 declared().all(|id| column_ids.contains(&id))

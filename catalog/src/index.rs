@@ -102,6 +102,7 @@ impl IndexDescriptor {
     pub fn is_gated(&self) -> bool {
         self.is_computed()
             || self.nulls_not_distinct
+            || self.is_exclusion
             || self.is_deferrable()
             || self.method() != Method::Btree
     }
@@ -161,6 +162,7 @@ mod tests {
             IndexDescriptor { columns: vec![computed], ..plain.clone() },
             IndexDescriptor { predicate: Some(Box::default()), ..plain.clone() },
             IndexDescriptor { nulls_not_distinct: true, ..plain.clone() },
+            IndexDescriptor { is_exclusion: true, ..plain.clone() },
             IndexDescriptor { method: Method::Hash as i32, ..plain.clone() },
             IndexDescriptor { timing: Timing::InitiallyImmediate as i32, ..plain.clone() },
         ] {

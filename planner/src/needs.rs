@@ -279,7 +279,9 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
 
 fn of_constraint<'a>(table: Target<'a>, constraint: &'a TableConstraint) -> Option<Requirement<'a>> {
     match constraint {
-        TableConstraint::PrimaryKey { .. } | TableConstraint::Unique { .. } => Some(CreateBeside(table)),
+        TableConstraint::PrimaryKey { .. }
+        | TableConstraint::Unique { .. }
+        | TableConstraint::Exclude { .. } => Some(CreateBeside(table)),
         TableConstraint::ForeignKey(key) => Some(Refer { parent: &key.parent, created: None }),
         TableConstraint::UsingIndex { .. } | TableConstraint::Check { .. } => None,
     }

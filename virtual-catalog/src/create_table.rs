@@ -45,7 +45,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         elements.push(column_definition(&column, serial, sequence));
     }
     for key in relations::key_constraints(table).filter(|i| i.is_public()) {
-        let definition = print::key_constraint(table, key);
+        let definition = print::key_constraint(catalog, table, key, planner::bind::Style::Plain);
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&key.name)));
     }
     for check in &table.checks {

@@ -147,7 +147,7 @@ fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
 }
 fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Option<String> {
     if let Some((t, index)) = catalog.snapshot.index_by_oid(oid) {
-        return Some(print::key_constraint(&t.descriptor, index));
+        return Some(print::key_constraint(catalog, &t.descriptor, index, Style::of(pretty)));
     }
     let table = catalog.snapshot.table_of_element(oid)?.descriptor;
     let Some(check) = table.checks.iter().find(|c| c.oid == oid) else {

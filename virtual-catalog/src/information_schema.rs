@@ -212,10 +212,14 @@ fn not_null_name(catalog: &SessionCatalog, t: &TableDescriptor, c: &ColumnDescri
     let id = catalog.snapshot.relation(t.database_id, t.schema_id, &t.name).map_or(0, |e| e.id);
     format!("{}_{id}_{}_not_null", t.schema_id, c.id)
 }
+/// The standard knows no exclusion constraints.
+fn standard_keys(table: &TableDescriptor) -> impl Iterator<Item = &catalog::IndexDescriptor> {
+    relations::key_constraints(table).filter(|index| !index.is_exclusion)
+}
 pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let said = |holds: bool| if holds { YES } else { NO };
     for (schema, t) in seen_tables(catalog) {
-        let keys = relations::key_constraints(t).map(|i| match t.is_primary_key(i) {
+        let keys = standard_keys(t).map(|i| match t.is_primary_key(i) {
             true => (i.name.clone(), "PRIMARY KEY", None, i.timing()),
             false => (i.name.clone(), "UNIQUE", Some(said(!i.nulls_not_distinct)), i.timing()),
         });
@@ -251,7 +255,7 @@ pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        for index in relations::key_constraints(t) {
+        for index in standard_keys(t) {
             for (i, c) in index.columns.iter().enumerate() {
                 row!(rows, {
                     constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: &index.name,
@@ -264,7 +268,7 @@ pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        let keys = relations::key_constraints(t)
+        let keys = standard_keys(t)
             .map(|i| (&i.name, i.columns.iter().filter_map(|c| t.column(c.column_id)).collect::<Vec<_>>()));
         let checks = t.checks.iter().map(|c| (&c.name, relations::check_columns(t, &c.check_sql)));
         for (name, columns) in keys.chain(checks) {
@@ -279,7 +283,7 @@ pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn constraint_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        for name in relations::key_constraints(t).map(|i| &i.name) {
+        for name in standard_keys(t).map(|i| &i.name) {
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name,
                 constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: name,

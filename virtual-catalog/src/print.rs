@@ -52,7 +52,7 @@ fn key_columns(
     let columns = index.columns.iter();
     columns
         .map(|c| {
-            shown_key(catalog, table, c, style)
+            catalog.qualify_functions(&shown_key(catalog, table, c, style))
                 + &class(c.operator_class)
                 + options(c.descending, c.nulls_reversed)
         })
@@ -75,11 +75,13 @@ pub fn index_definition(
     index: &IndexDescriptor,
     style: Style,
 ) -> String {
-    let predicate =
-        index.predicate.as_ref().map(|stored| format!(" WHERE {}", shown(catalog, table, stored, style)));
+    let predicate = index
+        .predicate
+        .as_ref()
+        .map(|stored| format!(" WHERE {}", catalog.qualify_functions(&shown(catalog, table, stored, style))));
     let text = format!(
         "CREATE {}INDEX {} ON {table_name} USING {} ({}){}{}{}",
-        if index.unique { "UNIQUE " } else { "" },
+        if index.unique && !index.is_exclusion { "UNIQUE " } else { "" },
         quote_ident(&index.name),
         index.method().name(),
         key_columns(catalog, table, index, style).join(", "),
@@ -101,15 +103,31 @@ pub fn index_column(
     let mut all = keys.chain(index.stored_column_ids.iter().map(|id| column_name(table, *id)));
     catalog.name_types(&at.checked_sub(1).and_then(|at| all.nth(at)).unwrap_or_default()).into_owned()
 }
-/// `pg_get_constraintdef` of a primary key or unique constraint.
-pub fn key_constraint(table: &TableDescriptor, index: &IndexDescriptor) -> String {
-    let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
-    let columns: Vec<String> = index.columns.iter().map(|c| column_name(table, c.column_id)).collect();
+/// `pg_get_constraintdef` of a primary key, unique or exclusion constraint.
+pub fn key_constraint(
+    catalog: &SessionCatalog,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    style: Style,
+) -> String {
     let timing = match index.timing() {
         Timing::NotDeferrable => "",
         Timing::InitiallyImmediate => " DEFERRABLE",
         Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
     };
+    if index.is_exclusion {
+        let (method, keys) =
+            (index.method().name(), key_columns(catalog, table, index, style).join(" WITH =, "));
+        let predicate = index.predicate.as_ref().map_or_else(String::new, |stored| {
+            format!(" WHERE ({})", catalog.qualify_functions(&shown(catalog, table, stored, style)))
+        });
+        let text =
+            format!("EXCLUDE USING {method} ({keys} WITH =){}{predicate}{timing}", include(table, index));
+        return catalog.name_types(&text).into_owned();
+    }
+
+    let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
+    let columns: Vec<String> = index.columns.iter().map(|c| column_name(table, c.column_id)).collect();
     format!("{kind}{} ({}){}{timing}", nulls(index), columns.join(", "), include(table, index))
 }
 

@@ -224,7 +224,8 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let primary = t.is_primary_key(index);
             row!(rows, {
                 indexrelid: index.oid, indrelid: id, indnatts: count(index_columns(index).count()),
-                indnkeyatts: count(index.columns.len()), indisunique: index.unique || primary, indisprimary: primary,
+                indnkeyatts: count(index.columns.len()), indisunique: index.unique && !index.is_exclusion || primary,
+                indisprimary: primary, indisexclusion: index.is_exclusion,
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
                 indimmediate: !index.is_deferrable(), indisvalid: index.is_public(),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
@@ -237,7 +238,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// Primary keys and unique constraints of a table.
+/// Primary keys, unique and exclusion constraints of a table.
 pub fn key_constraints(table: &TableDescriptor) -> impl Iterator<Item = &IndexDescriptor> {
     shown_indexes(table).filter(|i| i.constraint || i.id == table.primary.id)
 }
@@ -250,10 +251,15 @@ pub fn check_columns<'a>(table: &'a TableDescriptor, sql: &str) -> Vec<&'a Colum
 pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
         for index in key_constraints(t) {
+            let kind = match index.is_exclusion {
+                true => b'x',
+                false if t.is_primary_key(index) => b'p',
+                false => b'u',
+            };
             // The constraint has its index's number: they are numbers of different tables.
             row!(rows, {
                 oid: index.oid, conname: &index.name, connamespace: t.schema_id,
-                contype: if t.is_primary_key(index) { b'p' } else { b'u' }, convalidated: true, conrelid: id,
+                contype: kind, convalidated: true, conrelid: id,
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true,
                 connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.column_id))),

@@ -33,7 +33,9 @@ impl Binder<'_> {
         let (keys, condition) = (keys?, condition?);
 
         let mut arbiters = Vec::new();
-        for index in table.all_indexes().filter(|index| index.unique && index.is_public()) {
+        for index in
+            table.all_indexes().filter(|index| index.unique && !index.is_exclusion && index.is_public())
+        {
             let bound = BoundIndex::new(self.view, table, index)?;
             let is_implied =
                 bound.predicate.is_none_or(|predicate| implies(condition.as_slice(), &predicate));

@@ -365,6 +365,10 @@ impl Binder<'_> {
                 arbiters = self.arbiters(descriptor, alias, keys, condition.as_deref())?;
             }
             ConflictTarget::Constraint(name) => match unique().find(|i| i.name == *name) {
+                Some(i) if i.is_exclusion && c.update.is_some() => {
+                    let what = "ON CONFLICT DO UPDATE not supported with exclusion constraints";
+                    return Err(PlanError::new(PlanErrorKind::WrongObjectType(what.to_owned())));
+                }
                 Some(i) => arbiters.push(i.id),
                 None => {
                     let what =

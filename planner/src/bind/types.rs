@@ -5,7 +5,7 @@ use super::scope::REGION_TYPE;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, TypeName};
-use crate::parse::ddl::{AlterTable, ColumnDef, Ddl, IndexKey, TableConstraint};
+use crate::parse::ddl::{AlterTable, ColumnDef, CreateIndex, Ddl, IndexKey, TableConstraint};
 use crate::parse::types;
 use crate::scalar::Scalar;
 use catalog::ColumnDescriptor;
@@ -60,13 +60,7 @@ impl Binder<'_> {
                 AlterTable::AddConstraint(c) => self.mark_constraint(c),
                 _ => Ok(()),
             }),
-            Ddl::CreateIndex(index) => {
-                let keys = index.columns.iter_mut().filter_map(|column| match &mut column.key {
-                    IndexKey::Expression(written) => Some(written),
-                    IndexKey::Column(_) => None,
-                });
-                keys.chain(&mut index.predicate).try_for_each(|written| self.mark_types(&mut written.sql))
-            }
+            Ddl::CreateIndex(index) => self.mark_index(index),
             _ => Ok(()),
         }
     }
@@ -91,9 +85,17 @@ impl Binder<'_> {
     pub(super) fn is_region(&self, ty: SqlType) -> bool {
         ty.id.is_enum() && self.view.enum_named(None, REGION_TYPE) == Some(ty.id)
     }
+    fn mark_index(&self, index: &mut CreateIndex) -> Result<()> {
+        let keys = index.columns.iter_mut().filter_map(|column| match &mut column.key {
+            IndexKey::Expression(written) => Some(written),
+            IndexKey::Column(_) => None,
+        });
+        keys.chain(&mut index.predicate).try_for_each(|written| self.mark_types(&mut written.sql))
+    }
     fn mark_constraint(&self, c: &mut TableConstraint) -> Result<()> {
         match c {
             TableConstraint::Check { sql, .. } => self.mark_types(sql),
+            TableConstraint::Exclude { index, .. } => self.mark_index(index),
             _ => Ok(()),
         }
     }

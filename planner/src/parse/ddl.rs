@@ -5,10 +5,10 @@ use super::ast::{Expr, Statement, TypeName};
 use super::extension::{AlterExtension, CreateExtension};
 use super::like::Like;
 use catalog::foreign_key::{Action, Timing};
+use catalog::index::Method;
 use catalog::locks::LockMode;
 use catalog::rights::defaults::DefaultsFor;
 use datum::functions::advisory::Patience;
-use catalog::index::Method;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
 use datum::{SqlType, TypeId};
@@ -414,6 +414,11 @@ pub enum TableConstraint {
         columns: Vec<String>,
         include: Vec<String>,
         nulls_not_distinct: bool,
+        timing: Timing,
+    },
+    /// EXCLUDE, with `=` for every key. The index names no table.
+    Exclude {
+        index: Box<CreateIndex>,
         timing: Timing,
     },
     /// `using_index`: ALTER TABLE ... ADD CONSTRAINT ... USING INDEX.

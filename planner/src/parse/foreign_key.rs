@@ -107,6 +107,7 @@ impl Parser<'_> {
             TableConstraint::Check { not_valid, .. } => *not_valid = attributes.not_valid,
             TableConstraint::PrimaryKey { timing, .. }
             | TableConstraint::Unique { timing, .. }
+            | TableConstraint::Exclude { timing, .. }
             | TableConstraint::UsingIndex { timing, .. } => *timing = attributes.timing,
         }
         Ok(constraint)

@@ -1,7 +1,7 @@
 //! The parts of an index's definition: access method, keys, included columns and predicate.
 
 use super::ast::ExprKind;
-use super::ddl::{IndexColumnDef, IndexKey, WrittenExpr};
+use super::ddl::{CreateIndex, IndexColumnDef, IndexKey, ObjectName, WrittenExpr};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::index::Method;
@@ -109,6 +109,48 @@ impl Parser<'_> {
         })
     }
 
+    /// What follows EXCLUDE in the constraint `name`.
+    pub(super) fn exclusion(&mut self, name: Option<String>) -> Result<CreateIndex> {
+        let table = ObjectName { database: None, schema: None, name: String::new(), at: self.at() };
+        let method = self.access_method()?;
+        if !matches!(method, Method::Btree | Method::Hash) {
+            return Err(method_lacks(method, "exclusion constraints"));
+        }
+
+        let columns = self.paren_list(|p| {
+            let column = p.index_column(method)?;
+            p.expect("with")?;
+            if !p.eat_op("=") {
+                return Err(PlanError::not_supported("EXCLUDE with another operator than =").at(p.at()));
+            }
+            Ok(column)
+        })?;
+        let include = self.included_columns()?;
+        self.storage_parameters()?;
+        if self.eat_all(&["using", "index", "tablespace"]) {
+            self.tablespace()?;
+        }
+
+        let mut predicate = None;
+        if self.eat("where") {
+            self.expect_punct('(')?;
+            predicate = Some(self.written_expr()?);
+            self.expect_punct(')')?;
+        }
+        Ok(CreateIndex {
+            name,
+            table,
+            if_not_exists: false,
+            unique: false,
+            concurrently: false,
+            method,
+            columns,
+            include,
+            nulls_not_distinct: false,
+            predicate,
+        })
+    }
+
     /// `[NULLS [NOT] DISTINCT]`; says whether NOT was there.
     pub(super) fn nulls_not_distinct(&mut self) -> bool {
         !self.eat_all(&["nulls", "distinct"]) && self.eat_all(&["nulls", "not", "distinct"])
@@ -116,11 +158,12 @@ impl Parser<'_> {
 
     /// `[WHERE condition]`
     pub(super) fn index_predicate(&mut self) -> Result<Option<WrittenExpr>> {
-        if !self.eat("where") {
-            return Ok(None);
-        }
+        self.eat("where").then(|| self.written_expr()).transpose()
+    }
+
+    fn written_expr(&mut self) -> Result<WrittenExpr> {
         let start = self.start();
         let expr = Box::new(self.expr()?);
-        Ok(Some(WrittenExpr { sql: self.text_since(start), expr }))
+        Ok(WrittenExpr { sql: self.text_since(start), expr })
     }
 }

@@ -172,7 +172,6 @@ impl Parser<'_> {
         self.constraint_body(name).map(Some)
     }
     fn constraint_body(&mut self, name: Option<String>) -> Result<TableConstraint> {
-        let at = self.at();
         let constraint = if self.eat_all(&["primary", "key"]) || self.is("unique") {
             let primary = !self.eat("unique");
             let timing = Timing::NotDeferrable;
@@ -197,8 +196,8 @@ impl Parser<'_> {
         } else if self.eat_all(&["foreign", "key"]) {
             let columns = self.paren_names()?;
             self.references(name, columns)?
-        } else if self.is("exclude") {
-            return Err(PlanError::not_supported("EXCLUDE constraints").at(at));
+        } else if self.eat("exclude") {
+            TableConstraint::Exclude { index: Box::new(self.exclusion(name)?), timing: Timing::NotDeferrable }
         } else {
             return self.unexpected();
         };

@@ -461,6 +461,10 @@ async fn add_constraint(
             (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
             index::add(edit, id, table, index).await
         }
+        TableConstraint::Exclude { index: written, timing } => {
+            let index = index::exclusion(edit, &mut table, written, *timing).await?;
+            index::add(edit, id, table, index).await
+        }
         TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,
         other => {
             let check = create_table::check_constraint(edit, &table, other).await?;

@@ -190,6 +190,7 @@ fn phase(action: &AlterTable) -> Phase {
         AlterTable::AddConstraint(
             TableConstraint::PrimaryKey { .. }
             | TableConstraint::Unique { .. }
+            | TableConstraint::Exclude { .. }
             | TableConstraint::UsingIndex { .. },
         ) => Phase::AddKey,
         _ => Phase::Rest,

@@ -132,6 +132,7 @@ pub async fn refer_to_new_primary(
             method: old.method,
             timing: old.timing,
             stands_for_primary: old.stands_for_primary,
+            is_exclusion: old.is_exclusion,
             ..index
         });
     }
@@ -217,6 +218,30 @@ pub async fn unique(
         constraint_name(edit, table, name, &index_keys::names(table, &mut key, include).join("_"), "key")?;
     let index = new_index(edit, table, name, true, key, stored).await?;
     Ok(IndexDescriptor { constraint: true, ..index })
+}
+
+/// The index of an EXCLUDE constraint.
+pub async fn exclusion(
+    edit: &Editor<'_>,
+    table: &mut TableDescriptor,
+    written: &CreateIndex,
+    timing: Timing,
+) -> SqlResult<IndexDescriptor> {
+    edit.snapshot().cluster_version.require(catalog::Feature::ComputedIndexes)?;
+    let (mut key, predicate) =
+        index_keys::of_statement(edit, table, written, |name| key_column_id(table, name))?;
+    let stored = written.include.iter().map(|c| key_column_id(table, c)).collect::<SqlResult<_>>()?;
+    let columns = index_keys::names(table, &mut key, &written.include).join("_");
+    let name = constraint_name(edit, table, written.name.as_deref(), &columns, "excl")?;
+
+    Ok(IndexDescriptor {
+        constraint: true,
+        is_exclusion: true,
+        predicate: predicate.map(Box::new),
+        method: written.method as i32,
+        timing: timing as i32,
+        ..new_index(edit, table, name, true, key, stored).await?
+    })
 }
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {

@@ -2,15 +2,16 @@
 //!
 //! The new table lives where its own statement says. So the hidden columns of the source, and the places of its indexes, stay behind.
 
-use super::{index, keys, locality, sequence};
+use super::{index, index_keys, keys, locality, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::descriptor::Comment;
+use catalog::index::IndexExpression;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor,
     TableDescriptor,
 };
 use planner::parse::like::{Included, Like};
-use planner::parse::stored::column_names;
+use planner::parse::stored::{column_names, rename_columns};
 use planner::{CatalogView, Relation};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -126,10 +127,17 @@ async fn copy_identity(
 
 impl Copied<'_> {
     pub fn has_primary_key(&self) -> bool {
+        self.like.includes(Included::Indexes)
+            && (self.source.primary.constraint
+                || self.source.indexes.iter().any(|index| index.stands_for_primary && index.is_public()))
+    }
+
+    /// Whether it has a primary key that is not deferrable, and so orders the rows.
+    pub fn has_primary_index(&self) -> bool {
         self.like.includes(Included::Indexes) && self.source.primary.constraint
     }
 
-    /// Call it only if `has_primary_key`.
+    /// Call it only if `has_primary_index`.
     pub async fn primary_key(
         &self,
         edit: &Editor<'_>,
@@ -157,7 +165,13 @@ impl Copied<'_> {
         for old in
             self.source.indexes.iter().filter(|old| old.is_public() && self.like.includes(Included::Indexes))
         {
-            let index = self.index(edit, table, old, if old.constraint { "key" } else { "idx" }).await?;
+            let suffix = match old.constraint {
+                true if old.stands_for_primary => "pkey",
+                true if old.is_exclusion => "excl",
+                true => "key",
+                false => "idx",
+            };
+            let index = self.index(edit, table, old, suffix).await?;
             table.indexes.push(index);
         }
         Ok(())
@@ -170,8 +184,9 @@ impl Copied<'_> {
         old: &IndexDescriptor,
         suffix: &str,
     ) -> SqlResult<IndexDescriptor> {
-        let ids = old.columns.iter().map(|key| key.column_id).chain(old.stored_column_ids.iter().copied());
-        let names: Vec<&str> = ids.filter_map(|id| Some(self.source.column(id)?.name.as_str())).collect();
+        let stored =
+            old.stored_column_ids.iter().filter_map(|id| Some(self.source.column(*id)?.name.clone()));
+        let names = index_keys::names(&self.source, &mut old.columns.clone(), &stored.collect::<Vec<_>>());
         let columns = if suffix == "pkey" { String::new() } else { names.join("_") };
 
         let mut index = IndexDescriptor {
@@ -188,14 +203,27 @@ impl Copied<'_> {
             ..old.clone()
         };
         table.next_index_id += 1;
-        for id in index.columns.iter_mut().map(|key| &mut key.column_id).chain(&mut index.stored_column_ids) {
+        let keys = index.columns.iter_mut().filter(|key| key.expression.is_none());
+        for id in keys.map(|key| &mut key.column_id).chain(&mut index.stored_column_ids) {
             *id = self.new_id(*id)?;
         }
+        index.expressions_mut().try_for_each(|expression| self.renumber(expression))?;
 
         let database = edit.database()?;
         locality::place(&database, &table.locality, table, &mut index)?;
         self.copy_comments(table, old.oid, index.oid);
         Ok(index)
+    }
+
+    fn renumber(&self, expression: &mut IndexExpression) -> SqlResult<()> {
+        for id in &mut expression.column_ids {
+            *id = self.new_id(*id)?;
+        }
+        expression.sql = rename_columns(&expression.sql, |alias| {
+            let (_, new) = self.column_ids.iter().find(|(old, _)| IndexExpression::alias(**old) == alias)?;
+            Some(IndexExpression::alias(*new))
+        })?;
+        Ok(())
     }
 
     fn copy_comments(&self, table: &mut TableDescriptor, old: u32, new: u32) {

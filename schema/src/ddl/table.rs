@@ -98,7 +98,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             let index = index::primary_key(edit, &mut table, name.as_deref(), columns, include).await?;
             table.primary = index;
         }
-        _ => match copied.iter().find(|copied| copied.has_primary_key()) {
+        _ => match copied.iter().find(|copied| copied.has_primary_index()) {
             Some(copied) => table.primary = copied.primary_key(edit, &mut table).await?,
             None => table.primary = hidden_primary(edit, &mut table)?,
         },
@@ -112,6 +112,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing } => {
                 let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
                 (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
+                table.indexes.push(index);
+            }
+            TableConstraint::Exclude { index: written, timing } => {
+                let index = index::exclusion(edit, &mut table, written, *timing).await?;
                 table.indexes.push(index);
             }
             TableConstraint::ForeignKey(_) => {}
@@ -240,6 +244,7 @@ pub async fn check_constraint(
         }
         TableConstraint::PrimaryKey { .. }
         | TableConstraint::Unique { .. }
+        | TableConstraint::Exclude { .. }
         | TableConstraint::ForeignKey(_) => Err(SqlError::internal("a key is not a check")),
     }
 }

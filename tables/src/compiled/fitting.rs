@@ -2,7 +2,7 @@
 
 use super::stored::{bound_insert, contains_nulls, violated_by_some_row};
 use super::table::TableCodec;
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{SqlError, SqlResult};
 use catalog::job::FitRows;
 use datum::{Datum, EvalContext};
 use kv::reply::Row;
@@ -90,13 +90,6 @@ impl Fitting {
         let TxnError::ConditionFailed { tag, key } = &error else { return error.into() };
         let Some(index) = self.codec.indexes.get(*tag as usize) else { return error.into() };
 
-        let text = format!("could not create unique index \"{}\"", index.name);
-        let error = self
-            .codec
-            .name_table(SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(&index.name));
-        match index.describe_key(&self.codec.table, key, &self.ctx) {
-            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
-            None => error,
-        }
+        self.codec.name_table(index.duplicated(&self.codec.table, Some(key), &self.ctx))
     }
 }

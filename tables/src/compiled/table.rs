@@ -22,6 +22,7 @@ pub struct IndexEntry {
     pub id: u32,
     pub name: String,
     pub unique: bool,
+    is_exclusion: bool,
     pub state: ElementState,
     pub codec: IndexCodec,
     /// It is the primary index, or the one that replaces it or was replaced: its entries hold whole rows.
@@ -49,6 +50,7 @@ impl IndexEntry {
             id: index.id,
             name: index.name.clone(),
             unique: index.unique,
+            is_exclusion: index.is_exclusion,
             state: index.element_state(),
             codec: IndexCodec::new(table.id, d, index)?,
             holds_rows,
@@ -115,6 +117,24 @@ impl IndexEntry {
         let shown =
             values.iter().zip(self.codec.declared_columns()).map(|(value, key)| show(value, key.ty, ctx));
         Some((names.join(", "), shown.collect::<Vec<_>>().join(", ")))
+    }
+
+    /// 23505 or 23P01: it cannot be built, since two stored rows have the same key.
+    pub fn duplicated(&self, table: &TableRef, key: Option<&Key>, ctx: &EvalContext) -> SqlError {
+        let (code, what) = match self.is_exclusion {
+            true => (SqlState::EXCLUSION_VIOLATION, "exclusion constraint"),
+            false => (SqlState::UNIQUE_VIOLATION, "unique index"),
+        };
+        let error = SqlError::new(code, format!("could not create {what} \"{}\"", self.name))
+            .with_constraint(&self.name);
+        let Some((names, values)) = key.and_then(|key| self.describe_key(table, key, ctx)) else {
+            return error;
+        };
+
+        error.with_detail(match self.is_exclusion {
+            true => format!("Key ({names})=({values}) conflicts with key ({names})=({values})."),
+            false => format!("Key ({names})=({values}) is duplicated."),
+        })
     }
 }
 
@@ -220,7 +240,7 @@ impl TableCodec {
         self.descriptor().columns.len()
     }
 
-    /// 23505 for the entry at `key` of the index numbered `tag`.
+    /// 23505 or 23P01 for the entry at `key` of the index numbered `tag`.
     pub fn unique_violation(&self, tag: u64, key: &Key, ctx: &EvalContext) -> SqlError {
         if let Some((mirror, tag)) = self.mirrors.iter().find_map(|m| Some((m, m.index_of(tag)?))) {
             return mirror.codec().unique_violation(tag, key, ctx);
@@ -228,15 +248,21 @@ impl TableCodec {
         let Some(index) = usize::try_from(tag).ok().and_then(|t| self.indexes.get(t)) else {
             return SqlError::internal(format!("a conditional write with unknown tag {tag} failed"));
         };
-        let error = SqlError::new(
-            SqlState::UNIQUE_VIOLATION,
-            format!("duplicate key value violates unique constraint \"{}\"", index.name),
-        )
-        .with_constraint(index.name.clone());
+        let (code, what) = match index.is_exclusion {
+            true => (SqlState::EXCLUSION_VIOLATION, "conflicting key value violates exclusion"),
+            false => (SqlState::UNIQUE_VIOLATION, "duplicate key value violates unique"),
+        };
+        let error = SqlError::new(code, format!("{what} constraint \"{}\"", index.name))
+            .with_constraint(index.name.clone());
         let error = self.name_table(error);
         match index.describe_key(&self.table, key, ctx) {
             Some((names, values)) => {
-                let detail = format!("Key ({names})=({values}) already exists.");
+                let detail = match index.is_exclusion {
+                    true => {
+                        format!("Key ({names})=({values}) conflicts with existing key ({names})=({values}).")
+                    }
+                    false => format!("Key ({names})=({values}) already exists."),
+                };
                 of_row(error, key).with_detail(detail)
             }
             None => error,

@@ -29,7 +29,7 @@ use tables::compiled::entries::{Entries, PageOptions};
 use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
 use tables::compiled::table::IndexEntry;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 use txn::{Db, Transaction, TxnError, TxnOptions};
 
 /// Contested keys that one transaction settles.
@@ -326,12 +326,6 @@ impl Fill {
     }
     fn duplicate(&self, target: usize, key: &Key) -> SqlError {
         let index = &self.targets[target].index;
-        let text = format!("could not create unique index \"{}\"", index.name);
-        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(index.name.clone());
-        let error = of_table(&self.table.descriptor, error);
-        match index.describe_key(&self.table, key, &EvalContext::default()) {
-            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
-            None => error,
-        }
+        of_table(&self.table.descriptor, index.duplicated(&self.table, Some(key), &EvalContext::default()))
     }
 }

@@ -3,7 +3,7 @@
 use super::settings;
 use crate::compiled::stored::{OneTable, bound_insert, contains_nulls, enums, violated_by_some_row};
 use crate::compiled::table::{IndexEntry, TableCodec};
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{SqlError, SqlResult};
 use catalog::TableDescriptor;
 use catalog::rewrite::{ConversionStep, Rewrite};
 use datum::{Datum, EvalContext};
@@ -89,12 +89,7 @@ impl Shape {
 
     /// 23505: two stored rows have got the same key in a unique index.
     pub fn duplicate(&self, index: &IndexEntry, key: Option<&Key>) -> SqlError {
-        let text = format!("could not create unique index \"{}\"", index.name);
-        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(index.name.clone());
-        match key.and_then(|key| index.describe_key(&self.codec.table, key, &self.ctx)) {
-            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
-            None => error,
-        }
+        index.duplicated(&self.codec.table, key, &self.ctx)
     }
 }
 
