@@ -86,6 +86,14 @@ pub trait SessionInfo: Send + Sync {
     fn advisory(&self, _call: crate::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
         Err(DatumError::FeatureNotSupported("advisory locks need the session of a client".into()))
     }
+    /// Runs work of up to some seconds so that it holds up no other session.
+    ///
+    /// # Errors
+    /// `QueryCanceled`, instead of running it.
+    fn compute(&self, work: &mut dyn FnMut()) -> Result<(), DatumError> {
+        work();
+        Ok(())
+    }
     /// The region of the process that runs the statement; empty: it was not told.
     fn gateway_region(&self) -> String;
     /// A number that is no other row's in the cluster, roughly in order of time.

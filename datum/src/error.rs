@@ -34,6 +34,9 @@ pub enum DatumError {
     /// 22003
     #[error("macaddr8 data out of range to convert to macaddr")]
     MacaddrOutOfRange,
+    /// 57014
+    #[error("{0}")]
+    QueryCanceled(String),
     /// 22012
     #[error("division by zero")]
     DivisionByZero,

@@ -396,6 +396,7 @@ impl From<DatumError> for SqlError {
             DatumError::InvalidBinaryRepresentation { .. } => SqlState::INVALID_BINARY_REPRESENTATION,
             DatumError::NumericValueOutOfRange(_) => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
             DatumError::DivisionByZero => SqlState::DIVISION_BY_ZERO,
+            DatumError::QueryCanceled(_) => SqlState::QUERY_CANCELED,
             DatumError::StringDataRightTruncation(_) => SqlState::STRING_DATA_RIGHT_TRUNCATION,
             DatumError::InvalidDatetimeFormat(_) => SqlState::INVALID_DATETIME_FORMAT,
             DatumError::DatetimeFieldOverflow(_) => SqlState::DATETIME_FIELD_OVERFLOW,

@@ -71,7 +71,14 @@ pub(super) fn new_salt(ctx: &EvalContext, kind: &str, rounds: i32) -> Result<Str
 }
 
 /// `salt`: from `new_salt`, or an earlier hash.
-pub(super) fn crypt(password: &str, salt: &str) -> Result<String, DatumError> {
+pub(super) fn crypt(ctx: &EvalContext, password: &str, salt: &str) -> Result<String, DatumError> {
+    let Some(session) = &ctx.session else { return hash(password, salt) };
+    let mut hashed = Ok(String::new());
+    session.compute(&mut || hashed = hash(password, salt))?;
+    hashed
+}
+
+fn hash(password: &str, salt: &str) -> Result<String, DatumError> {
     match (salt.strip_prefix("$2a$"), salt.strip_prefix("$1$")) {
         (Some(setting), _) => bcrypt(password.as_bytes(), setting),
         (_, Some(setting)) => md5_crypt(password.as_bytes(), setting),

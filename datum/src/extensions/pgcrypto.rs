@@ -82,7 +82,7 @@ pub const FUNCTIONS: &[Function] = &[
         "crypt",
         &[T::TEXT, T::TEXT],
         T::TEXT,
-        eval!(|password: &str, salt: &str| passwords::crypt(password, salt)),
+        eval!(ctx, |password: &str, salt: &str| passwords::crypt(ctx, password, salt)),
     ),
     fv(9375, "gen_salt", &[T::TEXT], T::TEXT, eval!(ctx, |kind: &str| passwords::new_salt(ctx, kind, 0))),
     fv(

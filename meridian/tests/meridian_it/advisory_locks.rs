@@ -102,6 +102,28 @@ async fn a_query_locks_only_the_rows_that_it_returns() {
         run(&a, &format!("select pg_advisory_unlock(i) from unnest(array[{locked}]) i")).await;
         assert_eq!(rows(&a, held).await, "NULL", "{query}");
     }
+
+    run(&b, "select pg_advisory_lock(i) from generate_series(1, 6) i").await;
+    run(&b, "select pg_advisory_lock_shared(7)").await;
+    let first_free = |call: &str| format!("select id from jobs where {call}(id) order by id limit 1");
+    assert_eq!(rows(&a, &first_free("pg_try_advisory_xact_lock")).await, "8");
+    assert_eq!(rows(&a, &first_free("pg_try_advisory_xact_lock_shared")).await, "7");
+    run(&b, "select pg_advisory_unlock(5)").await;
+    assert_eq!(rows(&a, &first_free("pg_try_advisory_xact_lock")).await, "5");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_suspended_portal_that_takes_a_lock_lets_its_transaction_see_the_last_holder() {
+    let demo = Demo::start();
+    let ((mut a, _), (b, _)) = (session(&demo, 0, "app").await, session(&demo, 0, "app").await);
+    run(&a, "create table t (v int); create table other (); insert into t values (1)").await;
+
+    let txn = a.transaction().await.unwrap();
+    txn.batch_execute("select from other").await.unwrap();
+    run(&b, "select pg_advisory_xact_lock(1); update t set v = 2").await;
+    let portal = txn.bind("select pg_advisory_xact_lock(1)::text", &[]).await.unwrap();
+    assert_eq!(txn.query_portal(&portal, 1).await.unwrap().len(), 1);
+    assert_eq!(txn.query_one("select v from t", &[]).await.unwrap().get::<_, i32>(0), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

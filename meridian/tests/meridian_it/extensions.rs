@@ -25,6 +25,9 @@ async fn a_prepared_call_follows_its_extension_at_another_router() {
         refused(&b, &format!("select {call}"), code, "").await;
     }
 
+    let hashes = "set local statement_timeout = 100; select crypt(i::text, gen_salt('bf', 10)) from generate_series(1, 200) i";
+    refused(&b, hashes, "57014", "statement timeout").await;
+
     let seeded = "select setseed(0), gen_random_bytes(16)";
     assert_ne!(rows(&b, seeded).await, rows(&b, seeded).await);
 

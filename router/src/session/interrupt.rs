@@ -9,6 +9,7 @@
 
 use super::Session;
 use super::run::{timed_out, until};
+use super::shared::SessionShared;
 use crate::server::SessionHandle;
 use crate::signals::Demand;
 use crate::wire::hangup::Hangup;
@@ -22,6 +23,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use tables::error::cancelled;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::time::{Duration, Instant, sleep, timeout};
 
 /// How long a terminated session may take to settle its commit and to send the result.
@@ -104,15 +106,36 @@ impl Interrupts {
     }
 }
 
+impl SessionShared {
+    /// For slow functions: `Interrupts::guard` looks only between two batches of rows.
+    pub(super) fn compute_unless_interrupted(&self, work: &mut dyn FnMut()) -> SqlResult<()> {
+        let is_asked = |demand| self.handle.upgrade().is_some_and(|handle| handle.signals.has(demand));
+        if is_asked(Demand::Cancel) || is_asked(Demand::Terminate) {
+            return Err(cancelled());
+        }
+        if self.deadline.lock().is_some_and(|deadline| deadline <= Instant::now()) {
+            return Err(timed_out());
+        }
+
+        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+            _ => work(),
+        }
+        Ok(())
+    }
+}
+
 impl Session {
     /// `started`: from when `statement_timeout` counts, if it applies.
     pub(super) fn interrupts(&self, wire: &Wire, started: Option<Instant>) -> Interrupts {
         let settings = self.shared.settings.lock();
         let derived = settings.derived();
+        let deadline = started.zip(derived.statement_timeout).map(|(started, limit)| started + limit);
+        *self.shared.deadline.lock() = deadline;
         Interrupts {
             handle: self.handle.clone(),
             shield: self.shield.clone(),
-            deadline: started.zip(derived.statement_timeout).map(|(started, limit)| started + limit),
+            deadline,
             hangup: derived.connection_check_interval.map(|every| wire.hangup(every)).unwrap_or_default(),
         }
     }

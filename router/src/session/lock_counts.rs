@@ -45,6 +45,8 @@ pub(super) struct LockCounts {
     before: BTreeMap<Lock, Count>,
     /// What this statement has tried in vain.
     refused: BTreeSet<Lock>,
+    /// What this statement has seen others hold, without trying.
+    taken: BTreeSet<Lock>,
     /// The modes of unlocks that have found nothing.
     warnings: Vec<LockMode>,
     /// Keys may be random, so once a statement has asked for a lock, all its attempts draw the same numbers from this seed.
@@ -61,7 +63,8 @@ impl LockCounts {
             (Some(count), Scope::Session) => count.of_session += 1,
             (Some(count), Scope::Transaction) => count.savepoints = count.savepoints.or(Some(savepoints)),
             (None, _) => {
-                return (patience == Patience::GiveUp && self.refused.contains(&lock)).then_some(false);
+                let is_taken = self.refused.contains(&lock) || self.taken.contains(&lock);
+                return (patience == Patience::GiveUp && is_taken).then_some(false);
             }
         }
         Some(true)
@@ -106,8 +109,14 @@ impl LockCounts {
         self.may_have_uncounted = true;
     }
 
-    pub fn refuse(&mut self, lock: Lock) {
+    /// Says how many the statement has tried in vain.
+    pub fn refuse(&mut self, lock: Lock) -> usize {
         self.refused.insert(lock);
+        self.refused.len()
+    }
+
+    pub fn note_taken(&mut self, locks: impl Iterator<Item = Lock>) {
+        self.taken = locks.take(LOCKS_MAX).collect();
     }
 
     pub fn has(&self, lock: Lock) -> bool {
@@ -166,7 +175,7 @@ impl LockCounts {
     /// Forgets the locks without a count, and returns them.
     pub fn end_statement(&mut self) -> Vec<(LockTag, Modes)> {
         if std::mem::take(&mut self.has_called) {
-            (self.refused, self.replay) = Default::default();
+            (self.refused, self.taken, self.replay) = Default::default();
         }
         if !std::mem::take(&mut self.may_have_uncounted) {
             return Vec::new();

@@ -20,6 +20,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// How long a statement waits until its locks are given up. After that it goes on in the background.
 const RELEASE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// A statement that has tried so many locks in vain looks for a free one, so it reads all that are taken at once.
+const REFUSALS_BEFORE_SURVEY: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Locks {
@@ -105,7 +107,11 @@ impl Session {
             return Ok(());
         }
         if patience == Patience::GiveUp {
-            self.shared.locks.lock().counts.refuse(lock);
+            let refusals = self.shared.locks.lock().counts.refuse(lock);
+            if refusals == REFUSALS_BEFORE_SURVEY {
+                let taken = self.locker().await?.taken_like(self.want(lock, patience)).await?;
+                self.shared.locks.lock().counts.note_taken(taken.into_iter().map(|tag| (tag, lock.1)));
+            }
             return Ok(());
         }
 

@@ -185,6 +185,8 @@ impl Session {
         let now = SessionShared::micros(clock.now().wall_ns);
         let shared = Arc::new(SessionShared {
             pid: handle.pid,
+            handle: Arc::downgrade(&handle),
+            deadline: Default::default(),
             services: Arc::downgrade(&services),
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),

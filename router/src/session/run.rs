@@ -185,11 +185,12 @@ impl Session {
                 continue;
             }
 
+            if attempted.is_ok() && self.shared.locks.lock().counts.has_called() {
+                Box::pin(self.finish_lock_calls()).await;
+                self.take_notices(wire);
+            }
             let error = match attempted {
                 Ok(Finished::Tag(tag)) => {
-                    if self.shared.locks.lock().counts.has_called() {
-                        Box::pin(self.finish_lock_calls()).await;
-                    }
                     self.take_notices(wire);
                     backend::command_complete(&mut wire.out, &tag);
                     self.tagged_rows = super::tracking::rows_of(&tag);

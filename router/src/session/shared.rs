@@ -28,6 +28,9 @@ pub const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
 /// See the module.
 pub struct SessionShared {
     pub pid: i32,
+    pub(super) handle: Weak<crate::server::SessionHandle>,
+    /// When `statement_timeout` ends the statement that runs.
+    pub(super) deadline: Mutex<Option<tokio::time::Instant>>,
     pub services: Weak<Services>,
     /// When the session began.
     pub started_micros: i64,
@@ -239,6 +242,10 @@ impl SessionInfo for SessionShared {
     }
     fn advisory(&self, call: datum::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
         self.call_advisory(call)
+    }
+    fn compute(&self, work: &mut dyn FnMut()) -> Result<(), DatumError> {
+        self.compute_unless_interrupted(work)
+            .map_err(|error| DatumError::QueryCanceled(error.0.message.clone()))
     }
     fn gateway_region(&self) -> String {
         self.services.upgrade().map_or_else(String::new, |s| s.options.region.clone())

@@ -200,6 +200,7 @@ impl Session {
         if let Some(waiter) = waiter {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
+            self.settle_locks().await;
             let done = Box::pin(self.await_schema_change(schema, committed, waiter)).await;
             done.map_err(|e| match block {
                 Block::None => e,

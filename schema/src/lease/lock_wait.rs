@@ -7,6 +7,7 @@ use super::message::{Mark, Question, Use};
 use super::queue::{Claim, Queue};
 use super::roster::{self, Member};
 use super::uses::Uses;
+use catalog::locks::LockTag;
 use datum::datetime::civil::UNIX_EPOCH_MICROS;
 use datum::functions::advisory::Patience;
 use std::collections::BTreeSet;
@@ -70,13 +71,33 @@ impl Locker {
         Ok(true)
     }
 
+    /// The locks of the wanted one's kind and database that others hold against its mode.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached.
+    pub async fn taken_like(&self, want: Want) -> SqlResult<Vec<LockTag>> {
+        let claim = Claim { owner: self.owner, held: 0, wanted: want.mode.bit(), used: 0 };
+        let is_alike = |queue: &Queue| queue.tag.database_id == want.tag.database_id;
+        let queues = lock_rows::find(&self.lease.db, want.tag.kind(), is_alike).await?;
+
+        let members: BTreeSet<Member> =
+            queues.iter().flat_map(|queue| queue.holders_before(claim)).map(|owner| owner.member).collect();
+        let gone = self.gone(members).await?;
+        let is_taken =
+            |queue: &&Queue| queue.holders_before(claim).any(|owner| !gone.contains(&owner.member));
+        Ok(queues.iter().filter(is_taken).map(|queue| queue.tag).collect())
+    }
+
     fn has(&self, queue: &Queue, want: Want) -> bool {
         queue.claim(self.owner).is_some_and(|claim| claim.held & want.mode.bit() != 0)
     }
 
     /// The routers in the way of a claim whose lease has ended. They are off the roster afterwards.
     async fn gone_among(&self, queue: &Queue, claim: Claim) -> SqlResult<Vec<Member>> {
-        let members: BTreeSet<Member> = queue.blockers(claim).map(|owner| owner.member).collect();
+        self.gone(queue.blockers(claim).map(|owner| owner.member).collect()).await
+    }
+
+    async fn gone(&self, members: BTreeSet<Member>) -> SqlResult<Vec<Member>> {
         let mut gone = Vec::new();
         for member in members {
             if member != self.lease.me && Box::pin(roster::remove_if_lapsed(&self.lease.db, member)).await? {

@@ -43,9 +43,9 @@ ALTER DEFAULT PRIVILEGES IN SCHEMA made GRANT USAGE ON SCHEMAS TO reader
 ALTER DEFAULT PRIVILEGES GRANT USAGE ON TABLES TO reader
 ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC WITH GRANT OPTION
 ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO nobody
-SET ROLE reader; ALTER DEFAULT PRIVILEGES FOR ROLE maker GRANT ALL ON TABLES TO reader
+SET LOCAL ROLE reader; ALTER DEFAULT PRIVILEGES FOR ROLE maker GRANT ALL ON TABLES TO reader
 SELECT defaclrole::regrole, defaclnamespace::regnamespace, defaclobjtype, defaclacl FROM pg_default_acl
-SET ROLE maker; CREATE TABLE made.granted (id serial)
+SET LOCAL ROLE maker; CREATE TABLE made.granted (id serial)
 CREATE TABLE made.of_another (id int)
 CREATE SCHEMA owned AUTHORIZATION maker CREATE TABLE inside (id int)
 SELECT relname, relowner = 'maker'::regrole, item::text FROM pg_class LEFT JOIN unnest(relacl) item ON true WHERE relnamespace IN ('made'::regnamespace, 'owned'::regnamespace)

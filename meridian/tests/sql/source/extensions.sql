@@ -24,10 +24,10 @@ SELECT public.digest('a', 'md5')
 SELECT "Vault".digest('a', 'md5'), "Vault".gen_random_uuid() IS NULL
 CREATE TABLE keyed (id uuid PRIMARY KEY DEFAULT public.uuid_generate_v4(), secret text, sum bytea GENERATED ALWAYS AS ("Vault".digest(secret, 'sha1')) STORED, CONSTRAINT other CHECK (id <> uuid_nil()))
 CREATE TABLE unkeyed (sum bytea DEFAULT digest('a', 'md5'))
-SET search_path = ''; INSERT INTO public.keyed (secret) VALUES ('one'), ('two')
+SET LOCAL search_path = ''; INSERT INTO public.keyed (secret) VALUES ('one'), ('two')
 SELECT secret, sum FROM keyed
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'keyed'::regclass AND adnum = 1
-SET search_path = ''; SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'public.keyed'::regclass AND adnum = 1
+SET LOCAL search_path = ''; SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'public.keyed'::regclass AND adnum = 1
 ALTER SCHEMA "Vault" RENAME TO vault
 INSERT INTO keyed (secret) VALUES ('three') RETURNING sum
 DROP SCHEMA vault
