@@ -54,11 +54,17 @@ pub enum Feature {
     /// Indexes with expressions, conditions, included columns or other rules of uniqueness.
     ComputedIndexes,
 
+    /// Columns of the types jsonb and jsonpath.
     Jsonb,
 
     Views,
 
     AdvisoryLocks,
+    /// Older routers would let their statements past such a lock.
+    TableLocks,
+    /// The functions of an extension get into stored expressions only through it.
+    Extensions,
+    DefaultPrivileges,
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
@@ -94,6 +100,9 @@ impl Feature {
             Feature::Jsonb => (ClusterVersion::V0_6, "jsonb in a table's definition"),
             Feature::Views => (ClusterVersion::V0_6, "views"),
             Feature::AdvisoryLocks => (ClusterVersion::V0_6, "advisory locks"),
+            Feature::TableLocks => (ClusterVersion::V0_6, "this mode of LOCK TABLE"),
+            Feature::Extensions => (ClusterVersion::V0_6, "this extension"),
+            Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
         }
     }
@@ -106,6 +115,10 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Role(role) if rights::has_admin_option(role) => vec![Feature::AdminOption],
         _ => Vec::new(),
     };
+    if let DescriptorKind::Database(database) = kind {
+        used.extend((!database.extensions.is_empty()).then_some(Feature::Extensions));
+        used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
+    }
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used
 }
@@ -113,6 +126,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
 fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     /// cidr, macaddr8, macaddr and inet, each with its array type.
     const NETWORK_TYPES: [u32; 8] = [650, 651, 774, 775, 829, 1040, 869, 1041];
+    /// jsonb and jsonpath, each with its array type.
+    const JSONB_TYPES: [u32; 4] = [3802, 3807, 4072, 4073];
 
     let mut used = Vec::new();
     if !table.index_comments.is_empty() || !table.constraint_comments.is_empty() {
@@ -124,8 +139,20 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.columns.iter().any(|column| NETWORK_TYPES.contains(&column.type_oid)) {
         used.push(Feature::NetworkTypes);
     }
+    let converted = table.conversions().map(|assignment| &assignment.column);
+    if table
+        .shapes()
+        .flat_map(|shape| &shape.columns)
+        .chain(converted)
+        .any(|column| JSONB_TYPES.contains(&column.type_oid))
+    {
+        used.push(Feature::Jsonb);
+    }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
+    }
+    if crate::index::has_gated_index(table) {
+        used.push(Feature::ComputedIndexes);
     }
     if table.rewrite.is_some() {
         used.push(Feature::AlterColumnType);

@@ -79,6 +79,21 @@ pub trait SessionInfo: Send + Sync {
     /// # Errors
     /// For the client: unknown parameter, bad value, no permission.
     fn set_config(&self, name: &str, value: Option<&str>, local: bool) -> Result<String, DatumError>;
+    /// Counts a call of an advisory lock function, and says whether it has succeeded.
+    ///
+    /// # Errors
+    /// `LockWanted`: ask for the lock and evaluate again.
+    fn advisory(&self, _call: crate::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
+        Err(DatumError::FeatureNotSupported("advisory locks need the session of a client".into()))
+    }
+    /// Runs work of up to some seconds so that it holds up no other session.
+    ///
+    /// # Errors
+    /// `QueryCanceled`, instead of running it.
+    fn compute(&self, work: &mut dyn FnMut()) -> Result<(), DatumError> {
+        work();
+        Ok(())
+    }
     /// The region of the process that runs the statement; empty: it was not told.
     fn gateway_region(&self) -> String;
     /// A number that is no other row's in the cluster, roughly in order of time.
@@ -87,6 +102,10 @@ pub trait SessionInfo: Send + Sync {
     fn set_seed(&self, seed: f64);
     /// 64 random bits.
     fn random(&self) -> u64;
+    /// As `random`, from a generator that is fit for secrets. A session that obeys `set_seed` must have another.
+    fn secure_random(&self) -> u64 {
+        self.random()
+    }
     /// Wall time now, microseconds since 2000-01-01 UTC (`clock_timestamp`).
     fn clock_micros(&self) -> i64;
 }

@@ -2,8 +2,9 @@
 //! can give each its SQLSTATE; the text is PostgreSQL's own wording where it has one.
 
 use crate::TypeId;
+use crate::functions::advisory::{AdvisoryLock, Patience};
 
-/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep` and `UnknownEnumPlace`.
+/// What the caller should do: all of these are the client's to mend, except `SequenceEmpty`, `Sleep`, `LockWanted` and `UnknownEnumPlace`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatumError {
     /// 22P02
@@ -18,6 +19,9 @@ pub enum DatumError {
     /// 22P02
     #[error("invalid cidr value: \"{0}\"")]
     CidrWithHostBits(String),
+    /// About JSON or a path into it; the error names its condition.
+    #[error("{0}")]
+    Json(Box<crate::json::error::JsonError>),
     /// 22P03
     #[error("incorrect binary data format for type {type_name}: {why}")]
     InvalidBinaryRepresentation { type_name: String, why: String },
@@ -30,6 +34,9 @@ pub enum DatumError {
     /// 22003
     #[error("macaddr8 data out of range to convert to macaddr")]
     MacaddrOutOfRange,
+    /// 57014
+    #[error("{0}")]
+    QueryCanceled(String),
     /// 22012
     #[error("division by zero")]
     DivisionByZero,
@@ -141,6 +148,9 @@ pub enum DatumError {
     /// 38000: a policy has no answer.
     #[error("{0}")]
     ExternalRoutineException(String),
+    /// 39000: a function of pgcrypto has failed.
+    #[error("{0}")]
+    ExternalRoutineInvocation(String),
     /// 0A000
     #[error("{0}")]
     FeatureNotSupported(String),
@@ -150,6 +160,9 @@ pub enum DatumError {
     /// Not the client's, unless it has rows already: wait for so many microseconds and evaluate again.
     #[error("pg_sleep cannot wait after rows were sent")]
     Sleep(u64),
+    /// Not the client's, unless the statement cannot start over: ask for the lock and evaluate again.
+    #[error("a new advisory lock cannot be taken after rows were sent or received, or at a commit")]
+    LockWanted(AdvisoryLock, Patience),
     /// Not the client's: a stored value's member is not in the catalog that the statement goes by; run it again by a newer one.
     #[error("a value of enum {0} is newer than the catalog that the statement goes by")]
     UnknownEnumPlace(TypeId),
@@ -180,6 +193,7 @@ impl DatumError {
                 ))
             }
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
+            DatumError::Json(error) => error.detail.clone(),
             _ => None,
         }
     }

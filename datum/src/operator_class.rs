@@ -38,6 +38,7 @@ pub static CLASSES: &[OperatorClass] = &[
     default(1978, "int4_ops", 1976, T::INT4),
     default(3124, "int8_ops", 1976, T::INT8),
     default(10_022, "interval_ops", 1982, T::INTERVAL),
+    default(10_088, "jsonb_ops", 4033, T::JSONB),
     default(10_028, "name_ops", 1994, T::NAME),
     default(3125, "numeric_ops", 1988, T::NUMERIC),
     default(1981, "oid_ops", 1989, T::OID),
@@ -54,6 +55,13 @@ pub static CLASSES: &[OperatorClass] = &[
     other(4217, "text_pattern_ops", 2095, T::TEXT),
     other(4218, "varchar_pattern_ops", 2095, T::TEXT),
     other(4219, "bpchar_pattern_ops", 2097, T::BPCHAR),
+];
+
+/// The classes of GIN (`inverted`). Each has a family of its own, with its name.
+pub static INVERTED_CLASSES: &[OperatorClass] = &[
+    default(10_064, "array_ops", 2745, T::ANYARRAY),
+    default(10_090, "jsonb_ops", 4036, T::JSONB),
+    other(10_091, "jsonb_path_ops", 4037, T::JSONB),
 ];
 
 /// The rows of `pg_opfamily`: OID and name.
@@ -79,6 +87,7 @@ pub static FAMILIES: &[(u32, &str)] = &[
     (2994, "record_ops"),
     (3371, "macaddr8_ops"),
     (3522, "enum_ops"),
+    (4033, "jsonb_ops"),
 ];
 
 /// The type whose operators compare values of `ty`.
@@ -99,7 +108,7 @@ impl OperatorClass {
     }
 
     pub fn by_oid(oid: u32) -> Option<&'static OperatorClass> {
-        CLASSES.iter().find(|class| class.oid == oid)
+        CLASSES.iter().chain(INVERTED_CLASSES).find(|class| class.oid == oid)
     }
 
     pub fn default_for(ty: T) -> Option<&'static OperatorClass> {

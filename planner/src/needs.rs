@@ -9,9 +9,11 @@ use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
+use crate::parse::extension::AlterExtension;
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
 use Target::*;
+use catalog::locks::LockMode;
 use catalog::rights::Dependents;
 
 /// An object as a statement names it.
@@ -33,6 +35,8 @@ pub enum Requirement<'a> {
     Privileges(&'a Access),
     /// SELECT.
     Read(&'a ObjectName),
+    /// One of the privileges that let a role lock the table in this mode.
+    Lock(&'a ObjectName, LockMode),
     /// TRUNCATE, under CASCADE also on the tables that refer to it.
     Truncate(&'a ObjectName, Dependents),
     /// To own the sequences of the same tables.
@@ -46,6 +50,8 @@ pub enum Requirement<'a> {
     GrantOn(&'a GrantObject),
 
     Own(Target<'a>),
+    /// To own the extension of this name.
+    OwnExtension(&'a str),
     /// To own the object or its schema.
     Remove(Target<'a>),
     /// To be a member of the role, which could have created the object itself.
@@ -64,6 +70,8 @@ pub enum Requirement<'a> {
     CreateIn(&'a str),
     /// CREATE on the session's database.
     CreateInDatabase,
+    /// The same, if the extension of this name exists and the database does not have it yet.
+    CreateExtension(&'a str),
     /// CREATEDB, unless a database has this name already.
     CreateDatabase {
         unless_exists: Option<&'a str>,
@@ -103,7 +111,7 @@ pub fn of_plan(plan: &Plan) -> Vec<Requirement<'_>> {
 
 fn of_command(command: &Session) -> Vec<Requirement<'_>> {
     match command {
-        Session::LockTable { tables, .. } => tables.iter().map(Read).collect(),
+        Session::LockTable { tables, mode, .. } => tables.iter().map(|name| Lock(name, *mode)).collect(),
         Session::CheckTable { tables } => tables.iter().map(|name| Own(Relation(name))).collect(),
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load => vec![Superuser("load a library")],
@@ -154,13 +162,16 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::RenameDatabase { name, .. } => vec![Own(Database(name)), RenameDatabase],
 
         Ddl::CreateSchema { owner, .. } => and(CreateInDatabase, owner.as_deref().map(Become)),
+        // The schema and each element ask for themselves.
+        Ddl::CreateSchemaWith { .. } => vec![],
         Ddl::DropSchema { names, .. } => names.iter().map(|name| Own(Schema(name))).collect(),
         Ddl::RenameSchema { name, .. } => vec![Own(Schema(name)), CreateInDatabase],
         Ddl::DropTemporary => vec![Temporary],
 
         Ddl::CreateTable(table) => {
             let parents = table.constraints.iter().filter_map(parent);
-            and(Create(&table.name), parents.map(|parent| Refer { parent, created: Some(&table.name) }))
+            let referred = parents.map(|parent| Refer { parent, created: Some(&table.name) });
+            and(Create(&table.name), table.likes.iter().map(|like| Read(&like.source)).chain(referred))
         }
         // The query has a plan and a proof of its own.
         Ddl::CreateTableAs(table) => vec![Create(&table.name)],
@@ -192,6 +203,13 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::ReplacePolicyModule { name, .. } => vec![Own(PolicyModule(name))],
         Ddl::DropPolicyModules { names, .. } => names.iter().map(|name| Own(PolicyModule(name))).collect(),
 
+        Ddl::CreateExtension(create) => vec![CreateExtension(&create.name)],
+        Ddl::AlterExtension { name, action: AlterExtension::SetSchema(to) } => {
+            vec![OwnExtension(name), CreateIn(to)]
+        }
+        Ddl::AlterExtension { name, action: AlterExtension::Update(_) } => vec![OwnExtension(name)],
+        Ddl::DropExtension { names, .. } => names.iter().map(|name| OwnExtension(name)).collect(),
+
         Ddl::CreateRole { options, .. } => of_new_role(options),
         Ddl::AlterRole { name, options } => of_altered_role(name, options),
         Ddl::AlterRoleSet { name: Some(name), variable, .. } => {
@@ -205,11 +223,13 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
 
         Ddl::Grant { on, .. } | Ddl::Revoke { on, .. } => vec![GrantOn(on)],
+        Ddl::AlterDefaultPrivileges(alter) => alter.roles.iter().map(|role| Become(role)).collect(),
         Ddl::Owner { object, owner } => vec![Own(owned(object)), GiveTo(owned(object), owner)],
         Ddl::ReassignOwned { roles, to } => {
             roles.iter().map(|role| DisposeOf { role, heir: Some(to) }).collect()
         }
         Ddl::DropOwned { roles, .. } => roles.iter().map(|role| DisposeOf { role, heir: None }).collect(),
+        Ddl::Comment { on: CommentObject::Extension(name), .. } => vec![OwnExtension(name)],
         Ddl::Comment { on, .. } => commented(on).map(Own).into_iter().collect(),
 
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
@@ -217,7 +237,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::Analyze(_) => vec![],
 
         // These have no effect, or are refused for everybody.
-        Ddl::CreateExtension { .. } | Ddl::DropExtension { .. } | Ddl::Reindex | Ddl::Cluster => vec![],
+        Ddl::Reindex | Ddl::Cluster => vec![],
     }
 }
 
@@ -259,7 +279,9 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
 
 fn of_constraint<'a>(table: Target<'a>, constraint: &'a TableConstraint) -> Option<Requirement<'a>> {
     match constraint {
-        TableConstraint::PrimaryKey { .. } | TableConstraint::Unique { .. } => Some(CreateBeside(table)),
+        TableConstraint::PrimaryKey { .. }
+        | TableConstraint::Unique { .. }
+        | TableConstraint::Exclude { .. } => Some(CreateBeside(table)),
         TableConstraint::ForeignKey(key) => Some(Refer { parent: &key.parent, created: None }),
         TableConstraint::UsingIndex { .. } | TableConstraint::Check { .. } => None,
     }
@@ -315,6 +337,6 @@ fn commented(object: &CommentObject) -> Option<Target<'_>> {
         CommentObject::Index(name) => Some(Index(name)),
         CommentObject::Schema(name) => Some(Schema(name)),
         CommentObject::Database(name) => Some(Database(name)),
-        CommentObject::Other(_) => None,
+        CommentObject::Extension(_) | CommentObject::Other(_) => None,
     }
 }

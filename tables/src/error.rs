@@ -2,6 +2,8 @@
 //! workspace that knows SQLSTATE (with `workload`, where it plays a client).
 
 use datum::DatumError;
+use datum::functions::advisory::{AdvisoryLock, Patience};
+use datum::json::error::Condition;
 use kv::DomicileId;
 use planner::REGION_COLUMN;
 use std::fmt;
@@ -60,12 +62,21 @@ states! {
     INVALID_ROW_COUNT_IN_OFFSET "2201X";
     SEQUENCE_LIMIT_EXCEEDED "2200H";
     ARRAY_SUBSCRIPT_ERROR "2202E";
+    INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION "22031";
+    INVALID_SQL_JSON_SUBSCRIPT "22033";
+    NON_NUMERIC_SQL_JSON_ITEM "22036";
+    SINGLETON_SQL_JSON_ITEM_REQUIRED "22038";
+    SQL_JSON_ARRAY_NOT_FOUND "22039";
+    SQL_JSON_MEMBER_NOT_FOUND "2203A";
+    SQL_JSON_NUMBER_NOT_FOUND "2203B";
+    SQL_JSON_OBJECT_NOT_FOUND "2203C";
     INVALID_TEXT_REPRESENTATION "22P02";
     INVALID_BINARY_REPRESENTATION "22P03";
     BAD_COPY_FILE_FORMAT "22P04";
     NOT_NULL_VIOLATION "23502";
     FOREIGN_KEY_VIOLATION "23503";
     UNIQUE_VIOLATION "23505";
+    EXCLUSION_VIOLATION "23P01";
     CHECK_VIOLATION "23514";
     ACTIVE_SQL_TRANSACTION "25001";
     READ_ONLY_SQL_TRANSACTION "25006";
@@ -78,6 +89,7 @@ states! {
     DEPENDENT_OBJECTS_STILL_EXIST "2BP01";
     INVALID_CURSOR_NAME "34000";
     EXTERNAL_ROUTINE_EXCEPTION "38000";
+    EXTERNAL_ROUTINE_INVOCATION "39000";
     SAVEPOINT_EXCEPTION "3B001";
     INVALID_CATALOG_NAME "3D000";
     INVALID_GRANT_OPERATION "0LP01";
@@ -116,6 +128,7 @@ states! {
     AMBIGUOUS_ALIAS "42P09";
     INVALID_COLUMN_REFERENCE "42P10";
     INVALID_COLUMN_DEFINITION "42611";
+    INVALID_SCHEMA_DEFINITION "42P15";
     INVALID_TABLE_DEFINITION "42P16";
     INVALID_OBJECT_DEFINITION "42P17";
     INDETERMINATE_DATATYPE "42P18";
@@ -219,6 +232,8 @@ pub enum Retry {
     Sequence(u32),
     /// The statement sleeps for so many microseconds, then runs again.
     Sleep(u64),
+    /// The session asks for this lock, then runs the statement again.
+    Lock(AdvisoryLock, Patience),
 }
 
 /// A failed statement, or a notice. Boxed: a result of it stays small.
@@ -350,16 +365,38 @@ impl From<NotUtf8> for SqlError {
     }
 }
 
+fn json_state(condition: Condition) -> SqlState {
+    match condition {
+        Condition::InvalidTextRepresentation => SqlState::INVALID_TEXT_REPRESENTATION,
+        Condition::UntranslatableCharacter => SqlState::UNTRANSLATABLE_CHARACTER,
+        Condition::InvalidParameterValue => SqlState::INVALID_PARAMETER_VALUE,
+        Condition::NullValueNotAllowed => SqlState::NULL_VALUE_NOT_ALLOWED,
+        Condition::SyntaxError => SqlState::SYNTAX_ERROR,
+        Condition::FeatureNotSupported => SqlState::FEATURE_NOT_SUPPORTED,
+        Condition::StatementTooComplex => SqlState::STATEMENT_TOO_COMPLEX,
+        Condition::InvalidDatetimeArgument => SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION,
+        Condition::InvalidSubscript => SqlState::INVALID_SQL_JSON_SUBSCRIPT,
+        Condition::NonNumericItem => SqlState::NON_NUMERIC_SQL_JSON_ITEM,
+        Condition::SingletonRequired => SqlState::SINGLETON_SQL_JSON_ITEM_REQUIRED,
+        Condition::ArrayNotFound => SqlState::SQL_JSON_ARRAY_NOT_FOUND,
+        Condition::MemberNotFound => SqlState::SQL_JSON_MEMBER_NOT_FOUND,
+        Condition::NumberNotFound => SqlState::SQL_JSON_NUMBER_NOT_FOUND,
+        Condition::ObjectNotFound => SqlState::SQL_JSON_OBJECT_NOT_FOUND,
+    }
+}
+
 impl From<DatumError> for SqlError {
     fn from(e: DatumError) -> SqlError {
         let code = match &e {
             DatumError::InvalidTextRepresentation { .. } | DatumError::InvalidEnumLabel { .. } => {
                 SqlState::INVALID_TEXT_REPRESENTATION
             }
+            DatumError::Json(error) => json_state(error.condition),
             DatumError::UnknownEnumPlace(_) => SqlState::SERIALIZATION_FAILURE,
             DatumError::InvalidBinaryRepresentation { .. } => SqlState::INVALID_BINARY_REPRESENTATION,
             DatumError::NumericValueOutOfRange(_) => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
             DatumError::DivisionByZero => SqlState::DIVISION_BY_ZERO,
+            DatumError::QueryCanceled(_) => SqlState::QUERY_CANCELED,
             DatumError::StringDataRightTruncation(_) => SqlState::STRING_DATA_RIGHT_TRUNCATION,
             DatumError::InvalidDatetimeFormat(_) => SqlState::INVALID_DATETIME_FORMAT,
             DatumError::DatetimeFieldOverflow(_) => SqlState::DATETIME_FIELD_OVERFLOW,
@@ -380,10 +417,13 @@ impl From<DatumError> for SqlError {
             DatumError::SequenceLimitExceeded(_) => SqlState::SEQUENCE_LIMIT_EXCEEDED,
             DatumError::CheckViolation(_) => SqlState::CHECK_VIOLATION,
             DatumError::ExternalRoutineException(_) => SqlState::EXTERNAL_ROUTINE_EXCEPTION,
+            DatumError::ExternalRoutineInvocation(_) => SqlState::EXTERNAL_ROUTINE_INVOCATION,
             DatumError::ReadOnlyTransaction(_) => SqlState::READ_ONLY_SQL_TRANSACTION,
             DatumError::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             DatumError::InsufficientPrivilege(_) => SqlState::INSUFFICIENT_PRIVILEGE,
-            DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) => SqlState::FEATURE_NOT_SUPPORTED,
+            DatumError::FeatureNotSupported(_) | DatumError::Sleep(_) | DatumError::LockWanted(..) => {
+                SqlState::FEATURE_NOT_SUPPORTED
+            }
             DatumError::InvalidArgumentForWidthBucket(_) => SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET,
             DatumError::InvalidArgumentForNtile(_) => SqlState::INVALID_ARGUMENT_FOR_NTILE,
             DatumError::InvalidArgumentForNthValue(_) => SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE,
@@ -414,10 +454,15 @@ impl From<DatumError> for SqlError {
             DatumError::MacaddrOutOfRange => {
                 error.with_hint("Only an address of the form xx:xx:xx:ff:fe:xx:xx:xx has a macaddr.")
             }
+            DatumError::Json(json) => {
+                (error.0.hint, error.0.context) = (json.hint, json.context);
+                error
+            }
             DatumError::SequenceEmpty(id) => error
                 .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
                 .with_retry(Retry::Sequence(id)),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
+            DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),
             _ => error,
         }
@@ -486,6 +531,7 @@ impl From<planner::PlanError> for SqlError {
             K::AmbiguousParameter(_) => SqlState::AMBIGUOUS_PARAMETER,
             K::IndeterminateDatatype(_) => SqlState::INDETERMINATE_DATATYPE,
             K::InvalidColumnReference(_) => SqlState::INVALID_COLUMN_REFERENCE,
+            K::InvalidSchemaDefinition(_) => SqlState::INVALID_SCHEMA_DEFINITION,
             K::InvalidTableDefinition(_) => SqlState::INVALID_TABLE_DEFINITION,
             K::WrongObjectType(_) => SqlState::WRONG_OBJECT_TYPE,
             K::ReservedRoleName(_) => SqlState::RESERVED_NAME,
@@ -507,6 +553,9 @@ impl From<planner::PlanError> for SqlError {
         };
         (out.0.position, out.0.detail, out.0.hint) =
             (detail.position, detail.detail.or(of_value), detail.hint);
+        if let K::Datum(DatumError::Json(json)) = detail.kind {
+            (out.0.hint, out.0.context) = (json.hint, json.context);
+        }
         out
     }
 }

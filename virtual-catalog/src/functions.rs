@@ -2,6 +2,7 @@
 
 use super::{foreign_keys, names, print, privileges, relations, routines};
 use datum::{Datum, DatumError, TypeId as T};
+use planner::bind::Style;
 use tables::SessionCatalog;
 
 /// The number in an argument of type oid or integer; 0 where there is none.
@@ -42,21 +43,26 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_get_keywords" => super::keywords::all(),
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
-            let shown = print::expression(arg_text(args, 0), arg_bool(args, 2));
-            Datum::text(catalog.name_types(shown))
+            let (text, pretty) = (arg_text(args, 0), arg_bool(args, 2));
+            let of_index =
+                pretty.then(|| relations::pretty_index_expression(catalog, arg_oid(args, 1), text)).flatten();
+            let shown = of_index.as_deref().unwrap_or_else(|| print::expression(text, pretty));
+            Datum::text(catalog.qualify_functions(&catalog.name_types(shown)))
         }
         "pg_get_indexdef" => index_definition(catalog, args),
         "pg_get_constraintdef" => text(constraint_definition(catalog, first, arg_bool(args, 1))),
         "pg_get_serial_sequence" => return serial_sequence(catalog, arg_text(args, 0), arg_text(args, 1)),
         "pg_table_is_visible" => names::is_visible(catalog, first).map_or(Datum::Null, Datum::Bool),
         "pg_type_is_visible" => names::type_is_visible(catalog, T(first)).map_or(Datum::Null, Datum::Bool),
-        "pg_function_is_visible" => visible(routines::by_oid(first).is_some()),
+        "pg_function_is_visible" => routines::by_oid(first)
+            .map_or(Datum::Null, |r| Datum::Bool(catalog.qualifier_of_function(r.name).is_none())),
         "pg_operator_is_visible" => visible(datum::operators::by_oid(first).is_some()),
         // Collations, classes and families are in pg_catalog only, which every search path has.
         "pg_collation_is_visible" | "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {
             None | Some("pg_class") if catalog.snapshot.table(first).is_some() => comment(catalog, first, 0),
             None | Some("pg_class") => text(relations::element_comment(catalog, relations::PG_CLASS, first)),
+            Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
                 text(relations::element_comment(catalog, relations::PG_CONSTRAINT, first))
             }
@@ -127,9 +133,9 @@ fn visible(known: bool) -> Datum {
 }
 fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
     let Some((table, index)) = catalog.snapshot.index_by_oid(arg_oid(args, 0)) else { return Datum::Null };
-    let t = &table.descriptor;
+    let (t, style) = (&table.descriptor, Style::of(arg_bool(args, 2)));
     if let Some(at) = args.get(1).and_then(Datum::as_i64).filter(|at| *at != 0) {
-        return Datum::text(print::index_column(t, index, usize::try_from(at).unwrap_or(0)));
+        return Datum::text(print::index_column(catalog, t, index, usize::try_from(at).unwrap_or(0), style));
     }
     let schema = catalog.snapshot.schema_name(t.schema_id).unwrap_or_default();
     let qualified = || print::qualified(&schema, &t.name);
@@ -137,17 +143,17 @@ fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
         true => names::relation_name(catalog, table.id).unwrap_or_else(qualified),
         false => qualified(),
     };
-    Datum::text(print::index_definition(&name, t, index))
+    Datum::text(print::index_definition(catalog, &name, t, index, style))
 }
 fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Option<String> {
     if let Some((t, index)) = catalog.snapshot.index_by_oid(oid) {
-        return Some(print::key_constraint(&t.descriptor, index));
+        return Some(print::key_constraint(catalog, &t.descriptor, index, Style::of(pretty)));
     }
     let table = catalog.snapshot.table_of_element(oid)?.descriptor;
     let Some(check) = table.checks.iter().find(|c| c.oid == oid) else {
         return foreign_keys::definition_by_oid(catalog, oid);
     };
-    Some(catalog.name_types(&print::check_constraint(check, pretty)).into_owned())
+    Some(catalog.qualify_functions(&catalog.name_types(&print::check_constraint(check, pretty))))
 }
 fn serial_sequence(catalog: &SessionCatalog, table: &str, column: &str) -> Result<Datum, DatumError> {
     let missing = || DatumError::UndefinedTable(table.to_owned());
@@ -177,6 +183,11 @@ fn index_property(catalog: &SessionCatalog, oid: u32, column: u32, property: &st
     let Some(at) = (column as usize).checked_sub(1) else { return Datum::Null };
     let Some(c) = index.columns.get(at) else { return Datum::Null };
     match property {
+        "asc" | "desc" | "nulls_first" | "nulls_last" | "orderable" | "returnable" | "search_array"
+            if index.method() != catalog::index::Method::Btree =>
+        {
+            Datum::Bool(false)
+        }
         "asc" => Datum::Bool(!c.descending),
         "desc" => Datum::Bool(c.descending),
         "nulls_first" => Datum::Bool(c.descending != c.nulls_reversed),

@@ -3,6 +3,7 @@
 use super::definition::{self, Definition, Rows, count, row};
 use super::{names, print, privileges, relations, roles};
 use catalog::descriptor::privilege;
+use catalog::foreign_key::Timing;
 use catalog::rights::{self, Need};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{SqlType, TypeId as T};
@@ -128,8 +129,8 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let sequence = identity(catalog, c);
             let s = sequence.as_ref();
             let (udt_schema, udt_name) = udt(catalog, ty.id);
-            let default =
-                relations::shown_default(catalog, c).map(|sql| catalog.name_types(&sql).into_owned());
+            let default = relations::shown_default(catalog, c)
+                .map(|sql| catalog.qualify_functions(&catalog.name_types(&sql)));
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, column_name: &c.name,
                 ordinal_position: i32::from(definition::attnum(c.id)), column_default: default,
@@ -211,20 +212,26 @@ fn not_null_name(catalog: &SessionCatalog, t: &TableDescriptor, c: &ColumnDescri
     let id = catalog.snapshot.relation(t.database_id, t.schema_id, &t.name).map_or(0, |e| e.id);
     format!("{}_{id}_{}_not_null", t.schema_id, c.id)
 }
+/// The standard knows no exclusion constraints.
+fn standard_keys(table: &TableDescriptor) -> impl Iterator<Item = &catalog::IndexDescriptor> {
+    relations::key_constraints(table).filter(|index| !index.is_exclusion)
+}
 pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let said = |holds: bool| if holds { YES } else { NO };
     for (schema, t) in seen_tables(catalog) {
-        let keys = relations::key_constraints(t).map(|i| match i.id == t.primary.id {
-            true => (i.name.clone(), "PRIMARY KEY", None),
-            false => (i.name.clone(), "UNIQUE", Some(YES)),
+        let keys = standard_keys(t).map(|i| match t.is_primary_key(i) {
+            true => (i.name.clone(), "PRIMARY KEY", None, i.timing()),
+            false => (i.name.clone(), "UNIQUE", Some(said(!i.nulls_not_distinct)), i.timing()),
         });
-        let checks = t.checks.iter().map(|c| (c.name.clone(), "CHECK", None));
+        let checks = t.checks.iter().map(|c| (c.name.clone(), "CHECK", None, Timing::NotDeferrable));
         let not_null = t.visible_columns().filter(|c| c.not_null);
-        let not_null = not_null.map(|c| (not_null_name(catalog, t, c), "CHECK", None));
-        for (name, kind, nulls_distinct) in keys.chain(checks).chain(not_null) {
+        let not_null = not_null.map(|c| (not_null_name(catalog, t, c), "CHECK", None, Timing::NotDeferrable));
+        for (name, kind, nulls_distinct, timing) in keys.chain(checks).chain(not_null) {
             row!(rows, {
                 constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: name,
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, constraint_type: kind,
-                is_deferrable: NO, initially_deferred: NO, enforced: YES, nulls_distinct: nulls_distinct,
+                is_deferrable: said(timing != Timing::NotDeferrable), enforced: YES,
+                initially_deferred: said(timing == Timing::InitiallyDeferred), nulls_distinct: nulls_distinct,
             });
         }
     }
@@ -232,7 +239,7 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
         let checks = t.checks.iter().map(|c| {
-            let text = catalog.name_types(&print::check_constraint(c, false)).into_owned();
+            let text = catalog.qualify_functions(&catalog.name_types(&print::check_constraint(c, false)));
             let clause = text.trim_start_matches("CHECK ").trim_end_matches(" NOT VALID").to_owned();
             (c.name.clone(), clause)
         });
@@ -248,7 +255,7 @@ pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        for index in relations::key_constraints(t) {
+        for index in standard_keys(t) {
             for (i, c) in index.columns.iter().enumerate() {
                 row!(rows, {
                     constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: &index.name,
@@ -261,7 +268,7 @@ pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        let keys = relations::key_constraints(t)
+        let keys = standard_keys(t)
             .map(|i| (&i.name, i.columns.iter().filter_map(|c| t.column(c.column_id)).collect::<Vec<_>>()));
         let checks = t.checks.iter().map(|c| (&c.name, relations::check_columns(t, &c.check_sql)));
         for (name, columns) in keys.chain(checks) {
@@ -276,7 +283,7 @@ pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn constraint_table_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        for name in relations::key_constraints(t).map(|i| &i.name) {
+        for name in standard_keys(t).map(|i| &i.name) {
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name,
                 constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: name,
@@ -326,10 +333,14 @@ pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn routines(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for r in super::routines::all() {
+    for (r, schema_id) in super::extensions::routines(catalog) {
+        let stored = (schema_id >= catalog::reserved::FIRST_USER_ID)
+            .then(|| catalog.snapshot.schema_name(schema_id))
+            .flatten();
+        let schema = stored.as_deref().unwrap_or("pg_catalog");
         row!(rows, {
-            specific_catalog: &catalog.database, specific_schema: "pg_catalog", specific_name: format!("{}_{}", r.name, r.oid),
-            routine_catalog: &catalog.database, routine_schema: "pg_catalog", routine_name: r.name,
+            specific_catalog: &catalog.database, specific_schema: schema, specific_name: format!("{}_{}", r.name, r.oid),
+            routine_catalog: &catalog.database, routine_schema: schema, routine_name: r.name,
             routine_type: (r.kind == b'f').then_some("FUNCTION"), data_type: type_name(r.result),
             type_udt_catalog: &catalog.database, type_udt_schema: "pg_catalog", type_udt_name: r.result.info().map(|i| i.name),
             routine_body: "EXTERNAL", external_language: "INTERNAL", parameter_style: "GENERAL",

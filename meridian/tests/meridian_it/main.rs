@@ -4,6 +4,7 @@
 //! `tests/sql/differences.md`, not here. Files without a source beside them are about what PostgreSQL does not have, and written by
 //! hand. There `connection shop@us-east` speaks with the database shop by the router in us-east, until another one is named.
 
+mod advisory_locks;
 mod applications;
 mod backends;
 mod cluster;
@@ -14,8 +15,10 @@ mod definitions;
 mod demo;
 mod drawing;
 mod drivers;
+mod extensions;
 mod foreign_key_regions;
 mod foreign_keys;
+mod indexes;
 mod joins;
 mod fragments;
 mod known_places;
@@ -39,6 +42,7 @@ mod shortcuts;
 mod sql;
 mod statistics;
 mod statements;
+mod table_locks;
 mod turns;
 
 use std::cell::RefCell;

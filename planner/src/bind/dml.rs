@@ -101,7 +101,7 @@ impl Binder<'_> {
         }
     }
     /// A scope over a row laid out as `columns`, with identities of its own.
-    fn row_scope(
+    pub(super) fn row_scope(
         &mut self,
         table: &TableRef,
         alias: &str,
@@ -360,38 +360,15 @@ impl Binder<'_> {
                     .at(c.at));
                 }
             }
-            ConflictTarget::Columns(list) => {
-                let mut ids = Vec::new();
-                for e in list {
-                    let ExprKind::Column(parts) = &e.kind else {
-                        return Err(PlanError::not_supported("an expression as arbiter").at(e.at));
-                    };
-                    let name = parts.last().map_or("", String::as_str);
-                    let Some(col) = column_named(descriptor, name) else {
-                        return error(
-                            PlanErrorKind::UndefinedColumn(format!("column \"{name}\" does not exist")),
-                            e.at,
-                        );
-                    };
-                    ids.push(col.id);
-                }
-                ids.sort_unstable();
-                ids.dedup();
-                for i in unique() {
-                    let mut keys: Vec<u32> = i.columns.iter().map(|k| k.column_id).collect();
-                    keys.sort_unstable();
-                    if keys == ids {
-                        arbiters.push(i.id);
-                    }
-                }
-                if arbiters.is_empty() {
-                    let what =
-                        "there is no unique or exclusion constraint matching the ON CONFLICT specification"
-                            .to_string();
-                    return error(PlanErrorKind::InvalidColumnReference(what), 0);
-                }
+            ConflictTarget::Keys(keys, condition) => {
+                let alias = s.alias.as_deref().unwrap_or(&descriptor.name);
+                arbiters = self.arbiters(descriptor, alias, keys, condition.as_deref())?;
             }
             ConflictTarget::Constraint(name) => match unique().find(|i| i.name == *name) {
+                Some(i) if i.is_exclusion && c.update.is_some() => {
+                    let what = "ON CONFLICT DO UPDATE not supported with exclusion constraints";
+                    return Err(PlanError::new(PlanErrorKind::WrongObjectType(what.to_owned())));
+                }
                 Some(i) => arbiters.push(i.id),
                 None => {
                     let what =
@@ -399,6 +376,10 @@ impl Binder<'_> {
                     return error(PlanErrorKind::UndefinedObject(what), c.at);
                 }
             },
+        }
+        if unique().any(|i| i.is_deferrable() && (arbiters.is_empty() || arbiters.contains(&i.id))) {
+            let what = "ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters";
+            return Err(datum::DatumError::ObjectNotInPrerequisiteState(what.to_owned()).into());
         }
         if !arbiters.is_empty() {
             self.need(AccessObject::Table(table.id), privilege::SELECT);
@@ -639,8 +620,9 @@ impl Binder<'_> {
         options.force_null = positions(&s.force_null, &names)?;
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
+        let filter = s.filter.as_ref().map(|e| self.copy_filter(e, &table, &columns)).transpose()?;
         let columns = columns.iter().map(|c| c.id).collect();
-        let copy = CopyFrom { table, input, columns, values, generated, checks, options };
+        let copy = CopyFrom { table, input, columns, values, filter, generated, checks, options };
         Ok(PlanKind::CopyFrom(Box::new(copy)))
     }
 }

@@ -2,16 +2,22 @@
 //! PostgreSQL's parse analysis. Columns carry identities unique in the statement; `rules` turns them into positions.
 
 mod aggregate;
+mod arbiter;
 mod assign;
 mod call;
 pub mod conversion;
+mod copy_filter;
+mod deparse;
 mod direct_arguments;
 mod dml;
 mod expr;
+mod extensions;
 mod from;
 mod generated;
 mod group;
 mod hypothetical;
+pub mod index;
+mod json;
 mod query;
 mod recursive;
 mod residency;
@@ -24,6 +30,7 @@ mod target_reads;
 mod types;
 mod whole_row;
 
+pub use deparse::Style;
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use shown_default::shown_default;
 pub use statement::{bind, constant, execute_arguments};
@@ -62,7 +69,7 @@ pub struct Binder<'a> {
     /// IS NULL does not make text of a parameter without a type.
     null_tests_untyped: bool,
     /// Names and types of the fields of columns that hold a function's records, by the column's identity.
-    record_fields: HashMap<usize, Vec<(&'static str, SqlType)>>,
+    record_fields: HashMap<usize, datum::json::populate::RowType>,
     /// Direct arguments of ordered-set aggregates with their positions in the text, by the number of their placeholder.
     direct_arguments: HashMap<usize, (Scalar, usize)>,
     markers: whole_row::Markers,

@@ -2,7 +2,13 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 use super::ast::{Expr, Statement, TypeName};
+use super::extension::{AlterExtension, CreateExtension};
+use super::like::Like;
 use catalog::foreign_key::{Action, Timing};
+use catalog::index::Method;
+use catalog::locks::LockMode;
+use catalog::rights::defaults::DefaultsFor;
+use datum::functions::advisory::Patience;
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
 use datum::{SqlType, TypeId};
@@ -150,6 +156,12 @@ pub enum Ddl {
         if_not_exists: bool,
         owner: Option<String>,
     },
+    /// The session's: it is a CREATE SCHEMA and these statements.
+    CreateSchemaWith {
+        name: String,
+        owner: Option<String>,
+        elements: Vec<Statement>,
+    },
     DropSchema {
         names: Vec<String>,
         if_exists: bool,
@@ -272,6 +284,7 @@ pub enum Ddl {
         grant_option_for: bool,
         cascade: bool,
     },
+    AlterDefaultPrivileges(AlterDefaultPrivileges),
     GrantRole {
         roles: Vec<String>,
         members: Vec<String>,
@@ -304,14 +317,15 @@ pub enum Ddl {
     SetAutovacuum {
         is_on: bool,
     },
-    /// CREATE EXTENSION and its kin, which the router may know by name.
-    CreateExtension {
+    CreateExtension(CreateExtension),
+    AlterExtension {
         name: String,
-        if_not_exists: bool,
+        action: AlterExtension,
     },
     DropExtension {
         names: Vec<String>,
         if_exists: bool,
+        cascade: bool,
     },
     Reindex,
     Cluster,
@@ -324,17 +338,25 @@ pub struct CreateTable {
     pub name: ObjectName,
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
+    pub likes: Vec<Like>,
     /// Constraints of columns and of the table alike, in order of appearance.
     pub constraints: Vec<TableConstraint>,
     /// `WITH (fillfactor = 100)`: accepted storage parameters, of no effect.
     pub storage_parameters: Vec<(String, String)>,
-    /// ON COMMIT DROP, of a temporary table.
-    pub drop_at_commit: bool,
+    pub on_commit: OnCommit,
     pub locality: Option<LocalityClause>,
     /// The module that says in which region a row lives.
     pub residency: Option<PolicyCall>,
     /// SHARD BY: the module that says where in the table a row lies.
     pub shard_by: Option<PolicyCall>,
+}
+
+/// What a commit does to a temporary table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnCommit {
+    PreserveRows,
+    DeleteRows,
+    Drop,
 }
 
 #[derive(Clone, Debug)]
@@ -385,17 +407,26 @@ pub enum TableConstraint {
         name: Option<String>,
         columns: Vec<String>,
         include: Vec<String>,
+        timing: Timing,
     },
     Unique {
         name: Option<String>,
         columns: Vec<String>,
         include: Vec<String>,
+        nulls_not_distinct: bool,
+        timing: Timing,
+    },
+    /// EXCLUDE, with `=` for every key. The index names no table.
+    Exclude {
+        index: Box<CreateIndex>,
+        timing: Timing,
     },
     /// `using_index`: ALTER TABLE ... ADD CONSTRAINT ... USING INDEX.
     UsingIndex {
         name: Option<String>,
         primary: bool,
         index: String,
+        timing: Timing,
     },
     Check {
         name: Option<String>,
@@ -552,13 +583,29 @@ pub struct CreateIndex {
     pub if_not_exists: bool,
     pub unique: bool,
     pub concurrently: bool,
+    pub method: Method,
     pub columns: Vec<IndexColumnDef>,
     pub include: Vec<String>,
+    pub nulls_not_distinct: bool,
+    pub predicate: Option<WrittenExpr>,
+}
+
+/// An expression that will be kept as text.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WrittenExpr {
+    pub sql: String,
+    pub expr: Box<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum IndexKey {
+    Column(String),
+    Expression(WrittenExpr),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexColumnDef {
-    pub name: String,
+    pub key: IndexKey,
     pub operator_class: Option<&'static OperatorClass>,
     pub descending: bool,
     pub nulls_first: bool,
@@ -608,6 +655,20 @@ pub struct Privilege {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterDefaultPrivileges {
+    /// Empty: the current role.
+    pub roles: Vec<String>,
+    /// Empty: the whole database.
+    pub schemas: Vec<String>,
+    pub is_grant: bool,
+    /// WITH GRANT OPTION, or GRANT OPTION FOR.
+    pub grant_option: bool,
+    pub privileges: Vec<Privilege>,
+    pub kind: DefaultsFor,
+    pub grantees: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GrantObject {
     Tables(Vec<ObjectName>),
     AllTablesInSchemas(Vec<String>),
@@ -634,6 +695,7 @@ pub enum CommentObject {
     Database(String),
     Schema(String),
     Index(ObjectName),
+    Extension(String),
     Sequence(ObjectName),
     /// Accepted without effect.
     Other(String),
@@ -732,8 +794,8 @@ pub enum Session {
     Discard(Discard),
     LockTable {
         tables: Vec<ObjectName>,
-        mode: String,
-        nowait: bool,
+        mode: LockMode,
+        patience: Patience,
     },
     DeclareCursor {
         name: String,
@@ -810,6 +872,8 @@ pub struct CopyStatement {
     pub force_quote: Option<Vec<String>>,
     pub force_not_null: Vec<String>,
     pub force_null: Vec<String>,
+    /// WHERE of COPY FROM.
+    pub filter: Option<Expr>,
     pub at: usize,
 }
 

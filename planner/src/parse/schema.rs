@@ -1,13 +1,11 @@
 //! CREATE, ALTER, DROP, COMMENT and their kin; tables and privileges have files of their own.
 
-use super::ast::*;
 use super::ddl::*;
 use super::lexer::Tok;
 use super::parser::Parser;
 use super::types::{resolve_or_defer, resolve_type};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use datum::TypeId;
-use datum::operator_class::OperatorClass;
 
 impl Parser<'_> {
     /// A schema statement, if the first word begins one.
@@ -132,10 +130,15 @@ impl Parser<'_> {
             let if_not_exists = self.eat_if_not_exists();
             let mut name = if self.is("authorization") { None } else { Some(self.name()?) };
             let owner = if self.eat("authorization") { Some(self.role()?) } else { None };
-            if !matches!(self.peek(), Tok::End | Tok::Punct(';')) {
-                return Err(PlanError::not_supported("CREATE SCHEMA with elements").at(self.at()));
-            }
             let Some(name) = name.take().or_else(|| owner.clone()) else { return self.unexpected() };
+            if if_not_exists && self.is_any(&["create", "grant"]) {
+                let what = "CREATE SCHEMA IF NOT EXISTS cannot include schema elements".to_owned();
+                return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(self.at()));
+            }
+            let elements = self.schema_elements(&name)?;
+            if !elements.is_empty() {
+                return Ok(Ddl::CreateSchemaWith { name, owner, elements });
+            }
             return Ok(Ddl::CreateSchema { name, if_not_exists, owner });
         }
         if self.is_any(&["role", "user", "group"]) {
@@ -180,10 +183,7 @@ impl Parser<'_> {
             return self.create_index(unique);
         }
         if self.eat("extension") {
-            let if_not_exists = self.eat_if_not_exists();
-            let name = self.label()?;
-            self.skip_to_end();
-            return Ok(Ddl::CreateExtension { name, if_not_exists });
+            return self.create_extension();
         }
         Err(self.refuse("CREATE", at))
     }
@@ -287,86 +287,33 @@ impl Parser<'_> {
         Ok(Ddl::AlterType { name, action })
     }
 
-    fn operator_class(&mut self) -> Result<Option<&'static OperatorClass>> {
-        if !self.is_name() || self.is("nulls") {
-            return Ok(None);
-        }
-
-        let name = self.object_name()?;
-        let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
-        OperatorClass::by_name(&name.name).filter(|_| is_built_in).map(Some).ok_or_else(|| {
-            let text = format!("operator class \"{name}\" does not exist for access method \"btree\"");
-            PlanError::new(PlanErrorKind::UndefinedObject(text))
-        })
-    }
-
     fn create_index(&mut self, unique: bool) -> Result<Ddl> {
         let concurrently = self.eat("concurrently");
         let if_not_exists = self.eat_if_not_exists();
-        let name = if self.is("on") { None } else { Some(self.name()?) };
+        let name = if self.is("on") && !if_not_exists { None } else { Some(self.name()?) };
         self.expect("on")?;
         self.eat("only");
         let table = self.object_name()?;
-        if self.eat("using") {
-            let at = self.at();
-            let method = self.name()?;
-            if method != "btree" {
-                return Err(PlanError::not_supported(format!("access method \"{method}\"")).at(at));
-            }
-        }
-        let columns = self.paren_list(|p| {
-            let at = p.at();
-            let expr = p.restricted_expr()?;
-            if let ExprKind::Collate { collation, .. } = &expr.kind {
-                p.ignore_collation(collation.last().map_or("", String::as_str));
-            }
-            let name = match expr.kind {
-                ExprKind::Column(mut parts) if parts.len() == 1 => parts.remove(0),
-                ExprKind::Collate { expr, .. } => match expr.kind {
-                    ExprKind::Column(mut parts) if parts.len() == 1 => parts.remove(0),
-                    _ => return Err(PlanError::not_supported("an index on an expression").at(at)),
-                },
-                _ => return Err(PlanError::not_supported("an index on an expression").at(at)),
-            };
-            if p.eat("collate") {
-                p.collation()?;
-            }
-            let operator_class = p.operator_class()?;
-            let descending = p.eat("desc");
-            if !descending {
-                p.eat("asc");
-            }
-            let nulls_first = if p.eat("nulls") {
-                let first = p.eat("first");
-                if !first {
-                    p.expect("last")?;
-                }
-                first
-            } else {
-                descending
-            };
-            Ok(IndexColumnDef { name, operator_class, descending, nulls_first })
-        })?;
-        let include = if self.eat("include") { self.paren_names()? } else { vec![] };
-        if self.eat_all(&["nulls", "not", "distinct"]) {
-            return Err(PlanError::not_supported("NULLS NOT DISTINCT").at(self.at()));
-        }
-        self.eat_all(&["nulls", "distinct"]);
+        let method = self.access_method()?;
+        let columns = self.paren_list(|p| p.index_column(method))?;
+        let include = self.included_columns()?;
+        let nulls_not_distinct = self.nulls_not_distinct();
         self.storage_parameters()?;
         if self.eat("tablespace") {
             self.tablespace()?;
         }
-        if self.is("where") {
-            return Err(PlanError::not_supported("a partial index").at(self.at()));
-        }
+        let predicate = self.index_predicate()?;
         Ok(Ddl::CreateIndex(CreateIndex {
             name,
             table,
             if_not_exists,
             unique,
             concurrently,
+            method,
             columns,
             include,
+            nulls_not_distinct,
+            predicate,
         }))
     }
 
@@ -553,8 +500,7 @@ impl Parser<'_> {
         if self.eat("extension") {
             let if_exists = self.eat_if_exists();
             let names = self.name_list()?;
-            self.cascade();
-            return Ok(Ddl::DropExtension { names, if_exists });
+            return Ok(Ddl::DropExtension { names, if_exists, cascade: self.cascade() });
         }
         Err(self.refuse("DROP", at))
     }
@@ -643,6 +589,12 @@ impl Parser<'_> {
                 return Ok(Ddl::RenameRole { name, to: self.new_role()? });
             }
             return Ok(Ddl::AlterRole { name, options: self.role_options()? });
+        }
+        if self.eat("extension") {
+            return self.alter_extension();
+        }
+        if self.eat_all(&["default", "privileges"]) {
+            return self.alter_default_privileges();
         }
         if self.eat_all(&["policy", "module"]) {
             return self.alter_policy_module();
@@ -803,6 +755,7 @@ impl Parser<'_> {
             }
             "database" => CommentObject::Database(self.name()?),
             "schema" => CommentObject::Schema(self.name()?),
+            "extension" => CommentObject::Extension(self.name()?),
             "index" => CommentObject::Index(self.object_name()?),
             "sequence" => CommentObject::Sequence(self.object_name()?),
             _ => {

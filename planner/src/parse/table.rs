@@ -7,6 +7,7 @@ use super::parser::Parser;
 use super::stored::{column_names, rename_columns};
 use super::types::resolve_or_defer;
 use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::foreign_key::Timing;
 use datum::TypeId;
 
 impl Parser<'_> {
@@ -49,20 +50,19 @@ impl Parser<'_> {
             name,
             if_not_exists,
             columns: vec![],
+            likes: vec![],
             constraints: vec![],
             storage_parameters: vec![],
-            drop_at_commit: false,
+            on_commit: OnCommit::PreserveRows,
             locality: None,
             residency: None,
             shard_by: None,
         };
         if !self.is_punct(')') {
             loop {
-                if self.is("like") {
-                    return Err(PlanError::not_supported("CREATE TABLE ... (LIKE ...)").at(self.at()));
-                }
                 match self.table_constraint()? {
                     Some(constraint) => table.constraints.push(constraint),
+                    None if self.eat("like") => table.likes.push(self.like_clause(table.columns.len())?),
                     None => {
                         let (column, constraints) = self.column_def(&table.name.name)?;
                         table.columns.push(column);
@@ -89,9 +89,12 @@ impl Parser<'_> {
                 let what = "ON COMMIT can only be used on temporary tables".to_string();
                 return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(at));
             }
-            table.drop_at_commit = self.eat("drop");
-            if !table.drop_at_commit && !self.eat_all(&["preserve", "rows"]) {
-                return Err(PlanError::not_supported("ON COMMIT DELETE ROWS").at(at));
+            if self.eat("drop") {
+                table.on_commit = OnCommit::Drop;
+            } else if self.eat_all(&["delete", "rows"]) {
+                table.on_commit = OnCommit::DeleteRows;
+            } else {
+                self.expect_all(&["preserve", "rows"])?;
             }
         }
         if self.eat("tablespace") {
@@ -169,18 +172,12 @@ impl Parser<'_> {
         self.constraint_body(name).map(Some)
     }
     fn constraint_body(&mut self, name: Option<String>) -> Result<TableConstraint> {
-        let at = self.at();
         let constraint = if self.eat_all(&["primary", "key"]) || self.is("unique") {
             let primary = !self.eat("unique");
-            if !primary && self.is("nulls") {
-                self.pos += 1;
-                if self.eat("not") {
-                    return Err(PlanError::not_supported("NULLS NOT DISTINCT").at(at));
-                }
-                self.expect("distinct")?;
-            }
-            if self.eat_all(&["using", "index"]) {
-                TableConstraint::UsingIndex { name, primary, index: self.name()? }
+            let timing = Timing::NotDeferrable;
+            let nulls_not_distinct = !primary && self.nulls_not_distinct();
+            if !nulls_not_distinct && self.eat_all(&["using", "index"]) {
+                TableConstraint::UsingIndex { name, primary, index: self.name()?, timing }
             } else {
                 let columns = self.paren_names()?;
                 let include = if self.eat("include") { self.paren_names()? } else { vec![] };
@@ -189,9 +186,9 @@ impl Parser<'_> {
                     self.tablespace()?;
                 }
                 if primary {
-                    TableConstraint::PrimaryKey { name, columns, include }
+                    TableConstraint::PrimaryKey { name, columns, include, timing }
                 } else {
-                    TableConstraint::Unique { name, columns, include }
+                    TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing }
                 }
             }
         } else if self.eat("check") {
@@ -199,8 +196,8 @@ impl Parser<'_> {
         } else if self.eat_all(&["foreign", "key"]) {
             let columns = self.paren_names()?;
             self.references(name, columns)?
-        } else if self.is("exclude") {
-            return Err(PlanError::not_supported("EXCLUDE constraints").at(at));
+        } else if self.eat("exclude") {
+            TableConstraint::Exclude { index: Box::new(self.exclusion(name)?), timing: Timing::NotDeferrable }
         } else {
             return self.unexpected();
         };
@@ -279,14 +276,18 @@ impl Parser<'_> {
                     name: constraint_name,
                     columns: vec![name.clone()],
                     include: vec![],
+                    timing: Timing::NotDeferrable,
                 };
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.eat("unique") {
+                let nulls_not_distinct = self.nulls_not_distinct();
                 self.storage_parameters()?;
                 let c = TableConstraint::Unique {
+                    nulls_not_distinct,
                     name: constraint_name,
                     columns: vec![name.clone()],
                     include: vec![],
+                    timing: Timing::NotDeferrable,
                 };
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.eat("check") {

@@ -11,10 +11,13 @@ mod fold;
 mod group_subqueries;
 mod hoist_subqueries;
 mod hold_repeated;
+mod implication;
 mod implied_span;
+mod index_candidate;
 mod inline_ctes;
 mod joins;
 mod number_columns;
+mod postpone_locks;
 mod prune_columns;
 mod push_down_filter;
 mod read_ends;
@@ -24,7 +27,9 @@ mod split_or;
 mod unnest_subqueries;
 
 pub use fold::fold;
+pub use implication::implies;
 pub use number_columns::number_scalar;
+pub use postpone_locks::calls_lock;
 
 use crate::bind::Binder;
 use crate::error::Result;
@@ -54,6 +59,7 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
                 match c {
                     ColumnConstraint::Equal(e)
                     | ColumnConstraint::InArray(e)
+                    | ColumnConstraint::Search { operand: e, .. }
                     | ColumnConstraint::Prefix(e) => out.push(e),
                     ColumnConstraint::In(list) => out.extend(list),
                     ColumnConstraint::IsNull => {}
@@ -276,6 +282,7 @@ impl Rules<'_, '_> {
     fn run(&mut self, mut rel: Rel) -> Result<Rel> {
         self.inline_ctes(&mut rel);
         skip_unread::skip_unread(&mut rel);
+        postpone_locks::postpone_locks(&mut rel);
         for_each_scalar_mut(&mut rel, &mut |s| self.fold(s));
         let columns: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         rel = self.unnest(rel)?;

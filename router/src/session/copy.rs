@@ -9,7 +9,7 @@ use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
 use planner::plan::{CopyFormat, CopyFrom, PlanKind};
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::compiled::eval::{Env, eval};
+use tables::compiled::eval::{Env, eval, passes};
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::generate::{asks_policies, compute};
 use tables::compiled::table::TableCodec;
@@ -334,6 +334,10 @@ impl CopyJob<'_> {
                 Err(e) => return Err(e.into()),
             }
         }
+        if !passes(self.plan.filter.as_ref(), &row, Env { ctx: self.ctx, params: &[], slots: &[] })? {
+            self.values = row;
+            return Ok(());
+        }
         if self.plan.generated.is_empty() {
             self.write(&mut row).await?;
             self.values = row;
@@ -380,7 +384,8 @@ impl CopyJob<'_> {
 
         let full = if self.is_in_place { &*row } else { &spread[..] };
         self.codec.check_row(&self.plan.checks, row, full, Env { ctx: self.ctx, params: &[], slots: &[] })?;
-        if let Err(e) = self.codec.insert(&self.txn, full, &self.known_unique).await {
+        let unsettled = Some(&mut self.changes.unsettled);
+        if let Err(e) = self.codec.insert_deferring(&self.txn, full, &self.known_unique, unsettled).await {
             // The conflict is of some buffered row, not of this line.
             let e = self.session.name_conflict(e);
             return Err(if e.0.context.is_none() {

@@ -19,13 +19,17 @@
 //! control      what the session does itself: BEGIN, SET, SHOW, PREPARE, ...
 //! constraints  how a write ends, SET CONSTRAINTS, checks at COMMIT
 //! create_as    CREATE TABLE AS
+//! create_schema  CREATE SCHEMA with elements
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! portal_view  what a cursor sees of its own transaction
 //! loading      the parts of the catalog that a statement lacks
 //! dependencies when a cached plan still holds
-//! long_read    the snapshot of pg_dump, LOCK TABLE
+//! lock_counts  which advisory and table locks the session has
+//! locks        asks for them, and gives them up
+//! lock_table   LOCK TABLE, and the statements that meet its locks
+//! long_read    the snapshot of pg_dump
 //! deferring    schema changes that lock at their commit
 //! temporary    temporary tables
 //! tracking     what pg_stat_statements counts
@@ -47,6 +51,7 @@ mod constraints;
 mod control;
 mod copy;
 mod create_as;
+mod create_schema;
 mod cursor;
 mod deferring;
 mod dependencies;
@@ -54,6 +59,9 @@ mod held;
 pub mod identity;
 mod interrupt;
 mod loading;
+mod lock_counts;
+mod lock_table;
+mod locks;
 mod long_read;
 pub mod parameter;
 mod planning;
@@ -130,6 +138,8 @@ pub struct Session {
     notices: Vec<SqlError>,
     /// Set with the first temporary table; the schema goes when the session does.
     temporary_schema: Option<Arc<str>>,
+    /// The ids of the temporary tables with ON COMMIT DELETE ROWS. Some may be gone.
+    emptied_at_commit: Vec<u32>,
 }
 
 /// What the session's catalog was made from.
@@ -175,10 +185,13 @@ impl Session {
         let now = SessionShared::micros(clock.now().wall_ns);
         let shared = Arc::new(SessionShared {
             pid: handle.pid,
+            handle: Arc::downgrade(&handle),
+            deadline: Default::default(),
             services: Arc::downgrade(&services),
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
+            locks: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),
             read_only: Default::default(),
@@ -219,6 +232,7 @@ impl Session {
             profile: Default::default(),
             notices: Vec::new(),
             temporary_schema: None,
+            emptied_at_commit: Vec::new(),
         }
     }
     fn now_micros(&self) -> i64 {

@@ -109,6 +109,7 @@ impl Session {
         self.audit(&bound.prepared.statement, result.as_ref().err());
         self.shared.sequences.lock().end_statement();
         self.shared.sleeps.lock().end_statement();
+        self.settle_locks().await;
         self.await_signals(wire).await;
         let took = started.elapsed();
         self.services.metrics.statement_seconds.observe(took.as_secs_f64());
@@ -174,6 +175,7 @@ impl Session {
         self.attempt = 1;
         loop {
             self.loading.is_repeatable = true;
+            self.shared.locks.lock().begin_attempt()?;
             let attempted = match self.shortcut(&bound.prepared) {
                 Some(shortcut) => self.attempt_short(wire, bound, mode, &shortcut).await,
                 None => self.attempt_in_full(wire, bound, mode).await,
@@ -183,6 +185,10 @@ impl Session {
                 continue;
             }
 
+            if attempted.is_ok() && self.shared.locks.lock().counts.has_called() {
+                Box::pin(self.finish_lock_calls()).await;
+                self.take_notices(wire);
+            }
             let error = match attempted {
                 Ok(Finished::Tag(tag)) => {
                     self.take_notices(wire);
@@ -211,6 +217,11 @@ impl Session {
                 Retry::Sleep(micros) => {
                     self.take_back_statement()?;
                     tokio::time::sleep(Duration::from_micros(micros)).await;
+                    continue;
+                }
+                Retry::Lock(lock, patience) => {
+                    self.take_back_statement()?;
+                    Box::pin(self.take_advisory(lock, patience)).await?;
                     continue;
                 }
                 Retry::WithLocks => {}
@@ -389,6 +400,11 @@ impl Session {
                     Ddl::SetAutovacuum { is_on } => {
                         catalog.allow_change(ddl)?;
                         Box::pin(self.switch_autovacuum(*is_on)).await?
+                    }
+                    Ddl::CreateSchemaWith { name, owner, elements } => {
+                        let (schema, text) =
+                            ((name.as_str(), owner.as_deref()), &bound.prepared.statement.text);
+                        Box::pin(self.create_schema_with(wire, &catalog, schema, elements, text)).await?
                     }
                     Ddl::CreateTableAs(create) => {
                         let types = &compiled.plan.parameters;
@@ -627,6 +643,7 @@ impl Session {
             self.notice(notice);
         }
         if outcome.catalog_changed {
+            self.note_emptied_at_commit(ddl).await?;
             self.txn.change_lock_timeout =
                 session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
         }

@@ -28,11 +28,15 @@ pub const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
 /// See the module.
 pub struct SessionShared {
     pub pid: i32,
+    pub(super) handle: Weak<crate::server::SessionHandle>,
+    /// When `statement_timeout` ends the statement that runs.
+    pub(super) deadline: Mutex<Option<tokio::time::Instant>>,
     pub services: Weak<Services>,
     /// When the session began.
     pub started_micros: i64,
     pub activity: Mutex<Activity>,
     pub sleeps: Mutex<Sleeps>,
+    pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
     pub settings: Mutex<Settings>,
@@ -236,6 +240,13 @@ impl SessionInfo for SessionShared {
         })?;
         Ok(self.setting(name).unwrap_or_default())
     }
+    fn advisory(&self, call: datum::functions::advisory::AdvisoryCall) -> Result<bool, DatumError> {
+        self.call_advisory(call)
+    }
+    fn compute(&self, work: &mut dyn FnMut()) -> Result<(), DatumError> {
+        self.compute_unless_interrupted(work)
+            .map_err(|error| DatumError::QueryCanceled(error.0.message.clone()))
+    }
     fn gateway_region(&self) -> String {
         self.services.upgrade().map_or_else(String::new, |s| s.options.region.clone())
     }
@@ -246,10 +257,16 @@ impl SessionInfo for SessionShared {
         *self.random.lock() = Some(rand::rngs::SmallRng::seed_from_u64(seed.to_bits()));
     }
     fn random(&self) -> u64 {
+        if let Some(replayed) = self.locks.lock().counts.replayed_random() {
+            return replayed;
+        }
         match self.random.lock().as_mut() {
             Some(seeded) => seeded.next_u64(),
             None => rand::random(),
         }
+    }
+    fn secure_random(&self) -> u64 {
+        self.locks.lock().counts.replayed_random().unwrap_or_else(rand::random)
     }
     fn clock_micros(&self) -> i64 {
         SessionShared::micros(self.clock.now().wall_ns)

@@ -161,6 +161,8 @@ impl Session {
         let TxnContext { block, txn, mut schema, mut uses, statistics, .. } = context;
         let waiter = schema.has_changes().then(|| self.waiter_with(&uses));
         txn.iter().for_each(|txn| uses.bound(txn));
+        let locker = self.shared.locks.lock().locker();
+        txn.iter().zip(&locker).for_each(|(txn, locker)| txn.set_commit_below(locker.expiration()));
         let interrupt = shield.interrupted().map(drop);
         let result = match (&txn, change) {
             (Some(txn), Some(change)) => Box::pin(change.commit(txn, interrupt)).await.map(Some),
@@ -171,8 +173,11 @@ impl Session {
         // The uses go first: the jobs of a schema change would wait for them.
         if !matches!(result, Err(TxnError::Ambiguous { .. })) {
             uses.decided();
+        } else if let Some(locker) = locker {
+            locker.doubt_until(locker.expiration());
         }
         drop(uses);
+        self.shared.locks.lock().counts.roll_back_to(0);
         self.shared.settings.lock().end_transaction(result.is_ok());
         let ended = if result.is_ok() { &self.counters.commits } else { &self.counters.rollbacks };
         ended.add(u64::from(has_begun));
@@ -195,6 +200,7 @@ impl Session {
         if let Some(waiter) = waiter {
             self.catalog = None;
             // It has committed: whatever its jobs say, the statement is not run again.
+            self.settle_locks().await;
             let done = Box::pin(self.await_schema_change(schema, committed, waiter)).await;
             done.map_err(|e| match block {
                 Block::None => e,
@@ -218,6 +224,7 @@ impl Session {
         }
 
         self.txn = TxnContext::default();
+        self.shared.locks.lock().counts.roll_back_to(0);
         if !self.portals.is_empty() {
             self.portals.retain(|_, p| p.is_held());
         }
@@ -238,6 +245,9 @@ impl Session {
         self.loading.wanted.lacks.check()?;
         if self.shared.sequences.lock().has_restarts() {
             Box::pin(self.publish_restarts()).await?;
+        }
+        if self.must_empty_at_commit() {
+            Box::pin(self.empty_at_commit()).await.map_err(no_retry)?;
         }
         if !self.txn.drop_at_commit.is_empty() {
             let names = std::mem::take(&mut self.txn.drop_at_commit);
@@ -279,6 +289,7 @@ impl Session {
             txn.rollback().await;
         }
         self.shared.sequences.lock().forget_restarts();
+        self.shared.locks.lock().counts.roll_back_to(0);
         self.shared.settings.lock().end_transaction(false);
         Box::pin(context.schema.roll_back()).await;
     }
@@ -287,6 +298,7 @@ impl Session {
         match self.txn.block {
             Block::Explicit => {
                 self.txn.failed = true;
+                self.roll_back_locks(self.txn.savepoints.len());
                 // Without a savepoint nothing can be saved: let the locks go now.
                 if self.txn.savepoints.is_empty()
                     && let Some(txn) = self.txn.txn.take()
@@ -330,6 +342,7 @@ impl Session {
             read_only: self.txn.read_only,
         });
         self.txn.deferred.push_savepoint();
+        self.shared.locks.lock().counts.set_savepoints(self.txn.savepoints.len());
         self.shared.settings.lock().push_savepoint();
     }
 
@@ -352,6 +365,7 @@ impl Session {
         let read_only = self.txn.savepoints[at].read_only;
         self.forget_savepoints(at);
         self.txn.deferred.release_savepoints(at);
+        self.shared.locks.lock().counts.set_savepoints(at);
         self.shared.settings.lock().release_savepoints(at);
 
         // Unlike other settings, READ ONLY ends with the savepoint under which it was set.
@@ -368,6 +382,7 @@ impl Session {
         self.transaction().rollback_to(savepoint)?;
         self.forget_savepoints(at + 1);
         self.txn.deferred.rollback_to_savepoint(at);
+        self.roll_back_locks(at + 1);
         self.shared.settings.lock().rollback_to_savepoint(at);
         self.txn.failed = false;
         self.txn.read_only = read_only;
@@ -386,7 +401,7 @@ impl Session {
     pub(super) async fn recover(&mut self, error: SqlError, first_of_block: bool) -> SqlResult<()> {
         let anew = first_of_block && self.txn.statements == 0 && !self.has_savepoints();
         match error.retry() {
-            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) => Err(error),
+            Retry::Never | Retry::Sequence(_) | Retry::Sleep(_) | Retry::Lock(..) => Err(error),
             Retry::Restart(at) => {
                 if let (Some(txn), Some(e)) = (self.txn.txn.clone(), error.0.txn.clone()) {
                     // The same transaction keeps its locks, and so its place in the queues.

@@ -2,8 +2,9 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{foreign_key, index, locality, policy_column, sequence};
+use super::{foreign_key, index, like, locality, policy_column, sequence};
 use crate::editor::{Editor, undefined_table};
+use catalog::foreign_key::Timing;
 use catalog::rights::Dependents;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexColumn, IndexDescriptor, SequenceDescriptor,
@@ -35,12 +36,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
             .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
     }
-    if create.columns.len() > COLUMNS_MAX {
-        return Err(SqlError::new(
-            SqlState::TOO_MANY_COLUMNS,
-            format!("tables can have at most {COLUMNS_MAX} columns"),
-        ));
-    }
+    check_width(create.columns.len())?;
     let id = edit.new_id().await?;
     let mut table = TableDescriptor {
         name: name.clone(),
@@ -52,7 +48,14 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         ..Default::default()
     };
     edit.schema.created.insert(id);
-    for column in &create.columns {
+    let mut copied = Vec::new();
+    for position in 0..=create.columns.len() {
+        for clause in create.likes.iter().filter(|clause| clause.position == position) {
+            copied.push(like::copy_columns(edit, id, &mut table, clause).await?);
+            check_width(table.columns.len() + create.columns.len() - position)?;
+        }
+
+        let Some(column) = create.columns.get(position) else { break };
         if table.columns.iter().any(|c| c.name == column.name) {
             return Err(SqlError::new(
                 SqlState::DUPLICATE_COLUMN,
@@ -76,7 +79,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     // The primary key first: other indexes name its columns.
     let primary =
         create.constraints.iter().filter(|c| matches!(c, TableConstraint::PrimaryKey { .. })).count();
-    if primary > 1 {
+    if primary + copied.iter().filter(|copied| copied.has_primary_key()).count() > 1 {
         return Err(SqlError::new(
             SqlState::INVALID_TABLE_DEFINITION,
             format!("multiple primary keys for table \"{name}\" are not allowed"),
@@ -84,16 +87,21 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
-        Some(TableConstraint::PrimaryKey { name, columns, include }) => {
-            if !include.is_empty() {
-                return Err(SqlError::unsupported(
-                    "INCLUDE in a primary key is not supported: it holds every column",
-                ));
-            }
-            let index = index::primary_key(edit, &mut table, name.as_deref(), columns).await?;
+        Some(TableConstraint::PrimaryKey { name, columns, include, timing })
+            if *timing != Timing::NotDeferrable =>
+        {
+            table.primary = hidden_primary(edit, &mut table)?;
+            index::add_deferrable_primary_key(edit, &mut table, name.as_deref(), columns, include, *timing)
+                .await?;
+        }
+        Some(TableConstraint::PrimaryKey { name, columns, include, .. }) => {
+            let index = index::primary_key(edit, &mut table, name.as_deref(), columns, include).await?;
             table.primary = index;
         }
-        _ => table.primary = hidden_primary(edit, &mut table)?,
+        _ => match copied.iter().find(|copied| copied.has_primary_index()) {
+            Some(copied) => table.primary = copied.primary_key(edit, &mut table).await?,
+            None => table.primary = hidden_primary(edit, &mut table)?,
+        },
     }
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
@@ -101,8 +109,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
-            TableConstraint::Unique { name, columns, include } => {
-                let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing } => {
+                let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+                (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
+                table.indexes.push(index);
+            }
+            TableConstraint::Exclude { index: written, timing } => {
+                let index = index::exclusion(edit, &mut table, written, *timing).await?;
                 table.indexes.push(index);
             }
             TableConstraint::ForeignKey(_) => {}
@@ -113,6 +126,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             }
         }
     }
+    for copied in &copied {
+        copied.add_rest(edit, &mut table).await?;
+    }
     edit.put_table(id, table).await?;
 
     // Foreign keys come last, since they may refer to the table itself. An empty table leaves nothing to validate later.
@@ -122,6 +138,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         }
     }
     Ok(())
+}
+
+fn check_width(columns: usize) -> SqlResult<()> {
+    if columns <= COLUMNS_MAX {
+        return Ok(());
+    }
+    Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, format!("tables can have at most {COLUMNS_MAX} columns")))
 }
 
 /// Adds a column, with the sequence that SERIAL or IDENTITY makes for it.
@@ -221,6 +244,7 @@ pub async fn check_constraint(
         }
         TableConstraint::PrimaryKey { .. }
         | TableConstraint::Unique { .. }
+        | TableConstraint::Exclude { .. }
         | TableConstraint::ForeignKey(_) => Err(SqlError::internal("a key is not a check")),
     }
 }

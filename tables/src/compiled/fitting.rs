@@ -2,7 +2,7 @@
 
 use super::stored::{bound_insert, contains_nulls, violated_by_some_row};
 use super::table::TableCodec;
-use crate::error::{SqlError, SqlResult, SqlState};
+use crate::error::{SqlError, SqlResult};
 use catalog::job::FitRows;
 use datum::{Datum, EvalContext};
 use kv::reply::Row;
@@ -71,15 +71,16 @@ impl Fitting {
             let row = self.check(stored)?;
             for &tag in &self.indexes {
                 let index = &self.codec.indexes[tag];
-                let (key, value) = (index.codec.encode_key(&row)?, index.codec.encode_value(&row));
-                if !index.unique {
-                    txn.put(key, value).await.map_err(named)?;
-                    continue;
+                for (key, value) in index.entries(&row)? {
+                    if !index.unique {
+                        txn.put(key, value).await.map_err(named)?;
+                        continue;
+                    }
+                    for other in self.codec.elsewhere(tag, &key) {
+                        txn.require_absent(other, tag as u64).await.map_err(named)?;
+                    }
+                    txn.insert(key, value, tag as u64).await.map_err(named)?;
                 }
-                for other in self.codec.elsewhere(tag, &key, &row) {
-                    txn.require_absent(other, tag as u64).await.map_err(named)?;
-                }
-                txn.insert(key, value, tag as u64).await.map_err(named)?;
             }
         }
         txn.end_statement().await.map_err(named)
@@ -89,13 +90,6 @@ impl Fitting {
         let TxnError::ConditionFailed { tag, key } = &error else { return error.into() };
         let Some(index) = self.codec.indexes.get(*tag as usize) else { return error.into() };
 
-        let text = format!("could not create unique index \"{}\"", index.name);
-        let error = self
-            .codec
-            .name_table(SqlError::new(SqlState::UNIQUE_VIOLATION, text).with_constraint(&index.name));
-        match self.codec.describe_key(index, key, &self.ctx) {
-            Some((names, values)) => error.with_detail(format!("Key ({names})=({values}) is duplicated.")),
-            None => error,
-        }
+        self.codec.name_table(index.duplicated(&self.codec.table, Some(key), &self.ctx))
     }
 }
