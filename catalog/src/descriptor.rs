@@ -509,8 +509,8 @@ pub struct TableDescriptor {
     /// SET RESIDENCY ... MODE MONITOR: the call of a policy that is looked at and not followed.
     #[prost(string, optional, tag = "21")]
     pub watched_residency: Option<String>,
-    #[prost(message, optional, tag = "22")]
-    pub residency_change: Option<ResidencyChange>,
+    #[prost(message, optional, boxed, tag = "22")]
+    pub residency_change: Option<Box<ResidencyChange>>,
     /// The last job of SET or DROP RESIDENCY that has succeeded; 0: none is known.
     #[prost(uint64, tag = "150")]
     pub residency_job_id: u64,

@@ -136,10 +136,10 @@ impl TableDescriptor {
 
 /// Whether a table has an index that stands behind `Feature::ComputedIndexes`.
 pub(crate) fn has_gated_index(table: &TableDescriptor) -> bool {
+    let includes = |key: &IndexDescriptor| key.constraint && !key.stored_column_ids.is_empty();
+    let is_primary = |index: &&IndexDescriptor| table.indexes.iter().all(|other| other.id != index.id);
     table.occupied_indexes().any(IndexDescriptor::is_gated)
-        || std::iter::once(&table.primary)
-            .chain(&table.new_primary)
-            .any(|key| !key.stored_column_ids.is_empty())
+        || table.all_indexes().filter(is_primary).any(includes)
 }
 
 #[cfg(test)]

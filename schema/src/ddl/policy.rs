@@ -94,7 +94,7 @@ pub async fn announce(
     };
     let tables = edit.snapshot().tables(database).filter(|(_, table)| follows(table));
     for (id, table) in tables.map(|(id, table)| (id, (**table).clone())).collect::<Vec<_>>() {
-        let residency_change = Some(ResidencyChange { job_id, ..Default::default() });
+        let residency_change = Some(Box::new(ResidencyChange { job_id, ..Default::default() }));
         edit.put_table(id, TableDescriptor { residency_change, ..table }).await?;
     }
     Ok(())

@@ -99,7 +99,7 @@ pub async fn set_residency(
     let job_id = edit.add_job(JobDetails::PlaceRows(details)).await?;
     table.job_ids.push(job_id);
     let generated_sql = Some(generated_sql);
-    table.residency_change = Some(ResidencyChange { job_id, generated_sql, ..Default::default() });
+    table.residency_change = Some(Box::new(ResidencyChange { job_id, generated_sql, ..Default::default() }));
     edit.put_table(id, table).await
 }
 
@@ -155,7 +155,7 @@ pub async fn drop_residency(
     let details = PlaceRows { table_id: id, generated_sql: String::new() };
     let job_id = edit.add_job(JobDetails::PlaceRows(details)).await?;
     table.job_ids.push(job_id);
-    table.residency_change = Some(ResidencyChange { job_id, default_sql, ..Default::default() });
+    table.residency_change = Some(Box::new(ResidencyChange { job_id, default_sql, ..Default::default() }));
     edit.put_table(id, table).await
 }
 

@@ -172,7 +172,7 @@ pub fn begin(table: &mut TableDescriptor, job_id: u64) {
     let is_free = table.residency_change.as_ref().is_none_or(|change| change.job_id == job_id);
     if is_free && module_of(table).is_some() {
         let stage = ResidencyStage::Move as i32;
-        table.residency_change = Some(ResidencyChange { job_id, stage, ..Default::default() });
+        table.residency_change = Some(Box::new(ResidencyChange { job_id, stage, ..Default::default() }));
         table.placed = false;
     }
 }
