@@ -9,6 +9,7 @@
 
 use crate::foreign_key::ForeignKey;
 use crate::policy::{PolicyModuleDescriptor, ResidencyChange};
+use crate::together::{Buckets, Together};
 use datum::{EnumType, SqlType, TypeId};
 use kv::{DomicileId, SurvivalGoal, Timestamp};
 use prost::Message;
@@ -407,7 +408,8 @@ pub struct IndexDescriptor {
     /// Unique within each part only: no other region is asked when a row is written.
     #[prost(bool, tag = "14")]
     pub unique_by_region: bool,
-    /// SHARD BY: the hidden column whose value stands in front of `columns` in its keys. 0: none.
+    /// The column whose value stands in front of `columns` in its keys: the hidden one of SHARD BY, or a distribution column that
+    /// is not the first of `columns`. 0: none.
     #[prost(uint32, tag = "15")]
     pub shard_column_id: u32,
     /// If there are few shard keys: they are the numbers below this, in so many bytes, the most significant first. 0: many.
@@ -415,6 +417,10 @@ pub struct IndexDescriptor {
     pub shard_buckets: u32,
     #[prost(uint32, tag = "17")]
     pub shard_key_bytes: u32,
+    #[prost(message, optional, tag = "310")]
+    pub buckets: Option<Buckets>,
+    #[prost(message, optional, tag = "311")]
+    pub together: Option<Together>,
     #[prost(enumeration = "Direction", tag = "150")]
     pub direction: i32,
     /// It is the primary index of a table without a primary key, and has no name.

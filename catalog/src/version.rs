@@ -6,7 +6,7 @@
 //!
 //! The catalog holds the version in a descriptor of its own, in a format that the previous release refuses to load.
 
-use crate::descriptor::{ClusterDescriptor, Descriptor, DescriptorKind, TableDescriptor};
+use crate::descriptor::{ClusterDescriptor, Descriptor, DescriptorKind, IndexDescriptor, TableDescriptor};
 use crate::job::JobDetails;
 use crate::{CatalogError, reserved, rights};
 use std::fmt;
@@ -126,6 +126,13 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
+    }
+    let is_arranged = |index: &IndexDescriptor| {
+        let has_descending_key = index.constraint && index.columns.iter().any(|key| key.descending);
+        index.buckets.is_some() || index.together.is_some() || has_descending_key
+    };
+    if table.all_indexes().chain(table.other_indexes()).any(is_arranged) {
+        used.push(Feature::TablesTogether);
     }
     if table.rewrite.is_some() {
         used.push(Feature::AlterColumnType);
