@@ -408,8 +408,7 @@ pub struct IndexDescriptor {
     /// Unique within each part only: no other region is asked when a row is written.
     #[prost(bool, tag = "14")]
     pub unique_by_region: bool,
-    /// The column whose value stands in front of `columns` in its keys: the hidden one of SHARD BY, or a distribution column that
-    /// is not the first of `columns`. 0: none.
+    /// The column whose value stands in front of `columns` in its keys: the hidden one of SHARD BY, or the distribution column. 0: none.
     #[prost(uint32, tag = "15")]
     pub shard_column_id: u32,
     /// If there are few shard keys: they are the numbers below this, in so many bytes, the most significant first. 0: many.
@@ -481,8 +480,8 @@ pub struct TableDescriptor {
     pub rewrite: Option<Box<crate::rewrite::Rewrite>>,
     /// The other primary index while ADD PRIMARY KEY runs: the one that is built to replace `primary`, or then the one that
     /// was replaced, which writers keep right for readers at the version before.
-    #[prost(message, optional, tag = "15")]
-    pub new_primary: Option<IndexDescriptor>,
+    #[prost(message, optional, boxed, tag = "15")]
+    pub new_primary: Option<Box<IndexDescriptor>>,
     /// Comment on it and its columns ((column id, text); column 0: the table).
     #[prost(message, repeated, tag = "16")]
     pub comments: Vec<Comment>,
@@ -649,10 +648,14 @@ impl IndexDescriptor {
         !self.over_row_ids && !self.is_leaving()
     }
 
-    /// The columns of its keys: the declared ones, and in front of them the shard key.
+    /// The columns of its keys: the shard key or distribution column, then the other declared ones.
     pub fn key_columns(&self) -> impl Iterator<Item = IndexColumn> {
         let shard = IndexColumn { column_id: self.shard_column_id, ..Default::default() };
-        (self.shard_column_id != 0).then_some(shard).into_iter().chain(self.columns.iter().cloned())
+        let others = self
+            .columns
+            .iter()
+            .filter(|key| self.shard_column_id == 0 || key.column_id != self.shard_column_id);
+        (self.shard_column_id != 0).then_some(shard).into_iter().chain(others.cloned())
     }
     /// Whether it names a column, in its key or by INCLUDE.
     pub fn holds_column(&self, id: u32) -> bool {
@@ -739,7 +742,7 @@ impl TableDescriptor {
     }
     /// The primary index and all others, whatever their state.
     pub fn all_indexes(&self) -> impl Iterator<Item = &IndexDescriptor> {
-        std::iter::once(&self.primary).chain(self.new_primary.iter()).chain(self.indexes.iter())
+        std::iter::once(&self.primary).chain(self.new_primary.as_deref()).chain(self.indexes.iter())
     }
     /// The names and OIDs of its constraints.
     pub fn constraints(&self) -> impl Iterator<Item = (&String, u32)> {
@@ -750,7 +753,7 @@ impl TableDescriptor {
 
     /// The primary index to whose key the entries of `index` refer.
     pub fn primary_of(&self, index: &IndexDescriptor) -> &IndexDescriptor {
-        self.new_primary.as_ref().filter(|p| p.id == index.primary_id).unwrap_or(&self.primary)
+        self.new_primary.as_deref().filter(|p| p.id == index.primary_id).unwrap_or(&self.primary)
     }
     pub fn index(&self, id: u32) -> Option<&IndexDescriptor> {
         self.all_indexes().find(|i| i.id == id)
@@ -766,7 +769,7 @@ impl TableDescriptor {
     }
     /// The column of hidden row ids, if the table has one: the only hidden column whose values no statement gives.
     pub fn row_id(&self) -> Option<u32> {
-        self.row_id_of(&self.primary).or_else(|| self.row_id_of(self.new_primary.as_ref()?))
+        self.row_id_of(&self.primary).or_else(|| self.row_id_of(self.new_primary.as_deref()?))
     }
     /// A primary index that no constraint made is over row ids.
     fn row_id_of(&self, primary: &IndexDescriptor) -> Option<u32> {

@@ -40,7 +40,7 @@ impl TableDescriptor {
 
     /// A table that gets another locality, or another type in its shared prefix, is in another group until the others follow.
     pub fn group(&self) -> Option<Group> {
-        let together = self.primary.together.filter(|together| together.columns > 0)?;
+        let together = self.primary.together.filter(|together| together.columns > 0 && !self.dropped)?;
         let shared = self.primary.key_columns().take(together.columns as usize);
         let columns = shared.map(|key| Some((self.column(key.column_id)?.type_oid, key.descending)));
         Some(Group {
@@ -74,7 +74,7 @@ mod tests {
         let column = |id| ColumnDescriptor { id, type_oid: ty.0, ..Default::default() };
         let primary = IndexDescriptor {
             columns: [1, 2].map(|column_id| IndexColumn { column_id, ..Default::default() }).into(),
-            shard_column_id: if column_id == 1 { 0 } else { column_id },
+            shard_column_id: column_id,
             buckets: Some(Buckets { count, columns: 1, ranges: 1 }),
             together: Some(Together { role: Role::Distributed as i32, columns: 1, ..Default::default() }),
             ..Default::default()

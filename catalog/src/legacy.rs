@@ -127,7 +127,7 @@ mod tests {
         DescriptorKind::Table(TableDescriptor {
             columns: vec![column("added"), column("........pg.dropped.2........")],
             primary: IndexDescriptor { id: 2, ..Default::default() },
-            new_primary: Some(index(new_primary_id, "")),
+            new_primary: Some(index(new_primary_id, "").into()),
             indexes: vec![index(4, "built"), index(5, "")],
             ..Default::default()
         })

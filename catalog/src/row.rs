@@ -10,7 +10,8 @@
 //!
 //! row          = format u8, then for each column by ascending id: id as difference to the last (varint), datum
 //! ```
-//! The key columns of a table with SHARD BY begin with the shard key, a hidden generated column.
+//! The key columns of a table with SHARD BY begin with the shard key, a hidden generated column. In an index with buckets, two bytes
+//! stand before the key columns (`bucket`).
 //!
 //! An index of a REGIONAL BY ROW table has a part in each region: the row's region column chooses the domicile in the key, and is
 //! read from there, so it is in no value.
@@ -18,6 +19,7 @@
 //! A row is a slice of datums by position in `TableDescriptor::columns`. NULL columns are left out of a value unless the
 //! column has a `missing_value`, which an absent column reads as.
 
+pub mod bucket;
 mod column;
 mod fields;
 mod layout;
@@ -27,6 +29,7 @@ pub use fields::Fields;
 pub use layout::Layout;
 
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
+use bucket::Bucketing;
 use datum::{Datum, EnumType, TypeId, key, value_format};
 use kv::{Bytes, DomicileId, Key, Span};
 use std::sync::Arc;
@@ -95,9 +98,11 @@ pub struct IndexCodec {
     /// Position of the column that chooses the part, if there are several.
     region: Option<usize>,
     unique: bool,
-    /// The declared columns, and in front of them the shard key if there is one.
+    /// As `IndexDescriptor::key_columns`.
     pub key_columns: Vec<KeyColumn>,
+    declared: Vec<KeyColumn>,
     has_shard_key: bool,
+    bucketing: Option<Arc<Bucketing>>,
     /// Primary key columns appended to the key (always for a secondary index that is not unique, else only beside NULL).
     suffix: Vec<KeyColumn>,
     /// Columns of the value by ascending id: (column id, position, keeps explicit NULLs).
@@ -136,6 +141,13 @@ impl IndexCodec {
             })
         };
         let key_columns = index.key_columns().map(key_column).collect::<Result<Vec<_>, _>>()?;
+        let declared = index.columns.iter().cloned().map(key_column).collect::<Result<Vec<_>, _>>()?;
+        let bucketing = index.buckets.map(|buckets| {
+            let why = || format!("the buckets of index \"{}\" do not fit its key", index.name);
+            let made = Bucketing::new(buckets.count, buckets.columns, &key_columns).map(Arc::new);
+            made.ok_or_else(|| CatalogError::MalformedDescriptor { id: table_id, why: why() })
+        });
+        let bucketing = bucketing.transpose()?;
         let primary = table.primary_of(index).key_columns().map(key_column).collect::<Result<Vec<_>, _>>()?;
         let region = match index.partitions.is_empty() {
             true => None,
@@ -206,7 +218,9 @@ impl IndexCodec {
             region,
             unique: index.unique,
             key_columns,
-            has_shard_key: index.shard_column_id != 0,
+            declared,
+            has_shard_key: index.policy_column_id() != 0,
+            bucketing,
             suffix,
             value_columns,
             missing,
@@ -220,6 +234,10 @@ impl IndexCodec {
     }
     /// The key's columns as the table's definition names them.
     pub fn declared_columns(&self) -> &[KeyColumn] {
+        &self.declared
+    }
+    /// The key's columns without the one that a policy fills.
+    pub fn given_columns(&self) -> &[KeyColumn] {
         &self.key_columns[usize::from(self.has_shard_key)..]
     }
     /// One, or one for each region.
@@ -232,7 +250,7 @@ impl IndexCodec {
     }
     /// The part that holds a key, and the key's columns.
     pub fn split<'k>(&self, key: &'k [u8]) -> Option<(&Part, &'k [u8])> {
-        self.parts.iter().find_map(|p| Some((p, key.strip_prefix(&p.prefix[..])?)))
+        Some((self.parts.iter().find(|p| key.starts_with(&p.prefix))?, key.get(self.columns_at()..)?))
     }
 
     /// Whether a column of an entry's key is NULL, so that a unique index allows the same columns again.
@@ -244,7 +262,7 @@ impl IndexCodec {
     /// Keys with the same columns in the other parts.
     pub fn elsewhere(&self, key: &[u8]) -> impl Iterator<Item = Key> {
         let own = self.split(key);
-        let columns = own.map_or(&[][..], |o| o.1);
+        let columns = key.get(kv::key::INDEX_PREFIX_LEN..).unwrap_or_default();
         let other = move |p: &&Part| own.is_some_and(|(own, _)| own.prefix != p.prefix);
         self.parts.iter().filter(other).map(move |p| Key::from([&p.prefix[..], columns].concat()))
     }
@@ -322,6 +340,9 @@ impl IndexCodec {
             for column in &self.suffix {
                 column.encode(out, &row[column.position]);
             }
+        }
+        if let Some(bucketing) = &self.bucketing {
+            bucketing.insert(out, start)?;
         }
         if out.len() - start > INDEX_KEY_BYTES_MAX {
             return Err(CatalogError::ValueTooLong {

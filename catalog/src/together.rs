@@ -12,6 +12,10 @@ use prost::Message;
 
 /// Buckets of one index at most.
 pub const BUCKETS_MAX: u32 = 2_048;
+/// A new index begins with so many ranges at most.
+pub const FIRST_RANGES_MAX: u32 = 256;
+/// The buckets of a distributed table that does not say how many it has, as in Citus.
+pub const SHARDS_DEFAULT: u32 = 32;
 /// The group of distributed tables that name none. Only those with one type and one number of buckets are cut alike.
 pub const DEFAULT_GROUP: u32 = 0;
 
@@ -26,6 +30,13 @@ pub struct Buckets {
     /// A new index is cut into so many ranges of whole buckets.
     #[prost(uint32, tag = "3")]
     pub ranges: u32,
+}
+
+impl Buckets {
+    /// With a range for each bucket, as far as that is allowed.
+    pub fn cut(count: u32, columns: u32) -> Buckets {
+        Buckets { count, columns, ranges: count.min(FIRST_RANGES_MAX) }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]

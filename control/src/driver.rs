@@ -3,16 +3,17 @@
 
 use crate::domiciles::ROOT_RANGE;
 use crate::error::ControlResult;
+use crate::groups::Groups;
 use crate::leases::Held;
 use crate::pins;
 use crate::registry::{self, Order};
 use crate::view::{LocalCells, NEVER, View};
 use cell::{
     node::Cell,
-    placement::{Advice, LeaseMove, advise_leases},
+    placement::{Advice, LeaseMove, advise_leases_together, matching_ranges},
 };
 use kv::{
-    RangeDescriptor, RangeId, Request, StoreId,
+    DomicileId, RangeDescriptor, RangeId, Request, StoreId,
     request::{AdminChangeReplicas, AdminTransferLease},
 };
 use std::time::Duration;
@@ -96,11 +97,12 @@ struct Driver {
     /// When a second read found the same ranges. The first may have come before a change was published.
     confirmed: Option<Instant>,
     evened: Instant,
+    groups: Groups,
 }
 
 impl Driver {
     fn new() -> Driver {
-        Driver { last: None, confirmed: None, evened: Instant::now() }
+        Driver { last: None, confirmed: None, evened: Instant::now(), groups: Groups::default() }
     }
 
     /// Adds the ranges to a view, and acts on it.
@@ -122,7 +124,7 @@ impl Driver {
             tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
         }
         if self.evened.elapsed() >= EVEN_EVERY {
-            move_leases(db, &view).await?;
+            move_leases(db, &view, &mut self.groups).await?;
             self.evened = Instant::now();
         }
 
@@ -166,11 +168,18 @@ async fn move_replicas(db: &Db, view: &View) -> ControlResult<usize> {
 }
 
 /// Moves the leases that placement advises.
-async fn move_leases(db: &Db, view: &View) -> ControlResult<()> {
+async fn move_leases(db: &Db, view: &View, groups: &mut Groups) -> ControlResult<()> {
     let pins = pins::read(db).await?;
     let cpu_percent =
         view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
-    let moves = advise_leases(&view.held_leases(|range| pins.of(range)), cpu_percent);
+    let leases = view.held_leases(|range| pins.of(range));
+
+    // Ranges match only within a domicile that has several.
+    let may_match = leases
+        .windows(2)
+        .any(|two| two[0].domicile == two[1].domicile && two[0].domicile != DomicileId::SYSTEM);
+    let sets = if may_match { matching_ranges(&view.ranges, groups.spans(db).await?) } else { Vec::new() };
+    let moves = advise_leases_together(&leases, &sets, cpu_percent);
 
     let transfer = |LeaseMove { range, from, to, why }| async move {
         let descriptor = view.ranges.iter().find(|r| r.id() == range).expect("the lease is of this view");

@@ -26,6 +26,7 @@ pub mod domiciles;
 pub mod view;
 mod leases;
 mod pins;
+mod groups;
 pub mod driver;
 mod lineage;
 pub mod seam;

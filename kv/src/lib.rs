@@ -26,6 +26,7 @@ pub mod write_block;
 pub mod intent_page;
 pub mod sort;
 pub mod span;
+pub mod split;
 pub mod staged;
 pub mod task;
 pub mod timestamp;

@@ -125,12 +125,14 @@ impl LocalCluster {
             stores.raise_version()?;
             let identity = stores.identity.clone().expect("just written, or read before");
             let store_id = StoreId(identity.store_id);
+            let db = client(senders[&place.region].clone(), &clock, &place.region);
             let mut config = CellConfig {
                 disk_reserve_bytes: DISK_RESERVE_BYTES,
                 travel: Some(policies[&place.region].clone()),
+                splits: Some(schema::cuts::GroupSplits::new(db.clone())),
                 programs: Some(Arc::new(crate::programs::Programs)),
                 task_host: Some(crate::sql::task_host(
-                    client(senders[&place.region].clone(), &clock, &place.region),
+                    db,
                     &dir.join(&place.region).join(&place.zone),
                     crate::queries::shared_memory(0),
                 )),

@@ -103,6 +103,7 @@ impl CellPolicies for CellSettings {
             collect_after: self.collect_after,
             split_bytes: self.split_bytes,
             travel: Some(TravelPolicies::new(db.clone())),
+            splits: Some(schema::cuts::GroupSplits::new(db.clone())),
             programs: Some(Arc::new(crate::programs::Programs)),
             task_host: Some(sql::task_host(db.clone(), &self.store, self.query_memory.clone())),
             ..config

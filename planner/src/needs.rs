@@ -9,6 +9,7 @@ use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
+use crate::parse::distribute::{Colocation, Distribution};
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
 use Target::*;
@@ -105,6 +106,9 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
     match command {
         Session::LockTable { tables, .. } => tables.iter().map(Read).collect(),
         Session::CheckTable { tables } => tables.iter().map(|name| Own(Relation(name))).collect(),
+        Session::Split(split) => vec![Own(Relation(&split.relation))],
+        // Its query has a proof of its own, and so has the change of each table.
+        Session::Citus(_) => vec![],
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load => vec![Superuser("load a library")],
         // The inner statement has a plan and a proof of its own.
@@ -160,7 +164,9 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
 
         Ddl::CreateTable(table) => {
             let parents = table.constraints.iter().filter_map(parent);
-            and(Create(&table.name), parents.map(|parent| Refer { parent, created: Some(&table.name) }))
+            let referred = parents.map(|parent| Refer { parent, created: Some(&table.name) });
+            let interleaved = table.layout.interleave.iter().map(|clause| Own(Relation(&clause.parent)));
+            and(Create(&table.name), referred.chain(interleaved))
         }
         // The query has a plan and a proof of its own.
         Ddl::CreateTableAs(table) => vec![Create(&table.name)],
@@ -237,6 +243,9 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         AlterTable::AlterIdentity { options, .. } => of_sequence(options).into_iter().collect(),
         AlterTable::SetSchema { to } => vec![CreateIn(to)],
         AlterTable::Owner { to } => vec![GiveTo(table, to)],
+        AlterTable::Distribute(Distribution::ByColumn { colocation: Colocation::With(other), .. }) => {
+            vec![Own(Relation(other))]
+        }
         AlterTable::DropColumn { .. }
         | AlterTable::AlterColumnType { .. }
         | AlterTable::SetDefault { .. }
@@ -251,6 +260,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::RenameColumn { .. }
         | AlterTable::RenameConstraint { .. }
         | AlterTable::SetLocality(_)
+        | AlterTable::Distribute(_)
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)
         | AlterTable::NoEffect { .. } => vec![],

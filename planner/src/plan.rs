@@ -186,6 +186,10 @@ pub struct IndexSpan {
 }
 
 impl IndexSpan {
+    /// How many of the index's first columns have single values in each of its runs of keys.
+    pub fn fixed_columns(&self) -> usize {
+        self.columns.iter().take_while(|constraint| !constraint.is_range()).count()
+    }
     pub fn constraints(&self) -> impl Iterator<Item = &ColumnConstraint> {
         self.region.iter().chain(&self.columns)
     }

@@ -58,7 +58,8 @@ pub(crate) async fn claim(txn: &Transaction, domiciles: &[DomicileId]) -> SqlRes
 /// Gives the indexes of a table the parts that its database has now; says whether that changed something.
 pub(crate) fn repartition(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> bool {
     let (parts, mut changed) = (database.partitions(), false);
-    let indexes = std::iter::once(&mut table.primary).chain(&mut table.new_primary).chain(&mut table.indexes);
+    let indexes =
+        std::iter::once(&mut table.primary).chain(table.new_primary.as_deref_mut()).chain(&mut table.indexes);
     for index in indexes.filter(|i| !i.partitions.is_empty() && i.partitions != parts) {
         index.partitions.clone_from(&parts);
         changed = true;

@@ -3,6 +3,7 @@
 //! ```text
 //! rows      descriptors, names and locks as they are stored
 //! cache     the catalog in a router's memory
+//! cuts      where ranges are split on request, and for tables that belong together
 //! lease     which transactions use which objects
 //! publish   commits descriptors, and waits for the users of the old ones
 //! jobs      changes that need the stored rows
@@ -19,6 +20,7 @@ mod change;
 pub mod domiciles;
 mod rows;
 pub mod cache;
+pub mod cuts;
 mod lease;
 mod publish;
 mod estimate;

@@ -1,6 +1,7 @@
 //! Wires the parts of the catalog together for one router.
 
 use crate::cache::CatalogCache;
+use crate::cuts::NewCuts;
 use crate::ddl;
 use crate::editor::{Desk, Editor, IdAllocator, Run};
 use crate::jobs::{Jobs, Wish};
@@ -146,13 +147,18 @@ impl CatalogStore for KvCatalogStore {
         waiter: &'a Waiter,
     ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
+            let is_temporary =
+                |schema_id| self.current().is_some_and(|catalog| catalog.is_temporary(schema_id));
+            let cuts = NewCuts::of(&schema.changes(), &schema.cuts, is_temporary);
+            let cut = cuts.split(&self.db).await;
             let finished = self.jobs.finish(&schema.jobs.keys().copied().collect::<Vec<_>>(), waiter).await;
             for id in schema.come_home.iter().copied().collect::<Vec<_>>() {
                 if let Some(database) = self.cache.refresh().await?.database_by_id(id) {
                     ddl::come_home(&*self.domiciles, database).await?;
                 }
             }
-            finished
+            finished.and(cut)?;
+            cuts.align(&self.db, &self.cache).await
         })
     }
 

@@ -35,6 +35,8 @@ pub struct SchemaTransaction {
     pub(crate) attached: Attachments,
     /// Databases whose rows must not have copies in other regions any more when the client hears that it is done.
     pub come_home: OrdSet<u32>,
+    /// Where ranges of the changed tables are to begin after the commit.
+    pub cuts: OrdSet<kv::Key>,
 }
 
 /// A committed catalog, and the same with the edits.

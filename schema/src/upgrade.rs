@@ -122,7 +122,8 @@ fn relation_names(descriptor: &mut Descriptor) -> Vec<&mut String> {
 
     let mut names = Vec::new();
     while let Some(shape) = next {
-        let indexes = shape.indexes.iter_mut().chain(&mut shape.new_primary).chain([&mut shape.primary]);
+        let indexes =
+            shape.indexes.iter_mut().chain(shape.new_primary.as_deref_mut()).chain([&mut shape.primary]);
         names.extend(indexes.map(|index| &mut index.name).chain([&mut shape.name]));
         next = shape.rewrite.as_mut().map(|rewrite| &mut rewrite.other);
     }

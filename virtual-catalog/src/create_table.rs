@@ -1,7 +1,7 @@
 //! SHOW CREATE TABLE: the statements that make a table like this one, without its rows, owner and grants.
 
 use super::locality::locality_clause;
-use super::{foreign_keys, policies, print, relations};
+use super::{foreign_keys, policies, print, relations, together};
 use catalog::{ColumnDescriptor, SequenceDescriptor, TableDescriptor};
 use datum::TypeId;
 use datum::functions::string_any::{quote_ident, quote_literal};
@@ -24,6 +24,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
     let shown = |c: &&ColumnDescriptor| {
         c.is_public() && Some(c.id) != table.row_id() && (!is_filled(c) || is_named(c))
     };
+    let clauses = together::Clauses::new(catalog, table);
     let mut out = Vec::new();
     let mut owners = Vec::new();
     let mut elements = Vec::new();
@@ -41,7 +42,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         elements.push(column_definition(&column, serial, sequence));
     }
     for key in relations::key_constraints(table).filter(|i| i.is_public()) {
-        let definition = print::key_constraint(table, key);
+        let definition = clauses.definition(key, &print::key_constraint(table, key));
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&key.name)));
     }
     for check in &table.checks {
@@ -49,6 +50,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&check.name)));
     }
     let place = [
+        clauses.of_table(catalog),
         policies::clause(catalog, table, Purpose::ShardKey),
         locality_clause(catalog, table),
         policies::clause(catalog, table, Purpose::Region),
@@ -57,12 +59,13 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
     if let Some(call) = policies::watched(catalog, table) {
         out.push(format!("ALTER TABLE {name} SET RESIDENCY {call} MODE MONITOR"));
     }
+    out.extend(clauses.citus_call(catalog, &name));
     out.extend(owners);
     for index in table.indexes.iter().filter(|i| i.is_public() && !i.constraint) {
-        out.push(print::index_definition(&name, table, index));
+        out.push(clauses.definition(index, &print::index_definition(&name, table, index)));
     }
     // After the indexes, since a foreign key may refer to one of its own table.
-    for key in &table.foreign_keys {
+    for key in table.foreign_keys.iter().filter(|key| clauses.implied_key() != Some(*key)) {
         let definition = foreign_keys::definition(catalog, table, key);
         out.extend(
             definition

@@ -20,6 +20,7 @@
 //! statistics          what ANALYZE has found
 //! statements          what has run, how long it took, and by which plan
 //! time_zones          their names and abbreviations
+//! together            buckets and groups of tables
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
 //! privileges          has_*_privilege
@@ -56,6 +57,7 @@ mod sources;
 mod statistics;
 mod statements;
 mod time_zones;
+mod together;
 mod types;
 
 #[cfg(test)]
@@ -178,6 +180,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             relations::pg_stat_indexes(rows, catalog);
         }
         "pg_extension" => built_in::pg_extension(rows, catalog),
+        "citus_tables" => together::citus_tables(rows, catalog),
         "pg_authid" => roles::pg_authid(rows, catalog),
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),

@@ -28,11 +28,11 @@ pub const PRIVILEGES: [(u32, char, &str); 12] = [
     (privilege::CONNECT, 'c', "CONNECT"),
 ];
 
-fn column_name(table: &TableDescriptor, id: u32) -> String {
+pub fn column_name(table: &TableDescriptor, id: u32) -> String {
     table.column(id).map_or_else(String::new, |c| quote_ident(&c.name))
 }
 /// The columns of an index that order its keys, with what differs from ascending order with NULLs last.
-fn key_columns(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<String> {
+pub fn key_columns(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<String> {
     let options = |descending: bool, reversed: bool| match (descending, reversed) {
         (false, false) => "",
         (false, true) => " NULLS FIRST",

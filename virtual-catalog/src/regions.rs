@@ -4,6 +4,7 @@ use super::cluster::RangeRow;
 use super::definition::{Rows, row, texts};
 use super::locality::locality;
 use super::policies;
+use super::together::GroupIds;
 use catalog::{DatabaseDescriptor, IndexDescriptor};
 use kv::key::{Redacted, index_span};
 use kv::{DomicileId, SurvivalGoal};
@@ -45,7 +46,10 @@ pub fn regions(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let snapshot = &catalog.snapshot;
     for (database_id, database) in snapshot.databases() {
+        let groups = GroupIds::new(catalog, database_id);
         for (id, table) in snapshot.tables(database_id) {
+            let shared =
+                table.shared_columns().into_iter().filter_map(|id| Some(table.column(id)?.name.clone()));
             let schema = snapshot.schema_name(table.schema_id).unwrap_or_default();
             let state = if table.new_primary.is_some() { "changing" } else { "public" };
             let (residency, watched) = policies::residency(catalog, table);
@@ -53,6 +57,8 @@ pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 database: &database.name, schema_name: &schema, table_name: &table.name, table_id: id,
                 locality: locality(catalog, table), state: state,
                 residency: residency, watched_residency: watched,
+                buckets: table.primary.buckets.map(|buckets| buckets.count.cast_signed()),
+                group_id: groups.of(table), group_columns: groups.of(table).map(|_| texts(shared)),
             });
         }
     }

@@ -67,7 +67,7 @@ impl IndexCodec {
     /// Where a column of a whole number lies in every key, if it and all before it are such columns and none of them is NULL.
     pub fn fixed_key_place(&self, position: usize) -> Option<FixedKeyPlace> {
         let mut tags = Vec::new();
-        let mut at = kv::key::INDEX_PREFIX_LEN;
+        let mut at = self.columns_at();
         for column in self.key_columns.iter().chain(&self.suffix) {
             let width = match column.ty {
                 _ if column.descending => return None,

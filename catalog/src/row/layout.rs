@@ -29,6 +29,7 @@ impl Layout {
             unique: index.unique,
             columns: index.columns.clone(),
             shard_column_id: index.shard_column_id,
+            buckets: index.buckets,
             ..Default::default()
         };
         let read = IndexDescriptor {

@@ -119,7 +119,7 @@ impl Inner {
         tokio::spawn(async move {
             let done = match slot.replica.split_key().await {
                 Ok(Some(key)) => match self.fill_range_ids().await {
-                    Ok(()) => self.split(&slot, key).await.map_err(|e| e.to_string()).map(|()| true),
+                    Ok(()) => self.split_near(&slot, key).await.map_err(|e| e.to_string()).map(|()| true),
                     Err(e) => Err(e.to_string()),
                 },
                 Ok(None) => Ok(false),

@@ -22,6 +22,7 @@ pub mod collect;
 pub mod counts;
 mod fence;
 mod idle;
+mod large_ranges;
 pub mod maintain;
 mod outsiders;
 pub mod persist;
@@ -170,6 +171,8 @@ pub struct CellConfig {
     pub sleep_after: Duration,
     /// Says which rows may leave their region; `None`: all.
     pub travel: Option<Arc<dyn TravelPolicy>>,
+    /// Says where a large range is cut; `None`: in its middle.
+    pub splits: Option<Arc<dyn kv::split::SplitPolicy>>,
     /// Runs the programs that ride in scans. Without it, the cell answers with rows.
     pub programs: Option<Arc<dyn ProgramRunner>>,
     pub program_limits: ProgramLimits,
@@ -218,6 +221,7 @@ impl CellConfig {
             collect_every: collect::EVERY,
             sleep_after: idle::SLEEP_AFTER,
             travel: None,
+            splits: None,
             programs: None,
             program_limits: ProgramLimits::default(),
             task_host: None,

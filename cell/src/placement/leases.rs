@@ -21,7 +21,7 @@ const GAP_PERCENT: u32 = 30;
 /// Two cells' work fits into one up to this sum. The distance to `BUSY_PERCENT` keeps leases from going back and forth.
 const FITS_PERCENT: u32 = 60;
 /// Moves of one round.
-const MOVES_MAX: usize = 32;
+pub(super) const MOVES_MAX: usize = 32;
 
 /// A lease that is in force.
 #[derive(Clone, Debug)]

@@ -3,17 +3,20 @@
 //!
 //! ```text
 //! leases.rs   which leases should move
+//! together.rs which of them move together
 //! target.rs   where the replicas should lie
 //! step.rs     the next change on the way there, such that no moment survives less than both its ends
 //! here        who comes first: lost replicas, then wrong places, then the balance; who should lead
 //! ```
 
 mod leases;
+mod together;
 mod step;
 mod target;
 
 pub use leases::{HeldLease, LeaseMove, advise_leases};
 pub use target::Survival;
+pub use together::{advise_leases_together, matching_ranges};
 
 use kv::{DomicileDescriptor, RangeDescriptor, RangeId, ReplicaChange, ReplicaKind, StoreId, SurvivalGoal};
 use std::collections::BTreeMap;

@@ -95,6 +95,15 @@ impl Replica {
         Ok(Some(middle))
     }
 
+    /// One of the range's first keys from `start` on, if it has any to speak of.
+    pub(crate) async fn key_from(&self, start: kv::Key) -> Result<Option<kv::Key>, KvError> {
+        let end = self.descriptor().span.end.clone();
+        if start >= end {
+            return Ok(None);
+        }
+        Ok(self.measure(Span::new(start, end), 0).await.map_err(corrupt)?.1)
+    }
+
     async fn measure(&self, span: Span, stop_at: u64) -> Result<(u64, Option<kv::Key>), StoreError> {
         let snapshot = self.shared.state.snapshot();
         self.shared.blocking.run(move || txn::background::paced(|| measure(&*snapshot, &span, stop_at))).await

@@ -8,6 +8,7 @@ mod hooked_store;
 mod assertions;
 mod collect;
 mod placement;
+mod placement_leases;
 mod past_reads;
 mod raft_executor;
 mod raft_leases;

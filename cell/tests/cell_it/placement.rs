@@ -10,7 +10,9 @@
 //! place                                    where a new range would lie, the first to lead first
 //! lead                                     who should lead each range
 //! ```
+//! `placement_leases` has the commands about leases.
 
+use super::placement_leases::Leases;
 use cell::placement::{Advice, CHANGES_MAX, CellState, Standing, Survival, advise, leaders, place, survives};
 use kv::{DomicileDescriptor, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId, SurvivalGoal};
 use proptest::prelude::*;
@@ -24,6 +26,7 @@ struct World {
     cells: Vec<CellState>,
     ranges: Vec<RangeDescriptor>,
     domicile: DomicileDescriptor,
+    leases: Leases,
 }
 
 fn range(id: u64, voters: &[u64], readers: &[u64]) -> RangeDescriptor {
@@ -196,7 +199,7 @@ impl World {
                 };
                 return self.ranges.iter().map(line).collect();
             }
-            other => panic!("no command {other}"),
+            _ => return self.leases.command(&words),
         }
         String::new()
     }
@@ -287,7 +290,7 @@ prop_compose! {
             non_voters: reads,
             ..Default::default()
         };
-        World { cells, ranges, domicile }
+        World { cells, ranges, domicile, ..Default::default() }
     }
 }
 

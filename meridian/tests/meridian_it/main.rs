@@ -6,6 +6,7 @@
 
 mod applications;
 mod backends;
+mod buckets;
 mod cluster;
 mod column_types;
 mod cost;
@@ -38,6 +39,7 @@ mod shortcuts;
 mod sql;
 mod statistics;
 mod statements;
+mod together;
 mod turns;
 
 use std::cell::RefCell;

@@ -146,6 +146,10 @@ impl Binder<'_> {
                         tables.iter().try_for_each(|name| self.relation(name).map(drop))?;
                     }
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,
+                    Session::Split(split) => {
+                        split.query.iter().try_for_each(|query| self.parameters_of(query))?
+                    }
+                    Session::Citus(call) => self.parameters_of(&call.query)?,
                     _ => {}
                 }
                 PlanKind::Session(session)

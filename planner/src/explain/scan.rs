@@ -35,7 +35,7 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
         let columns = index.into_iter().flat_map(|i| i.key_columns());
         let name = |id: u32| t.column(id).map_or("?", |c| &c.name);
         let shown =
-            |(_, k): &(_, catalog::IndexColumn)| index.is_some_and(|i| i.shard_column_id != k.column_id);
+            |(_, k): &(_, catalog::IndexColumn)| index.is_some_and(|i| i.policy_column_id() != k.column_id);
         let keys = span.columns.iter().zip(columns).filter(shown);
         let parts: Vec<String> = keys.map(|(c, k)| constraint(name(k.column_id), c)).collect();
         parts.join(" AND ")
@@ -45,8 +45,11 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     if !conditions.is_empty() {
         node.add("Index Cond", conditions.join(" OR "));
     }
-    if index.is_some_and(|i| i.shard_column_id != 0) {
+    if index.is_some_and(|i| i.policy_column_id() != 0) {
         node.add("Shards", shards(scan));
+    }
+    if let Some(buckets) = index.and_then(|i| i.buckets) {
+        node.add("Buckets", read_buckets(scan, buckets));
     }
     if let Some(index) = index.filter(|i| !i.partitions.is_empty()) {
         node.add("Regions", regions(scan, index));
@@ -91,6 +94,18 @@ fn shards(scan: &Scan) -> String {
         None | Some(0) => "all".to_owned(),
         Some(1) => "one".to_owned(),
         Some(several) => format!("{several} at most"),
+    }
+}
+/// In how many buckets a scan looks.
+fn read_buckets(scan: &Scan, buckets: catalog::together::Buckets) -> String {
+    let hashed = buckets.columns as usize;
+    let is_equal = |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(_) | ColumnConstraint::IsNull);
+    match &scan.spans[..] {
+        spans if spans.iter().any(|span| span.fixed_columns() < hashed) => {
+            format!("all {}{}", buckets.count, if scan.ordered { ", merged" } else { "" })
+        }
+        [span] if span.columns[..hashed].iter().all(is_equal) => format!("one of {}", buckets.count),
+        _ => format!("one of {} for each value", buckets.count),
     }
 }
 /// Where a scan of rows that say their region looks, and how.

@@ -2,6 +2,8 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 use super::ast::{Expr, Statement, TypeName};
+use super::distribute::{CitusCall, Distribution, Split};
+use super::layout::{KeyLayout, TableLayout};
 use catalog::foreign_key::{Action, Timing};
 use datum::functions::string_any::quote_ident;
 use datum::operator_class::OperatorClass;
@@ -335,6 +337,7 @@ pub struct CreateTable {
     pub residency: Option<PolicyCall>,
     /// SHARD BY: the module that says where in the table a row lies.
     pub shard_by: Option<PolicyCall>,
+    pub layout: TableLayout,
 }
 
 #[derive(Clone, Debug)]
@@ -384,11 +387,13 @@ pub enum TableConstraint {
     PrimaryKey {
         name: Option<String>,
         columns: Vec<String>,
+        layout: KeyLayout,
         include: Vec<String>,
     },
     Unique {
         name: Option<String>,
         columns: Vec<String>,
+        layout: KeyLayout,
         include: Vec<String>,
     },
     /// `using_index`: ALTER TABLE ... ADD CONSTRAINT ... USING INDEX.
@@ -511,6 +516,8 @@ pub enum AlterTable {
         to: String,
     },
     SetLocality(LocalityClause),
+    /// What a function of Citus does.
+    Distribute(Distribution),
     /// SET RESIDENCY; `monitor`: the policy is looked at and not followed.
     SetResidency {
         call: PolicyCall,
@@ -552,6 +559,7 @@ pub struct CreateIndex {
     pub if_not_exists: bool,
     pub unique: bool,
     pub concurrently: bool,
+    pub layout: KeyLayout,
     pub columns: Vec<IndexColumnDef>,
     pub include: Vec<String>,
 }
@@ -765,6 +773,8 @@ pub enum Session {
     CheckTable {
         tables: Vec<ObjectName>,
     },
+    Split(Box<Split>),
+    Citus(Box<CitusCall>),
     Checkpoint,
     Load,
     ShowJobs,

@@ -6,11 +6,13 @@ mod analyze;
 mod as_of;
 pub mod ast;
 pub mod ddl;
+pub mod distribute;
 mod dml;
 mod expr;
 mod foreign_key;
 mod grant;
 mod ignored;
+pub mod layout;
 mod lexer;
 pub mod normal_form;
 mod parser;
@@ -120,7 +122,7 @@ impl Parser<'_> {
             let SetExpr::Select(select) = &mut query.body else {
                 return Ok(StatementKind::Query(Box::new(query)));
             };
-            let Some(name) = select.into.take() else { return Ok(StatementKind::Query(Box::new(query))) };
+            let Some(name) = select.into.take() else { return self.query_or_citus_call(query, first) };
             // SELECT INTO is CREATE TABLE AS.
             let query = Box::new(Statement {
                 text: self.text_since(start).into(),
@@ -138,6 +140,9 @@ impl Parser<'_> {
         }
         if self.is("copy") {
             return Ok(StatementKind::Copy(Box::new(self.copy()?)));
+        }
+        if let Some(split) = self.split_statement()? {
+            return Ok(StatementKind::Session(Box::new(split)));
         }
         if let Some(ddl) = self.schema_statement()? {
             return Ok(StatementKind::Ddl(Box::new(ddl)));

@@ -2,6 +2,7 @@
 
 use super::ast::*;
 use super::ddl::*;
+use super::layout::KeyLayout;
 use super::lexer::Tok;
 use super::parser::Parser;
 use super::types::{resolve_or_defer, resolve_type};
@@ -288,7 +289,7 @@ impl Parser<'_> {
     }
 
     fn operator_class(&mut self) -> Result<Option<&'static OperatorClass>> {
-        if !self.is_name() || self.is("nulls") {
+        if !self.is_name() || self.is_any(&["nulls", "hash"]) {
             return Ok(None);
         }
 
@@ -314,7 +315,8 @@ impl Parser<'_> {
                 return Err(PlanError::not_supported(format!("access method \"{method}\"")).at(at));
             }
         }
-        let columns = self.paren_list(|p| {
+        let mut layout = KeyLayout::default();
+        let columns = self.key_list(&mut layout, |p| {
             let at = p.at();
             let expr = p.restricted_expr()?;
             if let ExprKind::Collate { collation, .. } = &expr.kind {
@@ -352,10 +354,11 @@ impl Parser<'_> {
             return Err(PlanError::not_supported("NULLS NOT DISTINCT").at(self.at()));
         }
         self.eat_all(&["nulls", "distinct"]);
-        self.storage_parameters()?;
+        self.key_parameters(&mut layout)?;
         if self.eat("tablespace") {
             self.tablespace()?;
         }
+        self.split_clause(&mut layout)?;
         if self.is("where") {
             return Err(PlanError::not_supported("a partial index").at(self.at()));
         }
@@ -365,6 +368,7 @@ impl Parser<'_> {
             if_not_exists,
             unique,
             concurrently,
+            layout,
             columns,
             include,
         }))

@@ -2,6 +2,7 @@
 
 use super::ast::*;
 use super::ddl::*;
+use super::layout::{KeyLayout, TableLayout};
 use super::lexer::Tok;
 use super::parser::Parser;
 use super::stored::{column_names, rename_columns};
@@ -55,6 +56,7 @@ impl Parser<'_> {
             locality: None,
             residency: None,
             shard_by: None,
+            layout: TableLayout::default(),
         };
         if !self.is_punct(')') {
             loop {
@@ -75,6 +77,7 @@ impl Parser<'_> {
             }
         }
         self.expect_punct(')')?;
+        self.trailing_primary_key(&mut table)?;
         for (word, what) in [("inherits", "INHERITS"), ("partition", "PARTITION BY"), ("using", "USING")] {
             if self.is(word) && !(word == "using" && self.is_at(1, "heap")) {
                 return Err(PlanError::not_supported(format!("CREATE TABLE ... {what}")).at(self.at()));
@@ -104,7 +107,7 @@ impl Parser<'_> {
                 table.locality = Some(self.locality()?);
             } else if table.residency.is_none() && self.eat("residency") {
                 table.residency = Some(self.policy_call()?);
-            } else {
+            } else if !self.table_layout(&mut table.layout)? {
                 break;
             }
         }
@@ -182,16 +185,17 @@ impl Parser<'_> {
             if self.eat_all(&["using", "index"]) {
                 TableConstraint::UsingIndex { name, primary, index: self.name()? }
             } else {
-                let columns = self.paren_names()?;
+                let mut layout = KeyLayout::default();
+                let columns = self.constraint_columns(&mut layout)?;
                 let include = if self.eat("include") { self.paren_names()? } else { vec![] };
-                self.storage_parameters()?;
+                self.key_parameters(&mut layout)?;
                 if self.eat_all(&["using", "index", "tablespace"]) {
                     self.tablespace()?;
                 }
                 if primary {
-                    TableConstraint::PrimaryKey { name, columns, include }
+                    TableConstraint::PrimaryKey { name, columns, layout, include }
                 } else {
-                    TableConstraint::Unique { name, columns, include }
+                    TableConstraint::Unique { name, columns, layout, include }
                 }
             }
         } else if self.eat("check") {
@@ -274,18 +278,20 @@ impl Parser<'_> {
                 }
                 column.default_sql = Some(self.text_since(start));
             } else if self.eat_all(&["primary", "key"]) {
-                self.storage_parameters()?;
+                let layout = self.column_key_layout()?;
                 let c = TableConstraint::PrimaryKey {
                     name: constraint_name,
                     columns: vec![name.clone()],
+                    layout,
                     include: vec![],
                 };
                 constraints.push(self.constraint_attributes(c)?);
             } else if self.eat("unique") {
-                self.storage_parameters()?;
+                let layout = self.column_key_layout()?;
                 let c = TableConstraint::Unique {
                     name: constraint_name,
                     columns: vec![name.clone()],
+                    layout,
                     include: vec![],
                 };
                 constraints.push(self.constraint_attributes(c)?);

@@ -14,6 +14,8 @@ use std::collections::HashSet;
 
 /// Shards at most that are looked into one by one for a condition on what lies behind the shard key.
 const BUCKETS_MAX: u32 = 256;
+/// Buckets at most that a scan merges to keep an order. It holds a page of each.
+const MERGED_BUCKETS_MAX: u32 = 64;
 
 /// How many of a scan's rows its reader asks for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -216,9 +218,10 @@ impl Rules<'_, '_> {
         let mut span = IndexSpan::default();
         let mut used = Vec::new();
         let mut pinned = 0;
-        let mut declared = &index.columns[..];
+        let given: Vec<_> = index.key_columns().skip(usize::from(index.policy_column_id() != 0)).collect();
+        let mut declared = &given[..];
         let mut every_shard = false;
-        if index.shard_column_id != 0 {
+        if index.policy_column_id() != 0 {
             match self.shards(s, index, conditions) {
                 Some(shards) => span.columns.push(shards),
                 None if (1..=BUCKETS_MAX).contains(&index.shard_buckets) => {
@@ -294,7 +297,7 @@ impl Rules<'_, '_> {
         let is_asked_for = |id: &usize| self.needed.contains(id) || named.contains(id);
         let mut fetched = s.fetch.iter().zip(&s.fetch_ids);
         let covered = fetched.all(|(c, id)| held(*c) || !is_asked_for(id)) && (primary || s.lock.is_none());
-        let unique = (index.unique || primary) && pinned == index.columns.len();
+        let unique = (index.unique || primary) && pinned == given.len();
         Choice { index_id: index.id, span, used, unique, covered }
     }
     /// What the conditions say of one column: equality before lists before ranges.
@@ -430,7 +433,7 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
         // Of rows that say their region every index has the region's part: that the key names it, too, proves nothing more.
         _ if !index.partitions.is_empty() && key.column_id == index.region_column_id => 0,
         // Neither does a shard key, which follows from the others.
-        _ if key.column_id == index.shard_column_id => 0,
+        _ if key.column_id == index.policy_column_id() => 0,
         ColumnConstraint::Equal(_) => 100,
         ColumnConstraint::In(_) | ColumnConstraint::InArray(_) => 90,
         ColumnConstraint::IsNull => 60,
@@ -478,6 +481,12 @@ fn satisfied(
     let fixed = span.columns.iter().take_while(|c| matches!(c, ColumnConstraint::Equal(_))).count();
     // lists give several runs, which are not one order
     if span.columns[fixed..].iter().any(|c| !c.is_range()) {
+        return None;
+    }
+    if index
+        .buckets
+        .is_some_and(|buckets| fixed < buckets.columns as usize && buckets.count > MERGED_BUCKETS_MAX)
+    {
         return None;
     }
     let fixed_ids: Vec<u32> = index.key_columns().take(fixed).map(|k| k.column_id).collect();

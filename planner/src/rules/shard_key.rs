@@ -57,7 +57,7 @@ fn call(module: u32, values: Vec<Scalar>) -> Scalar {
 pub fn pair(table: &TableDescriptor, index: &IndexDescriptor, span: IndexSpan) -> Vec<IndexSpan> {
     // All shards of an index come as constants: no value belongs to one of them.
     let is_made = |shards: &[Scalar]| shards.iter().all(|s| matches!(s, Scalar::Call { .. }));
-    let Some(ColumnConstraint::In(shards)) = span.columns.first().filter(|_| index.shard_column_id != 0)
+    let Some(ColumnConstraint::In(shards)) = span.columns.first().filter(|_| index.policy_column_id() != 0)
     else {
         return vec![span];
     };

@@ -4,7 +4,7 @@ use super::parameter;
 use super::prepared::{Named, Prepared, Verb};
 use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
-use super::{Session, identity, planning};
+use super::{Session, distribute, identity, planning};
 use crate::wire::Wire;
 use crate::wire::backend::{self};
 use crate::wire::row::RowWriter;
@@ -48,6 +48,10 @@ pub(super) fn command_fields(command: &Command) -> Vec<Field> {
             field("problems", TypeId::INT8),
             field("detail", TypeId::TEXT),
         ],
+        Command::Split(split) => {
+            distribute::split_columns(split).iter().map(|(name, ty)| field(name, *ty)).collect()
+        }
+        Command::Citus(call) => vec![field(&call.label, TypeId::VOID)],
         Command::ShowCreateTable { .. } => {
             vec![field("table_name", TypeId::TEXT), field("create_statement", TypeId::TEXT)]
         }
@@ -197,6 +201,32 @@ impl Session {
             Command::CheckTable { tables } => {
                 let rows = Box::pin(self.check_tables(catalog, tables)).await?;
                 Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "CHECK TABLE")))
+            }
+            Command::Split(split) => {
+                let rows = Box::pin(self.split(catalog, split, bound, &compiled.plan.parameters)).await?;
+                if mode.autocommit {
+                    self.commit().await?;
+                }
+                Ok(Some(self.rows(
+                    wire,
+                    &compiled.fields,
+                    bound,
+                    mode,
+                    &rows,
+                    &format!("SELECT {}", rows.len()),
+                )))
+            }
+            Command::Citus(call) => {
+                let rows =
+                    Box::pin(self.call_citus(wire, call, (bound, &compiled.plan.parameters), mode)).await?;
+                Ok(Some(self.rows(
+                    wire,
+                    &compiled.fields,
+                    bound,
+                    mode,
+                    &rows,
+                    &format!("SELECT {}", rows.len()),
+                )))
             }
             Command::Prepare { name, types, statement, .. } => {
                 if self.prepared.contains_key(name) {

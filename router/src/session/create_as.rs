@@ -8,9 +8,11 @@ use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, Session as Command};
+use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
+use txn::Savepoint;
 
 /// The tag where no rows were asked for.
 const TAG: &str = "CREATE TABLE AS";
@@ -35,8 +37,22 @@ impl Session {
             Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
         }
 
-        let before = (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone());
+        let before = self.mark_steps();
         let result = self.create_and_fill(wire, catalog, create, bound, types).await;
+        self.end_steps(before, result)
+    }
+
+    /// Begins a statement that consists of several others.
+    pub(super) fn mark_steps(&mut self) -> (Savepoint, SchemaTransaction) {
+        (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone())
+    }
+
+    /// Ends such a statement. After an error nothing of its steps is left.
+    pub(super) fn end_steps<T>(
+        &mut self,
+        before: (Savepoint, SchemaTransaction),
+        result: SqlResult<T>,
+    ) -> SqlResult<T> {
         let mut unused = Some(before.0);
         if result.is_err() {
             let (savepoint, schema) = before;
@@ -45,7 +61,7 @@ impl Session {
                 let _ = txn.rollback_to(savepoint);
             }
             unused = self.txn.statement_start.replace(savepoint);
-            self.txn.schema = schema;
+            self.txn.schema.roll_back_to(&schema);
         }
 
         if let (Some(txn), Some(savepoint)) = (&self.txn.txn, unused) {
@@ -129,6 +145,7 @@ impl Session {
             locality: None,
             residency: None,
             shard_by: None,
+            layout: Default::default(),
         };
         let text = &bound.prepared.statement.text;
         let (_, created) = self.ddl(catalog, text, &Ddl::CreateTable(table)).await?;

@@ -50,6 +50,7 @@ mod create_as;
 mod cursor;
 mod deferring;
 mod dependencies;
+mod distribute;
 mod held;
 pub mod identity;
 mod interrupt;

@@ -3,7 +3,8 @@
 use super::defaults::{self, Dropped};
 use super::foreign_key::{self, Occasion};
 use super::{
-    add_column, in_steps, index, keys, locality, policy_column, references, sequence, table as create_table,
+    add_column, distribution, in_steps, index, key_layout, keys, locality, policy_column, references,
+    sequence, table as create_table,
 };
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest};
@@ -24,7 +25,7 @@ fn no_column(table: &TableDescriptor, column: &str) -> SqlError {
 
 /// Finds a column that a schema change may name. One that is being added counts, unless a job has yet to compute it.
 pub fn position(table: &TableDescriptor, column: &str) -> SqlResult<usize> {
-    let own = |id: u32| Some(id) == table.row_id() || id == table.primary.shard_column_id;
+    let own = |id: u32| Some(id) == table.row_id() || id == table.primary.policy_column_id();
     let shown =
         |c: &ColumnDescriptor| (c.is_public() || !c.is_leaving() && c.generated_sql.is_none()) && !own(c.id);
     let found = table.columns.iter().position(|c| shown(c) && c.name == column);
@@ -289,6 +290,7 @@ pub async fn one(
         AlterTable::SetLocality(clause) => {
             return locality::set(edit, id, table, clause, locality::Move::of(edit)).await;
         }
+        AlterTable::Distribute(wanted) => return distribution::set(edit, id, table, wanted).await,
         AlterTable::SetResidency { call, monitor } => {
             return policy_column::set_residency(edit, id, table, call, *monitor).await;
         }
@@ -393,6 +395,9 @@ fn droppable(table: &TableDescriptor, name: &str) -> SqlResult<ColumnDescriptor>
             "ALTER TABLE ... SET LOCALITY REGIONAL BY TABLE first; before that DROP RESIDENCY, if it has one.",
         );
     }
+    if table.distribution_column() == Some(column.id) {
+        return refuse("it is the distribution column", "SELECT undistribute_table(...) first.");
+    }
     let says_where =
         |used: &policy::Use| used.purpose == Purpose::Region && used.columns.iter().any(|c| c == name);
     if policy::all_uses(table).any(|used| says_where(&used)) {
@@ -441,8 +446,8 @@ async fn add_constraint(
     constraint: &TableConstraint,
 ) -> SqlResult<()> {
     match constraint {
-        TableConstraint::PrimaryKey { name, columns, .. } => {
-            keys::add_primary_key(edit, id, table, name.as_deref(), columns).await
+        TableConstraint::PrimaryKey { name, columns, layout, .. } => {
+            keys::add_primary_key(edit, id, table, name.as_deref(), columns, layout).await
         }
         TableConstraint::UsingIndex { name, primary: true, index } => {
             keys::primary_key_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
@@ -450,8 +455,9 @@ async fn add_constraint(
         TableConstraint::UsingIndex { name, primary: false, index } => {
             keys::unique_using(edit, id, table, name.as_deref().unwrap_or(index), index).await
         }
-        TableConstraint::Unique { name, columns, include } => {
-            let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+        TableConstraint::Unique { name, columns, layout, include } => {
+            let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            key_layout::apply(&mut index, layout)?;
             index::add(edit, id, table, index).await
         }
         TableConstraint::ForeignKey(def) => foreign_key::add(edit, id, def).await,

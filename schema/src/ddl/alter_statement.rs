@@ -3,7 +3,7 @@
 use super::add_column::Filling;
 use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
-use super::{draft, in_steps, index, keys, sequence};
+use super::{distribution, draft, in_steps, index, keys, sequence};
 use crate::attached;
 use crate::editor::{Editor, undefined_table};
 use catalog::{Feature, TableDescriptor};
@@ -203,7 +203,7 @@ async fn needs_rewrite(
     action: &AlterTable,
     all: &[AlterTable],
 ) -> SqlResult<bool> {
-    let keys = || std::iter::once(&table.primary).chain(&table.new_primary);
+    let keys = || std::iter::once(&table.primary).chain(table.new_primary.as_deref());
     let is_new_column = |name: &String| {
         let is_added =
             all.iter().any(|a| matches!(a, AlterTable::AddColumn { column, .. } if column.name == *name));
@@ -214,6 +214,7 @@ async fn needs_rewrite(
         AlterTable::AlterColumnType { .. } => {
             TypeChange::of(action).is_some_and(|change| change.rewrites(edit, table))
         }
+        AlterTable::Distribute(wanted) => distribution::rewrites(table, wanted),
         AlterTable::DropConstraint { name, .. } => keys().any(|key| key.name == *name),
         AlterTable::DropColumn { name, .. } => {
             let is_in_key = |name: &String| {

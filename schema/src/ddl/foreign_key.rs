@@ -133,7 +133,7 @@ fn columns(table: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
         // A column that this transaction has added may not be public yet.
         let column =
             planner::column_named(table, name).or_else(|| table.columns.iter().find(|c| c.name == *name));
-        match column.filter(|c| Some(c.id) != table.row_id() && c.id != table.primary.shard_column_id) {
+        match column.filter(|c| Some(c.id) != table.row_id() && c.id != table.primary.policy_column_id()) {
             Some(column) => Ok(column.id),
             None if SYSTEM_COLUMNS.contains(&name.as_str()) => {
                 Err(SqlError::unsupported("system columns cannot be used in foreign keys"))
@@ -165,8 +165,12 @@ fn delete_set_columns(table: &TableDescriptor, def: &ForeignKeyDef, key: &[u32])
 /// The named columns, or those of the primary key.
 fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
     if names.is_empty() {
-        let primary =
-            parent.new_primary.iter().chain([&parent.primary]).find(|i| i.constraint && !i.is_leaving());
+        let primary = parent
+            .new_primary
+            .as_deref()
+            .into_iter()
+            .chain([&parent.primary])
+            .find(|i| i.constraint && !i.is_leaving());
         return primary.map(|index| index.columns.iter().map(|c| c.column_id).collect()).ok_or_else(|| {
             let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
             SqlError::new(SqlState::UNDEFINED_OBJECT, text)

@@ -87,7 +87,7 @@ fn places<'d>(database: &'d DatabaseDescriptor, table: &TableDescriptor) -> impl
         true => database.region_of(DomicileId(index.domicile_id)).map_or(Place::Everywhere, Place::Region),
         false => Place::ByRow(index.region_column_id),
     };
-    std::iter::once(&table.primary).chain(&table.new_primary).map(place)
+    std::iter::once(&table.primary).chain(table.new_primary.as_deref()).map(place)
 }
 
 fn stays_home(key: &ForeignKey, child: Place<'_>, parent: Place<'_>) -> bool {

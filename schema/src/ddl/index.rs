@@ -1,6 +1,6 @@
 //! Indexes: makes, drops and renames them.
 
-use super::{in_steps, locality, operator_class, references};
+use super::{distribution, in_steps, key_layout, locality, operator_class, references};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::rights::Dependents;
@@ -127,6 +127,7 @@ pub async fn refer_to_new_primary(
         table.indexes.push(IndexDescriptor {
             state: ElementState::DeleteOnly as i32,
             replaces: old.id,
+            buckets: old.buckets,
             primary_id,
             ..index
         });
@@ -162,7 +163,7 @@ pub async fn primary_key(
         table.columns.iter_mut().filter(|c| c.id == part.column_id).for_each(|c| c.not_null = true);
     }
     let index = new_index(edit, table, name, true, key, Vec::new()).await?;
-    Ok(IndexDescriptor { constraint: true, ..index })
+    distribution::pass_on(table, IndexDescriptor { constraint: true, ..index })
 }
 
 fn twice(column: &str, what: &str) -> SqlError {
@@ -244,7 +245,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
     };
 
-    let index = new_index(edit, &mut table, name, create.unique, key, stored).await?;
+    let mut index = new_index(edit, &mut table, name, create.unique, key, stored).await?;
+    key_layout::apply(&mut index, &create.layout)?;
+    key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await
 }
@@ -256,6 +259,7 @@ pub async fn add(
     mut table: TableDescriptor,
     index: IndexDescriptor,
 ) -> SqlResult<()> {
+    distribution::check_unique(&table, &index)?;
     if table.columns.iter().any(|column| !column.is_public() && index.holds_column(column.id)) {
         edit.snapshot().cluster_version.require(catalog::Feature::IndexOnNewColumn)?;
     }

@@ -1,12 +1,13 @@
 //! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
 
 use super::alter::position;
-use super::{index, locality, table::hidden_primary};
+use super::{index, key_layout, locality, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::job::{BuildIndex, JobDetails};
 use catalog::{IndexDescriptor, TableDescriptor};
+use planner::parse::layout::KeyLayout;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
@@ -22,6 +23,7 @@ pub async fn add_primary_key(
     mut table: TableDescriptor,
     name: Option<&str>,
     columns: &[String],
+    layout: &KeyLayout,
 ) -> SqlResult<()> {
     if !table.has_hidden_primary() {
         return Err(SqlError::new(
@@ -38,18 +40,20 @@ pub async fn add_primary_key(
     locality::regions_must_rest(&*edit.database()?)?;
     if index::is_unfilled(edit, &table, id).await? {
         let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
-        let primary = index::primary_key(edit, &mut table, name, columns).await?;
+        let mut primary = index::primary_key(edit, &mut table, name, columns).await?;
+        key_layout::apply(&mut primary, layout)?;
         table.columns.retain(|c| !hidden.contains(&c.id));
         table.primary = primary;
         return edit.put_table(id, table).await;
     }
     let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
     let mut primary = index::primary_key(edit, &mut table, name, columns).await?;
+    key_layout::apply(&mut primary, layout)?;
     let made_not_null =
         nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
     primary.state = ElementState::DeleteOnly as i32;
     let index_id = primary.id;
-    table.new_primary = Some(primary);
+    table.new_primary = Some(Box::new(primary));
     index::refer_to_new_primary(edit, &mut table, index_id).await?;
     let details =
         BuildIndex { table_id: id, index_id, new_primary: true, made_not_null, ..Default::default() };
@@ -67,7 +71,7 @@ pub fn drop_primary_key(edit: &Editor<'_>, draft: &mut TableDescriptor) -> SqlRe
             SqlError::unsupported(text).with_hint("Drop its constraint in a statement of its own first.")
         );
     }
-    if draft.primary.shard_column_id != 0 {
+    if draft.primary.policy_column_id() != 0 {
         return Err(SqlError::unsupported(
             "dropping the primary key of a table with SHARD BY is not supported",
         )
@@ -91,7 +95,7 @@ pub async fn primary_key_using(
 
     draft.indexes.retain(|other| other.id != index.id);
     edit.put_table(id, draft.clone()).await?;
-    add_primary_key(edit, id, draft, Some(name), &columns).await
+    add_primary_key(edit, id, draft, Some(name), &columns, &KeyLayout::with_buckets(index.buckets)).await
 }
 
 /// ADD UNIQUE USING INDEX: the index takes the constraint's name.

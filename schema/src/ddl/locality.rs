@@ -181,8 +181,10 @@ pub fn settle_uniqueness(
 /// As `settle_uniqueness`.
 pub fn settle_all(database: &DatabaseDescriptor, table: &mut TableDescriptor) -> SqlResult<()> {
     let TableDescriptor { locality, columns, name, primary, new_primary, indexes, .. } = table;
-    let mut parted =
-        std::iter::once(primary).chain(new_primary).chain(indexes).filter(|i| !i.partitions.is_empty());
+    let mut parted = std::iter::once(primary)
+        .chain(new_primary.as_deref_mut())
+        .chain(indexes)
+        .filter(|i| !i.partitions.is_empty());
     parted.try_for_each(|index| settle_uniqueness(database, locality, columns, name, index))
 }
 
@@ -287,7 +289,7 @@ pub async fn set(
     table.next_index_id += 1;
     place(&database, &locality, &table, &mut primary)?;
     let index_id = primary.id;
-    table.new_primary = Some(primary);
+    table.new_primary = Some(Box::new(primary));
     index::refer_to_new_primary(edit, &mut table, index_id).await?;
     let details = BuildIndex {
         table_id: id,

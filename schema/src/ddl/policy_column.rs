@@ -165,6 +165,10 @@ pub async fn drop_residency(
 /// The module cannot be used; the primary key does not have all of its columns.
 pub fn shard_key(edit: &mut Editor<'_>, table: &mut TableDescriptor, call: &PolicyCall) -> SqlResult<()> {
     let sql = generation(edit, table, call, Purpose::ShardKey)?;
+    if table.primary.buckets.is_some() {
+        let text = format!("table \"{}\" cannot have both SHARD BY and a hashed primary key", table.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_position(call.at));
+    }
     let in_key = |name: &String| {
         let id = table.column_by_name(name).map(|c| c.id);
         table.primary.constraint && table.primary.columns.iter().any(|k| Some(k.column_id) == id)

@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{foreign_key, index, locality, policy_column, sequence};
+use super::{distribution, foreign_key, index, interleave, key_layout, locality, policy_column, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::Dependents;
 use catalog::{
@@ -63,7 +63,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         add_column(edit, id, &mut table, column, ElementState::Public).await?;
     }
     let by_row = create.residency.is_some().then_some(LocalityClause::ByRow { column: None });
-    if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()) {
+    let inherited = interleave::locality(edit, create)?;
+    if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()).or(inherited.as_ref()) {
         let database = edit.database()?;
         table.locality = {
             let region_type = locality::region_type(edit, &database);
@@ -84,7 +85,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
-        Some(TableConstraint::PrimaryKey { name, columns, include }) => {
+        Some(TableConstraint::PrimaryKey { name, columns, include, .. }) => {
             if !include.is_empty() {
                 return Err(SqlError::unsupported(
                     "INCLUDE in a primary key is not supported: it holds every column",
@@ -95,14 +96,16 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         }
         _ => table.primary = hidden_primary(edit, &mut table)?,
     }
+    key_layout::apply(&mut table.primary, &create.layout.primary)?;
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
     }
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
-            TableConstraint::Unique { name, columns, include } => {
-                let index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+            TableConstraint::Unique { name, columns, layout, include } => {
+                let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
+                key_layout::apply(&mut index, layout)?;
                 table.indexes.push(index);
             }
             TableConstraint::ForeignKey(_) => {}
@@ -114,6 +117,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         }
     }
     edit.put_table(id, table).await?;
+    if let Some(clause) = &create.layout.interleave {
+        interleave::join(edit, id, clause).await?;
+    }
+    if !create.layout.primary.split_at.is_empty() {
+        let table = edit.table_to_edit(id)?;
+        key_layout::note_cuts(edit, (id, &table), &table.primary, &create.layout.primary.split_at)?;
+    }
 
     // Foreign keys come last, since they may refer to the table itself. An empty table leaves nothing to validate later.
     for constraint in &create.constraints {
@@ -194,7 +204,7 @@ pub fn hidden_primary(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResu
     };
     let database = edit.database()?;
     locality::place(&database, &table.locality, table, &mut index)?;
-    Ok(index)
+    distribution::pass_on(table, index)
 }
 
 /// A CHECK constraint's descriptor; anything else is refused by name.

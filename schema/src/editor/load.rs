@@ -11,7 +11,10 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
     let places_rows = |action: &AlterTable| {
         matches!(
             action,
-            AlterTable::SetLocality(_) | AlterTable::SetResidency { .. } | AlterTable::DropResidency(_)
+            AlterTable::SetLocality(_)
+                | AlterTable::Distribute(_)
+                | AlterTable::SetResidency { .. }
+                | AlterTable::DropResidency(_)
         )
     };
     let (snapshot, database) = (&catalog.snapshot, Lack::Database(catalog.database_id));

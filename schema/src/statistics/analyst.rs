@@ -73,7 +73,7 @@ impl Analyst<'_> {
             let Request { table_id, table, column_ids, writer } = request;
             let is_wanted = |column: &&ColumnDescriptor| {
                 let is_internal =
-                    Some(column.id) == table.row_id() || column.id == table.primary.shard_column_id;
+                    Some(column.id) == table.row_id() || column.id == table.primary.policy_column_id();
                 column.is_public()
                     && !is_internal
                     && column_ids.as_ref().is_none_or(|ids| ids.contains(&column.id))

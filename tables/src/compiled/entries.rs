@@ -6,9 +6,11 @@
 //! keys that name the region   each of its own region, all together; as spans where the order matters
 //! several regions, spans      a page of each region at once; merged by key where the order matters
 //! the same, any few rows      a page of the nearest region first
+//! several buckets, in order   as several regions
 //! ```
 //! The second rests on keys being unique over the regions: only complete keys of unique indexes come as keys.
 
+use super::buckets;
 use super::skip_locked::SEARCH;
 use super::span::Target;
 use crate::error::SqlResult;
@@ -49,6 +51,8 @@ pub struct Entries {
     lanes: Vec<Lane>,
     reverse: bool,
     ordered: bool,
+    /// Where the bytes of a key begin by which lanes are merged.
+    merged_from: usize,
     /// No key is in two regions, for it names its own, and nobody asks for an order.
     apart: bool,
     page_rows: u64,
@@ -132,6 +136,7 @@ impl Entries {
             lanes,
             reverse,
             ordered,
+            merged_from: INDEX_PREFIX_LEN,
             apart,
             page_rows,
             guard,
@@ -141,6 +146,22 @@ impl Entries {
             values,
         }
     }
+    /// Lets an order be that of the columns, and not that of each bucket in turn.
+    pub fn across_buckets(mut self, codec: &IndexCodec) -> Entries {
+        let Some(bucketing) = codec.bucketing().filter(|_| self.ordered && !self.are_keys()) else {
+            return self;
+        };
+        let of_buckets = |Lane { region, spans, .. }| {
+            buckets::separate(bucketing, spans).map(move |spans| Lane {
+                region: region.clone(),
+                spans,
+                ..Lane::default()
+            })
+        };
+        self.lanes = std::mem::take(&mut self.lanes).into_iter().flat_map(of_buckets).collect();
+        Entries { merged_from: codec.columns_at(), ..self }
+    }
+
     /// Leaves other columns than these where they are.
     pub fn with_columns(mut self, columns: &ColumnIds) -> Entries {
         self.values = self.values_of(columns);
@@ -295,14 +316,14 @@ impl Entries {
     }
     /// Entries in the order of their columns, as far as it is known: until a region that has more has none at hand.
     fn merge(&mut self) -> Vec<Entry> {
-        let mut out = Vec::new();
+        let (mut out, from) = (Vec::new(), self.merged_from);
         loop {
             if self.lanes.iter().any(|l| l.entries.is_empty() && !l.spans.is_empty()) {
                 return out;
             }
             let heads = self.lanes.iter_mut().filter(|l| !l.entries.is_empty());
             let by_columns =
-                |a: &&mut Lane, b: &&mut Lane| columns(&a.entries[0].0).cmp(columns(&b.entries[0].0));
+                |a: &&mut Lane, b: &&mut Lane| a.entries[0].0.get(from..).cmp(&b.entries[0].0.get(from..));
             let next = if self.reverse { heads.max_by(by_columns) } else { heads.min_by(by_columns) };
             match next.and_then(|l| l.entries.pop_front()) {
                 Some(entry) => out.push(entry),

@@ -3,6 +3,7 @@
 //!
 //! `Compiled` is made once for each plan (codecs, positions, pipelines) and run many times with other parameters.
 
+mod buckets;
 pub mod confined;
 pub mod entries;
 pub mod eval;

@@ -59,13 +59,16 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
 
     let targets = span::targets(&index.codec, index.unique, &scan.spans, env)?;
     let has_keys = targets.iter().any(|target| !target.keys.is_empty());
-    let needs_merge = scan.ordered && targets.iter().filter(|target| !target.spans.is_empty()).count() > 1;
+    let read = || targets.iter().filter(|target| !target.spans.is_empty());
+    let has_buckets =
+        index.codec.bucketing().is_some() && read().any(|target| super::buckets::are_several(&target.spans));
+    let needs_merge = scan.ordered && (read().count() > 1 || has_buckets);
     let spans: usize = targets.iter().map(|target| target.spans.len()).sum();
     let is_light = |code: &kv::Bytes| spans == 1 || spans * code.len() <= CODE_OF_SPANS_BYTES_MAX;
     let Some(code) = order.code.filter(|code| !has_keys && !needs_merge && is_light(code)) else {
         let entries = Entries::new(&index.codec, targets, home, scan.reverse, scan.ordered);
         return Ok(as_entries(
-            entries.with_columns(&columns).guarded(guard),
+            entries.across_buckets(&index.codec).with_columns(&columns).guarded(guard),
             scan,
             order.demand,
             txn.clone(),

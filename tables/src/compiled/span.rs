@@ -1,5 +1,6 @@
 //! From constraints on an index's columns to keys and spans of keys.
 
+use super::buckets;
 use super::eval::{Env, eval};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, KeyColumn, Part};
@@ -35,7 +36,13 @@ pub fn targets(
         let is_it = |value: &Datum| value.label().is_some() && value.label() == part.region.label();
         for (span, regions) in spans.iter().zip(&regions) {
             if regions.as_ref().is_none_or(|regions| regions.iter().any(is_it)) {
+                let (first_key, first_span) = (target.keys.len(), target.spans.len());
                 one(codec, part, unique_keys, span, env, &mut target)?;
+                if let Some(bucketing) = codec.bucketing() {
+                    let mut added = target.spans.split_off(first_span);
+                    buckets::place(bucketing, span, &mut target.keys[first_key..], &mut added)?;
+                    target.spans.append(&mut added);
+                }
             }
         }
         out.push(tidy(target));

@@ -58,7 +58,7 @@ impl Access {
                 ColumnConstraint::InArray(array) => elements(array),
                 _ => 1.0,
             };
-            if key.column_id == index.shard_column_id {
+            if key.column_id == index.policy_column_id() {
                 // It follows from the columns behind it, if the span has any.
                 share *= if span.columns.len() == 1 { SLICE } else { 1.0 };
             } else if index.partitions.is_empty() || key.column_id != index.region_column_id {
@@ -66,6 +66,11 @@ impl Access {
                 share *= of_column;
                 access.is_known &= is_known;
             }
+        }
+
+        if let Some(buckets) = index.buckets.filter(|buckets| span.fixed_columns() < buckets.columns as usize)
+        {
+            access.seeks *= f64::from(buckets.count);
         }
 
         let is_exact = |c: &ColumnConstraint| !c.is_range() && !matches!(c, ColumnConstraint::IsNull);

@@ -171,10 +171,7 @@ fn in_order(graph: &Graph, set: Set, keys: &[Key<'_>], input: Input) -> Input {
         let id = plain_column(key.right)?;
         scan.fetch_ids.iter().position(|fetched| *fetched == id).map(|at| scan.fetch[at])
     };
-    let primary = scan.table.descriptor.primary.key_columns().take(keys.len());
-    if primary.map(|key| Some(key.column_id)).eq(keys.iter().map(stored)) {
-        input
-    } else {
-        cost::sorted(&input)
-    }
+    let primary = &scan.table.descriptor.primary;
+    let first = primary.key_columns().take(keys.len()).map(|key| Some(key.column_id));
+    if primary.buckets.is_none() && first.eq(keys.iter().map(stored)) { input } else { cost::sorted(&input) }
 }

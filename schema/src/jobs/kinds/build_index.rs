@@ -125,7 +125,7 @@ fn let_writers_fill(table: &mut TableDescriptor, build: &BuildIndex) {
 
 /// Moves an index to the next state, and with it those that are built to refer to it.
 fn advance(table: &mut TableDescriptor, id: u32, from: ElementState, to: ElementState) {
-    for index in table.indexes.iter_mut().chain(&mut table.new_primary) {
+    for index in table.indexes.iter_mut().chain(table.new_primary.as_deref_mut()) {
         if (index.id == id || index.primary_id == id) && index.element_state() == from {
             index.set_state(to);
         }
@@ -167,12 +167,12 @@ async fn remove_replaced(worker: &Worker, build: &BuildIndex) -> SqlResult<()> {
 /// What was replaced is kept right for readers at the version before.
 pub fn swap_primary(table: &mut TableDescriptor, index_id: u32) -> bool {
     let Some(new) = table.new_primary.take_if(|p| p.id == index_id) else { return false };
-    let mut old = std::mem::replace(&mut table.primary, new);
+    let mut old = std::mem::replace(&mut table.primary, *new);
     let old_id = old.id;
     old.retire();
     table.domicile_id = table.primary.domicile_id;
     table.primary.state = ElementState::Public as i32;
-    table.new_primary = Some(old);
+    table.new_primary = Some(Box::new(old));
     let indexes = &mut table.indexes;
     for at in 0..indexes.len() {
         if indexes[at].primary_id != index_id {
@@ -214,8 +214,11 @@ mod tests {
     #[test]
     fn a_step_that_is_done_again_leaves_the_next_job_alone() {
         let index = |id| IndexDescriptor { id, ..Default::default() };
-        let table =
-            |new| TableDescriptor { primary: index(2), new_primary: Some(index(new)), ..Default::default() };
+        let table = |new| TableDescriptor {
+            primary: index(2),
+            new_primary: Some(index(new).into()),
+            ..Default::default()
+        };
         let (mut replaced, mut building) = (table(1), table(3));
         assert!(forget_old_primary(&mut replaced, 2) && replaced.new_primary.is_none());
         assert!(!forget_old_primary(&mut building, 2) && building.new_primary.is_some());

@@ -80,7 +80,7 @@ impl Target {
         let unique = index.unique && !table.is_kept_apart(index);
         // SET LOCALITY keeps the primary key, and with it what is known of it.
         let is_known = is_primary && build.old_locality.is_some();
-        let key = codec.key_columns.iter().map(|k| k.position);
+        let key = codec.declared_columns().iter().map(|k| k.position);
         Ok(Target {
             not_null: if is_primary { key.collect() } else { Vec::new() },
             unique,

@@ -7,6 +7,7 @@ use crate::error::{SqlError, SqlResult};
 use crate::policy;
 use crate::snapshot::CatalogSnapshot;
 use catalog::descriptor::ElementState;
+use catalog::row::bucket::Bucketing;
 use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, KeyColumn, Part};
 use datum::{Datum, DatumError, SqlType, TypeId};
 use kv::{DomicileId, Key, Span};
@@ -51,6 +52,8 @@ pub struct Place {
     region: Option<Datum>,
     /// As in `End`; it comes before `columns`.
     implied: Option<KeyColumn>,
+    /// Unset if all of the index is read.
+    bucketing: Option<Arc<Bucketing>>,
 }
 
 impl Place {
@@ -62,6 +65,9 @@ impl Place {
             column.encode(&mut start, &part.region);
         }
         start.extend_from_slice(&self.columns);
+        if let Some(bucketing) = &self.bucketing {
+            bucketing.insert(&mut start, 0).ok()?;
+        }
         (is_there && start.len() <= INDEX_KEY_BYTES_MAX).then(|| start.into())
     }
 }
@@ -76,14 +82,22 @@ impl End {
 
         let by_index = |index: usize| {
             let entry = &codec.indexes[index];
-            let declared = entry.codec.declared_columns();
+            let declared = entry.codec.given_columns();
             let shard = Shard::of(&codec, entry.id, &value_of);
             let is_usable = shard.is_some() || declared.len() == entry.codec.key_columns.len();
             let is_implied =
                 |c: &&KeyColumn| Some(c.position) == entry.codec.region() && value_of(c.position).is_none();
-            let implied = entry.codec.key_columns.first().filter(is_implied).cloned();
+            let mut implied = entry.codec.key_columns.first().filter(is_implied).cloned();
             let given = &declared[usize::from(implied.is_some())..];
-            let leading = given.iter().map_while(|c| value_of(c.position).filter(|_| is_usable)).collect();
+            let mut leading: Vec<_> =
+                given.iter().map_while(|c| value_of(c.position).filter(|_| is_usable)).collect();
+            if entry
+                .codec
+                .bucketing()
+                .is_some_and(|b| usize::from(implied.is_some()) + leading.len() < b.hashed())
+            {
+                (implied, leading) = (None, Vec::new());
+            }
             End {
                 codec: codec.clone(),
                 positions: positions.clone(),
@@ -122,7 +136,7 @@ impl End {
         let is_used =
             |n: usize| self.leading.contains(&n) || Some(self.positions[n]) == self.index().region();
         self.codec.indexes[self.index].unique
-            && self.leading.len() == self.index().declared_columns().len()
+            && self.leading.len() == self.index().given_columns().len()
             && (0..self.positions.len()).all(is_used)
     }
 
@@ -150,11 +164,18 @@ impl End {
             if let Some(shard_keys) = &shard_keys {
                 index.key_columns[0].encode(&mut columns, shard_keys[n].as_ref()?);
             }
-            let given = &index.declared_columns()[usize::from(self.implied.is_some())..];
+            let given = &index.given_columns()[usize::from(self.implied.is_some())..];
             for (column, value) in given.iter().zip(&self.leading) {
                 column.encode(&mut columns, &key[*value]);
             }
-            Some(Place { columns, region: region.map(|n| key[n].clone()), implied: self.implied.clone() })
+            let bucketing =
+                index.bucketing().filter(|_| self.implied.is_some() || !self.leading.is_empty()).cloned();
+            Some(Place {
+                columns,
+                region: region.map(|n| key[n].clone()),
+                implied: self.implied.clone(),
+                bucketing,
+            })
         };
         Ok(keys.iter().enumerate().map(place).collect())
     }

@@ -66,6 +66,9 @@ impl SingleRow {
                 value => column.encode(&mut key, &value),
             }
         }
+        if let Some(bucketing) = codec.bucketing() {
+            bucketing.insert(&mut key, 0)?;
+        }
 
         // No entry has a longer key.
         key.truncate(INDEX_KEY_BYTES_MAX + 1);

@@ -1,0 +1,231 @@
+//! Statements that act on the rows of a query: CockroachDB's SPLIT AT, and the functions by which Citus distributes a table.
+//!
+//! These functions change the catalog, which no expression can. A SELECT of one such call therefore becomes a statement of its own,
+//! whose query selects the arguments.
+
+use super::ast::{Call, Expr, ExprKind, Query, SelectItem, SetExpr, Statement, StatementKind, TypeName};
+use super::ddl::{ObjectName, Session};
+use super::parser::Parser;
+use crate::error::{PlanError, PlanErrorKind, Result};
+
+/// ALTER TABLE or ALTER INDEX with SPLIT or UNSPLIT.
+#[derive(Clone, Debug)]
+pub struct Split {
+    /// A table, or an index.
+    pub relation: ObjectName,
+    /// Of `table@index`.
+    pub index: Option<String>,
+    pub verb: SplitVerb,
+    /// `None`: ALL.
+    pub query: Option<Statement>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SplitVerb {
+    Split,
+    SplitWithExpiration,
+    Unsplit,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CitusFunction {
+    CreateDistributedTable,
+    CreateReferenceTable,
+    UndistributeTable,
+}
+
+#[derive(Clone, Debug)]
+pub struct CitusCall {
+    pub function: CitusFunction,
+    /// The name of the result's column.
+    pub label: String,
+    /// Gives the arguments of one call in each row, in the order of the parameters. The table comes as text.
+    pub query: Statement,
+}
+
+/// What one call asks of its table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Distribution {
+    ByColumn { column: String, colocation: Colocation, shard_count: Option<i32> },
+    Reference,
+    None,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Colocation {
+    Default,
+    None,
+    With(ObjectName),
+}
+
+impl CitusFunction {
+    fn called_by(expr: &Expr) -> Option<(CitusFunction, &Call)> {
+        let ExprKind::Call(call) = &expr.kind else { return None };
+        let (name, schema) = call.name.split_last()?;
+        let function = match name.as_str() {
+            "create_distributed_table" => CitusFunction::CreateDistributedTable,
+            "create_reference_table" => CitusFunction::CreateReferenceTable,
+            "undistribute_table" => CitusFunction::UndistributeTable,
+            _ => return None,
+        };
+        schema.iter().all(|schema| schema == "pg_catalog").then_some((function, &**call))
+    }
+
+    /// Names and types of the parameters, and how many have no default.
+    fn parameters(self) -> (&'static [(&'static str, &'static str)], usize) {
+        const TABLE: (&str, &str) = ("table_name", "regclass");
+        match self {
+            CitusFunction::CreateDistributedTable => (
+                &[
+                    TABLE,
+                    ("distribution_column", "text"),
+                    ("distribution_type", "text"),
+                    ("colocate_with", "text"),
+                    ("shard_count", "int4"),
+                ],
+                2,
+            ),
+            CitusFunction::CreateReferenceTable => (&[TABLE], 1),
+            CitusFunction::UndistributeTable => (&[TABLE, ("cascade_via_foreign_keys", "bool")], 1),
+        }
+    }
+
+    /// One expression for each parameter, NULL where the call gives none.
+    fn arguments(self, call: &Call, at: usize) -> Result<Vec<Expr>> {
+        let (parameters, required) = self.parameters();
+        let mismatch = || {
+            let listed: Vec<String> = parameters.iter().map(|(name, ty)| format!("{name} {ty}")).collect();
+            let name = call.name.join(".");
+            PlanError::new(PlanErrorKind::UndefinedFunction(format!(
+                "function {name} does not take these arguments"
+            )))
+            .with_hint(format!("It is {name}({}).", listed.join(", ")))
+            .at(at)
+        };
+        if *call != Call::plain(call.name.clone(), call.args.clone()) {
+            return Err(mismatch());
+        }
+
+        let mut given: Vec<Option<Expr>> = vec![None; parameters.len()];
+        for (position, argument) in call.args.iter().enumerate() {
+            let named = |name: &String| parameters.iter().position(|(own, _)| own == name);
+            let place = argument.name.as_ref().map_or(Some(position), named).and_then(|n| given.get_mut(n));
+            *place.filter(|place| place.is_none()).ok_or_else(mismatch)? = Some(argument.expr.clone());
+        }
+        if given[..required].contains(&None) {
+            return Err(mismatch());
+        }
+
+        let values = given.into_iter().map(|value| value.unwrap_or_else(|| Expr::new(at, ExprKind::Null)));
+        let mut values: Vec<Expr> = values.zip(parameters).map(|(value, (_, ty))| cast(value, ty)).collect();
+        values[0] = cast(values[0].clone(), "text");
+        Ok(values)
+    }
+}
+
+fn cast(expr: Expr, name: &str) -> Expr {
+    let (at, schema, name) = (expr.at, Some("pg_catalog".to_owned()), name.to_owned());
+    let ty = TypeName { schema, name, modifiers: Vec::new(), interval_fields: None, array: false, at };
+    Expr::new(at, ExprKind::Cast { expr: Box::new(expr), ty })
+}
+
+impl Parser<'_> {
+    /// The statement of a query that began at the token `first`.
+    pub(super) fn query_or_citus_call(&self, mut query: Query, first: usize) -> Result<StatementKind> {
+        let SetExpr::Select(select) = &mut query.body else {
+            return Ok(StatementKind::Query(Box::new(query)));
+        };
+        let called = select.items.iter().find_map(|item| Some((item, CitusFunction::called_by(&item.expr)?)));
+        let Some((item, (function, call))) = called else { return Ok(StatementKind::Query(Box::new(query))) };
+
+        let name = call.name.last().cloned().unwrap_or_default();
+        if select.items.len() > 1 {
+            return Err(PlanError::not_supported(format!("{name} beside other columns")).at(item.expr.at));
+        }
+        let (label, arguments) =
+            (item.alias.clone().unwrap_or(name), function.arguments(call, item.expr.at)?);
+        select.items = arguments.into_iter().map(|expr| SelectItem { expr, alias: None }).collect();
+
+        let query = Statement {
+            text: self.text_since(self.tokens[first].start).into(),
+            offset: self.tokens[first].at - 1,
+            fingerprint: self.fingerprint_since(first),
+            kind: StatementKind::Query(Box::new(query)),
+            parameters: self.parameters,
+            as_of: None,
+            warnings: Vec::new(),
+        };
+        Ok(StatementKind::Session(Box::new(Session::Citus(Box::new(CitusCall { function, label, query })))))
+    }
+
+    /// ALTER TABLE or ALTER INDEX with SPLIT or UNSPLIT, if that is the statement.
+    pub(super) fn split_statement(&mut self) -> Result<Option<Session>> {
+        let first = self.pos;
+        let Some((relation, index)) = self.split_target() else {
+            self.pos = first;
+            return Ok(None);
+        };
+
+        let mut verb = if self.is("split") { SplitVerb::Split } else { SplitVerb::Unsplit };
+        self.pos += 1;
+        let query =
+            if verb == SplitVerb::Unsplit && self.eat("all") { None } else { Some(self.split_query()?) };
+        if verb == SplitVerb::Split && self.eat_all(&["with", "expiration"]) {
+            self.expr()?;
+            verb = SplitVerb::SplitWithExpiration;
+        }
+        Ok(Some(Session::Split(Box::new(Split { relation, index, verb, query }))))
+    }
+
+    fn split_target(&mut self) -> Option<(ObjectName, Option<String>)> {
+        if !self.eat_all(&["alter", "table"]) && !self.eat_all(&["alter", "index"]) {
+            return None;
+        }
+        let relation = self.object_name().ok()?;
+        let index = if self.eat_op("@") { Some(self.name().ok()?) } else { None };
+        self.is_any(&["split", "unsplit"]).then_some((relation, index))
+    }
+
+    fn split_query(&mut self) -> Result<Statement> {
+        self.expect("at")?;
+        let first = self.pos;
+        let query = self.inner_statement()?;
+        query.refuse_as_of("SPLIT AT")?;
+        match query.kind {
+            StatementKind::Query(_) => Ok(query),
+            _ => Err(self.unexpected_at(first)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse::parse;
+
+    const STATEMENTS: [&str; 8] = [
+        "alter table s . t split at values ( 1 , 'a' ) , ( 2 , 'b' ) with expiration '2030-01-01'",
+        "alter index t @ i unsplit at select 1",
+        "select create_distributed_table ( 't' , 'a' , colocate_with => 'none' , shard_count := 4 ) as done",
+        "select undistribute_table ( x ) from names",
+        "create table t ( a int , b int , primary key ( ( a , b ) hash , c desc ) ) split into 4 tablets",
+        "create table t ( a int primary key using hash with ( bucket_count = 4 ) , b int unique using hash )",
+        "create table t ( a int ) primary key ( a ) , interleave in parent p ( a ) on delete no action",
+        "create unique index on t ( a asc , b ) include ( c ) split at values ( ( 1 ) , ( 2 , 3 ) )",
+    ];
+
+    #[test]
+    fn a_statement_that_lacks_or_repeats_words_parses_or_is_refused() {
+        for statement in STATEMENTS {
+            assert!(parse(statement).is_ok(), "{statement}");
+            let words: Vec<&str> = statement.split(' ').collect();
+            for (end, start) in
+                (0..=words.len()).flat_map(|end| (0..=words.len()).map(move |start| (end, start)))
+            {
+                let text = [&words[..end], &words[start..]].concat().join(" ");
+                let is_bug =
+                    |error: crate::PlanError| matches!(error.kind(), crate::PlanErrorKind::Internal(_));
+                assert!(!parse(&text).is_err_and(is_bug), "{text}");
+            }
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! SPLIT AT, and the functions of Citus. Each runs its query to the end, and then acts on the rows.
+
+use super::Session;
+use super::prepared::Prepared;
+use super::run::{Bound, Mode, read_only};
+use super::transaction::Block;
+use crate::wire::Wire;
+use catalog::row::IndexCodec;
+use catalog::{IndexDescriptor, LocalityKind, TableDescriptor};
+use datum::{Datum, SqlType, TypeId};
+use planner::parse::Statement;
+use planner::parse::ddl::{AlterTable, Ddl, ObjectName};
+use planner::parse::distribute::{CitusCall, CitusFunction, Colocation, Distribution, Split, SplitVerb};
+use planner::parse::redact::without_literals;
+use planner::plan::{AccessObject, Plan, PlanKind};
+use planner::{CatalogView, Relation};
+use schema::cuts::{self, CUTS_MAX, Cut};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tables::compiled::{Compiled, CompiledKind};
+use tables::{SessionCatalog, SqlError, SqlResult, SqlState};
+use tokio_util::sync::CancellationToken;
+
+/// What CockroachDB shows for a split that never expires: 2262-04-11 23:47:16.854776.
+const FOR_EVER_MICROS: i64 = 8_276_687_236_854_776;
+/// Tables that one statement distributes at most.
+const CALLS_MAX: usize = 1_024;
+const SHARD_COUNT_SETTING: &str = "citus.shard_count";
+
+impl Session {
+    /// Cuts the ranges at once. Only a table that the transaction has changed waits for the commit, which decides on its indexes.
+    ///
+    /// # Errors
+    /// For the client.
+    pub(super) async fn split(
+        &mut self,
+        catalog: &Arc<SessionCatalog>,
+        split: &Split,
+        bound: &Bound,
+        types: &[SqlType],
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        if self.txn.read_only || self.txn.as_of.is_some() {
+            return Err(read_only("SPLIT AT"));
+        }
+        let (id, table, index) = target(catalog, split)?;
+        let mut found: Vec<Cut> = Vec::new();
+        if let Some(query) = &split.query {
+            let (compiled, rows) = self.first_of(query, bound, types, CUTS_MAX).await?;
+            if rows.len() > CUTS_MAX {
+                return Err(cuts::too_many_cuts());
+            }
+            check_residency(catalog, &compiled.plan, &index)?;
+
+            let (codec, ctx) = (IndexCodec::new(id, &table, &index)?, self.eval_context());
+            for row in rows {
+                let values: Vec<_> =
+                    row.into_iter().zip(compiled.fields.iter().map(|field| field.ty.id)).collect();
+                found.extend(cuts::cuts_at(&codec, &values, &ctx)?);
+            }
+        }
+
+        let shown = |cut: &Cut| vec![Datum::bytea(&cut.key), Datum::text(&cut.pretty)];
+        if split.verb != SplitVerb::Split {
+            let what = if split.verb == SplitVerb::Unsplit { "UNSPLIT" } else { "WITH EXPIRATION" };
+            self.notice(SqlError::warning(
+                SqlState::WARNING,
+                format!("{what} has no effect: ranges never merge"),
+            ));
+        }
+        if split.verb == SplitVerb::Unsplit {
+            return Ok(found.iter().map(shown).collect());
+        }
+
+        let keys: BTreeSet<kv::Key> = found.iter().map(|cut| cut.key.clone()).collect();
+        if self.txn.schema.has_changed(id) {
+            self.txn.schema.cuts.extend(keys);
+        } else {
+            let members = self.unchanged_members(catalog, &table)?;
+            self.loading.wanted.lacks.check()?;
+            cuts::split(&self.services.db, &keys).await?;
+            cuts::align(&self.services.db, &members, &keys).await?;
+        }
+        Ok(found.iter().map(|cut| [shown(cut), vec![Datum::Timestamp(FOR_EVER_MICROS)]].concat()).collect())
+    }
+
+    /// The tables of a group that can be cut now.
+    fn unchanged_members(
+        &self,
+        catalog: &SessionCatalog,
+        table: &TableDescriptor,
+    ) -> SqlResult<Vec<cuts::Member>> {
+        let Some(group) = table.group() else { return Ok(Vec::new()) };
+        let tables = catalog.snapshot.tables(table.database_id).map(|(id, table)| (id, &**table));
+        cuts::members(tables.filter(|(id, _)| !self.txn.schema.has_changed(*id)), &group)
+    }
+
+    /// Changes the table of each call, all or none. Returns a row for each.
+    ///
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(super) async fn call_citus(
+        &mut self,
+        wire: &mut Wire,
+        call: &CitusCall,
+        (bound, types): (&Bound, &[SqlType]),
+        mode: Mode,
+    ) -> SqlResult<Vec<Vec<Datum>>> {
+        let (_, rows) = self.first_of(&call.query, bound, types, CALLS_MAX).await?;
+        if rows.len() > CALLS_MAX {
+            let text = format!("one statement can distribute at most {CALLS_MAX} tables");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text));
+        }
+        let setting = self.shared.settings.lock().get(SHARD_COUNT_SETTING);
+        let change = |row: &Vec<Datum>| change_of(call.function, row, setting.as_deref());
+        let changes = rows.iter().map(change).collect::<SqlResult<Vec<Ddl>>>()?;
+
+        // A change that is alone may leave its rows to a job after the commit. Several must not.
+        let block = self.txn.block;
+        if changes.len() > 1 && block == Block::None {
+            self.txn.block = Block::Implicit;
+        }
+        let text = &bound.prepared.statement.text;
+        let before = self.mark_steps();
+        let changed = Box::pin(self.reporter().beside(wire, self.change_tables(&changes, text))).await;
+        self.txn.block = block;
+        self.end_steps(before, changed)?;
+
+        if mode.autocommit {
+            self.commit_reporting(wire).await?;
+        }
+        Ok(vec![vec![Datum::Void]; changes.len()])
+    }
+
+    async fn change_tables(&mut self, changes: &[Ddl], text: &Arc<str>) -> SqlResult<()> {
+        for ddl in changes {
+            let (catalog, ()) = self.look_up(None, |catalog| schema::look_ahead(ddl, catalog)).await?;
+            self.use_ddl(ddl, &catalog).await?;
+            self.ddl(&catalog, text, ddl).await?;
+        }
+        Ok(())
+    }
+
+    /// The rows of a query within a statement. It stops when it has more than `rows_max`.
+    async fn first_of(
+        &mut self,
+        query: &Statement,
+        bound: &Bound,
+        types: &[SqlType],
+        rows_max: usize,
+    ) -> SqlResult<(Arc<Compiled>, Vec<Vec<Datum>>)> {
+        let prepared = Prepared::new(Arc::new(query.clone()), types.iter().copied().map(Some).collect());
+        let (catalog, compiled, _) = self.planned(&prepared, None).await?;
+        let allowed = catalog.allow(compiled.clone())?;
+        if let Some(error) = &compiled.plan.failure {
+            return Err(error.clone().into());
+        }
+        let (PlanKind::Query(rel), CompiledKind::Query(reader)) = (&compiled.plan.kind, &compiled.kind)
+        else {
+            return Err(SqlError::internal("a query was planned as something else"));
+        };
+        if self.txn.schema.has_changes() {
+            Box::pin(self.hold_altered(&compiled.plan, &catalog.snapshot)).await?;
+        }
+
+        let (bound, ctx) = (Bound { prepared, ..bound.clone() }, self.eval_context());
+        let token = CancellationToken::new();
+        let _ends_query = token.clone().drop_guard();
+        let mut source = self.open(&allowed, rel, reader, &bound, &catalog, &ctx, &token).await?;
+        let mut rows = Vec::new();
+        while rows.len() <= rows_max
+            && let Some(batch) = source.next().await?
+        {
+            rows.extend(batch);
+        }
+        self.loading.wanted.lacks.check()?;
+        Ok((compiled.clone(), rows))
+    }
+}
+
+/// The text by which the jobs of a statement are known. They lie in the system domicile, where no boundary of a range may.
+pub(super) fn description(ddl: &Ddl, text: &Arc<str>) -> Arc<str> {
+    let layout = match ddl {
+        Ddl::CreateTable(create) => &create.layout.primary,
+        Ddl::CreateIndex(create) => &create.layout,
+        _ => return text.clone(),
+    };
+    if layout.split_at.is_empty() { text.clone() } else { without_literals(text).into() }
+}
+
+fn target(
+    catalog: &SessionCatalog,
+    split: &Split,
+) -> SqlResult<(u32, Arc<TableDescriptor>, IndexDescriptor)> {
+    let name = &split.relation;
+    let refuse = |state, text: String| SqlError::new(state, text).with_position(name.at);
+    let (id, table, index_id) = match catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) => (table.id, table.descriptor.clone(), table.descriptor.primary.id),
+        Some(_) => {
+            return Err(refuse(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a table or index")));
+        }
+        None => catalog.find_index(name)?.ok_or_else(|| {
+            refuse(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+        })?,
+    };
+
+    let index = match &split.index {
+        Some(wanted) => table.all_indexes().find(|index| index.is_named() && index.name == *wanted),
+        None => table.index(index_id),
+    };
+    let missing = || format!("index \"{}\" does not exist", split.index.as_deref().unwrap_or_default());
+    let index = index.cloned().ok_or_else(|| refuse(SqlState::UNDEFINED_OBJECT, missing()))?;
+    Ok((id, table, index))
+}
+
+/// A boundary lies on the disks of its range's region, so values of rows may become one only where these rows live.
+fn check_residency(catalog: &SessionCatalog, plan: &Plan, index: &IndexDescriptor) -> SqlResult<()> {
+    if !catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|database| database.restricted) {
+        return Ok(());
+    }
+    for access in &plan.access {
+        let AccessObject::Table(id) = access.object else { continue };
+        let Some(source) = catalog.snapshot.table(id).map(|table| table.descriptor) else { continue };
+        let stays = index.partitions.is_empty() && source.primary.domiciles() == index.domiciles();
+        if !stays && source.locality.kind != LocalityKind::Global as i32 {
+            let text = format!(
+                "SPLIT AT could take values of table \"{}\" to another region, which PLACEMENT RESTRICTED forbids",
+                source.name
+            );
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
+                .with_hint("Name the places by VALUES, or compute them without reading that table."));
+        }
+    }
+    Ok(())
+}
+
+/// The change that a call with these arguments stands for. `setting`: the session's number of shards.
+fn change_of(function: CitusFunction, arguments: &[Datum], setting: Option<&str>) -> SqlResult<Ddl> {
+    let text = |at: usize| arguments.get(at).and_then(Datum::as_str);
+    let required = |at: usize, name: &str| {
+        text(at).ok_or_else(|| {
+            SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, format!("{name} must not be null"))
+        })
+    };
+    let name = relation_name(required(0, "table_name")?)?;
+
+    let distribution = match function {
+        CitusFunction::CreateDistributedTable => {
+            if let Some(other) = text(2).filter(|kind| *kind != "hash") {
+                return Err(SqlError::unsupported(format!("distribution type \"{other}\" is not supported"))
+                    .with_hint(
+                        "Use 'hash'. A table that is not distributed is cut into ranges of its primary key.",
+                    ));
+            }
+            let colocation = match text(3).unwrap_or("default") {
+                word if word.eq_ignore_ascii_case("default") => Colocation::Default,
+                word if word.eq_ignore_ascii_case("none") => Colocation::None,
+                other => Colocation::With(relation_name(other)?),
+            };
+            let setting =
+                setting.filter(|value| !value.is_empty() && !matches!(colocation, Colocation::With(_)));
+            let shard_count = match arguments.get(4) {
+                Some(Datum::Int4(count)) => Some(*count),
+                _ => setting.map(shard_count).transpose()?,
+            };
+            Distribution::ByColumn {
+                column: required(1, "distribution_column")?.to_owned(),
+                colocation,
+                shard_count,
+            }
+        }
+        CitusFunction::CreateReferenceTable => Distribution::Reference,
+        CitusFunction::UndistributeTable if matches!(arguments.get(1), Some(Datum::Bool(true))) => {
+            return Err(SqlError::unsupported("cascade_via_foreign_keys is not supported")
+                .with_hint("Foreign keys hold between any tables, so undistribute each table by itself."));
+        }
+        CitusFunction::UndistributeTable => Distribution::None,
+    };
+    Ok(Ddl::AlterTable { name, if_exists: false, actions: vec![AlterTable::Distribute(distribution)] })
+}
+
+fn shard_count(setting: &str) -> SqlResult<i32> {
+    setting.parse().map_err(|_| {
+        let text = format!("invalid value for parameter \"{SHARD_COUNT_SETTING}\": \"{setting}\"");
+        SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text)
+    })
+}
+
+fn relation_name(text: &str) -> SqlResult<ObjectName> {
+    let mut parts = tables::names::split_name(text)?;
+    let (name, schema, database) = (parts.pop().unwrap_or_default(), parts.pop(), parts.pop());
+    if !parts.is_empty() {
+        let text = format!("improper relation name (too many dotted names): {text}");
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, text));
+    }
+    Ok(ObjectName { database, schema, name, at: 1 })
+}
+
+/// The columns of the result of SPLIT AT, of which UNSPLIT has the first two.
+pub(super) fn split_columns(split: &Split) -> &'static [(&'static str, TypeId)] {
+    const COLUMNS: &[(&str, TypeId)] =
+        &[("key", TypeId::BYTEA), ("pretty", TypeId::TEXT), ("split_enforced_until", TypeId::TIMESTAMP)];
+    if split.verb == SplitVerb::Unsplit { &COLUMNS[..2] } else { COLUMNS }
+}

@@ -1,0 +1,23 @@
+//! Cuts ranges where a statement or a group of tables wants them cut.
+//!
+//! ```text
+//! keys        values to boundaries
+//! send        asks the ranges
+//! align       gives the tables of a group each other's boundaries
+//! by_size     answers a cell that cuts a large range
+//! committed   cuts what a schema change has made
+//! ```
+//! A cut cannot be taken back, since ranges never merge. A boundary is row data, so no descriptor holds one. It always ends with a
+//! whole column: a boundary that continued the key of a row could part the versions of that row.
+
+mod keys;
+mod send;
+mod align;
+mod by_size;
+mod committed;
+
+pub use align::{Member, align, members};
+pub use by_size::GroupSplits;
+pub(crate) use committed::NewCuts;
+pub use keys::{CUTS_MAX, Cut, cuts_at, too_many_cuts};
+pub use send::split;

@@ -1,0 +1,53 @@
+//! Gives a new index its buckets and directions, and notes where it is to be cut.
+
+use crate::cuts::{CUTS_MAX, cuts_at, too_many_cuts};
+use crate::editor::Editor;
+use catalog::row::IndexCodec;
+use catalog::{IndexDescriptor, TableDescriptor};
+use planner::parse::ast::Expr;
+use planner::parse::layout::KeyLayout;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// # Errors
+/// 42P16: the index has buckets already, from its table's distribution.
+pub fn apply(index: &mut IndexDescriptor, layout: &KeyLayout) -> SqlResult<()> {
+    if index.buckets.is_some() && layout.buckets.is_some() {
+        let text = format!("key \"{}\" is hashed by the distribution column of its table", index.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint("Leave HASH out."));
+    }
+
+    index.buckets = index.buckets.or(layout.buckets);
+    for (at, column) in index.columns.iter_mut().enumerate() {
+        column.descending |= layout.descending.contains(&at);
+    }
+    Ok(())
+}
+
+/// Notes the cuts of SPLIT AT VALUES, which follow the commit.
+///
+/// # Errors
+/// The values are too many, or do not fit the key.
+pub fn note_cuts(
+    edit: &mut Editor<'_>,
+    (id, table): (u32, &TableDescriptor),
+    index: &IndexDescriptor,
+    rows: &[Vec<Expr>],
+) -> SqlResult<()> {
+    if rows.len() > CUTS_MAX {
+        return Err(too_many_cuts());
+    }
+    if rows.is_empty() {
+        return Ok(());
+    }
+
+    let (codec, ctx) = (IndexCodec::new(id, table, index)?, &edit.session.eval);
+    for row in rows {
+        let value = |expr: &Expr| {
+            let bound = planner::constant(expr, "SPLIT AT", &edit.catalog)?;
+            SqlResult::Ok((planner::eval(&bound, &[], &[], &[], ctx)?, bound.ty().id))
+        };
+        let values = row.iter().map(value).collect::<SqlResult<Vec<_>>>()?;
+        edit.schema.cuts.extend(cuts_at(&codec, &values, ctx)?.into_iter().map(|cut| cut.key));
+    }
+    Ok(())
+}
