@@ -10,10 +10,10 @@ use crate::registry::{self, Order};
 use crate::view::{LocalCells, NEVER, View};
 use cell::{
     node::Cell,
-    placement::{Advice, LeaseMove, advise_leases_together, matching_ranges},
+    placement::{Advice, LeaseMove, advise_leases_together},
 };
 use kv::{
-    DomicileId, RangeDescriptor, RangeId, Request, StoreId,
+    RangeDescriptor, RangeId, Request, StoreId,
     request::{AdminChangeReplicas, AdminTransferLease},
 };
 use std::time::Duration;
@@ -109,11 +109,13 @@ impl Driver {
     async fn look(&mut self, db: &Db, mut view: View, observe: impl Fn(&View)) -> ControlResult<()> {
         match self.last.take().filter(|last| view.has_same_premises(last)) {
             Some(last) if self.confirmed.is_some_and(|at| at.elapsed() < AT_REST_EVERY) => {
-                view.ranges = last.ranges
+                (view.ranges, view.matching) = (last.ranges, last.matching)
             }
             last => {
                 view.read_ranges(db).await?;
-                self.confirmed = last.is_some_and(|last| last.ranges == view.ranges).then(Instant::now);
+                self.groups.match_ranges(db, &mut view).await;
+                let is_same = |last: View| last.ranges == view.ranges && last.matching == view.matching;
+                self.confirmed = last.is_some_and(is_same).then(Instant::now);
             }
         }
         observe(&view);
@@ -124,7 +126,7 @@ impl Driver {
             tracing::info!(%store, "another store has taken its place, and it holds nothing any more");
         }
         if self.evened.elapsed() >= EVEN_EVERY {
-            move_leases(db, &view, &mut self.groups).await?;
+            move_leases(db, &view).await?;
             self.evened = Instant::now();
         }
 
@@ -168,18 +170,12 @@ async fn move_replicas(db: &Db, view: &View) -> ControlResult<usize> {
 }
 
 /// Moves the leases that placement advises.
-async fn move_leases(db: &Db, view: &View, groups: &mut Groups) -> ControlResult<()> {
+async fn move_leases(db: &Db, view: &View) -> ControlResult<()> {
     let pins = pins::read(db).await?;
     let cpu_percent =
         view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
     let leases = view.held_leases(|range| pins.of(range));
-
-    // Ranges match only within a domicile that has several.
-    let may_match = leases
-        .windows(2)
-        .any(|two| two[0].domicile == two[1].domicile && two[0].domicile != DomicileId::SYSTEM);
-    let sets = if may_match { matching_ranges(&view.ranges, groups.spans(db).await?) } else { Vec::new() };
-    let moves = advise_leases_together(&leases, &sets, cpu_percent);
+    let moves = advise_leases_together(&leases, &view.matching, cpu_percent);
 
     let transfer = |LeaseMove { range, from, to, why }| async move {
         let descriptor = view.ranges.iter().find(|r| r.id() == range).expect("the lease is of this view");

@@ -1,39 +1,53 @@
 //! Tells the placement driver which tables belong together. It reads the descriptors again only when the catalog has changed.
 
 use crate::error::ControlResult;
+use crate::view::View;
 use catalog::group::Group;
 use catalog::{Descriptor, DescriptorKind, reserved};
-use kv::{Bytes, DomicileId, Span, key};
+use cell::placement::matching_ranges;
+use kv::{Bytes, DomicileId, RangeDescriptor, Span, key};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use txn::{Db, ScanOptions};
 
-/// Between two reads of all descriptors at least.
-const READ_EVERY: Duration = Duration::from_secs(30);
+/// Between two looks at the catalog at least, and how long one may hold up the driver.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+const LOOK_WAIT: Duration = Duration::from_secs(3);
 const PAGE_ROWS: u64 = 2_000;
 
 #[derive(Default)]
-pub(crate) struct Groups {
-    /// The catalog's version at the last read, and its time.
-    read: Option<(Bytes, Instant)>,
+pub struct Groups {
+    looked: Option<Instant>,
+    /// Of the catalog that `spans` come from.
+    version: Option<Bytes>,
+    /// For each group and each of its domiciles, the spans of the primary indexes.
     spans: Vec<Vec<Span>>,
 }
 
 impl Groups {
-    /// For each group and each of its domiciles, the spans of the primary indexes.
-    ///
-    /// # Errors
-    /// The system domicile does not answer.
-    pub(crate) async fn spans(&mut self, db: &Db) -> ControlResult<&[Vec<Span>]> {
-        if self.read.as_ref().is_none_or(|(_, at)| at.elapsed() >= READ_EVERY)
-            && let Some(version) = db.get(reserved::catalog_version_key()).await?
-            && self.read.as_ref().is_none_or(|(known, _)| *known != version)
-        {
-            self.spans = read(db).await?;
-            self.read = Some((version, Instant::now()));
+    /// Says in a view which of its ranges match. If the catalog does not answer, the groups are those of before.
+    pub async fn match_ranges(&mut self, db: &Db, view: &mut View) {
+        // A domicile that has been cut once has only set its addressing rows apart.
+        let is_cut = |ranges: &[RangeDescriptor]| ranges[0].domicile() == ranges[2].domicile();
+        if !view.ranges.windows(3).any(is_cut) {
+            return;
         }
-        Ok(&self.spans)
+        if self.looked.is_none_or(|at| at.elapsed() >= LOOK_EVERY) {
+            if !matches!(timeout(LOOK_WAIT, self.refresh(db)).await, Ok(Ok(()))) {
+                tracing::info!("the catalog has not said which tables belong together");
+            }
+            self.looked = Some(Instant::now());
+        }
+        view.matching = matching_ranges(&view.ranges, &self.spans);
+    }
+
+    async fn refresh(&mut self, db: &Db) -> ControlResult<()> {
+        let version = db.get(reserved::catalog_version_key()).await?;
+        if version != self.version {
+            (self.spans, self.version) = (read(db).await?, version);
+        }
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@
 //! view          the registry at one moment, and what follows from it
 //! leases        sends leases back to their home region
 //! pins          leases that an administrator wants in certain cells
+//! groups        which tables belong together
 //! driver        carries out the advice of `cell::placement`
 //! lineage       refuses old copies of a store
 //! seam          what the binary supplies: the catalog, upgrades, the cells' policies
@@ -26,7 +27,7 @@ pub mod domiciles;
 pub mod view;
 mod leases;
 mod pins;
-mod groups;
+pub mod groups;
 pub mod driver;
 mod lineage;
 pub mod seam;

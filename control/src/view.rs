@@ -33,6 +33,8 @@ pub struct View {
     /// The same cells, as placement sees them.
     pub cells: Vec<CellState>,
     pub ranges: Vec<RangeDescriptor>,
+    /// The ranges that belong together, once `Groups` has looked.
+    pub matching: Vec<Vec<RangeId>>,
     /// As `cells`, but only those are live that have caught up and run for a while: these may get leases.
     steady: Vec<CellState>,
     /// Domiciles that do not answer: of their ranges only the first is known.
@@ -187,12 +189,23 @@ impl View {
         });
         let steady = steady.collect();
         let unknown = DomicileDescriptor { voters: crate::domiciles::VOTERS as u32, ..Default::default() };
-        View { cells, steady, silent: Vec::new(), descriptors, ranges, orders, domiciles, unknown, now }
+        View {
+            cells,
+            steady,
+            silent: Vec::new(),
+            matching: Vec::new(),
+            descriptors,
+            ranges,
+            orders,
+            domiciles,
+            unknown,
+            now,
+        }
     }
 
     /// What should happen to each range, in their order.
     pub fn advise(&self) -> Vec<Advice> {
-        advise(&self.cells, &self.ranges, |r| self.domicile(r))
+        advise(&self.cells, &self.ranges, &self.matching, |r| self.domicile(r))
     }
 
     /// What is wanted of a range.

@@ -22,6 +22,7 @@ pub struct ClusterTables {
     /// `None`: the registry in the system domicile is asked.
     pub local: Option<LocalCells>,
     pub traffic: Counted,
+    pub groups: tokio::sync::Mutex<control::groups::Groups>,
 }
 
 fn query_error(error: ControlError) -> QueryError {
@@ -73,7 +74,8 @@ impl ClusterInfo for ClusterTables {
         Ok(view.descriptors.iter().filter(|c| c.store_id != 0).map(row).collect())
     }
     async fn ranges(&self) -> Result<Vec<RangeRow>, QueryError> {
-        let view = self.view().await?;
+        let mut view = self.view().await?;
+        self.groups.lock().await.match_ranges(&self.db, &mut view).await;
         let asked: Vec<_> = view.ranges.iter().map(|range| self.ask(&view, range)).collect();
         let answers: Vec<_> = futures::stream::iter(asked).buffered(ASKED_AT_ONCE).collect().await;
 

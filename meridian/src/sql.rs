@@ -41,7 +41,12 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
         CatalogOptions::new(options.router_id, options.region.clone()),
     );
     let queries = Arc::new(Queries::new(parts.spill_directory, parts.query_memory));
-    let cluster = ClusterTables { db: parts.db.clone(), local: parts.local_cells, traffic: parts.traffic };
+    let cluster = ClusterTables {
+        db: parts.db.clone(),
+        local: parts.local_cells,
+        traffic: parts.traffic,
+        groups: Default::default(),
+    };
     let virtuals = Arc::new(Virtuals::new(Arc::new(cluster)));
     let router = Router::new(parts.db, catalog.clone(), queries, virtuals, Arc::new(Metrics::new()), options);
     let sweep = schema::sweep_temporary(catalog.publisher(), router.services().clone());

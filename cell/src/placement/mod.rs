@@ -6,6 +6,7 @@
 //! together.rs which of them move together
 //! target.rs   where the replicas should lie
 //! step.rs     the next change on the way there, such that no moment survives less than both its ends
+//! sets.rs     the voters of matching ranges lie in the same cells
 //! here        who comes first: lost replicas, then wrong places, then the balance; who should lead
 //! ```
 
@@ -13,12 +14,14 @@ mod leases;
 mod together;
 mod step;
 mod target;
+mod sets;
 
 pub use leases::{HeldLease, LeaseMove, advise_leases};
 pub use target::Survival;
 pub use together::{advise_leases_together, matching_ranges};
 
 use kv::{DomicileDescriptor, RangeDescriptor, RangeId, ReplicaChange, ReplicaKind, StoreId, SurvivalGoal};
+use sets::Sets;
 use std::collections::BTreeMap;
 use step::Step;
 use target::{Flaw, Map, may_hold, room, voters_wanted};
@@ -75,10 +78,11 @@ impl Advice {
 }
 
 /// Advice for every range, in their order; at most [`CHANGES_MAX`] changes, those that go on included. `domicile`: what is
-/// wanted of a range.
+/// wanted of a range. `matching`: the sets that [`matching_ranges`] has found.
 pub fn advise<'a>(
     cells: &[CellState],
     ranges: &[RangeDescriptor],
+    matching: &[Vec<RangeId>],
     domicile: impl Fn(&RangeDescriptor) -> &'a DomicileDescriptor,
 ) -> Vec<Advice> {
     let mut replicas: BTreeMap<StoreId, usize> = BTreeMap::new();
@@ -86,6 +90,7 @@ pub fn advise<'a>(
         *replicas.entry(store).or_default() += 1;
     }
     let mut map = Map::new(cells, replicas);
+    let mut sets = Sets::new(&map, ranges, matching, &domicile);
     // A change that waits for a silent cell must not hold up the others.
     let moves = ranges.iter().filter(|r| r.is_changing() && !map.is_held_up(r));
     let copies = |r: &RangeDescriptor| r.replicas.iter().filter(|r| r.is_coming()).count().max(1);
@@ -104,7 +109,7 @@ pub fn advise<'a>(
             let wanted = domicile(range);
             let step = match balance {
                 false => map.next_step(range, wanted, free.max(1)),
-                true => match map.even_step(range, wanted) {
+                true => match sets.step(&map, range, wanted) {
                     Some(step) => step,
                     None => continue,
                 },

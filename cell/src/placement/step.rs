@@ -18,7 +18,7 @@ use kv::{
 };
 
 /// A replica moves for the balance only between cells whose counts differ by this much.
-const UNEQUAL: usize = 2;
+pub(super) const UNEQUAL: usize = 2;
 
 /// A change, and why; without changes, why there is none.
 pub(super) struct Step {
@@ -32,7 +32,7 @@ impl Step {
     fn stay(why: impl Into<String>) -> Step {
         Step::change(Vec::new(), why)
     }
-    fn change(changes: Vec<ReplicaChange>, why: impl Into<String>) -> Step {
+    pub(super) fn change(changes: Vec<ReplicaChange>, why: impl Into<String>) -> Step {
         Step { changes, why: why.into(), is_blocked: false }
     }
     fn blocked(why: impl Into<String>) -> Step {
@@ -40,10 +40,10 @@ impl Step {
     }
 }
 
-fn to(store: StoreId, kind: ReplicaKind) -> ReplicaChange {
+pub(super) fn to(store: StoreId, kind: ReplicaKind) -> ReplicaChange {
     ReplicaChange::new(store, kind)
 }
-fn stores(range: &RangeDescriptor, kind: ReplicaKind) -> Vec<StoreId> {
+pub(super) fn stores(range: &RangeDescriptor, kind: ReplicaKind) -> Vec<StoreId> {
     range.replicas.iter().filter(|r| r.is(kind)).map(|r| r.store()).collect()
 }
 
@@ -225,36 +225,50 @@ impl Map<'_> {
             None => Step::stay(self.but_silent("it lies where it should", &stores_where(range, |_| true))),
         }
     }
-    /// One move that makes two cells more equal, where nothing else is to be done.
-    pub(super) fn even_step(&self, range: &RangeDescriptor, domicile: &DomicileDescriptor) -> Option<Step> {
+    /// One move that makes two cells more equal, where nothing else is to be done. A voter moves only if their counts differ by
+    /// `voter_gap`, and without that not at all.
+    pub(super) fn even_step(
+        &self,
+        range: &RangeDescriptor,
+        domicile: &DomicileDescriptor,
+        voter_gap: Option<usize>,
+    ) -> Option<Step> {
         if range.is_changing() {
             return None;
         }
         let voters = stores(range, ReplicaKind::Voter);
-        let now = self.flaws(domicile, &voters);
         let free = || {
             self.cells.iter().filter(|c| c.standing == Standing::Live && range.replica_on(c.store).is_none())
         };
-        let evens = |old: StoreId, new: StoreId| self.count(old) >= self.count(new) + UNEQUAL;
-        let as_good = |old: StoreId, new: StoreId| {
-            let others = voters.iter().copied().filter(|s| *s != old);
-            let swapped: Vec<StoreId> = others.chain([new]).collect();
-            let stays = self.region(old) == self.region(new);
-            // Another region would want another non-voter.
-            (stays || !domicile.non_voters) && self.flaws(domicile, &swapped) <= now
-        };
+        let evens = |old: StoreId, new: StoreId, gap: usize| self.count(old) >= self.count(new) + gap;
         let moves = range.replicas.iter().flat_map(|r| free().map(move |c| (r, c.store)));
-        let moves = moves.filter(|(r, new)| evens(r.store(), *new));
         let moves = moves.filter(|(r, new)| match r.votes() {
-            // A single voter has nobody who could take its lease.
-            true => voters.len() > 1 && as_good(r.store(), *new),
-            false => self.region(r.store()) == self.region(*new),
+            true => {
+                voter_gap.is_some_and(|gap| evens(r.store(), *new, gap))
+                    && self.may_swap(domicile, &voters, r.store(), *new)
+            }
+            false => evens(r.store(), *new, UNEQUAL) && self.region(r.store()) == self.region(*new),
         });
         let (old, new) = moves.max_by_key(|(r, new)| self.count(r.store()) - self.count(*new))?;
         let kind = if old.votes() { ReplicaKind::Voter } else { ReplicaKind::NonVoter };
         let old = old.store();
         let why = format!("{old} has {} replicas, {new} has {}", self.count(old), self.count(new));
         Some(Step::change(vec![to(new, kind), to(old, ReplicaKind::Leaving)], why))
+    }
+    /// Whether the voters are as good with `new` in the place of `old`.
+    pub(super) fn may_swap(
+        &self,
+        domicile: &DomicileDescriptor,
+        voters: &[StoreId],
+        old: StoreId,
+        new: StoreId,
+    ) -> bool {
+        let others = voters.iter().copied().filter(|s| *s != old);
+        let swapped: Vec<StoreId> = others.chain([new]).collect();
+        // A single voter has nobody who could take its lease, and another region would want another non-voter.
+        voters.len() > 1
+            && (self.region(old) == self.region(new) || !domicile.non_voters)
+            && self.flaws(domicile, &swapped) <= self.flaws(domicile, voters)
     }
     /// Why voters should lie elsewhere.
     fn reason(&self, domicile: &DomicileDescriptor, voters: &[StoreId], wanted: &[StoreId]) -> String {

@@ -94,7 +94,7 @@ fn may_lie(lease: &HeldLease, cell: StoreId) -> bool {
     pin(lease).map_or(lease.holder == cell || lease.candidates.contains(&cell), |to| to == cell)
 }
 
-/// The cell where most of the leases may lie, and then where most do. With more cells than voters, some may have no replica there.
+/// The cell where most of the leases may lie, and then where most do. Some may have no voter there yet.
 fn meeting_place(held: &[&HeldLease]) -> Option<StoreId> {
     let cells = held.iter().flat_map(|lease| lease.candidates.iter().chain([&lease.holder])).copied();
     cells.collect::<BTreeSet<_>>().into_iter().max_by_key(|cell| {

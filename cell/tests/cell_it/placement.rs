@@ -5,6 +5,7 @@
 //! cells eu a1 b2 c3                        cells of a region: zone and store
 //! domicile voters=3 home=eu regions=eu,us survive=region reads      what is wanted, from now on
 //! range 1 on 1 2 3 [reads 4]               lost|silent|leaving|full|live 1 2 ...
+//! match 1 2 ...                            these ranges match
 //! run                                      follows the advice until nothing moves: each change, then where voters (and readers) lie
 //! begin                                    orders what is advised, and does not complete it
 //! place                                    where a new range would lie, the first to lead first
@@ -14,7 +15,9 @@
 
 use super::placement_leases::Leases;
 use cell::placement::{Advice, CHANGES_MAX, CellState, Standing, Survival, advise, leaders, place, survives};
-use kv::{DomicileDescriptor, RangeDescriptor, ReplicaDescriptor, ReplicaKind, StoreId, SurvivalGoal};
+use kv::{
+    DomicileDescriptor, RangeDescriptor, RangeId, ReplicaDescriptor, ReplicaKind, StoreId, SurvivalGoal,
+};
 use proptest::prelude::*;
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -27,6 +30,7 @@ struct World {
     ranges: Vec<RangeDescriptor>,
     domicile: DomicileDescriptor,
     leases: Leases,
+    matching: Vec<Vec<RangeId>>,
 }
 
 fn range(id: u64, voters: &[u64], readers: &[u64]) -> RangeDescriptor {
@@ -43,7 +47,7 @@ fn range(id: u64, voters: &[u64], readers: &[u64]) -> RangeDescriptor {
 
 impl World {
     fn advice(&self) -> Vec<Advice> {
-        advise(&self.cells, &self.ranges, |_| &self.domicile)
+        advise(&self.cells, &self.ranges, &self.matching, |_| &self.domicile)
     }
     fn cell(&self, store: StoreId) -> &CellState {
         self.cells.iter().find(|c| c.store == store).unwrap()
@@ -51,7 +55,7 @@ impl World {
 
     /// Whether a majority of the voters answers.
     fn serves(&self, range: &RangeDescriptor) -> bool {
-        advise(&self.cells, std::slice::from_ref(range), |_| &self.domicile)[0].has_majority
+        advise(&self.cells, std::slice::from_ref(range), &[], |_| &self.domicile)[0].has_majority
     }
 
     /// Writes what is advised into the descriptors.
@@ -178,6 +182,7 @@ impl World {
                     };
                 }
             }
+            "match" => self.matching.push(numbers(1).into_iter().map(RangeId).collect()),
             "run" => return self.run(),
             "begin" => {
                 let advice = self.advice();
@@ -296,6 +301,13 @@ prop_compose! {
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn matching_ranges_come_to_rest_from_any_start(mut world in worlds(), set_len in 2..5usize) {
+        let ids: Vec<RangeId> = world.ranges.iter().map(RangeDescriptor::id).collect();
+        world.matching = ids.chunks(set_len).map(<[_]>::to_vec).collect();
+        prop_assert!(!world.run().is_empty());
+    }
 
     /// Following the advice ends, and no state on the way has fewer voters or survives less than both the first and the last.
     /// In half of the runs cells fail and come back, and something else is wanted, while the first changes go on.

@@ -21,8 +21,8 @@ async fn start(options: &[&str]) -> (Demo, Client) {
     (demo, client)
 }
 
-/// Waits until a query gives `expected`. Ranges publish their boundaries a moment after they have split.
-pub async fn becomes(client: &Client, sql: &str, expected: &str) {
+/// Waits until a query gives `expected`.
+async fn becomes(client: &Client, sql: &str, expected: &str) {
     let asked = async {
         while rows(client, sql).await != expected {
             tokio::time::sleep(Duration::from_millis(200)).await;
@@ -81,7 +81,9 @@ async fn ranges_begin_where_split_at_says() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restricted_database_is_split_in_each_region_and_keeps_its_values_there() {
     let demo = Demo::start();
-    let client = connect_to(&demo.url, "app").await;
+    let vault = "create database vault primary region \"eu-west\" regions \"us-east\", \"ap-south\" placement restricted";
+    run(&connect_to(&demo.url, "app").await, vault).await;
+    let client = connect_to(&demo.url, "vault").await;
     run(
         &client,
         "create table r (k text, v text, primary key (k, meridian_region)) locality regional by row",
@@ -110,7 +112,7 @@ async fn a_restricted_database_is_split_in_each_region_and_keeps_its_values_ther
     run(&client, "select create_reference_table('far')").await;
     let locality = "select locality from meridian_catalog.tables where table_name = 'far'";
     assert_eq!(rows(&client, locality).await, "GLOBAL");
-    run(&client, "select undistribute_table('far')").await;
+    run(&client, "select * from undistribute_table('far')").await;
     assert_eq!(rows(&client, locality).await, "REGIONAL BY TABLE IN PRIMARY REGION");
     assert_eq!(rows(&client, "select * from far").await, "f");
 }
@@ -224,8 +226,9 @@ async fn interleaved_tables_refer_to_their_parent_and_split_with_it() {
     let group = "select table_name, group_columns from meridian_catalog.tables where group_id = 'singers'::regclass order by 1";
     assert_eq!(rows(&client, group).await, "albums|{singer}\nnotes|{who}\nsingers|{singer}\nsongs|{singer}");
 
-    // Only the songs grow. A singer's name takes six bytes of a key, and no boundary is longer.
-    let alike = "select count(*) = 4 and min(ranges) >= 3 and min(ranges) = max(ranges) and bool_and(are_whole) from (
+    // Only the songs grow, and they split while they are in use. A singer's name takes six bytes of a key, and no boundary is longer.
+    let alike = "select count(*) = 4 and min(ranges) >= 3 and min(ranges) = max(ranges) and bool_and(are_whole)
+        and (select count(*) > 0 from songs) from (
         select count(*) ranges, bool_and(start_key ~ '\\((0|6) bytes\\)') are_whole from meridian_catalog.table_ranges
         where database = 'plain' group by table_name) t";
     becomes(&client, alike, "t").await;

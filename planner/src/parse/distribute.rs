@@ -3,7 +3,9 @@
 //! These functions change the catalog, which no expression can. A SELECT of one such call therefore becomes a statement of its own,
 //! whose query selects the arguments.
 
-use super::ast::{Call, Expr, ExprKind, Query, SelectItem, SetExpr, Statement, StatementKind, TypeName};
+use super::ast::{
+    Call, Expr, ExprKind, Query, Select, SelectItem, SetExpr, Statement, StatementKind, TableExpr, TypeName,
+};
 use super::ddl::{ObjectName, Session};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -123,6 +125,18 @@ impl CitusFunction {
     }
 }
 
+/// Turns `SELECT * FROM f(...)` into `SELECT f(...)` for these functions.
+fn lift_call(select: &mut Select) {
+    if let [TableExpr::Function { calls, ordinality: false, alias: None, .. }] = &select.from[..]
+        && let ([function], [item]) = (&calls[..], &mut select.items[..])
+        && matches!(&item.expr.kind, ExprKind::Star(table) if table.is_empty())
+        && CitusFunction::called_by(&function.expr).is_some()
+    {
+        item.expr = function.expr.clone();
+        select.from.clear();
+    }
+}
+
 fn cast(expr: Expr, name: &str) -> Expr {
     let (at, schema, name) = (expr.at, Some("pg_catalog".to_owned()), name.to_owned());
     let ty = TypeName { schema, name, modifiers: Vec::new(), interval_fields: None, array: false, at };
@@ -135,6 +149,7 @@ impl Parser<'_> {
         let SetExpr::Select(select) = &mut query.body else {
             return Ok(StatementKind::Query(Box::new(query)));
         };
+        lift_call(select);
         let called = select.items.iter().find_map(|item| Some((item, CitusFunction::called_by(&item.expr)?)));
         let Some((item, (function, call))) = called else { return Ok(StatementKind::Query(Box::new(query))) };
 

@@ -46,10 +46,10 @@ impl Session {
         let mut found: Vec<Cut> = Vec::new();
         if let Some(query) = &split.query {
             let (compiled, rows) = self.first_of(query, bound, types, CUTS_MAX).await?;
+            check_residency(catalog, &compiled.plan, &index)?;
             if rows.len() > CUTS_MAX {
                 return Err(cuts::too_many_cuts());
             }
-            check_residency(catalog, &compiled.plan, &index)?;
 
             let (codec, ctx) = (IndexCodec::new(id, &table, &index)?, self.eval_context());
             for row in rows {

@@ -1,29 +1,70 @@
 //! Asks ranges to split, and reads where they begin.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use kv::request::AdminSplit;
-use kv::{Key, RangeDescriptor, Request, Span, key};
+use kv::request::{AdminSplit, RangeInfo};
+use kv::{Key, RangeDescriptor, Reply, Request, Span, key};
 use prost::Message;
 use std::collections::BTreeSet;
+use std::time::Duration;
 use tables::error::{SqlError, SqlResult};
 use txn::{Db, ScanOptions, TxnError};
 
 /// How long one range may take to split.
 const SPLIT_MS: u64 = 30_000;
 const SPLITS_AT_ONCE: usize = 8;
+/// How long new ranges may take to show in the addressing rows, and the time between two looks there.
+const PUBLISHED_WAIT_MAX: Duration = Duration::from_secs(5);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Makes a range begin at each key. Where one does already, nothing happens.
 ///
 /// # Errors
 /// A range does not answer. Some of the cuts may have been made.
 pub async fn split(db: &Db, keys: &BTreeSet<Key>) -> SqlResult<()> {
+    if keys.is_empty() {
+        return Ok(());
+    }
+
     // Each round halves the pieces of the one before, so its requests go to different ranges.
     for round in (0..usize::BITS - keys.len().leading_zeros()).rev() {
         let due = (1usize..).zip(keys).filter(|(number, _)| number.trailing_zeros() == round);
         let sends: Vec<_> = due.map(|(_, key)| split_at(db, key.clone())).collect();
         stream::iter(sends).buffer_unordered(SPLITS_AT_ONCE).try_collect::<()>().await?;
     }
+
+    // SHOW RANGES should show them next. They are cut, whatever comes of this wait.
+    let published = async {
+        for key in keys {
+            while let Ok(false) = is_published(db, key).await {
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+        }
+    };
+    let _ = tokio::time::timeout(PUBLISHED_WAIT_MAX, published).await;
     Ok(())
+}
+
+/// Whether the addressing rows have both ranges that meet at a key. It compares ids, which outlines have too.
+async fn is_published(db: &Db, key: &Key) -> SqlResult<bool> {
+    let domicile = domicile_of(key)?;
+    let info = db
+        .send(vec![Request::RangeInfo(RangeInfo { key: key.clone() })], SPLIT_MS)
+        .await
+        .map_err(TxnError::from)?;
+    let Some(Reply::RangeInfo(info)) = info.replies.into_iter().next().and_then(|reply| reply.reply) else {
+        return Err(SqlError::internal("a range did not say what it is"));
+    };
+
+    let next = db
+        .scan(key::meta_lookup_span(domicile, key), ScanOptions { keys_max: 1, ..Default::default() })
+        .await?;
+    let right = next.rows.into_iter().find_map(|row| RangeDescriptor::decode(row.value).ok());
+    Ok(right.is_some_and(|right| right.id() == info.range.id())
+        && db.get(key::meta(domicile, key)).await?.is_some())
+}
+
+fn domicile_of(key: &[u8]) -> SqlResult<kv::DomicileId> {
+    key::domicile_of(key).map_err(|error| SqlError::internal(error.to_string()))
 }
 
 async fn split_at(db: &Db, key: Key) -> Result<(), TxnError> {
@@ -36,7 +77,7 @@ async fn split_at(db: &Db, key: Key) -> Result<(), TxnError> {
 /// # Errors
 /// The domicile does not answer.
 pub async fn boundaries(db: &Db, prefix: &[u8]) -> SqlResult<Vec<Key>> {
-    let domicile = key::domicile_of(prefix).map_err(|error| SqlError::internal(error.to_string()))?;
+    let domicile = domicile_of(prefix)?;
     let rows = Span::new(key::meta(domicile, prefix), key::meta(domicile, &key::prefix_end(prefix)));
     let page = db.scan(rows, ScanOptions::default()).await?;
 
