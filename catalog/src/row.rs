@@ -12,7 +12,8 @@
 //! ```
 //! With NULLS NOT DISTINCT a unique key never has the primary key's columns. The one index column of an inverted index is a term.
 //!
-//! The key columns of a table with SHARD BY begin with the shard key, a hidden generated column.
+//! The key columns of a table with SHARD BY begin with the shard key, a hidden generated column. In an index with buckets, two bytes
+//! stand before the key columns (`bucket`).
 //!
 //! An index of a REGIONAL BY ROW table has a part in each region: the row's region column chooses the domicile in the key, and is
 //! read from there, so it is in no value.
@@ -21,6 +22,7 @@
 //! column has a `missing_value`, which an absent column reads as. For `encode_key`, the computed keys of the index follow the
 //! table's columns, in their order.
 
+pub mod bucket;
 mod column;
 mod fields;
 mod layout;
@@ -30,6 +32,7 @@ pub use fields::Fields;
 pub use layout::Layout;
 
 use crate::{CatalogError, ColumnDescriptor, IndexDescriptor, TableDescriptor};
+use bucket::Bucketing;
 use datum::{Datum, EnumType, TypeId, key, value_format};
 use kv::{Bytes, DomicileId, Key, Span};
 use std::sync::Arc;
@@ -101,9 +104,11 @@ pub struct IndexCodec {
     nulls_not_distinct: bool,
     /// Positions of the columns that the keys and the predicate are computed from.
     inputs: Vec<usize>,
-    /// The declared columns, and in front of them the shard key if there is one.
+    /// As `IndexDescriptor::key_columns`.
     pub key_columns: Vec<KeyColumn>,
+    declared: Vec<KeyColumn>,
     has_shard_key: bool,
+    bucketing: Option<Arc<Bucketing>>,
     /// Primary key columns appended to the key (always for a secondary index that is not unique, else only beside NULL).
     suffix: Vec<KeyColumn>,
     /// Columns of the value by ascending id: (column id, position, keeps explicit NULLs).
@@ -132,7 +137,7 @@ impl IndexCodec {
                 why: format!("index \"{}\" names column {id}, which the table does not have", index.name),
             })
         };
-        let columns_of = |index: &IndexDescriptor| {
+        let columns_of = |index: &IndexDescriptor, columns: Vec<crate::IndexColumn>| {
             let mut computed = table.columns.len();
             if index.is_inverted() {
                 let (position, ty) = (computed, TypeId::BYTEA);
@@ -144,9 +149,18 @@ impl IndexCodec {
                 let (descending, nulls_reversed) = (c.descending, c.nulls_reversed);
                 Ok(KeyColumn { position, ty: c.sql_type(table).id, descending, nulls_reversed })
             };
-            index.key_columns().map(key_column).collect::<Result<Vec<_>, CatalogError>>()
+            columns.into_iter().map(key_column).collect::<Result<Vec<_>, CatalogError>>()
         };
-        let (key_columns, primary) = (columns_of(index)?, columns_of(table.primary_of(index))?);
+        let key_columns = columns_of(index, index.key_columns().collect())?;
+        let declared = columns_of(index, index.columns.clone())?;
+        let primary = table.primary_of(index);
+        let primary = columns_of(primary, primary.key_columns().collect())?;
+        let bucketing = index.buckets.map(|buckets| {
+            let why = || format!("the buckets of index \"{}\" do not fit its key", index.name);
+            let made = Bucketing::new(buckets.count, buckets.columns, &key_columns).map(Arc::new);
+            made.ok_or_else(|| CatalogError::MalformedDescriptor { id: table_id, why: why() })
+        });
+        let bucketing = bucketing.transpose()?;
         let region = match index.partitions.is_empty() {
             true => None,
             false => Some(position(index.region_column_id)?),
@@ -222,7 +236,9 @@ impl IndexCodec {
             // A `Layout` lacks them.
             inputs: index.input_column_ids().filter_map(|id| position(id).ok()).collect(),
             key_columns,
-            has_shard_key: index.shard_column_id != 0,
+            declared,
+            has_shard_key: index.policy_column_id() != 0,
+            bucketing,
             suffix,
             value_columns,
             missing,
@@ -236,6 +252,10 @@ impl IndexCodec {
     }
     /// The key's columns as the table's definition names them.
     pub fn declared_columns(&self) -> &[KeyColumn] {
+        &self.declared
+    }
+    /// The key's columns without the one that a policy fills.
+    pub fn given_columns(&self) -> &[KeyColumn] {
         &self.key_columns[usize::from(self.has_shard_key)..]
     }
     /// One, or one for each region.
@@ -248,7 +268,7 @@ impl IndexCodec {
     }
     /// The part that holds a key, and the key's columns.
     pub fn split<'k>(&self, key: &'k [u8]) -> Option<(&Part, &'k [u8])> {
-        self.parts.iter().find_map(|p| Some((p, key.strip_prefix(&p.prefix[..])?)))
+        Some((self.parts.iter().find(|p| key.starts_with(&p.prefix))?, key.get(self.columns_at()..)?))
     }
 
     /// Whether a column of an entry's key is NULL, so that a unique index allows the same columns again.
@@ -268,13 +288,14 @@ impl IndexCodec {
             }
             values.push(value);
         }
-        Some(values.split_off(values.len() - self.declared_columns().len()))
+        let place = |column: &KeyColumn| self.key_columns.iter().position(|key| key.position == column.position);
+        self.declared.iter().map(|column| Some(values[place(column)?].clone())).collect()
     }
 
     /// Keys with the same columns in the other parts.
     pub fn elsewhere(&self, key: &[u8]) -> impl Iterator<Item = Key> {
         let own = self.split(key);
-        let columns = own.map_or(&[][..], |o| o.1);
+        let columns = key.get(kv::key::INDEX_PREFIX_LEN..).unwrap_or_default();
         let other = move |p: &&Part| own.is_some_and(|(own, _)| own.prefix != p.prefix);
         self.parts.iter().filter(other).map(move |p| Key::from([&p.prefix[..], columns].concat()))
     }
@@ -360,6 +381,9 @@ impl IndexCodec {
             for column in &self.suffix {
                 column.encode(out, &row[column.position]);
             }
+        }
+        if let Some(bucketing) = &self.bucketing {
+            bucketing.insert(out, start)?;
         }
         if out.len() - start > INDEX_KEY_BYTES_MAX {
             return Err(CatalogError::ValueTooLong {

@@ -3,13 +3,14 @@
 
 use crate::domiciles::ROOT_RANGE;
 use crate::error::ControlResult;
+use crate::groups::Groups;
 use crate::leases::Held;
 use crate::pins;
 use crate::registry::{self, Order};
 use crate::view::{LocalCells, NEVER, View};
 use cell::{
     node::Cell,
-    placement::{Advice, LeaseMove, advise_leases},
+    placement::{Advice, LeaseMove, advise_leases_together},
 };
 use kv::{
     RangeDescriptor, RangeId, Request, StoreId,
@@ -96,22 +97,25 @@ struct Driver {
     /// When a second read found the same ranges. The first may have come before a change was published.
     confirmed: Option<Instant>,
     evened: Instant,
+    groups: Groups,
 }
 
 impl Driver {
     fn new() -> Driver {
-        Driver { last: None, confirmed: None, evened: Instant::now() }
+        Driver { last: None, confirmed: None, evened: Instant::now(), groups: Groups::default() }
     }
 
     /// Adds the ranges to a view, and acts on it.
     async fn look(&mut self, db: &Db, mut view: View, observe: impl Fn(&View)) -> ControlResult<()> {
         match self.last.take().filter(|last| view.has_same_premises(last)) {
             Some(last) if self.confirmed.is_some_and(|at| at.elapsed() < AT_REST_EVERY) => {
-                view.ranges = last.ranges
+                (view.ranges, view.matching) = (last.ranges, last.matching)
             }
             last => {
                 view.read_ranges(db).await?;
-                self.confirmed = last.is_some_and(|last| last.ranges == view.ranges).then(Instant::now);
+                self.groups.match_ranges(db, &mut view).await;
+                let is_same = |last: View| last.ranges == view.ranges && last.matching == view.matching;
+                self.confirmed = last.is_some_and(is_same).then(Instant::now);
             }
         }
         observe(&view);
@@ -170,7 +174,8 @@ async fn move_leases(db: &Db, view: &View) -> ControlResult<()> {
     let pins = pins::read(db).await?;
     let cpu_percent =
         view.descriptors.iter().map(|cell| (StoreId(cell.store_id), cell.cpu_percent)).collect();
-    let moves = advise_leases(&view.held_leases(|range| pins.of(range)), cpu_percent);
+    let leases = view.held_leases(|range| pins.of(range));
+    let moves = advise_leases_together(&leases, &view.matching, cpu_percent);
 
     let transfer = |LeaseMove { range, from, to, why }| async move {
         let descriptor = view.ranges.iter().find(|r| r.id() == range).expect("the lease is of this view");

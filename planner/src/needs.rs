@@ -10,6 +10,7 @@ use crate::parse::ddl::{
     SequenceOptions, Session, TableConstraint,
 };
 use crate::parse::extension::AlterExtension;
+use crate::parse::distribute::{Colocation, Distribution};
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
 use Target::*;
@@ -113,6 +114,9 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
     match command {
         Session::LockTable { tables, mode, .. } => tables.iter().map(|name| Lock(name, *mode)).collect(),
         Session::CheckTable { tables } => tables.iter().map(|name| Own(Relation(name))).collect(),
+        Session::Split(split) => vec![Own(Relation(&split.relation))],
+        // Its query has a proof of its own, and so has the change of each table.
+        Session::Citus(_) => vec![],
         Session::Set { name, .. } | Session::Reset { name: Some(name) } => vec![SetParameter(name)],
         Session::Load => vec![Superuser("load a library")],
         // The inner statement has a plan and a proof of its own.
@@ -171,7 +175,9 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::CreateTable(table) => {
             let parents = table.constraints.iter().filter_map(parent);
             let referred = parents.map(|parent| Refer { parent, created: Some(&table.name) });
-            and(Create(&table.name), table.likes.iter().map(|like| Read(&like.source)).chain(referred))
+            let copied = table.likes.iter().map(|like| Read(&like.source));
+            let interleaved = table.layout.interleave.iter().map(|clause| Own(Relation(&clause.parent)));
+            and(Create(&table.name), copied.chain(referred).chain(interleaved))
         }
         // The query has a plan and a proof of its own.
         Ddl::CreateTableAs(table) => vec![Create(&table.name)],
@@ -257,6 +263,9 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         AlterTable::AlterIdentity { options, .. } => of_sequence(options).into_iter().collect(),
         AlterTable::SetSchema { to } => vec![CreateIn(to)],
         AlterTable::Owner { to } => vec![GiveTo(table, to)],
+        AlterTable::Distribute(Distribution::ByColumn { colocation: Colocation::With(other), .. }) => {
+            vec![Own(Relation(other))]
+        }
         AlterTable::DropColumn { .. }
         | AlterTable::AlterColumnType { .. }
         | AlterTable::SetDefault { .. }
@@ -271,6 +280,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::RenameColumn { .. }
         | AlterTable::RenameConstraint { .. }
         | AlterTable::SetLocality(_)
+        | AlterTable::Distribute(_)
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)
         | AlterTable::NoEffect { .. } => vec![],

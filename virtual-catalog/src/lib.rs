@@ -21,6 +21,7 @@
 //! statistics          what ANALYZE has found
 //! statements          what has run, how long it took, and by which plan
 //! time_zones          their names and abbreviations
+//! together            buckets and groups of tables
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
 //! privileges          has_*_privilege
@@ -58,6 +59,7 @@ mod sources;
 mod statistics;
 mod statements;
 mod time_zones;
+mod together;
 mod types;
 
 #[cfg(test)]
@@ -184,6 +186,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_available_extensions" => extensions::pg_available_extensions(rows, catalog),
         "pg_available_extension_versions" => extensions::pg_available_extension_versions(rows, catalog),
         "pg_default_acl" => privileges::pg_default_acl(rows, catalog),
+        "citus_tables" => together::citus_tables(rows, catalog),
         "pg_authid" => roles::pg_authid(rows, catalog),
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),

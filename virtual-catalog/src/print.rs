@@ -32,11 +32,11 @@ pub const PRIVILEGES: [(u32, char, &str); 12] = [
     (privilege::CONNECT, 'c', "CONNECT"),
 ];
 
-fn column_name(table: &TableDescriptor, id: u32) -> String {
+pub fn column_name(table: &TableDescriptor, id: u32) -> String {
     table.column(id).map_or_else(String::new, |c| quote_ident(&c.name))
 }
 /// The columns of an index that order its keys, with what differs from ascending order with NULLs last.
-fn key_columns(
+pub fn key_columns(
     catalog: &SessionCatalog,
     table: &TableDescriptor,
     index: &IndexDescriptor,

@@ -30,6 +30,7 @@ impl Layout {
             method: index.method,
             columns: index.columns.clone(),
             shard_column_id: index.shard_column_id,
+            buckets: index.buckets,
             ..Default::default()
         };
         let read = IndexDescriptor {

@@ -36,7 +36,7 @@ impl SnapshotSource for Replica {
     ) -> BoxFuture<'_, Result<Vote, TransportError>> {
         Box::pin(async move {
             let _one_at_a_time = self.shared.sending.lock().await;
-            let sent = self.send_parts(store, replica, &vote).await;
+            let sent = self.send_steps(store, replica, &vote).await;
             match &sent {
                 Ok(_) => {
                     self.network.counters.snapshots_sent.fetch_add(1, Ordering::Relaxed);
@@ -53,7 +53,7 @@ impl SnapshotSource for Replica {
 }
 
 impl Replica {
-    async fn send_parts(
+    async fn send_steps(
         &self,
         store: StoreId,
         replica: ReplicaId,

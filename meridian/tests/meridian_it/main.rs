@@ -7,6 +7,7 @@
 mod advisory_locks;
 mod applications;
 mod backends;
+mod buckets;
 mod cluster;
 mod column_types;
 mod cost;
@@ -43,6 +44,7 @@ mod sql;
 mod statistics;
 mod statements;
 mod table_locks;
+mod together;
 mod turns;
 
 use std::cell::RefCell;

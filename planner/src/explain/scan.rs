@@ -37,7 +37,7 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
             let key = columns.get(if let ColumnConstraint::Search { key, .. } = c { *key } else { at })?;
             let name = match &key.expression {
                 Some(expression) => crate::bind::index::with_names(t, expression),
-                None if index?.shard_column_id == key.column_id => return None,
+                None if index?.policy_column_id() == key.column_id => return None,
                 None => t.column(key.column_id)?.name.clone(),
             };
             Some(constraint(&name, c))
@@ -50,8 +50,11 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
     if !conditions.is_empty() {
         node.add("Index Cond", conditions.join(" OR "));
     }
-    if index.is_some_and(|i| i.shard_column_id != 0) {
+    if index.is_some_and(|i| i.policy_column_id() != 0) {
         node.add("Shards", shards(scan));
+    }
+    if let Some(buckets) = index.and_then(|i| i.buckets) {
+        node.add("Buckets", read_buckets(scan, buckets));
     }
     if let Some(index) = index.filter(|i| !i.partitions.is_empty()) {
         node.add("Regions", regions(scan, index));
@@ -97,6 +100,18 @@ fn shards(scan: &Scan) -> String {
         None | Some(0) => "all".to_owned(),
         Some(1) => "one".to_owned(),
         Some(several) => format!("{several} at most"),
+    }
+}
+/// In how many buckets a scan looks.
+fn read_buckets(scan: &Scan, buckets: catalog::together::Buckets) -> String {
+    let hashed = buckets.columns as usize;
+    let is_equal = |c: &ColumnConstraint| matches!(c, ColumnConstraint::Equal(_) | ColumnConstraint::IsNull);
+    match &scan.spans[..] {
+        spans if spans.iter().any(|span| span.fixed_columns() < hashed) => {
+            format!("all {}{}", buckets.count, if scan.ordered { ", merged" } else { "" })
+        }
+        [span] if span.columns[..hashed].iter().all(is_equal) => format!("one of {}", buckets.count),
+        _ => format!("one of {} for each value", buckets.count),
     }
 }
 /// Where a scan of rows that say their region looks, and how.

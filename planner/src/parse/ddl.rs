@@ -4,6 +4,8 @@
 use super::ast::{Expr, Statement, TypeName};
 use super::extension::{AlterExtension, CreateExtension};
 use super::like::Like;
+use super::distribute::{CitusCall, Distribution, Split};
+use super::layout::{KeyLayout, TableLayout};
 use catalog::foreign_key::{Action, Timing};
 use catalog::index::Method;
 use catalog::locks::LockMode;
@@ -349,6 +351,7 @@ pub struct CreateTable {
     pub residency: Option<PolicyCall>,
     /// SHARD BY: the module that says where in the table a row lies.
     pub shard_by: Option<PolicyCall>,
+    pub layout: TableLayout,
 }
 
 /// What a commit does to a temporary table.
@@ -406,12 +409,14 @@ pub enum TableConstraint {
     PrimaryKey {
         name: Option<String>,
         columns: Vec<String>,
+        layout: KeyLayout,
         include: Vec<String>,
         timing: Timing,
     },
     Unique {
         name: Option<String>,
         columns: Vec<String>,
+        layout: KeyLayout,
         include: Vec<String>,
         nulls_not_distinct: bool,
         timing: Timing,
@@ -542,6 +547,8 @@ pub enum AlterTable {
         to: String,
     },
     SetLocality(LocalityClause),
+    /// What a function of Citus does.
+    Distribute(Distribution),
     /// SET RESIDENCY; `monitor`: the policy is looked at and not followed.
     SetResidency {
         call: PolicyCall,
@@ -584,6 +591,7 @@ pub struct CreateIndex {
     pub unique: bool,
     pub concurrently: bool,
     pub method: Method,
+    pub layout: KeyLayout,
     pub columns: Vec<IndexColumnDef>,
     pub include: Vec<String>,
     pub nulls_not_distinct: bool,
@@ -827,6 +835,8 @@ pub enum Session {
     CheckTable {
         tables: Vec<ObjectName>,
     },
+    Split(Box<Split>),
+    Citus(Box<CitusCall>),
     Checkpoint,
     Load,
     ShowJobs,

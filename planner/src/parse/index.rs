@@ -71,7 +71,7 @@ impl Parser<'_> {
     }
 
     pub(super) fn operator_class(&mut self, method: Method) -> Result<Option<&'static OperatorClass>> {
-        if !self.is_name() || self.is("nulls") {
+        if !self.is_name() || self.is_any(&["nulls", "hash"]) {
             return Ok(None);
         }
 
@@ -144,6 +144,7 @@ impl Parser<'_> {
             unique: false,
             concurrently: false,
             method,
+            layout: Default::default(),
             columns,
             include,
             nulls_not_distinct: false,

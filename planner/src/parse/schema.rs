@@ -1,6 +1,7 @@
 //! CREATE, ALTER, DROP, COMMENT and their kin; tables and privileges have files of their own.
 
 use super::ddl::*;
+use super::layout::KeyLayout;
 use super::lexer::Tok;
 use super::parser::Parser;
 use super::types::{resolve_or_defer, resolve_type};
@@ -295,13 +296,15 @@ impl Parser<'_> {
         self.eat("only");
         let table = self.object_name()?;
         let method = self.access_method()?;
-        let columns = self.paren_list(|p| p.index_column(method))?;
+        let mut layout = KeyLayout::default();
+        let columns = self.key_list(&mut layout, |p| p.index_column(method))?;
         let include = self.included_columns()?;
         let nulls_not_distinct = self.nulls_not_distinct();
-        self.storage_parameters()?;
+        self.key_parameters(&mut layout)?;
         if self.eat("tablespace") {
             self.tablespace()?;
         }
+        self.split_clause(&mut layout)?;
         let predicate = self.index_predicate()?;
         Ok(Ddl::CreateIndex(CreateIndex {
             name,
@@ -310,6 +313,7 @@ impl Parser<'_> {
             unique,
             concurrently,
             method,
+            layout,
             columns,
             include,
             nulls_not_distinct,

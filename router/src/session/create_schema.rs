@@ -21,7 +21,7 @@ impl Session {
         elements: &[Statement],
         text: &Arc<str>,
     ) -> SqlResult<String> {
-        let (start, depth) = (self.begin_parts(), self.savepoints_len());
+        let (start, depth) = (self.mark_steps(), self.savepoints_len());
         self.shared.settings.lock().push_savepoint();
         let created = async {
             let schema = Ddl::CreateSchema {
@@ -61,6 +61,6 @@ impl Session {
             settings.rollback_to_savepoint(depth);
             settings.release_savepoints(depth);
         }
-        self.end_parts(start, created)
+        self.end_steps(start, created)
     }
 }

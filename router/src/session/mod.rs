@@ -55,6 +55,7 @@ mod create_schema;
 mod cursor;
 mod deferring;
 mod dependencies;
+mod distribute;
 mod held;
 pub mod identity;
 mod interrupt;

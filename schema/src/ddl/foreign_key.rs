@@ -133,7 +133,7 @@ fn columns(table: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u32>> {
         // A column that this transaction has added may not be public yet.
         let column =
             planner::column_named(table, name).or_else(|| table.columns.iter().find(|c| c.name == *name));
-        match column.filter(|c| Some(c.id) != table.row_id() && c.id != table.primary.shard_column_id) {
+        match column.filter(|c| Some(c.id) != table.row_id() && c.id != table.primary.policy_column_id()) {
             Some(column) => Ok(column.id),
             None if SYSTEM_COLUMNS.contains(&name.as_str()) => {
                 Err(SqlError::unsupported("system columns cannot be used in foreign keys"))
@@ -172,8 +172,12 @@ fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u
         if parent.primary_key().is_some_and(|key| key.is_deferrable()) {
             return Err(deferrable("primary key"));
         }
-        let primary =
-            parent.new_primary.iter().chain([&parent.primary]).find(|i| i.constraint && !i.is_leaving());
+        let primary = parent
+            .new_primary
+            .as_deref()
+            .into_iter()
+            .chain([&parent.primary])
+            .find(|i| i.constraint && !i.is_leaving());
         return primary.map(|index| index.columns.iter().map(|c| c.column_id).collect()).ok_or_else(|| {
             let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
             SqlError::new(SqlState::UNDEFINED_OBJECT, text)

@@ -1,6 +1,6 @@
 //! Indexes: makes, drops and renames them.
 
-use super::{in_steps, index_keys, locality, references};
+use super::{distribution, in_steps, index_keys, key_layout, locality, references};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::foreign_key::Timing;
@@ -126,6 +126,7 @@ pub async fn refer_to_new_primary(
         table.indexes.push(IndexDescriptor {
             state: ElementState::DeleteOnly as i32,
             replaces: old.id,
+            buckets: old.buckets,
             primary_id,
             predicate: old.predicate,
             nulls_not_distinct: old.nulls_not_distinct,
@@ -162,7 +163,7 @@ pub async fn primary_key(
         table.columns.iter_mut().filter(|c| c.id == part.column_id).for_each(|c| c.not_null = true);
     }
     let index = new_index(edit, table, name, true, key, stored).await?;
-    Ok(IndexDescriptor { constraint: true, ..index })
+    distribution::pass_on(table, IndexDescriptor { constraint: true, ..index })
 }
 
 /// Gives a table without rows, or a draft, a deferrable primary key.
@@ -265,12 +266,14 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         None => edit.choose_name(table.schema_id, &table.name, &column_names.join("_"), "idx", &[]),
     };
 
-    let index = IndexDescriptor {
+    let mut index = IndexDescriptor {
         predicate: predicate.map(Box::new),
         nulls_not_distinct: create.nulls_not_distinct,
         method: create.method as i32,
         ..new_index(edit, &mut table, name, create.unique, key, stored).await?
     };
+    key_layout::apply(&mut index, &create.layout)?;
+    key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await
 }
@@ -285,6 +288,7 @@ pub async fn add(
     if index.is_gated() {
         edit.snapshot().cluster_version.require(catalog::Feature::ComputedIndexes)?;
     }
+    distribution::check_unique(&table, &index)?;
     if table.columns.iter().any(|column| !column.is_public() && index.holds_column(column.id)) {
         edit.snapshot().cluster_version.require(catalog::Feature::IndexOnNewColumn)?;
     }

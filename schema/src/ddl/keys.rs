@@ -1,13 +1,14 @@
 //! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
 
 use super::alter::position;
-use super::{index, locality, table::hidden_primary};
+use super::{index, key_layout, locality, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
 use catalog::job::{BuildIndex, JobDetails};
 use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
+use planner::parse::layout::KeyLayout;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
@@ -19,6 +20,7 @@ pub fn is_built_after_commit(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
 pub struct NewKey<'a> {
     pub name: Option<&'a str>,
     pub columns: &'a [String],
+    pub layout: &'a KeyLayout,
     pub include: &'a [String],
     pub timing: Timing,
 }
@@ -28,7 +30,7 @@ pub async fn add_primary_key(
     edit: &mut Editor<'_>,
     id: u32,
     mut table: TableDescriptor,
-    NewKey { name, columns, include, timing }: NewKey<'_>,
+    NewKey { name, columns, layout, include, timing }: NewKey<'_>,
 ) -> SqlResult<()> {
     if table.primary_key().is_some() {
         return Err(SqlError::new(
@@ -40,6 +42,7 @@ pub async fn add_primary_key(
         position(&table, column)?;
     }
     if timing != Timing::NotDeferrable {
+        key_layout::refuse(layout, "a deferrable key")?;
         // `alter_statement` has made the table a draft.
         index::add_deferrable_primary_key(edit, &mut table, name, columns, include, timing).await?;
         return edit.put_table(id, table).await;
@@ -50,18 +53,20 @@ pub async fn add_primary_key(
     locality::regions_must_rest(&*edit.database()?)?;
     if index::is_unfilled(edit, &table, id).await? {
         let hidden: Vec<u32> = table.primary.columns.iter().map(|c| c.column_id).collect();
-        let primary = index::primary_key(edit, &mut table, name, columns, include).await?;
+        let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
+        key_layout::apply(&mut primary, layout)?;
         table.columns.retain(|c| !hidden.contains(&c.id));
         table.primary = primary;
         return edit.put_table(id, table).await;
     }
     let nullable: Vec<u32> = table.columns.iter().filter(|c| !c.not_null).map(|c| c.id).collect();
     let mut primary = index::primary_key(edit, &mut table, name, columns, include).await?;
+    key_layout::apply(&mut primary, layout)?;
     let made_not_null =
         nullable.into_iter().filter(|id| table.column(*id).is_some_and(|c| c.not_null)).collect();
     primary.state = ElementState::DeleteOnly as i32;
     let index_id = primary.id;
-    table.new_primary = Some(primary);
+    table.new_primary = Some(Box::new(primary));
     index::refer_to_new_primary(edit, &mut table, index_id).await?;
     let details =
         BuildIndex { table_id: id, index_id, new_primary: true, made_not_null, ..Default::default() };
@@ -79,7 +84,7 @@ pub fn drop_primary_key(edit: &Editor<'_>, draft: &mut TableDescriptor) -> SqlRe
             SqlError::unsupported(text).with_hint("Drop its constraint in a statement of its own first.")
         );
     }
-    if draft.primary.shard_column_id != 0 {
+    if draft.primary.policy_column_id() != 0 {
         return Err(SqlError::unsupported(
             "dropping the primary key of a table with SHARD BY is not supported",
         )
@@ -105,11 +110,12 @@ pub async fn primary_key_using(
 
     draft.indexes.retain(|other| other.id != index.id);
     edit.put_table(id, draft.clone()).await?;
+    let layout = &KeyLayout::with_buckets(index.buckets);
     add_primary_key(
         edit,
         id,
         draft,
-        NewKey { name: Some(name), columns: &columns, include: &include, timing },
+        NewKey { name: Some(name), columns: &columns, layout, include: &include, timing },
     )
     .await
 }

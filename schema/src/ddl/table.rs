@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{foreign_key, index, like, locality, policy_column, sequence};
+use super::{distribution, foreign_key, index, interleave, key_layout, like, locality, policy_column, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::Timing;
 use catalog::rights::Dependents;
@@ -66,7 +66,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         add_column(edit, id, &mut table, column, ElementState::Public).await?;
     }
     let by_row = create.residency.is_some().then_some(LocalityClause::ByRow { column: None });
-    if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()) {
+    let inherited = interleave::locality(edit, create)?;
+    if let Some(clause) = create.locality.as_ref().or(by_row.as_ref()).or(inherited.as_ref()) {
         let database = edit.database()?;
         table.locality = {
             let region_type = locality::region_type(edit, &database);
@@ -87,9 +88,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     }
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
-        Some(TableConstraint::PrimaryKey { name, columns, include, timing })
+        Some(TableConstraint::PrimaryKey { name, columns, include, timing, .. })
             if *timing != Timing::NotDeferrable =>
         {
+            key_layout::refuse(&create.layout.primary, "a deferrable key")?;
             table.primary = hidden_primary(edit, &mut table)?;
             index::add_deferrable_primary_key(edit, &mut table, name.as_deref(), columns, include, *timing)
                 .await?;
@@ -103,15 +105,17 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             None => table.primary = hidden_primary(edit, &mut table)?,
         },
     }
+    key_layout::apply(&mut table.primary, &create.layout.primary)?;
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
     }
     table.domicile_id = table.primary.domicile_id;
     for constraint in create.constraints.iter().filter(|c| !is_primary(c)) {
         match constraint {
-            TableConstraint::Unique { name, columns, include, nulls_not_distinct, timing } => {
+            TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
                 let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
                 (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
+                key_layout::apply(&mut index, layout)?;
                 table.indexes.push(index);
             }
             TableConstraint::Exclude { index: written, timing } => {
@@ -130,6 +134,13 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         copied.add_rest(edit, &mut table).await?;
     }
     edit.put_table(id, table).await?;
+    if let Some(clause) = &create.layout.interleave {
+        interleave::join(edit, id, clause).await?;
+    }
+    if !create.layout.primary.split_at.is_empty() {
+        let table = edit.table_to_edit(id)?;
+        key_layout::note_cuts(edit, (id, &table), &table.primary, &create.layout.primary.split_at)?;
+    }
 
     // Foreign keys come last, since they may refer to the table itself. An empty table leaves nothing to validate later.
     for constraint in &create.constraints {
@@ -217,7 +228,7 @@ pub fn hidden_primary(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResu
     };
     let database = edit.database()?;
     locality::place(&database, &table.locality, table, &mut index)?;
-    Ok(index)
+    distribution::pass_on(table, index)
 }
 
 /// A CHECK constraint's descriptor; anything else is refused by name.

@@ -381,6 +381,7 @@ impl Cursor {
             let home = self.txn.gateway_region();
             let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
                 .searching(op.postings(env)?)
+                .across_buckets(&index.codec)
                 .with_columns(&op.entry_columns)
                 .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
             self.scan_left =
