@@ -9,6 +9,7 @@
 
 use crate::foreign_key::ForeignKey;
 use crate::policy::{PolicyModuleDescriptor, ResidencyChange};
+use crate::view::{ViewDefinition, ViewKind};
 use datum::{EnumType, SqlType, TypeId};
 use kv::{DomicileId, SurvivalGoal, Timestamp};
 use prost::Message;
@@ -35,6 +36,7 @@ pub struct Descriptor {
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
+#[allow(clippy::large_enum_variant, reason = "most descriptors are those of tables")]
 pub enum DescriptorKind {
     #[prost(message, tag = "4")]
     Database(DatabaseDescriptor),
@@ -506,6 +508,12 @@ pub struct TableDescriptor {
     /// The tables whose foreign keys refer to it. One whose constraint a job has taken back stays listed.
     #[prost(uint32, repeated, tag = "25")]
     pub referenced_by: Vec<u32>,
+    /// Set in a view and in a materialised view.
+    #[prost(message, optional, boxed, tag = "350")]
+    pub view: Option<Box<ViewDefinition>>,
+    /// The views whose queries name it. One that was dropped or replaced may stay listed.
+    #[prost(uint32, repeated, tag = "351")]
+    pub used_by_views: Vec<u32>,
     #[prost(message, repeated, tag = "140")]
     pub scaffolds: Vec<crate::scaffold::Scaffold>,
 }
@@ -754,9 +762,9 @@ impl TableDescriptor {
     pub fn is_kept_apart(&self, index: &IndexDescriptor) -> bool {
         self.index(index.replaces).is_some_and(|old| !old.unique_by_region || index.unique_by_region)
     }
-    /// Whether the primary key is the hidden row id.
+    /// Whether it has no primary key: its rows have hidden ids, or it is a view.
     pub fn has_hidden_primary(&self) -> bool {
-        self.row_id_of(&self.primary).is_some()
+        self.row_id_of(&self.primary).is_some() || self.is_plain_view()
     }
     /// The column of hidden row ids, if the table has one: the only hidden column whose values no statement gives.
     pub fn row_id(&self) -> Option<u32> {
@@ -766,6 +774,24 @@ impl TableDescriptor {
     fn row_id_of(&self, primary: &IndexDescriptor) -> Option<u32> {
         let [key] = &primary.columns[..] else { return None };
         (!primary.constraint && self.column(key.column_id)?.hidden).then_some(key.column_id)
+    }
+}
+
+/// Views.
+impl TableDescriptor {
+    /// `None` for a table.
+    pub fn view_kind(&self) -> Option<ViewKind> {
+        self.view.as_ref().map(|view| view.kind())
+    }
+
+    /// Whether it is a view that stores no rows.
+    pub fn is_plain_view(&self) -> bool {
+        self.view_kind() == Some(ViewKind::Plain)
+    }
+
+    /// What messages call it.
+    pub fn kind_name(&self) -> &'static str {
+        self.view_kind().map_or("table", ViewKind::name)
     }
 }
 

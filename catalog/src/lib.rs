@@ -5,7 +5,9 @@ pub mod reserved;
 pub mod error;
 pub mod policy;
 pub mod foreign_key;
+pub mod view;
 pub mod descriptor;
+
 pub mod scaffold;
 pub mod rewrite;
 mod legacy;

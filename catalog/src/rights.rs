@@ -90,7 +90,7 @@ impl<'a> Object<'a> {
         Object {
             privileges: privilege::TABLE_ALL,
             grants: &d.grants,
-            ..Self::owned("table", &d.name, d.owner)
+            ..Self::owned(d.kind_name(), &d.name, d.owner)
         }
     }
 

@@ -127,6 +127,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
     }
+    if table.view.is_some() || !table.used_by_views.is_empty() {
+        used.push(Feature::Views);
+    }
     if table.rewrite.is_some() {
         used.push(Feature::AlterColumnType);
     }

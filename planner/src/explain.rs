@@ -38,10 +38,38 @@ pub fn explain(plan: &Plan) -> Vec<String> {
     tree(plan, Costs::Hidden, &mut |_, _| {}).text()
 }
 
-/// The nodes of a plan. Slots and common table expressions are the last children of the root.
+/// The nodes of a plan. Steps, slots and common table expressions are the last children of the root.
 pub fn tree(plan: &Plan, costs: Costs, hook: Hook<'_>) -> Node {
+    let mut root = part(&plan.kind, costs, hook);
+    let mut steps: Vec<Node> = plan.steps.kinds().map(|kind| part(kind, costs, hook)).collect();
+    for (node, step) in steps.iter_mut().zip(plan.steps.iter()) {
+        let number = step.cte.map(|cte| format!(" (CTE {})", cte + 1)).unwrap_or_default();
+        node.subplan = Some(format!("Step {}{number}", step.name));
+    }
+    if let Some(table) = plan.kind.written_table().filter(|_| plan.steps.first_action.is_some()) {
+        root = write("Merge", table, root);
+    }
+    root.children.append(&mut steps);
+
     let mut of = |rel: &Rel| operator(rel, costs, hook);
-    let mut root = match &plan.kind {
+    let ctes =
+        plan.ctes.iter().enumerate().filter(|(at, _)| plan.steps.iter().all(|step| step.cte != Some(*at)));
+    let slots = plan.slots.iter().zip(1..).map(|(s, i)| (format!("InitPlan {i} ({:?})", s.kind), &s.rel));
+    for (name, rel) in slots.chain(ctes.map(|(_, c)| (format!("CTE {}", c.name), &c.rel))) {
+        let node = Node { subplan: Some(name), ..of(rel) };
+        if let (Some((cost, _)), Some((before, _))) = (&mut root.estimate, node.estimate) {
+            cost.startup_ns += before.total_ns;
+            cost.total_ns += before.total_ns;
+        }
+        root.children.push(node);
+    }
+    root
+}
+
+/// A statement's own part, or one of its steps.
+fn part(kind: &PlanKind, costs: Costs, hook: Hook<'_>) -> Node {
+    let mut of = |rel: &Rel| operator(rel, costs, hook);
+    match kind {
         PlanKind::Query(rel) => of(rel),
         PlanKind::Insert(i) => {
             let mut node = write("Insert", &i.table, of(&i.source));
@@ -71,20 +99,9 @@ pub fn tree(plan: &Plan, costs: Costs, hook: Hook<'_>) -> Node {
             computed(&c.generated, &c.table, &c.columns, &mut node);
             node
         }
-        PlanKind::Explain(e) => return tree(&e.statement, costs, hook),
+        PlanKind::Explain(e) => tree(&e.statement, costs, hook),
         PlanKind::Empty | PlanKind::Ddl(_) | PlanKind::Session(_) => Node::new("Utility Statement"),
-    };
-
-    let slots = plan.slots.iter().zip(1..).map(|(s, i)| (format!("InitPlan {i} ({:?})", s.kind), &s.rel));
-    for (name, rel) in slots.chain(plan.ctes.iter().map(|c| (format!("CTE {}", c.name), &c.rel))) {
-        let node = Node { subplan: Some(name), ..of(rel) };
-        if let (Some((cost, _)), Some((before, _))) = (&mut root.estimate, node.estimate) {
-            cost.startup_ns += before.total_ns;
-            cost.total_ns += before.total_ns;
-        }
-        root.children.push(node);
     }
-    root
 }
 
 fn write(operation: &str, table: &TableRef, source: Node) -> Node {
@@ -100,7 +117,7 @@ fn write(operation: &str, table: &TableRef, source: Node) -> Node {
 pub fn with_regions(plan: &Plan, ctx: &EvalContext) -> Plan {
     let (mut plan, env) = (plan.clone(), Env { params: &[], slots: &[], outer: &[], ctx });
     let held = plan.slots.iter_mut().map(|s| &mut s.rel).chain(plan.ctes.iter_mut().map(|c| &mut c.rel));
-    for rel in held.chain(plan.kind.source_mut()) {
+    for rel in held.chain(plan.steps.sources_mut()).chain(plan.kind.source_mut()) {
         for_each_rel_mut(rel, &mut |rel| {
             let RelKind::Scan(scan) = &mut rel.kind else { return };
             for span in scan.spans.iter_mut().filter(|span| span.is_computed) {

@@ -19,6 +19,7 @@ pub mod program;
 pub mod rules;
 pub mod scalar;
 pub mod statistics;
+pub mod steps;
 pub mod view;
 pub mod wire;
 

@@ -9,6 +9,7 @@ use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
+use crate::parse::view::ViewStatement;
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
 use Target::*;
@@ -176,6 +177,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             names.iter().map(|name| Truncate(name, children)).chain(restarted).collect()
         }
 
+        Ddl::View(statement) => of_view(statement),
         Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
         Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
@@ -223,6 +225,18 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
 
 fn and<'a>(first: Requirement<'a>, rest: impl IntoIterator<Item = Requirement<'a>>) -> Vec<Requirement<'a>> {
     std::iter::once(first).chain(rest).collect()
+}
+
+/// The rights on what a view reads are asked when it is used. Whoever replaces one must own it, which the editor asks.
+fn of_view(statement: &ViewStatement) -> Vec<Requirement<'_>> {
+    match statement {
+        ViewStatement::Create(view) => vec![Create(&view.name)],
+        ViewStatement::Drop { names, .. } => names.iter().map(|name| Remove(Relation(name))).collect(),
+        ViewStatement::Alter { as_table, .. } => of_change(as_table),
+        ViewStatement::SetOptions { name, .. } | ViewStatement::Refresh { name, .. } => {
+            vec![Own(Relation(name))]
+        }
+    }
 }
 
 /// What an action requires besides owning the table.
@@ -309,6 +323,7 @@ fn owned(object: &OwnedObject) -> Target<'_> {
 fn commented(object: &CommentObject) -> Option<Target<'_>> {
     match object {
         CommentObject::Table(name)
+        | CommentObject::View(_, name)
         | CommentObject::Column(name, _)
         | CommentObject::Constraint(name, _)
         | CommentObject::Sequence(name) => Some(Relation(name)),

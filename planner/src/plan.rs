@@ -504,6 +504,8 @@ pub struct Insert {
     pub generated: Vec<Generated>,
     /// Over the row of `columns`. NOT NULL is the executor's, by the descriptor.
     pub checks: Vec<Check>,
+    /// Present if the statement names a view: the conditions of CHECK OPTION, named after their views. NULL fails them.
+    pub view_checks: Option<Vec<Check>>,
     pub on_conflict: Option<OnConflict>,
     pub returning: Option<Returning>,
     /// Ids of columns that every new row gets from a default that makes values that are nowhere else.
@@ -540,6 +542,8 @@ pub struct Update {
     pub generated: Vec<Generated>,
     /// Over the new row.
     pub checks: Vec<Check>,
+    /// As `Insert::view_checks`.
+    pub view_checks: Option<Vec<Check>>,
     /// Over new row ++ extra columns.
     pub returning: Option<Returning>,
 }
@@ -608,6 +612,8 @@ pub struct Access {
     pub object: AccessObject,
     /// Bits of `catalog::descriptor::privilege`.
     pub privileges: u32,
+    /// The owner of the view that names the object; `None`: the current role.
+    pub role: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -649,6 +655,7 @@ pub struct Plan {
     pub parameters: Vec<SqlType>,
     pub slots: Vec<Slot>,
     pub ctes: Vec<Cte>,
+    pub steps: crate::steps::Steps,
     /// Changes nothing and locks nothing.
     pub read_only: bool,
     /// May give another result when it is run again with the same snapshot and settings.
@@ -718,11 +725,12 @@ impl PlanKind {
     }
 }
 
-impl Plan {
+impl PlanKind {
     /// Whether what a write does with each row (beyond its source) reads a slot.
     pub fn writes_by_slots(&self) -> bool {
         let returned = |r: &Option<Returning>| r.iter().flat_map(|r| &r.exprs).any(reads_slot);
-        match &self.kind {
+        let checked = |checks: &Option<Vec<Check>>| checks.iter().flatten().any(|c| reads_slot(&c.condition));
+        match self {
             PlanKind::Insert(i) => {
                 let changed = match i.on_conflict.as_ref().map(|c| &c.action) {
                     Some(ConflictAction::Update { assignments, filter }) => {
@@ -730,13 +738,25 @@ impl Plan {
                     }
                     _ => false,
                 };
-                changed || returned(&i.returning)
+                changed || returned(&i.returning) || checked(&i.view_checks)
             }
-            PlanKind::Update(u) => u.assignments.iter().any(|(_, e)| reads_slot(e)) || returned(&u.returning),
+            PlanKind::Update(u) => {
+                u.assignments.iter().any(|(_, e)| reads_slot(e))
+                    || returned(&u.returning)
+                    || checked(&u.view_checks)
+            }
             PlanKind::Delete(d) => returned(&d.returning),
             _ => false,
         }
     }
+}
+
+impl Plan {
+    /// The statement's own part and its steps.
+    pub fn parts(&self) -> impl Iterator<Item = &PlanKind> {
+        self.steps.kinds().chain([&self.kind])
+    }
+
     pub fn road(&self) -> Road {
         self.road
     }

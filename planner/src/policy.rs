@@ -66,7 +66,7 @@ impl Plan {
     /// Whether a policy says where the rows of one of its scans may go.
     pub fn reads_by_residency_policy(&self) -> bool {
         let held = self.slots.iter().map(|slot| &slot.rel).chain(self.ctes.iter().map(|cte| &cte.rel));
-        held.chain(self.kind.source()).any(reads_by_residency_policy)
+        held.chain(self.parts().filter_map(|kind| kind.source())).any(reads_by_residency_policy)
     }
 }
 

@@ -41,9 +41,21 @@ impl VirtualTable {
 /// What a name of the FROM clause stands for.
 #[derive(Clone)]
 pub enum Relation {
+    /// Also a materialised view.
     Table(TableRef),
+    View(TableRef),
     Virtual(VirtualTable),
-    Sequence { id: u32, version: u64, descriptor: Arc<SequenceDescriptor> },
+    Sequence {
+        id: u32,
+        version: u64,
+        descriptor: Arc<SequenceDescriptor>,
+    },
+}
+
+impl From<TableRef> for Relation {
+    fn from(table: TableRef) -> Relation {
+        if table.descriptor.is_plain_view() { Relation::View(table) } else { Relation::Table(table) }
+    }
 }
 
 /// The methods that a session has not switched off, by `enable_hashjoin` and its kin. One that is off is still used where
@@ -81,6 +93,10 @@ pub trait CatalogView {
     /// The relation of that name; without a schema the search path decides.
     fn relation(&self, schema: Option<&str>, name: &str) -> Option<Relation>;
     fn table_by_id(&self, id: u32) -> Option<TableRef>;
+    /// The table, view or sequence with that id.
+    fn relation_by_id(&self, id: u32) -> Option<Relation> {
+        self.table_by_id(id).map(Relation::from)
+    }
     /// The name of the schema with that id.
     fn schema_name(&self, id: u32) -> Option<String>;
     fn role(&self, name: &str) -> Option<Arc<RoleDescriptor>>;

@@ -168,6 +168,7 @@ impl SchemaTransaction {
         view.cluster_version.allows(Feature::IndependentChanges)
             && !self.attached.held.contains(&id)
             && !view.is_temporary(own.schema_id)
+            && !own.is_plain_view()
             && (stored.name != own.name
                 || stored.foreign_keys != own.foreign_keys
                 || stored.shape() != own.shape())

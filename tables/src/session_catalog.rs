@@ -4,7 +4,7 @@ use crate::activity::{SessionState, Survey};
 use crate::defaults;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::query::QueryError;
-use crate::snapshot::CatalogSnapshot;
+use crate::snapshot::{CatalogSnapshot, Entry, Object};
 use crate::statistics::Analysis;
 use async_trait::async_trait;
 use catalog::RoleDescriptor;
@@ -106,8 +106,16 @@ impl SessionCatalog {
     /// # Errors
     /// 42501; 42704 if the object is gone.
     pub fn need(&self, id: u32, privileges: u32) -> SqlResult<()> {
+        self.need_as(self.user_id, id, privileges)
+    }
+
+    /// As `need`, of any role.
+    ///
+    /// # Errors
+    /// As `need`.
+    pub fn need_as(&self, role_id: u32, id: u32, privileges: u32) -> SqlResult<()> {
         let gone = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("object {id} does not exist"));
-        Ok(self.may(Need::All(self.snapshot.guarded(id).ok_or_else(gone)?, privileges))?)
+        Ok(self.snapshot.may(role_id, Need::All(self.snapshot.guarded(id).ok_or_else(gone)?, privileges))?)
     }
 
     /// The schemas of the search path that exist and that the role may use; with pg_catalog in front unless the path names it.
@@ -162,26 +170,26 @@ impl SessionCatalog {
         id(name).or_else(|| id(name.strip_prefix('_')?)?.array())
     }
     fn relation_in(&self, schema: &str, name: &str) -> Option<planner::Relation> {
-        use crate::snapshot::Object;
         let schema = self.real_schema(schema);
         if VIRTUAL_SCHEMAS.contains(&schema) {
             return self.virtuals.find(schema, name).map(planner::Relation::Virtual);
         }
         let (schema_id, _) = self.snapshot.schema(self.database_id, schema)?;
-        let entry = self.snapshot.relation(self.database_id, schema_id, name)?;
-        match &entry.object {
-            Object::Table(d) => Some(planner::Relation::Table(planner::TableRef {
-                id: entry.id,
-                version: entry.version,
-                descriptor: d.clone(),
-            })),
-            Object::Sequence(d) => Some(planner::Relation::Sequence {
-                id: entry.id,
-                version: entry.version,
-                descriptor: d.clone(),
-            }),
-            _ => None,
+        as_relation(self.snapshot.relation(self.database_id, schema_id, name)?)
+    }
+}
+
+fn as_relation(entry: &Entry) -> Option<planner::Relation> {
+    match &entry.object {
+        Object::Table(d) => Some(planner::Relation::from(planner::TableRef {
+            id: entry.id,
+            version: entry.version,
+            descriptor: d.clone(),
+        })),
+        Object::Sequence(d) => {
+            Some(planner::Relation::Sequence { id: entry.id, version: entry.version, descriptor: d.clone() })
         }
+        _ => None,
     }
 }
 
@@ -231,6 +239,9 @@ impl CatalogView for SessionCatalog {
     }
     fn table_by_id(&self, id: u32) -> Option<planner::TableRef> {
         self.snapshot.table(id)
+    }
+    fn relation_by_id(&self, id: u32) -> Option<planner::Relation> {
+        as_relation(self.snapshot.entry(id)?)
     }
     fn schema_name(&self, id: u32) -> Option<String> {
         self.snapshot.schema_name(id)

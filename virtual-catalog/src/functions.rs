@@ -1,6 +1,6 @@
 //! Functions over the catalog, by name (`datum::context::SessionInfo::catalog_function`).
 
-use super::{foreign_keys, names, print, privileges, relations, routines};
+use super::{foreign_keys, names, print, privileges, relations, routines, views};
 use datum::{Datum, DatumError, TypeId as T};
 use tables::SessionCatalog;
 
@@ -70,9 +70,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             true => format!("SETOF {}", r.result),
             false => r.result.to_string(),
         })),
-        // Views, rules, triggers, statistics and functions of users do not exist, nor do comments on shared objects.
-        "pg_get_viewdef"
-        | "pg_get_ruledef"
+        "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
+        // Rules, triggers, statistics and functions of users do not exist, nor do comments on shared objects.
+        "pg_get_ruledef"
         | "pg_get_triggerdef"
         | "pg_get_functiondef"
         | "pg_get_partkeydef"
@@ -108,11 +108,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_stat_get_tuples_inserted" => Datum::Int8(0),
         "pg_tablespace_location" => Datum::text(""),
         "pg_relation_is_publishable" => Datum::Bool(false),
-        // INSERT, UPDATE and DELETE: bits 3, 2 and 4.
-        "pg_relation_is_updatable" => {
-            Datum::Int4(if catalog.snapshot.table(first).is_some() { 28 } else { 0 })
-        }
-        "pg_column_is_updatable" => Datum::Bool(catalog.snapshot.table(first).is_some()),
+        "pg_relation_is_updatable" => Datum::Int4(views::possible_writes(catalog, first)),
+        "pg_column_is_updatable" => Datum::Bool(
+            views::assignable_columns(catalog, first).is_some_and(|ids| ids.contains(&arg_oid(args, 1))),
+        ),
         "pg_index_column_has_property" => index_property(catalog, first, arg_oid(args, 1), arg_text(args, 2)),
         "pg_describe_object" => text(names::relation_name(catalog, arg_oid(args, 1))),
         "pg_blocking_pids" => super::backends::pg_blocking_pids(catalog, args),

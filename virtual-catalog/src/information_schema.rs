@@ -1,7 +1,7 @@
 //! The SQL standard's views of the catalog. They show what the current role owns or has a privilege on.
 
 use super::definition::{self, Definition, Rows, count, row};
-use super::{names, print, privileges, relations, roles};
+use super::{names, print, privileges, relations, roles, views};
 use catalog::descriptor::privilege;
 use catalog::rights::{self, Need};
 use catalog::{ColumnDescriptor, TableDescriptor};
@@ -24,12 +24,17 @@ pub fn yes(b: bool) -> &'static str {
 pub fn is_seen(catalog: &SessionCatalog, id: u32) -> bool {
     privileges::on_relation(catalog, catalog.user_id, id, (privilege::TABLE_ALL, false)) == Some(true)
 }
-/// Tables that the role may see, with the name of their schema.
+/// Tables and views that the role may see, with the name of their schema. The standard knows no materialised views.
 fn seen_tables(catalog: &SessionCatalog) -> impl Iterator<Item = (String, &TableDescriptor)> {
-    relations::tables(catalog).filter_map(|(id, t)| {
-        let schema = catalog.snapshot.schema_name(t.schema_id)?;
-        is_seen(catalog, id).then_some((schema, &**t))
-    })
+    seen_with_ids(catalog).map(|(_, schema, t)| (schema, t))
+}
+fn seen_with_ids(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, String, &TableDescriptor)> {
+    relations::tables_and_views(catalog).filter(|(_, t)| t.view.is_none() || t.is_plain_view()).filter_map(
+        |(id, t)| {
+            let schema = catalog.snapshot.schema_name(t.schema_id)?;
+            is_seen(catalog, id).then_some((id, schema, &**t))
+        },
+    )
 }
 
 pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
@@ -39,10 +44,10 @@ pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             table_type: if d.kind == b'r' { "BASE TABLE" } else { "VIEW" }, is_insertable_into: NO, is_typed: NO,
         });
     }
-    for (schema, t) in seen_tables(catalog) {
+    for (id, schema, t) in seen_with_ids(catalog) {
         row!(rows, {
-            table_catalog: &catalog.database, table_schema: schema, table_name: &t.name, table_type: "BASE TABLE",
-            is_insertable_into: YES, is_typed: NO,
+            table_catalog: &catalog.database, table_schema: schema, table_name: &t.name, table_type: if t.view.is_some() { "VIEW" } else { "BASE TABLE" },
+            is_insertable_into: yes(views::is_writable(catalog, id)), is_typed: NO,
         });
     }
 }
@@ -121,7 +126,8 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for d in definition::all() {
         system_columns(rows, catalog, d);
     }
-    for (schema, t) in seen_tables(catalog) {
+    for (id, schema, t) in seen_with_ids(catalog) {
+        let assignable = views::assignable_columns(catalog, id).unwrap_or_default();
         // PostgreSQL tells attnum, with holes where columns were dropped.
         for c in t.visible_columns() {
             let (ty, f) = (c.sql_type(), facets(c.sql_type()));
@@ -142,7 +148,7 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 identity_start: s.map(|s| &s.0), identity_increment: s.map(|s| &s.1), identity_maximum: s.map(|s| &s.2),
                 identity_minimum: s.map(|s| &s.3), identity_cycle: yes(s.is_some_and(|s| s.4)),
                 is_generated: if c.generated_sql.is_some() { "ALWAYS" } else { "NEVER" },
-                generation_expression: print::generation(c), is_updatable: YES,
+                generation_expression: print::generation(c), is_updatable: yes(assignable.contains(&c.id)),
             });
         }
     }

@@ -22,12 +22,13 @@
 //! time_zones          their names and abbreviations
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
+//! views               their rules and their SQL text
 //! privileges          has_*_privilege
 //! functions           all other functions over the catalog
 //! ```
 //!
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
-//! (triggers, views, publications, ...). Comments on objects other than tables and columns are not kept.
+//! (triggers, publications, ...). Comments on objects other than tables and columns are not kept.
 
 mod audience;
 mod backends;
@@ -57,6 +58,7 @@ mod statistics;
 mod statements;
 mod time_zones;
 mod types;
+mod views;
 
 #[cfg(test)]
 mod tests;
@@ -164,9 +166,13 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_depend" => {
             relations::pg_depend(rows, catalog);
             foreign_keys::pg_depend(rows, catalog);
+            views::pg_depend(rows, catalog);
         }
         "pg_description" => relations::pg_description(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
+        "pg_views" => views::pg_views(rows, catalog),
+        "pg_matviews" => views::pg_matviews(rows, catalog),
+        "pg_rewrite" => views::pg_rewrite(rows, catalog),
         "pg_indexes" => relations::pg_indexes(rows, catalog),
         "pg_stat_all_tables" | "pg_stat_user_tables" => statistics::pg_stat_tables(rows, catalog),
         "pg_statio_all_tables" | "pg_statio_user_tables" => relations::pg_statio_tables(rows, catalog),
@@ -216,6 +222,9 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
     match name {
         "tables" => information_schema::tables(rows, catalog),
         "columns" => information_schema::columns(rows, catalog),
+        "views" => views::views(rows, catalog),
+        "view_table_usage" => views::view_table_usage(rows, catalog),
+        "view_column_usage" => views::view_column_usage(rows, catalog),
         "column_column_usage" => information_schema::column_column_usage(rows, catalog),
         "schemata" => information_schema::schemata(rows, catalog),
         "sequences" => information_schema::sequences(rows, catalog),

@@ -2,7 +2,7 @@
 
 use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
 use super::statistics::Shown;
-use super::{defaults, names, print, types};
+use super::{defaults, names, print, types, views};
 use catalog::descriptor::ElementState;
 use catalog::rights;
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
@@ -26,7 +26,11 @@ pub fn shown_indexes(table: &TableDescriptor) -> impl Iterator<Item = &IndexDesc
 pub fn tables(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
     catalog.snapshot.tables(catalog.database_id)
 }
-/// The user's sequences of the session's database.
+/// The same with its views.
+pub fn tables_and_views(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
+    catalog.snapshot.tables_and_views(catalog.database_id)
+}
+
 /// `pg_attrdef.oid`: there is no other number for a default.
 fn default_oid(table: u32, column: u32) -> u32 {
     table.wrapping_shl(11).wrapping_add(column)
@@ -43,15 +47,21 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
     let statistics = Shown::of(catalog);
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables_and_views(catalog) {
         let (tuples, pages) = statistics.size(id, t);
         let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.temporary.is_some());
         row!(rows, {
-            oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner, relam: AM_HEAP, relfilenode: id,
+            oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner,
+            relam: if t.is_plain_view() { 0 } else { AM_HEAP }, relfilenode: if t.is_plain_view() { 0 } else { id },
+
             relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
             relpersistence: if temporary { b't' } else { b'p' },
-            relkind: b'r', relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
-            relispopulated: true, relreplident: b'd', relhastriggers: t.has_references(),
+            relkind: views::relation_kind(t),
+            relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
+
+            relispopulated: t.view.as_ref().is_none_or(|view| view.is_populated || t.is_plain_view()),
+            relreplident: if t.is_plain_view() { b'n' } else { b'd' },
+            relhasrules: t.view.is_some(), reloptions: views::options(t), relhastriggers: t.has_references(),
             relacl: print::access_list(snapshot, rights::Object::table(t)),
         });
         for index in shown_indexes(t) {
@@ -136,7 +146,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             );
         }
     }
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables_and_views(catalog) {
         let mut next = 1;
         for c in t.visible_columns() {
             (next..c.id).for_each(|number| dropped_attribute(rows, id, number));
@@ -246,7 +256,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 pub fn pg_attrdef(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables_and_views(catalog) {
         for c in t.visible_columns() {
             if let Some(sql) = shown_expression(catalog, c) {
                 row!(rows, { oid: default_oid(id, c.id), adrelid: id, adnum: attnum(c.id), adbin: sql });
@@ -277,7 +287,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             refobjsubid: i32::from(attnum(s.owned_by_column)), deptype: if identity { b'i' } else { b'a' },
         });
     }
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables_and_views(catalog) {
         let constraints: Vec<u32> = key_constraints(t).map(|i| i.oid).collect();
         for index in shown_indexes(t) {
             if constraints.contains(&index.oid) {
@@ -331,7 +341,7 @@ pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option
 
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::built_in::pg_description(rows, catalog);
-    for (id, t) in tables(catalog) {
+    for (id, t) in tables_and_views(catalog) {
         for (class, oid, text) in element_comments(t) {
             row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });
         }
@@ -351,7 +361,7 @@ pub fn pg_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             hasindexes: false, hasrules: false, hastriggers: false, rowsecurity: false,
         });
     }
-    for (_, t) in tables(catalog) {
+    for (_, t) in tables(catalog).filter(|(_, t)| t.view.is_none()) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(t.schema_id), tablename: &t.name, tableowner: owner(catalog, t.owner),
             hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references(),

@@ -35,6 +35,7 @@ impl ScanSource for NoTables {
 
 fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> Scope {
     let plan = Plan {
+        steps: Default::default(),
         kind: PlanKind::Empty,
         columns: Vec::new(),
         parameters: Vec::new(),

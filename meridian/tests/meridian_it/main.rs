@@ -39,6 +39,7 @@ mod sql;
 mod statistics;
 mod statements;
 mod turns;
+mod views;
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -94,8 +94,13 @@ impl Binder<'_> {
         };
         // The target is the first table of the scope.
         let target = self.scopes.last().and_then(|s| s.tables.first());
-        let own =
-            target.and_then(|t| t.columns.iter().find(|x| *x.column.name == *c.name)).map(|x| x.scalar());
+        let own = target
+            .and_then(|t| {
+                t.columns
+                    .iter()
+                    .find(|x| x.expr.is_none() && x.column.source.is_some_and(|(_, id)| id == c.id))
+            })
+            .map(|x| x.scalar());
         let array = old.or(own).ok_or_else(|| PlanError::internal("a column outside its table"))?;
         let (lower, upper) = match &part.kind {
             ExprKind::Subscript { index, .. } => (self.subscript_index(index)?, None),

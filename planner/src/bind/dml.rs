@@ -5,6 +5,7 @@ use super::generated::retain_changed;
 use super::query::filter;
 use super::resolve::can_coerce;
 use super::scope::{Scope, ScopeColumn, ScopeTable, column_named};
+use super::views::WriteTarget;
 use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -21,7 +22,7 @@ use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 
 /// The columns that writes touch, in the descriptor's order.
-fn written(table: &TableRef) -> Vec<ColumnDescriptor> {
+pub(super) fn written(table: &TableRef) -> Vec<ColumnDescriptor> {
     table
         .descriptor
         .columns
@@ -32,11 +33,18 @@ fn written(table: &TableRef) -> Vec<ColumnDescriptor> {
 }
 
 impl Binder<'_> {
-    fn target_table(&mut self, name: &ObjectName, verb: &str) -> Result<TableRef> {
+    pub(super) fn target_table(&mut self, name: &ObjectName, verb: &str) -> Result<TableRef> {
         match self.relation(name)? {
-            Relation::Table(t) => {
+            Relation::Table(t) if t.descriptor.view.is_none() => {
                 self.uses(t.id, t.version);
                 Ok(t)
+            }
+            Relation::Table(_) => error(
+                PlanErrorKind::WrongObjectType(format!("cannot change materialized view \"{}\"", name.name)),
+                0,
+            ),
+            Relation::View(_) => {
+                error(PlanErrorKind::WrongObjectType(format!("cannot {verb} view \"{}\"", name.name)), 0)
             }
             Relation::Virtual(v) => {
                 let what = format!("cannot {verb} \"{}\": it is a system table", v.name);
@@ -101,7 +109,7 @@ impl Binder<'_> {
         }
     }
     /// A scope over a row laid out as `columns`, with identities of its own.
-    fn row_scope(
+    pub(super) fn row_scope(
         &mut self,
         table: &TableRef,
         alias: &str,
@@ -186,9 +194,10 @@ impl Binder<'_> {
         if let Some(with) = &s.with {
             self.with(with)?;
         }
-        let table = self.target_table(&s.table, "insert into")?;
-        self.need(AccessObject::Table(table.id), privilege::INSERT);
-        let columns = written(&table);
+        let into = self.write_target(&s.table, "insert into")?;
+        let (s, table) = (&*self.insert_into(&into, s)?, into.table.clone());
+        self.need(AccessObject::Table(into.id), privilege::INSERT);
+        let columns = written(&into.with_defaults);
         let mut targets: Vec<(ColumnDescriptor, usize)> = Vec::new();
         if s.columns.is_empty() {
             targets.extend(table.descriptor.visible_columns().map(|c| (c.clone(), s.at)));
@@ -218,19 +227,32 @@ impl Binder<'_> {
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
         let on_conflict = match &s.on_conflict {
-            Some(c) => Some(self.on_conflict(s, c, &table, &columns)?),
+            Some(c) => Some(self.on_conflict(s, c, &into, &columns)?),
             None => None,
         };
         let alias = s.alias.clone().unwrap_or_else(|| table.descriptor.name.clone());
         let (scope, ids) = self.row_scope(&table, &alias, &columns);
         self.mark_target(&table, &ids);
+        let scope = self.target_scope(&into, scope)?;
         let returning = self.returning(&s.returning, scope, &ids)?;
+        let view_checks = self.view_checks(&into, &columns)?;
+        self.pass_needs_down(&into);
         self.cte_names.truncate(named);
         let is_given = |c: &ColumnDescriptor| s.source.is_some() && targets.iter().any(|(t, _)| t.id == c.id);
         let made_unique = columns.iter().filter(|c| !is_given(c) && c.makes_unique_values()).map(|c| c.id);
         let made_unique = made_unique.collect();
         let columns = columns.iter().map(|c| c.id).collect();
-        Ok(Insert { table, source, columns, generated, checks, on_conflict, returning, made_unique })
+        Ok(Insert {
+            table,
+            source,
+            columns,
+            generated,
+            checks,
+            view_checks,
+            on_conflict,
+            returning,
+            made_unique,
+        })
     }
     fn values_rel(&mut self, rows: Vec<Vec<Scalar>>, columns: &[ColumnDescriptor]) -> Rel {
         let out = columns
@@ -344,9 +366,10 @@ impl Binder<'_> {
         &mut self,
         s: &ast::Insert,
         c: &ast::ConflictClause,
-        table: &TableRef,
+        into: &WriteTarget,
         columns: &[ColumnDescriptor],
     ) -> Result<OnConflict> {
+        let table = &into.with_defaults;
         let descriptor = &table.descriptor;
         let unique = || descriptor.all_indexes().filter(|i| i.unique && i.is_public());
         let mut arbiters = Vec::new();
@@ -401,16 +424,17 @@ impl Binder<'_> {
             },
         }
         if !arbiters.is_empty() {
-            self.need(AccessObject::Table(table.id), privilege::SELECT);
+            self.need(AccessObject::Table(into.id), privilege::SELECT);
         }
         let Some((assignments, condition)) = &c.update else {
             return Ok(OnConflict { arbiters, action: ConflictAction::Nothing });
         };
-        self.need(AccessObject::Table(table.id), privilege::UPDATE | privilege::SELECT);
+        self.need(AccessObject::Table(into.id), privilege::UPDATE | privilege::SELECT);
         let alias = s.alias.clone().unwrap_or_else(|| descriptor.name.clone());
-        let (mut scope, mut ids) = self.row_scope(table, &alias, columns);
+        let (scope, mut ids) = self.row_scope(table, &alias, columns);
         let (excluded, excluded_ids) = self.row_scope(table, "excluded", columns);
         ids.extend(excluded_ids);
+        let (mut scope, excluded) = (self.target_scope(into, scope)?, self.target_scope(into, excluded)?);
         // unqualified names mean the table, as in PostgreSQL they would be ambiguous only if excluded shared the scope
         scope.tables.extend(excluded.tables);
         self.scopes.push(scope);
@@ -434,7 +458,7 @@ impl Binder<'_> {
         out
     }
     /// The target's scan, locked, of all columns that writes touch.
-    fn target_scan(
+    pub(super) fn target_scan(
         &mut self,
         table: &TableRef,
         alias: &str,
@@ -495,12 +519,14 @@ impl Binder<'_> {
         if let Some(with) = &s.with {
             self.with(with)?;
         }
-        let table = self.target_table(&s.table, "update")?;
-        self.need(AccessObject::Table(table.id), privilege::UPDATE);
+        let into = self.write_target(&s.table, "update")?;
+        let table = into.table.clone();
+        self.need(AccessObject::Table(into.id), privilege::UPDATE);
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
         // Only the values tell whether a key changes: the executor then asks for the stronger lock.
         let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::NoKeyUpdate);
+        let (target, scope) = self.target_rows(&into, target, scope)?;
         let (mut rel, scope) = self.with_from(target, scope, &s.from, s.at)?;
         self.scopes.push(scope.clone());
         let out: Result<(Option<Scalar>, Vec<(usize, Scalar)>)> = (|| {
@@ -509,7 +535,10 @@ impl Binder<'_> {
                 let b = self.plain_expr(f, "WHERE")?;
                 predicate = Some(self.coerce_bool(b, "WHERE", f.location())?);
             }
-            Ok((predicate, self.assignments(&table, &columns, &s.assignments)?))
+            Ok((
+                predicate,
+                self.assignments(&into.with_defaults, &columns, &into.assignments(&s.assignments)?)?,
+            ))
         })();
         self.scopes.pop();
         let (predicate, mut assignments) = out?;
@@ -540,19 +569,23 @@ impl Binder<'_> {
         let checks = self.checks(&table, &columns)?;
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
+        let view_checks = self.view_checks(&into, &columns)?;
+        self.pass_needs_down(&into);
         let columns = columns.iter().map(|c| c.id).collect();
-        Ok(Update { table, source: rel, columns, assignments, generated, checks, returning })
+        Ok(Update { table, source: rel, columns, assignments, generated, checks, view_checks, returning })
     }
     pub(super) fn delete(&mut self, s: &ast::Delete) -> Result<Delete> {
         let named = self.cte_names.len();
         if let Some(with) = &s.with {
             self.with(with)?;
         }
-        let table = self.target_table(&s.table, "delete from")?;
-        self.need(AccessObject::Table(table.id), privilege::DELETE);
+        let into = self.write_target(&s.table, "delete from")?;
+        let table = into.table.clone();
+        self.need(AccessObject::Table(into.id), privilege::DELETE);
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
         let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::Exclusive);
+        let (target, scope) = self.target_rows(&into, target, scope)?;
         let (mut rel, scope) = self.with_from(target, scope, &s.using, s.at)?;
         if let Some(f) = &s.filter {
             self.scopes.push(scope.clone());
@@ -563,6 +596,7 @@ impl Binder<'_> {
         let ids: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
+        self.pass_needs_down(&into);
         let columns = columns.iter().map(|c| c.id).collect();
         Ok(Delete { table, source: rel, columns, returning })
     }
@@ -576,6 +610,12 @@ impl Binder<'_> {
                     let item = |kind, at| ast::SelectItem { expr: Expr::new(at, kind), alias: None };
                     let named = |(c, at): &(String, usize)| item(ExprKind::Column(vec![c.clone()]), *at);
                     let items: Vec<ast::SelectItem> = match self.relation(name)? {
+                        Relation::Table(t) | Relation::View(t) if t.descriptor.view.is_some() => {
+                            let what =
+                                format!("cannot copy from {} \"{}\"", t.descriptor.kind_name(), name.name);
+                            return Err(PlanError::new(PlanErrorKind::WrongObjectType(what))
+                                .with_hint("Try the COPY (SELECT ...) TO variant."));
+                        }
                         // A hidden column is generated when a policy fills it, and can be copied out all the same.
                         Relation::Table(t) if names_hidden(&t, columns) => {
                             columns.iter().map(named).collect()

@@ -35,7 +35,7 @@ impl Binder<'_> {
         }
         Ok(out.unwrap_or_else(|| (Rel::one_row(), Scope::default())))
     }
-    fn join(&mut self, left: Rel, right: Rel, kind: JoinKind, condition: Option<Scalar>) -> Rel {
+    pub(super) fn join(&mut self, left: Rel, right: Rel, kind: JoinKind, condition: Option<Scalar>) -> Rel {
         let columns: Vec<Column> = left.columns.iter().chain(&right.columns).cloned().collect();
         let output = (0..columns.len()).collect();
         let strategy = JoinStrategy::Nested;
@@ -44,7 +44,7 @@ impl Binder<'_> {
         Rel::new(RelKind::Join(Box::new(join)), columns)
     }
     /// One item; `left` is what LATERAL may see.
-    fn table_expr(&mut self, item: &TableExpr, left: &Scope) -> Result<(Rel, Scope)> {
+    pub(super) fn table_expr(&mut self, item: &TableExpr, left: &Scope) -> Result<(Rel, Scope)> {
         match item {
             TableExpr::Table { name, alias, at } => self.table(name, alias.as_ref(), *at),
             TableExpr::Subquery { query, lateral, alias, at } => {
@@ -90,7 +90,7 @@ impl Binder<'_> {
             }
         }
     }
-    fn join_tables(
+    pub(super) fn join_tables(
         &mut self,
         (left, lscope): (Rel, Scope),
         (right, rscope): (Rel, Scope),
@@ -116,6 +116,7 @@ impl Binder<'_> {
                 for name in names {
                     let l = using_column(&lscope, name, "left", at)?;
                     let r = using_column(&rscope, name, "right", at)?;
+                    [&l, &r].into_iter().for_each(|side| self.note_read(&side.scalar()));
                     let equal = self.operator(&OperatorName::plain("="), Some(l.scalar()), r.scalar(), at)?;
                     parts.push(equal);
                     let mut column = match kind {
@@ -185,12 +186,26 @@ impl Binder<'_> {
         {
             return self.cte_scan(cte, name, alias, at);
         }
-        match self.relation(name)? {
-            Relation::Table(table) => {
+        if self.views.binds_definition() {
+            return self.source_of_view(name, alias, at);
+        }
+        let relation = self.relation(name)?;
+        self.relation_scan(relation, name, alias, at)
+    }
+
+    pub(super) fn relation_scan(
+        &mut self,
+        relation: Relation,
+        name: &ObjectName,
+        alias: Option<&Alias>,
+        at: usize,
+    ) -> Result<(Rel, Scope)> {
+        match relation {
+            Relation::Table(table) | Relation::View(table) => {
                 self.uses(table.id, table.version);
                 self.need(AccessObject::Table(table.id), privilege::SELECT);
                 let label = alias.map_or(name.name.as_str(), |a| a.name.as_str());
-                let (rel, columns) = self.scan(&table, label, None);
+                let (rel, columns) = self.rows_of(&table, label)?;
                 let schema =
                     if alias.is_none() { self.view.schema_name(table.descriptor.schema_id) } else { None };
                 let mut scope = rename(columns, alias, &name.name, table.id, at)?;
@@ -244,6 +259,9 @@ impl Binder<'_> {
     }
 
     pub(super) fn relation(&mut self, name: &ObjectName) -> Result<Relation> {
+        if self.views.is_inside() {
+            return self.relation_of_view(name);
+        }
         if let Some(d) = &name.database
             && d != self.view.current_database()
         {
@@ -300,6 +318,7 @@ impl Binder<'_> {
         alias: Option<&Alias>,
         at: usize,
     ) -> Result<(Rel, Scope)> {
+        self.check_readable(cte, at)?;
         let entry: &mut CteEntry = &mut self.ctes[cte];
         entry.references += 1;
         let base = entry.columns.clone();
@@ -408,7 +427,7 @@ fn alias_scope(columns: &[Column], alias: Option<&Alias>, default: &str, at: usi
     rename(columns, alias, default, 0, at)
 }
 /// The scope of one table whose columns the alias may rename.
-fn rename(
+pub(super) fn rename(
     mut columns: Vec<ScopeColumn>,
     alias: Option<&Alias>,
     default: &str,

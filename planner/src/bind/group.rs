@@ -164,6 +164,7 @@ impl Binder<'_> {
         named: &HashSet<usize>,
     ) -> Result<(Rel, Rewrite)> {
         for column in self.dependent_columns(&groups, sets.as_deref().unwrap_or_default(), named) {
+            self.views.note_dependent(&column);
             sets.iter_mut().flatten().for_each(|set| set.push(groups.len()));
             groups.push(column);
         }

@@ -12,6 +12,7 @@ mod from;
 mod generated;
 mod group;
 mod hypothetical;
+mod merge;
 mod query;
 mod recursive;
 mod residency;
@@ -20,8 +21,10 @@ pub(crate) mod same;
 mod scope;
 mod shown_default;
 mod statement;
+pub(crate) mod steps;
 mod target_reads;
 mod types;
+pub mod views;
 mod whole_row;
 
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
@@ -66,6 +69,8 @@ pub struct Binder<'a> {
     /// Direct arguments of ordered-set aggregates with their positions in the text, by the number of their placeholder.
     direct_arguments: HashMap<usize, (Scalar, usize)>,
     markers: whole_row::Markers,
+    views: views::Views,
+    pub(crate) declared: steps::Declared,
     /// The expression at hand belongs to a table's definition, so its literals mean the same in every session.
     is_stored: bool,
 }
@@ -101,6 +106,8 @@ impl<'a> Binder<'a> {
             record_fields: HashMap::new(),
             direct_arguments: HashMap::new(),
             markers: whole_row::Markers::Off,
+            views: views::Views::default(),
+            declared: steps::Declared::default(),
             is_stored: false,
         }
     }
@@ -109,9 +116,13 @@ impl<'a> Binder<'a> {
         self.next_id
     }
     pub(crate) fn need(&mut self, object: AccessObject, privileges: u32) {
-        match self.access.iter_mut().find(|a| a.object == object) {
+        self.need_as(self.views.role(), object, privileges);
+    }
+
+    fn need_as(&mut self, role: Option<u32>, object: AccessObject, privileges: u32) {
+        match self.access.iter_mut().find(|a| a.object == object && a.role == role) {
             Some(a) => a.privileges |= privileges,
-            None => self.access.push(Access { object, privileges }),
+            None => self.access.push(Access { object, privileges, role }),
         }
     }
     pub(crate) fn uses(&mut self, id: u32, version: u64) {

@@ -10,7 +10,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::*;
 use crate::plan::{Column, ProjectItem, Rel, RelKind, RowLock, SetCall, SetOpKind, SortKey, WindowRel};
 use crate::scalar::Scalar;
-use catalog::descriptor::privilege;
+
 use datum::{CastContext, TypeId};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -45,7 +45,7 @@ impl Binder<'_> {
                 return error(PlanErrorKind::DuplicateColumn(what), c.at);
             }
             let recursive = with.recursive && query_names(&c.query, &c.name);
-            let rel = if recursive { self.recursive(c)? } else { self.query(&c.query)? };
+            let rel = if recursive { self.recursive(c)? } else { self.common_table(with, c)? };
             if c.columns.len() > rel.columns.len() {
                 let what = format!(
                     "WITH query \"{}\" has {} columns available but {} columns specified",
@@ -75,6 +75,7 @@ impl Binder<'_> {
     fn query_body(&mut self, q: &Query) -> Result<Rel> {
         match &q.body {
             SetExpr::Select(s) => self.select(s, q),
+            SetExpr::Write(_) => super::steps::misplaced_write(q.at),
             SetExpr::Values(rows) => {
                 let rel = self.values(rows)?;
                 self.finish(rel, q)
@@ -220,7 +221,7 @@ impl Binder<'_> {
                 }
                 SetExpr::Values(rows) => self.values(rows),
                 SetExpr::Query(q) => self.query(q),
-                SetExpr::SetOp { .. } => Err(PlanError::internal("set operation")),
+                SetExpr::SetOp { .. } | SetExpr::Write(_) => Err(PlanError::internal("set operation")),
             };
         };
         let (l, r) = (self.set_op(left)?, self.set_op(right)?);
@@ -661,11 +662,11 @@ impl Binder<'_> {
     fn lock_scans(&mut self, rel: &mut Rel, lock: RowLock, of: &[&str], found: &mut Vec<String>) {
         match &mut rel.kind {
             RelKind::Scan(s) => {
-                if of.is_empty() || of.contains(&&*s.alias) {
-                    found.push(s.alias.to_string());
+                let name = self.locked_name(s);
+                if of.is_empty() || of.contains(&&*name) {
+                    found.push(name.to_string());
                     s.lock = Some(s.lock.map_or(lock, |other| other.and(lock)));
-                    let id = s.table.id;
-                    self.need(crate::plan::AccessObject::Table(id), privilege::UPDATE);
+                    self.need_to_lock(s);
                 }
             }
             RelKind::Aggregate(_)
@@ -692,7 +693,7 @@ fn sort(rel: Rel, keys: Vec<SortKey>) -> Rel {
 fn sort_key(expr: Scalar, o: &OrderItem) -> SortKey {
     SortKey { expr, descending: o.descending, nulls_first: o.nulls_first.unwrap_or(o.descending) }
 }
-fn output_scope(rel: &Rel) -> Scope {
+pub(super) fn output_scope(rel: &Rel) -> Scope {
     let columns = rel
         .columns
         .iter()
@@ -738,6 +739,7 @@ pub(super) fn set_at(e: &SetExpr, default: usize) -> usize {
         SetExpr::Select(s) => s.items.first().map_or(s.at, |i| i.expr.location()),
         SetExpr::Values(rows) => rows.first().and_then(|r| r.first()).map_or(default, |e| e.at),
         SetExpr::Query(q) => q.at,
+        SetExpr::Write(_) => default,
         SetExpr::SetOp { left, .. } => set_at(left, default),
     }
 }
@@ -809,7 +811,7 @@ pub(super) fn set_names(e: &SetExpr, name: &str) -> bool {
     }
     match e {
         SetExpr::Select(s) => s.from.iter().any(|t| table(t, name)),
-        SetExpr::Values(_) => false,
+        SetExpr::Values(_) | SetExpr::Write(_) => false,
         SetExpr::Query(q) => query_names(q, name),
         SetExpr::SetOp { left, right, .. } => set_names(left, name) || set_names(right, name),
     }

@@ -112,7 +112,9 @@ impl Binder<'_> {
             [name] => self.unqualified(name, at)?,
             [table, name] => self.qualified(None, table, name, at)?,
             [schema, table, name] => self.qualified(Some(schema), table, name, at)?,
-            [database, schema, table, name] if *database == self.view.current_database() => {
+            [database, schema, table, name]
+                if self.views.is_inside() || *database == self.view.current_database() =>
+            {
                 self.qualified(Some(schema), table, name, at)?
             }
             _ => {

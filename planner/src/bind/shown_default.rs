@@ -87,7 +87,7 @@ impl Printer<'_> {
 }
 
 /// The canonical text of a literal. One whose value depends on the session stays as `written`.
-fn value_text(bound: &Scalar, written: &str) -> String {
+pub(super) fn value_text(bound: &Scalar, written: &str) -> String {
     match bound {
         Scalar::Const { value, ty } => datum::text_format::output(value, ty.id, &EvalContext::default()),
         _ => written.to_owned(),
@@ -95,7 +95,7 @@ fn value_text(bound: &Scalar, written: &str) -> String {
 }
 
 /// A literal has quotes and a cast unless its bare text is read as a value of its type.
-fn literal(text: &str, ty: SqlType) -> String {
+pub(super) fn literal(text: &str, ty: SqlType) -> String {
     let is_unsigned = text.starts_with(|c: char| c.is_ascii_digit());
     match ty.id {
         TypeId::BOOL => (text == "t").to_string(),

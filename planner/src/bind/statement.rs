@@ -2,10 +2,12 @@
 
 use super::Binder;
 use super::generated::NamedColumn;
+use super::steps::Declared;
 use super::whole_row::Markers;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, Statement, StatementKind, TypeName};
 use crate::parse::ddl::{AlterTable, ColumnDef, CreateTableAs, Ddl, PolicyCode, Session, TableConstraint};
+use crate::parse::view::ViewStatement;
 use crate::plan::*;
 use crate::rules;
 use crate::scalar::Scalar;
@@ -100,6 +102,7 @@ pub fn constant(expr: &Expr, place: &'static str, view: &dyn CatalogView) -> Res
 
 impl Binder<'_> {
     fn statement(&mut self, s: &Statement, types: &[Option<SqlType>]) -> Result<PlanKind> {
+        self.declared = Declared::of(&s.kind);
         Ok(match &s.kind {
             StatementKind::Empty => PlanKind::Empty,
             StatementKind::Query(q) => {
@@ -110,6 +113,8 @@ impl Binder<'_> {
             StatementKind::Insert(i) => PlanKind::Insert(Box::new(self.insert(i)?)),
             StatementKind::Update(u) => PlanKind::Update(Box::new(self.update(u)?)),
             StatementKind::Delete(d) => PlanKind::Delete(Box::new(self.delete(d)?)),
+            StatementKind::Merge(m) => self.merge(m)?,
+            StatementKind::Refill(view_id, half) => self.refill(*view_id, *half)?,
             StatementKind::Copy(c) => self.copy(c)?,
             StatementKind::Explain { analyze, verbose, costs, distsql, json, timing, statement } => {
                 let inner = bind(statement, self.view, types)?;
@@ -176,14 +181,14 @@ impl Binder<'_> {
                 self.check_constraints(&t.name.name, &columns, &t.constraints)
             }
             Ddl::AlterTable { name, actions, .. } => {
-                let mut columns: Vec<NamedColumn> = match self
-                    .view
-                    .relation(name.schema.as_deref(), &name.name)
-                {
-                    Some(Relation::Table(t)) => t.descriptor.columns.iter().map(NamedColumn::from).collect(),
-                    // The router says what is wrong with the name.
-                    _ => return Ok(()),
-                };
+                let mut columns: Vec<NamedColumn> =
+                    match self.view.relation(name.schema.as_deref(), &name.name) {
+                        Some(Relation::Table(t) | Relation::View(t)) => {
+                            t.descriptor.columns.iter().map(NamedColumn::from).collect()
+                        }
+                        // The router says what is wrong with the name.
+                        _ => return Ok(()),
+                    };
                 // New types hold for the whole statement.
                 for action in actions {
                     if let AlterTable::AlterColumnType { name, ty, .. } = action {
@@ -209,6 +214,7 @@ impl Binder<'_> {
                 }
                 Ok(())
             }
+            Ddl::View(ViewStatement::Alter { as_table, .. }) => self.check_ddl(as_table),
             Ddl::CreateTableAs(CreateTableAs { query, .. }) => self.parameters_of(query),
             Ddl::CreatePolicyModule { source, .. } | Ddl::ReplacePolicyModule { source, .. } => {
                 if let PolicyCode::Parameter(index) = source.code {

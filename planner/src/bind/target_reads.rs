@@ -14,7 +14,8 @@ impl Binder<'_> {
 
     /// Notes that the statement reads `value`, which a name or a `*` stands for.
     pub(super) fn note_read(&mut self, value: &Scalar) {
-        if self.target_columns.is_empty() {
+        self.views.note_read(value);
+        if self.target_columns.is_empty() || self.views.is_inside() {
             return;
         }
         for id in crate::rules::used_by(value) {

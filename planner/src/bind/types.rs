@@ -7,6 +7,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, TypeName};
 use crate::parse::ddl::{AlterTable, ColumnDef, Ddl, TableConstraint};
 use crate::parse::types;
+use crate::parse::view::ViewStatement;
 use crate::scalar::Scalar;
 use catalog::ColumnDescriptor;
 use datum::{Datum, DatumError, Function, SqlType, TypeId};
@@ -15,6 +16,9 @@ impl Binder<'_> {
     /// # Errors
     /// `UndefinedObject`, `InvalidSchemaName`; others of `parse::types::resolve_type`.
     pub(super) fn resolve_type(&self, name: &TypeName) -> Result<SqlType> {
+        if let Some(id) = self.views.type_named(name) {
+            return Ok(id.plain());
+        }
         let undefined = match types::resolve_type(name) {
             Err(e) if matches!(e.kind(), PlanErrorKind::UndefinedObject(_)) => e,
             known => return known,
@@ -32,6 +36,7 @@ impl Binder<'_> {
             let what = format!("type modifier is not allowed for type \"{}\"", name.name);
             return error(PlanErrorKind::SyntaxError(what), name.at);
         }
+        self.views.note_type(name, id);
         match name.array {
             true => id.array().map(TypeId::plain).ok_or(undefined),
             false => Ok(id.plain()),
@@ -45,6 +50,7 @@ impl Binder<'_> {
                 t.columns.iter_mut().try_for_each(|c| self.resolve_column(c))?;
                 t.constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
             }
+            Ddl::View(ViewStatement::Alter { as_table, .. }) => self.resolve_ddl(as_table),
             Ddl::AlterTable { actions, .. } => actions.iter_mut().try_for_each(|action| match action {
                 AlterTable::AddColumn { column, constraints, .. } => {
                     self.resolve_column(column)?;

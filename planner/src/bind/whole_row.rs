@@ -5,7 +5,7 @@
 //! statement is bound without them, and once more if it turns out to need one.
 
 use super::Binder;
-use super::scope::{Scope, ScopeTable};
+use super::scope::{Scope, ScopeColumn, ScopeTable};
 use crate::error::Result;
 use crate::parse::ast::{Expr, ExprKind};
 use crate::plan::{Column, Rel};
@@ -71,7 +71,10 @@ impl Binder<'_> {
             }
         };
 
-        let visible = || table.columns.iter().filter(|c| !c.hidden);
+        // In a view, it has the columns that the table has now (`as_defined`).
+        let is_dropped = |c: &ScopeColumn| table.oid != 0 && c.expr.is_some() && c.column.source.is_none();
+        let visible =
+            || table.columns.iter().filter(|c| (!c.hidden || c.column.name.is_empty()) && !is_dropped(c));
         // A stored table's row has the table's type, whatever an alias calls the columns.
         let stored = self.view.table_by_id(table.oid);
         let own_name = |column: &Column| {

@@ -25,6 +25,7 @@ impl Fragment {
             parameters: Vec::new(),
             slots: Vec::new(),
             ctes: self.ctes.clone(),
+            steps: Default::default(),
             read_only: true,
             volatile: false,
             needs_backends: false,

@@ -85,7 +85,8 @@ impl Plan {
     /// Gives each operator a number of its own, which its copies keep.
     pub(crate) fn number_operators(&mut self) {
         let held = self.slots.iter_mut().map(|s| &mut s.rel).chain(self.ctes.iter_mut().map(|c| &mut c.rel));
-        let mut rels: Vec<&mut Rel> = held.chain(self.kind.source_mut()).collect();
+        let mut rels: Vec<&mut Rel> =
+            held.chain(self.steps.sources_mut()).chain(self.kind.source_mut()).collect();
         let mut number = 0;
         while let Some(rel) = rels.pop() {
             number += 1;

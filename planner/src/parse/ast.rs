@@ -30,6 +30,9 @@ pub enum StatementKind {
     Insert(Box<Insert>),
     Update(Box<Update>),
     Delete(Box<Delete>),
+    Merge(Box<super::merge::Merge>),
+    /// Has no text: the session sends it for a materialised view with this id.
+    Refill(u32, Refill),
     Copy(Box<CopyStatement>),
     Explain {
         analyze: bool,
@@ -44,6 +47,13 @@ pub enum StatementKind {
     ExplainResidency(Box<ExplainResidency>),
     Ddl(Box<Ddl>),
     Session(Box<Session>),
+}
+
+/// The two halves of REFRESH.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refill {
+    Clear,
+    Load,
 }
 
 #[derive(Clone, Debug)]
@@ -89,7 +99,22 @@ pub enum SetExpr {
     Select(Box<Select>),
     Values(Vec<Vec<Expr>>),
     Query(Box<Query>),
-    SetOp { op: SetOperator, all: bool, left: Box<SetExpr>, right: Box<SetExpr>, at: usize },
+    SetOp {
+        op: SetOperator,
+        all: bool,
+        left: Box<SetExpr>,
+        right: Box<SetExpr>,
+        at: usize,
+    },
+    /// Only as the whole of a common table expression.
+    Write(Write),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Write {
+    Insert(Box<Insert>),
+    Update(Box<Update>),
+    Delete(Box<Delete>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -435,7 +460,7 @@ pub struct TypeName {
     pub at: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Insert {
     pub with: Option<With>,
     pub table: ObjectName,
@@ -450,7 +475,7 @@ pub struct Insert {
     pub at: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct ConflictClause {
     pub target: ConflictTarget,
     /// `None`: DO NOTHING.
@@ -458,14 +483,14 @@ pub struct ConflictClause {
     pub at: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum ConflictTarget {
     None,
     Columns(Vec<Expr>),
     Constraint(String),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Assignment {
     /// Several: `(a, b) = ...`.
     pub columns: Vec<(String, usize)>,
@@ -476,7 +501,7 @@ pub struct Assignment {
     pub value: Expr,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Update {
     pub with: Option<With>,
     pub table: ObjectName,
@@ -488,7 +513,7 @@ pub struct Update {
     pub at: usize,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Delete {
     pub with: Option<With>,
     pub table: ObjectName,
@@ -515,6 +540,39 @@ impl Expr {
         Expr::new(at, ExprKind::Call(Box::new(Call::plain(vec!["pg_catalog".into(), name.into()], args))))
     }
 }
+impl Query {
+    /// A query without clauses around its body.
+    pub fn of(body: SetExpr, at: usize) -> Query {
+        Query {
+            with: None,
+            body,
+            order_by: vec![],
+            limit: None,
+            offset: None,
+            with_ties: false,
+            locks: vec![],
+            at,
+        }
+    }
+}
+
+impl Insert {
+    /// INSERT INTO table DEFAULT VALUES.
+    pub fn new(table: ObjectName, at: usize) -> Insert {
+        Insert {
+            with: None,
+            table,
+            alias: None,
+            columns: vec![],
+            source: None,
+            overriding: None,
+            on_conflict: None,
+            returning: vec![],
+            at,
+        }
+    }
+}
+
 impl Call {
     pub fn plain(name: Vec<String>, args: Vec<Argument>) -> Call {
         Call {

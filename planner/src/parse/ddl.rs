@@ -177,6 +177,7 @@ pub enum Ddl {
         restart_identity: bool,
         cascade: bool,
     },
+    View(super::view::ViewStatement),
     CreateIndex(CreateIndex),
     DropIndex {
         names: Vec<ObjectName>,
@@ -628,6 +629,7 @@ pub enum OwnedObject {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CommentObject {
     Table(ObjectName),
+    View(catalog::view::ViewKind, ObjectName),
     Column(ObjectName, String),
     /// The table, and the name of its constraint.
     Constraint(ObjectName, String),

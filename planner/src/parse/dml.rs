@@ -12,17 +12,7 @@ impl Parser<'_> {
         self.expect_all(&["insert", "into"])?;
         let table = self.object_name()?;
         let alias = if self.eat("as") { Some(self.name()?) } else { None };
-        let mut insert = Insert {
-            with,
-            table,
-            alias,
-            columns: vec![],
-            source: None,
-            overriding: None,
-            on_conflict: None,
-            returning: vec![],
-            at,
-        };
+        let mut insert = Insert { with, alias, ..Insert::new(table, at) };
         if self.is_punct('(') && !self.is_query_ahead_in_parens() {
             insert.columns = self.paren_list(|p| {
                 let at = p.at();
@@ -33,13 +23,7 @@ impl Parser<'_> {
                 Ok((name, at))
             })?;
         }
-        if self.eat("overriding") {
-            insert.overriding = Some(self.eat("system"));
-            if insert.overriding == Some(false) {
-                self.expect("user")?;
-            }
-            self.expect("value")?;
-        }
+        insert.overriding = self.overriding()?;
         if !self.eat_all(&["default", "values"]) {
             insert.source = Some(self.query()?);
         }
@@ -74,6 +58,18 @@ impl Parser<'_> {
         insert.returning = self.returning()?;
         Ok(insert)
     }
+    pub(super) fn overriding(&mut self) -> Result<Option<bool>> {
+        if !self.eat("overriding") {
+            return Ok(None);
+        }
+        let is_system = self.eat("system");
+        if !is_system {
+            self.expect("user")?;
+        }
+        self.expect("value")?;
+        Ok(Some(is_system))
+    }
+
     /// `INSERT INTO t (SELECT ...)` has no column list.
     fn is_query_ahead_in_parens(&self) -> bool {
         let mut ahead = 0;
@@ -85,7 +81,7 @@ impl Parser<'_> {
     fn returning(&mut self) -> Result<Vec<SelectItem>> {
         if self.eat("returning") { self.select_items() } else { Ok(vec![]) }
     }
-    fn assignments(&mut self) -> Result<Vec<Assignment>> {
+    pub(super) fn assignments(&mut self) -> Result<Vec<Assignment>> {
         self.comma_list(|p| {
             let column = |p: &mut Self| {
                 let at = p.at();
@@ -117,7 +113,7 @@ impl Parser<'_> {
         })
     }
     /// The alias of a target table; SET is not reserved but never one.
-    fn target_alias(&mut self) -> Result<Option<String>> {
+    pub(super) fn target_alias(&mut self) -> Result<Option<String>> {
         if self.eat("as") || (self.is_name() && !self.is("set")) {
             return self.name().map(Some);
         }

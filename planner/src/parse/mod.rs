@@ -12,6 +12,7 @@ mod foreign_key;
 mod grant;
 mod ignored;
 mod lexer;
+pub mod merge;
 pub mod normal_form;
 mod parser;
 mod policy;
@@ -25,6 +26,7 @@ pub mod stored;
 mod table;
 pub mod types;
 mod unsupported;
+pub mod view;
 pub mod words;
 
 pub use ast::Statement;
@@ -103,7 +105,7 @@ impl Parser<'_> {
         if self.is("explain") {
             return self.explain();
         }
-        if self.is_any(&["select", "values", "table", "with", "insert", "update", "delete"])
+        if self.is_any(&["select", "values", "table", "with", "insert", "update", "delete", "merge"])
             || self.is_punct('(')
         {
             let with = self.with_clause()?;
@@ -115,6 +117,9 @@ impl Parser<'_> {
             }
             if self.is("delete") {
                 return Ok(StatementKind::Delete(Box::new(self.delete(with, at)?)));
+            }
+            if self.is("merge") {
+                return Ok(StatementKind::Merge(Box::new(self.merge(with, at)?)));
             }
             let mut query = self.query_after_with(with, at)?;
             let SetExpr::Select(select) = &mut query.body else {
@@ -148,7 +153,7 @@ impl Parser<'_> {
         if let Some(session) = self.session()? {
             return Ok(StatementKind::Session(Box::new(session)));
         }
-        const REFUSED: &[&str] = &["call", "do", "merge", "import", "refresh", "security", "load"];
+        const REFUSED: &[&str] = &["call", "do", "import", "security", "load"];
         if let Some(word) = self.word().filter(|w| REFUSED.contains(w)) {
             return Err(PlanError::not_supported(word.to_uppercase()).at(at));
         }
@@ -273,7 +278,7 @@ mod tests {
         );
         assert_eq!(error_at("select 'é', )"), ("syntax error at or near \")\"".into(), Some(13)));
         assert_eq!(error_at("select 1 < 2 < 3").1, Some(14));
-        assert_eq!(error_at("create view v as select 1").0, "CREATE VIEW is not supported");
+        assert_eq!(error_at("create domain d as int").0, "CREATE DOMAIN is not supported");
     }
 
     #[test]

@@ -37,10 +37,7 @@ impl Parser<'_> {
                 None
             };
             p.expect_punct('(')?;
-            if p.is_any(&["insert", "update", "delete"]) {
-                return Err(PlanError::not_supported("a data-modifying statement in WITH").at(p.at()));
-            }
-            let query = p.query()?;
+            let query = p.query_or_write()?;
             p.expect_punct(')')?;
             if p.is_any(&["search", "cycle"]) {
                 return Err(PlanError::not_supported("SEARCH and CYCLE clauses").at(p.at()));

@@ -6,6 +6,7 @@ use super::lexer::Tok;
 use super::parser::Parser;
 use super::types::{resolve_or_defer, resolve_type};
 use crate::error::{PlanError, PlanErrorKind, Result};
+use catalog::view::ViewKind;
 use datum::TypeId;
 use datum::operator_class::OperatorClass;
 
@@ -41,6 +42,7 @@ impl Parser<'_> {
                 self.expect("to")?;
                 Ddl::ReassignOwned { roles, to: self.role()? }
             }
+            "refresh" => self.refresh()?,
             "grant" => self.grant()?,
             "revoke" => self.revoke()?,
             "comment" => self.comment()?,
@@ -74,6 +76,9 @@ impl Parser<'_> {
     }
 
     fn create(&mut self, at: usize) -> Result<Ddl> {
+        if let Some(view) = self.create_view()? {
+            return Ok(view);
+        }
         if self.eat("database") {
             let mut name = String::new();
             let if_not_exists = self.eat_if_not_exists();
@@ -187,11 +192,9 @@ impl Parser<'_> {
         }
         Err(self.refuse("CREATE", at))
     }
-    /// `CREATE VIEW is not supported` and the like; a syntax error for what PostgreSQL does not know either.
+    /// `CREATE DOMAIN is not supported` and the like; a syntax error for what PostgreSQL does not know either.
     fn refuse(&self, verb: &str, at: usize) -> PlanError {
         const KNOWN: &[&str] = &[
-            "view",
-            "materialized",
             "or",
             "recursive",
             "function",
@@ -229,10 +232,8 @@ impl Parser<'_> {
                 let mut words = vec![verb.to_string(), w.to_uppercase()];
                 if w == "or" {
                     words = vec![verb.to_string(), "OR REPLACE".into()];
-                } else if matches!(
-                    w,
-                    "materialized" | "event" | "foreign" | "default" | "access" | "text" | "large"
-                ) && let Tok::Ident { name, quoted: false } = self.peek_at(1)
+                } else if matches!(w, "event" | "foreign" | "default" | "access" | "text" | "large")
+                    && let Tok::Ident { name, quoted: false } = self.peek_at(1)
                 {
                     words.push(name.to_uppercase());
                 }
@@ -507,6 +508,9 @@ impl Parser<'_> {
     }
 
     fn drop(&mut self, at: usize) -> Result<Ddl> {
+        if let Some(kind) = self.view_kind() {
+            return self.drop_view(kind);
+        }
         if self.eat("table") {
             let if_exists = self.eat_if_exists();
             return Ok(Ddl::DropTable { names: self.object_names()?, if_exists, cascade: self.cascade() });
@@ -559,20 +563,27 @@ impl Parser<'_> {
         Err(self.refuse("DROP", at))
     }
 
+    pub(super) fn alter_table(&mut self) -> Result<Ddl> {
+        let if_exists = self.eat_if_exists();
+        self.eat("only");
+        let name = self.object_name()?;
+        self.eat_op("*");
+        let actions = if self.eat("rename") {
+            vec![self.rename_action()?]
+        } else if self.eat_all(&["set", "schema"]) {
+            vec![AlterTable::SetSchema { to: self.name()? }]
+        } else {
+            self.comma_list(|p| p.alter_table_action(&name.name))?
+        };
+        Ok(Ddl::AlterTable { name, if_exists, actions })
+    }
+
     fn alter(&mut self, at: usize) -> Result<Ddl> {
         if self.eat("table") {
-            let if_exists = self.eat_if_exists();
-            self.eat("only");
-            let name = self.object_name()?;
-            self.eat_op("*");
-            let actions = if self.eat("rename") {
-                vec![self.rename_action()?]
-            } else if self.eat_all(&["set", "schema"]) {
-                vec![AlterTable::SetSchema { to: self.name()? }]
-            } else {
-                self.comma_list(|p| p.alter_table_action(&name.name))?
-            };
-            return Ok(Ddl::AlterTable { name, if_exists, actions });
+            return self.alter_table();
+        }
+        if let Some(kind) = self.view_kind() {
+            return self.alter_view(kind);
         }
         if self.eat("index") {
             let if_exists = self.eat_if_exists();
@@ -782,6 +793,10 @@ impl Parser<'_> {
         let kind = self.label()?;
         let on = match kind.as_str() {
             "table" => CommentObject::Table(self.object_name()?),
+            "view" => CommentObject::View(ViewKind::Plain, self.object_name()?),
+            "materialized" if self.eat("view") => {
+                CommentObject::View(ViewKind::Materialized, self.object_name()?)
+            }
             "column" => {
                 let mut name = self.object_name()?;
                 let column = std::mem::take(&mut name.name);

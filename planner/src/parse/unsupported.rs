@@ -38,7 +38,6 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("revoke", "granted by", "GRANTED BY"),
     ("set", "xml option", "SET XML OPTION"),
     ("", "] . _", "selection of a field of an array's element"),
-    ("", "merge into", "MERGE"),
     ("", "unique nulls not distinct", "NULLS NOT DISTINCT"),
     ("", "using index tablespace", "USING INDEX TABLESPACE"),
     ("", "xmltable (", "XMLTABLE"),

@@ -6,18 +6,21 @@ use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
 /// Functions that take a relation as an OID or as text.
-const FUNCTIONS: [&str; 14] = [
+const FUNCTIONS: [&str; 17] = [
     "col_description",
     "has_any_column_privilege",
     "has_column_privilege",
     "has_sequence_privilege",
     "has_table_privilege",
     "obj_description",
+    "pg_column_is_updatable",
     "pg_describe_object",
     "pg_get_constraintdef",
     "pg_get_indexdef",
     "pg_get_serial_sequence",
+    "pg_get_viewdef",
     "pg_index_column_has_property",
+    "pg_relation_is_updatable",
     "pg_table_is_visible",
     "row_security_active",
     "to_regclass",

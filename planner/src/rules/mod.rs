@@ -14,6 +14,7 @@ mod hold_repeated;
 mod implied_span;
 mod inline_ctes;
 mod joins;
+mod leakproof;
 mod number_columns;
 mod prune_columns;
 mod push_down_filter;
@@ -21,9 +22,11 @@ mod read_ends;
 mod shard_key;
 mod skip_unread;
 mod split_or;
+mod steps;
 mod unnest_subqueries;
 
 pub use fold::fold;
+pub(crate) use leakproof::barrier;
 pub use number_columns::number_scalar;
 
 use crate::bind::Binder;
@@ -317,26 +320,11 @@ fn has_join(rel: &Rel) -> bool {
     matches!(rel.kind, RelKind::Join(_)) || rel.inputs().into_iter().any(has_join)
 }
 
-/// Runs the rules over what the binder made, and completes the plan.
-///
-/// # Errors
-/// `FeatureNotSupported`: a correlation that no operator runs; `Internal`.
-pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlType>) -> Result<Plan> {
+/// Runs the rules over a query or a write, and gives its result columns.
+fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
     let mut columns = Vec::new();
-    let mut r = Rules {
-        methods: b.view.methods(),
-        binder: &mut b,
-        slots: vec![],
-        inlined: HashMap::new(),
-        failure: None,
-        needed: HashSet::new(),
-        tables: HashMap::new(),
-        cte_profiles: HashMap::new(),
-        reductions_left: REDUCTIONS_MAX,
-    };
-    r.choose_inlined()?;
     let empty = || Rel::one_row();
-    match &mut kind {
+    match kind {
         PlanKind::Query(rel) => {
             **rel = r.run(std::mem::replace(rel, empty()))?;
             columns = rel.columns.clone();
@@ -350,12 +338,14 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
                 rest.extend(assignments.iter_mut().map(|(_, e)| e).chain(filter));
             }
             r.only_slots(rest)?;
+            run_view_checks(r, &mut i.view_checks)?;
             columns = i.returning.as_ref().map_or(vec![], |x| x.columns.clone());
         }
         PlanKind::Update(u) => {
             u.assignments.iter_mut().for_each(|(_, e)| r.fold(e));
             u.source = r.run(std::mem::replace(&mut u.source, empty()))?;
             r.only_slots(u.returning.iter_mut().flat_map(|x| &mut x.exprs).collect())?;
+            run_view_checks(r, &mut u.view_checks)?;
             columns = u.returning.as_ref().map_or(vec![], |x| x.columns.clone());
         }
         PlanKind::Delete(d) => {
@@ -366,6 +356,41 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         PlanKind::CopyTo(c) => c.source = r.run(std::mem::replace(&mut c.source, empty()))?,
         _ => {}
     }
+    Ok(columns)
+}
+
+/// The conditions of CHECK OPTION see only the written row.
+fn run_view_checks(r: &mut Rules<'_, '_>, checks: &mut Option<Vec<Check>>) -> Result<()> {
+    checks.iter_mut().flatten().try_for_each(|check| {
+        let what =
+            format!("CHECK OPTION of view \"{}\", whose condition has a correlated subquery,", check.name);
+        r.only_slots(vec![&mut check.condition]).map_err(|_| crate::PlanError::not_supported(what))
+    })
+}
+
+/// Runs the rules over what the binder made, and completes the plan.
+///
+/// # Errors
+/// `FeatureNotSupported`: a correlation that no operator runs; `Internal`.
+pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlType>) -> Result<Plan> {
+    let mut r = Rules {
+        methods: b.view.methods(),
+        binder: &mut b,
+        slots: vec![],
+        inlined: HashMap::new(),
+        failure: None,
+        needed: HashSet::new(),
+        tables: HashMap::new(),
+        cte_profiles: HashMap::new(),
+        reductions_left: REDUCTIONS_MAX,
+    };
+    r.hold_steps();
+    r.choose_inlined()?;
+    let mut steps = r.run_steps()?;
+    let first_slot = r.slots.len();
+    let columns = run_kind(&mut r, &mut kind)?;
+    steps.own_slots = first_slot..r.slots.len();
+
     // CTEs that are still read, in order; their scans are renumbered.
     let mut ctes = Vec::new();
     let mut numbers: Vec<Option<usize>> = Vec::new();
@@ -385,7 +410,8 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     let Rules { mut slots, failure, .. } = r;
     let mut trees: Vec<&mut Rel> =
         slots.iter_mut().map(|s| &mut s.rel).chain(ctes.iter_mut().map(|c| &mut c.rel)).collect();
-    trees.extend(kind.source_mut());
+    steps.iter_mut().for_each(|step| step.cte = step.cte.and_then(|cte| numbers[cte]));
+    trees.extend(steps.sources_mut().chain(kind.source_mut()));
     let mut volatile = false;
     let mut locks = false;
     let mut needs_backends = false;
@@ -406,13 +432,14 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         number_columns::number_rel(rel, &mut Vec::new())?;
     }
     lookups::add_result(&mut lookups, &columns, scans);
-    let reads = matches!(kind, PlanKind::Query(_) | PlanKind::CopyTo(_));
+    let reads = matches!(kind, PlanKind::Query(_) | PlanKind::CopyTo(_)) && steps.is_empty();
     let mut plan = Plan {
         kind,
         columns,
         parameters,
         slots,
         ctes,
+        steps,
         read_only: reads && !locks && !volatile,
         volatile,
         needs_backends,

@@ -1,7 +1,7 @@
 //! Moves conditions towards the scans; outer joins whose padded rows a condition rejects become inner ones.
 
 use super::split_or::factored;
-use super::{ids, is_volatile, used_by};
+use super::{ids, is_volatile, leakproof, used_by};
 use crate::plan::*;
 use crate::scalar::Scalar;
 use datum::Datum;
@@ -67,7 +67,9 @@ fn rejects_null(p: &Scalar, columns: &HashSet<usize>) -> bool {
 pub fn push_down(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
     match rel.kind {
         RelKind::Filter { input, predicate } => {
-            predicates.extend(factored(predicate));
+            // The inner condition may be what keeps an outer one from failing.
+            let at = if predicates.iter().all(leakproof::is_leakproof) { predicates.len() } else { 0 };
+            predicates.splice(at..at, factored(predicate));
             push_down(*input, predicates)
         }
         RelKind::Project { input, exprs } => {
@@ -179,6 +181,12 @@ pub fn push_down(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
         RelKind::Sort { input, keys, fetch } if fetch.is_none() => {
             rel.kind = RelKind::Sort { input: Box::new(push_down(*input, predicates)), keys, fetch };
             rel
+        }
+        RelKind::Limit { mut input, limit: None, offset: None, ties } => {
+            let (down, stay) = leakproof::split(predicates, &mut input);
+            rel.kind =
+                RelKind::Limit { input: Box::new(push_down(*input, down)), limit: None, offset: None, ties };
+            wrap(rel, stay)
         }
         RelKind::Distinct { input } => {
             let (stay, down) = predicates.into_iter().partition(is_volatile);

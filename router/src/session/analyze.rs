@@ -36,9 +36,9 @@ impl Session {
                 | StatementKind::Insert(_)
                 | StatementKind::Update(_)
                 | StatementKind::Delete(_)
+                | StatementKind::Merge(_)
         ) {
-            let only =
-                "EXPLAIN ANALYZE runs SELECT, INSERT, UPDATE and DELETE only; EXPLAIN shows other plans";
+            let only = "EXPLAIN ANALYZE runs SELECT, INSERT, UPDATE, DELETE and MERGE only; EXPLAIN shows other plans";
             return Err(SqlError::unsupported(only));
         }
         let inner = Bound {

@@ -76,7 +76,7 @@ fn tag(text: &str) -> SqlResult<Option<String>> {
 fn create_table_row(catalog: &SessionCatalog, name: &ObjectName) -> SqlResult<Vec<Datum>> {
     catalog.use_schema_of(name)?;
     match catalog.relation(name.schema.as_deref(), &name.name) {
-        Some(Relation::Table(t)) => {
+        Some(Relation::Table(t)) if t.descriptor.view.is_none() => {
             let statements = create_statements(catalog, &t.descriptor);
             Ok(vec![Datum::text(&t.descriptor.name), Datum::text(catalog.name_types(&statements))])
         }

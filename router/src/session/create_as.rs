@@ -8,9 +8,11 @@ use datum::{SqlType, TypeId};
 use planner::parse::Statement;
 use planner::parse::ast::{Insert, StatementKind};
 use planner::parse::ddl::{ColumnDef, CreateTable, CreateTableAs, Ddl, ObjectName, Session as Command};
+use schema::SchemaTransaction;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
+use txn::Savepoint;
 
 /// The tag where no rows were asked for.
 const TAG: &str = "CREATE TABLE AS";
@@ -35,8 +37,22 @@ impl Session {
             Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
         }
 
-        let before = (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone());
+        let before = self.begin_compound();
         let result = self.create_and_fill(wire, catalog, create, bound, types).await;
+        self.end_compound(before, result)
+    }
+
+    /// Begins a statement that consists of a schema change and writes, each of which begins a statement of its own.
+    pub(super) fn begin_compound(&mut self) -> (Savepoint, SchemaTransaction) {
+        (self.transaction().savepoint_keeping_locks(), self.txn.schema.clone())
+    }
+
+    /// Takes all of it back if it has failed.
+    pub(super) fn end_compound(
+        &mut self,
+        before: (Savepoint, SchemaTransaction),
+        result: SqlResult<String>,
+    ) -> SqlResult<String> {
         let mut unused = Some(before.0);
         if result.is_err() {
             let (savepoint, schema) = before;
@@ -137,12 +153,14 @@ impl Session {
         }
         // The table went to the first schema of the path; the name alone might find another one.
         let schema = create.name.schema.clone().or_else(|| catalog.schemas(false).into_iter().next());
+        // Only the statement's own WITH may hold writes.
+        let mut query = (**query).clone();
         let insert = Insert {
-            with: None,
+            with: query.with.take(),
             table: ObjectName { schema, ..create.name.clone() },
             alias: None,
             columns: Vec::new(),
-            source: Some((**query).clone()),
+            source: Some(query),
             overriding: None,
             on_conflict: None,
             returning: Vec::new(),

@@ -27,7 +27,7 @@ fn no_cursor(name: &str) -> SqlError {
 }
 
 /// Memory of a row, an estimate.
-fn row_bytes(row: &[Datum]) -> usize {
+pub(super) fn row_bytes(row: &[Datum]) -> usize {
     let heap = |d: &Datum| match d {
         Datum::Text(s) => s.len(),
         Datum::Bytea(b) => b.len(),
@@ -79,6 +79,11 @@ impl Session {
         // What is wrong with the query is said now.
         let prepared = Prepared::new(Arc::new(query.clone()), declared);
         let (compiled, _) = prepared.plan(catalog)?;
+        if !compiled.steps.is_empty() {
+            return Err(SqlError::unsupported(
+                "DECLARE CURSOR must not contain data-modifying statements in WITH",
+            ));
+        }
         let compiled = catalog.allow(compiled)?;
         self.use_plan(&compiled.plan, &catalog.snapshot).await?;
         // A transaction of its own reads at the time of DECLARE.
@@ -175,7 +180,8 @@ impl Session {
     ) -> SqlResult<Box<Suspended>> {
         portal.catch_up(present)?;
         let (catalog, compiled) = (&portal.catalog, &portal.compiled);
-        let (PlanKind::Query(rel), CompiledKind::Query(reader)) = (&compiled.plan.kind, &compiled.kind)
+        let (PlanKind::Query(rel), CompiledKind::Query(reader), []) =
+            (&compiled.plan.kind, &compiled.kind, &compiled.steps[..])
         else {
             return Err(SqlError::unsupported("FETCH from a portal that is not a query is not supported"));
         };

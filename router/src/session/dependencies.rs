@@ -58,9 +58,11 @@ impl Recorder<'_> {
 
 /// Versions would not do: a transaction that rolls back leaves its version numbers to other descriptors.
 fn is_same_relation(old: &Option<Relation>, new: &Option<Relation>) -> bool {
-    use Relation::{Sequence, Table, Virtual};
+    use Relation::{Sequence, Table, View, Virtual};
     match (old, new) {
-        (Some(Table(old)), Some(Table(new))) => Arc::ptr_eq(&old.descriptor, &new.descriptor),
+        (Some(Table(old)), Some(Table(new))) | (Some(View(old)), Some(View(new))) => {
+            Arc::ptr_eq(&old.descriptor, &new.descriptor)
+        }
         (Some(Sequence { descriptor: old, .. }), Some(Sequence { descriptor: new, .. })) => {
             Arc::ptr_eq(old, new)
         }
@@ -116,6 +118,13 @@ impl CatalogView for Recorder<'_> {
         self.catalog.table_by_id(id)
     }
 
+    fn relation_by_id(&self, id: u32) -> Option<Relation> {
+        self.ask(
+            ("relation_by_id", None, &id.to_string()),
+            move |c, _, _| c.relation_by_id(id),
+            is_same_relation,
+        )
+    }
     fn schema_name(&self, id: u32) -> Option<String> {
         self.ask(("schema_name", None, &id.to_string()), move |c, _, _| c.schema_name(id), PartialEq::eq)
     }

@@ -15,7 +15,9 @@ impl Session {
     /// 55P03, 40P01, 40001.
     pub(super) async fn hold_altered(&mut self, plan: &Plan, snapshot: &CatalogSnapshot) -> SqlResult<()> {
         let only_extended = match &plan.kind {
-            PlanKind::Insert(insert) if insert.on_conflict.is_none() => Some(insert.table.id),
+            PlanKind::Insert(insert) if insert.on_conflict.is_none() && plan.steps.is_empty() => {
+                Some(insert.table.id)
+            }
             PlanKind::CopyFrom(copy) => Some(copy.table.id),
             _ => None,
         };

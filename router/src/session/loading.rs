@@ -139,6 +139,7 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
     }
 
     let names_relation = |ty: TypeId| matches!(ty, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY);
+    snapshot.need_neighbours(plan.steps.kinds().filter_map(|step| Some(step.written_table()?.id)));
     let mut needs_all = plan.lookups.by_rows || plan.parameters.iter().any(|ty| names_relation(ty.id));
     match &plan.kind {
         PlanKind::Insert(insert) => snapshot.need_neighbours([insert.table.id]),

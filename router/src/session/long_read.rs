@@ -73,7 +73,7 @@ impl Session {
             match catalog.relation(name.schema.as_deref(), &name.name) {
                 Some(Relation::Table(table)) if is_dump => plain_dump::allow(catalog, &table.descriptor)?,
                 // The binder has refused unknown names.
-                Some(Relation::Table(_) | Relation::Virtual(_)) | None => {}
+                Some(Relation::Table(_) | Relation::View(_) | Relation::Virtual(_)) | None => {}
                 Some(Relation::Sequence { .. }) => {
                     let text = format!("cannot lock relation \"{}\"", name.name);
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));

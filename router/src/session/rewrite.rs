@@ -149,13 +149,15 @@ impl Session {
 pub(super) fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
     let mut reach = Reach::default();
     reach.read.extend(plan.versions.iter().map(|(id, _)| *id));
-    match &plan.kind {
-        PlanKind::CopyFrom(copy) => reach.insert_into(&copy.table),
-        PlanKind::Insert(insert) if insert.on_conflict.is_none() => reach.insert_into(&insert.table),
-        PlanKind::Insert(insert) => reach.change(snapshot, &insert.table),
-        PlanKind::Update(update) => reach.change(snapshot, &update.table),
-        PlanKind::Delete(delete) => reach.change(snapshot, &delete.table),
-        _ => {}
+    for part in plan.parts() {
+        match part {
+            PlanKind::CopyFrom(copy) => reach.insert_into(&copy.table),
+            PlanKind::Insert(insert) if insert.on_conflict.is_none() => reach.insert_into(&insert.table),
+            PlanKind::Insert(insert) => reach.change(snapshot, &insert.table),
+            PlanKind::Update(update) => reach.change(snapshot, &update.table),
+            PlanKind::Delete(delete) => reach.change(snapshot, &delete.table),
+            _ => {}
+        }
     }
     reach
 }

@@ -4,7 +4,7 @@ use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::source::Source;
 use super::transaction::Block;
 use super::write::WriteInput;
-use super::{Session, slots};
+use super::{Session, materialize, slots};
 use crate::wire::row::RowWriter;
 use crate::wire::{Wire, WireError, backend};
 use datum::{Datum, EvalContext};
@@ -368,6 +368,10 @@ impl Session {
                 .await?;
         }
         match (&compiled.plan.kind, &compiled.kind) {
+            _ if !compiled.steps.is_empty() => {
+                let query = self.query_context(bound, &catalog, &ctx, token);
+                Box::pin(self.run_steps(wire, &compiled, bound, mode, query)).await
+            }
             (PlanKind::Empty, _) => {
                 backend::empty_query(&mut wire.out);
                 Ok(Finished::Written)
@@ -389,6 +393,9 @@ impl Session {
                     Ddl::SetAutovacuum { is_on } => {
                         catalog.allow_change(ddl)?;
                         Box::pin(self.switch_autovacuum(*is_on)).await?
+                    }
+                    Ddl::View(statement) if materialize::has_rows(statement) => {
+                        Box::pin(self.materialize(wire, &catalog, statement, bound)).await?
                     }
                     Ddl::CreateTableAs(create) => {
                         let types = &compiled.plan.parameters;
@@ -441,17 +448,10 @@ impl Session {
                 };
                 let opened = async {
                     let source = self.open(&compiled, rel, reader, bound, &catalog, &ctx, token).await?;
-                    if !compiled.plan.writes_by_slots() {
+                    if !compiled.plan.kind.writes_by_slots() {
                         return Ok((source, Arc::default()));
                     }
-                    let query = QueryContext {
-                        params: bound.params.clone(),
-                        eval: ctx.clone(),
-                        catalog: catalog.clone(),
-                        cancel: token.clone(),
-                        memory_bytes: self.query_memory_bytes(),
-                        profile: self.profile.upgrade(),
-                    };
+                    let query = self.query_context(bound, &catalog, &ctx, token);
                     let txn = self.transaction();
                     Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
                 };
@@ -474,22 +474,9 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> SqlResult<Source> {
-        if compiled.plan.needs_backends {
-            Box::pin(self.take_survey(&compiled.plan)).await;
-        }
-        self.use_tables(&compiled.plan, &catalog.snapshot).await?;
-        if !compiled.plan.lookups.views.is_empty() {
-            Box::pin(self.read_shown_statistics(&compiled.plan, catalog)).await?;
-        }
+        self.prepare_reading(&compiled.plan, catalog).await?;
         let txn = self.begin_reading(&compiled.plan, catalog);
-        let query = QueryContext {
-            params: bound.params.clone(),
-            eval: ctx.clone(),
-            catalog: catalog.clone(),
-            cancel: token.clone(),
-            memory_bytes: self.query_memory_bytes(),
-            profile: self.profile.upgrade(),
-        };
+        let query = self.query_context(bound, catalog, ctx, token);
         if let Some(profile) = &query.profile {
             profile.begin(&compiled.plan);
         }
@@ -508,6 +495,35 @@ impl Session {
                 let rows = self.services.runner.run(&compiled.plan, rel, query, &txn).await?;
                 Ok(Source::Stream(parking_lot::Mutex::new(rows)))
             }
+        }
+    }
+
+    /// Registers the uses of a plan, and fetches what its computed tables show.
+    pub(super) async fn prepare_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
+        if plan.needs_backends {
+            Box::pin(self.take_survey(plan)).await;
+        }
+        self.use_tables(plan, &catalog.snapshot).await?;
+        if !plan.lookups.views.is_empty() {
+            Box::pin(self.read_shown_statistics(plan, catalog)).await?;
+        }
+        Ok(())
+    }
+
+    fn query_context(
+        &self,
+        bound: &Bound,
+        catalog: &Arc<SessionCatalog>,
+        ctx: &EvalContext,
+        token: &CancellationToken,
+    ) -> QueryContext {
+        QueryContext {
+            params: bound.params.clone(),
+            eval: ctx.clone(),
+            catalog: catalog.clone(),
+            cancel: token.clone(),
+            memory_bytes: self.query_memory_bytes(),
+            profile: self.profile.upgrade(),
         }
     }
 
@@ -712,6 +728,7 @@ pub(super) fn read_only(what: &str) -> SqlError {
 
 pub(super) fn kind(plan: &Plan) -> &'static str {
     match &plan.kind {
+        _ if plan.steps.first_action.is_some() => "merge",
         PlanKind::Empty => "empty",
         PlanKind::Query(_) => "select",
         PlanKind::Insert(_) => "insert",

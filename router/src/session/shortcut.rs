@@ -104,6 +104,7 @@ impl Session {
             || plan.failure.is_some()
             || plan.needs_backends
             || !plan.slots.is_empty()
+            || !plan.steps.is_empty()
             || shows_catalog(plan, catalog)
             || !snapshot.rewritten_tables().is_empty();
         if needs_more {

@@ -4,7 +4,8 @@ use super::source::Source;
 use crate::server::Services;
 use datum::{Datum, TypeId};
 use futures::future::try_join_all;
-use planner::plan::SlotKind;
+use planner::plan::{Plan, Rel, SlotKind};
+use std::ops::Range;
 use std::sync::Arc;
 use tables::compiled::pipeline::Cursor;
 use tables::compiled::{Compiled, Reader};
@@ -22,39 +23,66 @@ pub async fn evaluate(
     query: &QueryContext,
     txn: &Transaction,
 ) -> SqlResult<Arc<[Datum]>> {
+    let reading = Reading { services, compiled, plan: &compiled.plan, query, txn };
     let mut known: Arc<[Datum]> = Arc::default();
     while known.len() < compiled.slots.len() {
         let others = &compiled.slots[known.len() + 1..];
         let end = known.len() + 1 + others.iter().take_while(|slot| !slot.uses_slots).count();
-        let values = (known.len()..end).map(|at| value(services, compiled, at, query, &known, txn));
+        let values = (known.len()..end).map(|at| value(&reading, at, &known));
         let values = try_join_all(values).await?;
         known = known.iter().cloned().chain(values).collect();
     }
     Ok(known)
 }
 
-async fn value(
-    services: &Services,
-    compiled: &Compiled,
-    at: usize,
-    query: &QueryContext,
-    known: &Arc<[Datum]>,
-    txn: &Transaction,
-) -> SqlResult<Datum> {
-    let slot = &compiled.plan.slots[at];
-    let mut source = match &compiled.slots[at].reader {
-        Reader::Pipeline(p) => Source::Cursor(Box::new(Cursor::new(
-            p.clone(),
-            query.params.clone(),
-            known.clone(),
-            query.eval.clone(),
-            txn.clone(),
-        ))),
-        Reader::Runner => {
-            let rows = services.runner.run(&compiled.plan, &slot.rel, query.clone(), txn).await?;
-            Source::Stream(parking_lot::Mutex::new(rows))
+/// What the reads of one execution of a plan share.
+pub struct Reading<'a> {
+    pub services: &'a Services,
+    pub compiled: &'a Compiled,
+    /// The compiled one, or a copy with the rows of its steps.
+    pub plan: &'a Arc<Plan>,
+    pub query: &'a QueryContext,
+    pub txn: &'a Transaction,
+}
+
+impl Reading<'_> {
+    /// The values of these slots; all others are NULL.
+    ///
+    /// # Errors
+    /// As `evaluate`.
+    pub async fn evaluate_only(&self, wanted: Range<usize>) -> SqlResult<Arc<[Datum]>> {
+        let mut known: Arc<[Datum]> = vec![Datum::Null; wanted.start].into();
+        for at in wanted {
+            let next = value(self, at, &known).await?;
+            known = known.iter().cloned().chain([next]).collect();
         }
-    };
+        Ok(known)
+    }
+
+    /// The rows of a part of the plan.
+    ///
+    /// # Errors
+    /// As queries.
+    pub async fn open(&self, rel: &Rel, reader: &Reader, slots: &Arc<[Datum]>) -> SqlResult<Source> {
+        let Reading { services, plan, query, txn, .. } = *self;
+        Ok(match reader {
+            Reader::Pipeline(p) => Source::Cursor(Box::new(Cursor::new(
+                p.clone(),
+                query.params.clone(),
+                slots.clone(),
+                query.eval.clone(),
+                txn.clone(),
+            ))),
+            Reader::Runner => Source::Stream(parking_lot::Mutex::new(
+                services.runner.run(plan, rel, query.clone(), txn).await?,
+            )),
+        })
+    }
+}
+
+async fn value(reading: &Reading<'_>, at: usize, known: &Arc<[Datum]>) -> SqlResult<Datum> {
+    let slot = &reading.plan.slots[at];
+    let mut source = reading.open(&slot.rel, &reading.compiled.slots[at].reader, known).await?;
     if let (SlotKind::Exists, Source::Cursor(rows)) = (&slot.kind, &mut source) {
         rows.expect_one_row();
     }

@@ -44,7 +44,10 @@ impl LogLevel {
                 Ddl::Analyze(_) => LogLevel::All,
                 _ => LogLevel::Ddl,
             },
-            StatementKind::Insert(_) | StatementKind::Update(_) | StatementKind::Delete(_) => LogLevel::Mod,
+            StatementKind::Insert(_)
+            | StatementKind::Update(_)
+            | StatementKind::Delete(_)
+            | StatementKind::Merge(_) => LogLevel::Mod,
             StatementKind::Copy(copy) if copy.from => LogLevel::Mod,
             StatementKind::Explain { analyze: true, statement, .. } => LogLevel::of(statement),
             _ => LogLevel::All,
@@ -151,6 +154,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::DropDatabase { .. }
         | Ddl::DropSchema { .. }
         | Ddl::DropTable { .. }
+        | Ddl::View(planner::parse::view::ViewStatement::Drop { .. })
         | Ddl::DropIndex { .. }
         | Ddl::DropSequence { .. }
         | Ddl::DropType { .. }

@@ -4,6 +4,7 @@
 use super::Session;
 use super::transaction::Block;
 use planner::parse::ddl::{CreateTable, Ddl, ObjectName, TEMPORARY_SCHEMA};
+use planner::parse::view::ViewStatement;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::SessionCatalog;
@@ -19,8 +20,10 @@ impl Session {
         catalog: &Arc<SessionCatalog>,
         ddl: &Ddl,
     ) -> SqlResult<Arc<SessionCatalog>> {
-        let Ddl::CreateTable(CreateTable { name, drop_at_commit, .. }) = ddl else {
-            return Ok(catalog.clone());
+        let (name, drop_at_commit) = match ddl {
+            Ddl::CreateTable(CreateTable { name, drop_at_commit, .. }) => (name, *drop_at_commit),
+            Ddl::View(ViewStatement::Create(view)) => (&view.name, false),
+            _ => return Ok(catalog.clone()),
         };
         if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
             return Ok(catalog.clone());
@@ -31,7 +34,7 @@ impl Session {
         let exists =
             schema.is_some_and(|(schema, _)| snapshot.relation(database, schema, &name.name).is_some());
         snapshot.check_answered()?;
-        if *drop_at_commit && !exists {
+        if drop_at_commit && !exists {
             self.txn.drop_at_commit.push(name.clone());
         }
         if self.temporary_schema.is_some() {

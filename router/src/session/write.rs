@@ -56,9 +56,12 @@ impl Session {
                 let reads_ahead = batch.len() >= READ_AHEAD_ROWS_MIN
                     && scope.is_none()
                     && matches!(source, Source::Cursor(_));
-                let written = write
-                    .run(&cx, batch, &mut progress, &mut returned)
-                    .map_err(|e| with_given_values(e, &bound.prepared.statement.kind));
+                let written = write.run(&cx, batch, &mut progress, &mut returned).map_err(|e| {
+                    match write.is_through_view() {
+                        true => e,
+                        false => with_given_values(e, &bound.prepared.statement.kind),
+                    }
+                });
                 if reads_ahead {
                     next = Box::pin(source.next_beside(written)).await?;
                     continue;

@@ -2,6 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::foreign_key::{self, Occasion};
+use super::views::{self, Going};
 use super::{
     add_column, in_steps, index, keys, locality, policy_column, references, sequence, table as create_table,
 };
@@ -193,6 +194,7 @@ pub async fn one(
                 ));
             }
             let sequence = std::mem::take(&mut table.columns[at].owned_sequence);
+            views::release(edit, Going::Objects(&[sequence]), Dependents::Restrict).await?;
             table.columns[at].identity = 0;
             table.columns[at].default_sql = None;
             edit.put_table(id, table).await?;
@@ -217,6 +219,9 @@ pub async fn one(
             }
             let index = table.all_indexes().find(|index| index.constraint && index.name == *name);
             if let Some(index) = index {
+                if index.id == table.primary.id {
+                    views::release(edit, Going::PrimaryKey { table: id }, Dependents::of(*cascade)).await?;
+                }
                 references::release_index(edit, id, index.id, Dependents::of(*cascade)).await?;
             }
             return drop_constraint(edit, id, edit.table_to_edit(id)?, name, *if_exists).await;
@@ -348,6 +353,7 @@ async fn drop_column(
     references::release_column(edit, id, table.columns[position(&table, name)?].id, Dependents::of(cascade))
         .await?;
     let column = droppable(&table, name)?.id;
+    views::release(edit, Going::Column { table: id, column }, Dependents::of(cascade)).await?;
     defaults::release(edit, Dropped::Column { table: id, column }, Dependents::of(cascade)).await?;
     let (of_table, readers) = (&table.name, generated_from(&table, name)?);
     if !readers.is_empty() && !cascade {
@@ -368,13 +374,9 @@ async fn drop_column(
             return Err(being_built(&table, &format!("generated column \"{reader}\"")));
         }
         edit.notice(format!("drop cascades to column {reader} of table {of_table}"));
-        references::release_column(
-            edit,
-            id,
-            table.columns[position(&table, reader)?].id,
-            Dependents::Cascade,
-        )
-        .await?;
+        let column = table.columns[position(&table, reader)?].id;
+        views::release(edit, Going::Column { table: id, column }, Dependents::Cascade).await?;
+        references::release_column(edit, id, column, Dependents::Cascade).await?;
         drop_alone(edit, id, reader).await?;
     }
     drop_alone(edit, id, name).await

@@ -3,7 +3,7 @@
 use super::add_column::Filling;
 use super::alter::{self, position};
 use super::column_type::{self, TypeChange};
-use super::{draft, in_steps, index, keys, sequence};
+use super::{draft, in_steps, index, keys, sequence, views};
 use crate::attached;
 use crate::editor::{Editor, undefined_table};
 use catalog::{Feature, TableDescriptor};
@@ -30,6 +30,9 @@ pub async fn alter(
 ) -> SqlResult<()> {
     edit.catalog.use_schema_of(name)?;
     match (edit.catalog.relation(name.schema.as_deref(), &name.name), actions) {
+        (Some(Relation::Table(view) | Relation::View(view)), _) if view.descriptor.view.is_some() => {
+            return Box::pin(views::alter_as_table(edit, view.id, actions)).await;
+        }
         (Some(Relation::Virtual(_)), _) => {
             let text = format!("permission denied: \"{}\" is a system catalog", name.name);
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text));
@@ -56,6 +59,7 @@ pub async fn alter(
     edit.covered(id)?;
     edit.let_jobs_end(id)?;
 
+    views::check_new_types(edit, id, &table, actions)?;
     let actions = in_order(&table, actions);
     if !computes_in_place(edit, id, &actions)? {
         return run_together(edit, id, &actions).await;

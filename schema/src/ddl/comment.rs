@@ -1,14 +1,16 @@
-//! COMMENT ON tables, columns, indexes and constraints; other objects take none yet.
+//! COMMENT ON tables, views, columns, indexes and constraints; other objects take none yet.
 
+use super::views;
 use crate::editor::{Editor, undefined_table};
 use catalog::{TableDescriptor, descriptor::Comment};
 use planner::parse::ddl::{CommentObject, ObjectName};
 use std::collections::BTreeMap;
-use tables::error::{SqlError, SqlResult, SqlState};
+use tables::error::{SqlError, SqlResult};
 
 pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&str>) -> SqlResult<()> {
     let (name, column) = match on {
-        CommentObject::Table(name) => (name, None),
+        CommentObject::Table(name) => views::find(edit, name, None).map(|_| (name, None))?,
+        CommentObject::View(kind, name) => views::find(edit, name, Some(*kind)).map(|_| (name, None))?,
         CommentObject::Column(name, column) => (name, Some(column)),
         CommentObject::Index(name) => return on_index(edit, name, text).await,
         CommentObject::Constraint(table, name) => return on_constraint(edit, table, name, text).await,
@@ -17,13 +19,12 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         | CommentObject::Sequence(_)
         | CommentObject::Other(_) => {
             return Err(SqlError::unsupported(
-                "COMMENT is supported on tables, columns, indexes and constraints only",
+                "COMMENT is supported on tables, views, columns, indexes and constraints only",
             ));
         }
     };
-    let (id, table) = edit
-        .owned_table(name)
-        .map_err(|e| if e.code() == SqlState::UNDEFINED_TABLE { undefined_table(name) } else { e })?;
+    let (id, table) = edit.find_relation(name)?.ok_or_else(|| undefined_table(name))?;
+    edit.covered(id)?;
     let mut table: TableDescriptor = (*table).clone();
     let column_id = match column {
         None => 0,

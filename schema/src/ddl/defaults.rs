@@ -6,6 +6,7 @@ use catalog::rights::Dependents;
 use datum::TypeId;
 use planner::parse::ddl::{AlterTable, Ddl};
 use planner::parse::stored::rename_relations;
+use planner::parse::view::ViewStatement;
 use std::sync::Arc;
 use tables::defaults;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -19,6 +20,7 @@ pub fn check_names(edit: &Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
         _ if !edit.outcome.catalog_changed => return Ok(()),
         Ddl::CreateTable(table) => table.columns.iter().flat_map(|column| &column.default_sql).collect(),
         Ddl::AlterTable { actions, .. } => actions.iter().filter_map(new_default).collect(),
+        Ddl::View(ViewStatement::Alter { as_table, .. }) => return check_names(edit, as_table),
         _ => return Ok(()),
     };
 

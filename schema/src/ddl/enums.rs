@@ -172,6 +172,7 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
     }
     ty.members[at].label = to.to_owned();
     put(edit, id, ty).await?;
+    super::views::relabel(edit, id, from, to).await?;
     let renamed = Renamed { id, from, to };
     for (table_id, mut table) in users(edit, id) {
         no_policy_knows(&table, id, from)?;
@@ -323,6 +324,7 @@ pub async fn drop_all(
 /// Drops a type that nothing uses.
 pub async fn drop_one(edit: &mut Editor<'_>, id: u32, users: Dependents) -> SqlResult<()> {
     must_not_name_regions(edit, id, &by_id(edit, id)?.name)?;
+    super::views::release(edit, super::views::Going::Objects(&[id]), users).await?;
     let dependents = dependents(edit, id, None);
     if dependents.is_empty() {
         return edit.remove(id).await;

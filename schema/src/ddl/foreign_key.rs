@@ -61,7 +61,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
     let name = name(edit, table, def)?;
     let missing =
         || SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", def.parent));
-    let (parent_id, parent) = edit.find_table(&def.parent)?.ok_or_else(missing)?;
+    let (parent_id, parent) = super::views::find(edit, &def.parent, None)?.ok_or_else(missing)?;
     check_persistence(edit, table, &parent)?;
     [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(rewrite_must_rest)?;
 

@@ -16,7 +16,7 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
                 match edit.find_sequence(name) {
                     Ok(Some((id, _))) => out.push((id, privilege::SEQUENCE_ALL)),
                     _ => {
-                        let (id, _) = edit.find_table(name)?.ok_or_else(|| undefined_table(name))?;
+                        let (id, _) = edit.find_relation(name)?.ok_or_else(|| undefined_table(name))?;
                         out.push((id, privilege::TABLE_ALL));
                     }
                 }

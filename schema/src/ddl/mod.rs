@@ -29,6 +29,8 @@ mod region;
 pub use region::come_home;
 mod sequence;
 pub mod enums;
+mod views;
+
 mod membership;
 mod role;
 mod grant;
@@ -130,6 +132,7 @@ pub async fn execute(
             alter_statement::alter(edit, name, *if_exists, actions).await?;
             "ALTER TABLE"
         }
+        Ddl::View(statement) => Box::pin(views::execute(edit, statement)).await?,
         Ddl::CreateIndex(create) => {
             index::create(edit, create).await?;
             "CREATE INDEX"
@@ -263,6 +266,7 @@ pub async fn execute(
     };
     defaults::check_names(edit, ddl)?;
     foreign_key_regions::check_confinement(edit)?;
+    views::check_copies(edit)?;
     crate::attached::run_declared(edit, crate::attached::Effects::of(ddl)).await?;
     edit.outcome.tag = tag.to_owned();
     Ok(())

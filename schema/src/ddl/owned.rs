@@ -2,7 +2,7 @@
 //! databases themselves.
 
 use super::defaults::{self, Dropped};
-use super::{enums, grant, owner, policy, references, schema, sequence, table};
+use super::{enums, grant, owner, policy, references, schema, sequence, table, views};
 use crate::editor::Editor;
 use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{Acl, Dependents, Need, predefined};
@@ -29,6 +29,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
         (edit.snapshot().table(*id).is_none(), edit.snapshot().schema_by_id(*id).is_some())
     });
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
+    views::release(edit, views::Going::Objects(&owned[..tables]), dependents).await?;
     references::release_tables(edit, &owned[..tables], dependents).await?;
     defaults::release(edit, Dropped::Relations(&owned[..tables]), dependents).await?;
     for id in owned {

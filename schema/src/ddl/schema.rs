@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{enums, table};
+use super::{enums, table, views};
 use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, SchemaDescriptor, reserved};
@@ -60,7 +60,7 @@ pub async fn drop_all(
             .snapshot()
             .in_schema(id)
             .filter_map(|e| match &e.object {
-                Object::Table(t) => Some((e.id, format!("table {name}.{}", t.name))),
+                Object::Table(t) => Some((e.id, format!("{} {name}.{}", t.kind_name(), t.name))),
                 Object::Sequence(s) => Some((e.id, format!("sequence {name}.{}", s.name))),
                 Object::Enum(t) => Some((e.id, format!("type {name}.{}", t.name))),
                 _ => None,
@@ -76,6 +76,8 @@ pub async fn drop_all(
             .with_detail(detail.join("\n"))
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
         }
+        let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
+        views::release(edit, views::Going::Objects(&ids), Dependents::Cascade).await?;
         for (object, what) in &inside {
             let users = enums::dependents(edit, *object, Some(id));
             if !users.is_empty() {
@@ -86,7 +88,7 @@ pub async fn drop_all(
                 .with_hint("Drop these columns first, or the tables."));
             }
         }
-        let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
+
         references::release_tables(edit, &ids, Dependents::Cascade).await?;
         defaults::release(edit, Dropped::Relations(&ids), Dependents::Cascade).await?;
         for (object, what) in inside {

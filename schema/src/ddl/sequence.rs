@@ -180,6 +180,7 @@ async fn set_owned_by(
     }
     (s.owned_by_table, s.owned_by_column) = (0, 0);
     if let Some((name, column)) = target {
+        super::views::find(edit, name, None)?;
         let (table_id, table) = edit.owned_table(name)?;
         if table.owner != s.owner {
             let text = "sequence must have same owner as table it is linked to";
@@ -283,6 +284,7 @@ pub async fn drop_all(
 
 /// Frees all columns of a sequence that is about to be dropped. CASCADE drops the defaults that name it.
 pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
+    super::views::release(edit, super::views::Going::Objects(&[id]), dependents).await?;
     let catalog = edit.catalog.clone();
     let in_default = |c: &ColumnDescriptor| defaults::sequences(&catalog, c).contains(&id);
     let is_tied = |c: &ColumnDescriptor| c.owned_sequence == id || in_default(c);

@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{foreign_key, index, locality, policy_column, sequence};
+use super::{foreign_key, index, locality, policy_column, sequence, views};
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::Dependents;
 use catalog::{
@@ -24,17 +24,11 @@ pub const ROW_ID: &str = "rowid";
 pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()> {
     let (schema_id, _) = edit.catalog.creation_schema(&create.name)?;
     let name = &create.name.name;
-    if edit.name_taken(schema_id, name) {
-        if create.if_not_exists {
-            edit.notice(format!("relation \"{name}\" already exists, skipping"));
-            return Ok(());
-        }
-        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
+    if create.if_not_exists && edit.name_taken(schema_id, name) {
+        edit.notice(format!("relation \"{name}\" already exists, skipping"));
+        return Ok(());
     }
-    if edit.snapshot().enum_named(schema_id, name).is_some() {
-        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
-            .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
-    }
+    check_name(edit, schema_id, name)?;
     if create.columns.len() > COLUMNS_MAX {
         return Err(SqlError::new(
             SqlState::TOO_MANY_COLUMNS,
@@ -120,6 +114,18 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         if let TableConstraint::ForeignKey(def) = constraint {
             foreign_key::add(edit, id, &ForeignKeyDef { not_valid: false, ..def.clone() }).await?;
         }
+    }
+    Ok(())
+}
+
+/// Refuses a name for a new table or view that a relation or a type has.
+pub fn check_name(edit: &Editor<'_>, schema_id: u32, name: &str) -> SqlResult<()> {
+    if edit.name_taken(schema_id, name) {
+        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
+    }
+    if edit.snapshot().enum_named(schema_id, name).is_some() {
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
+            .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
     }
     Ok(())
 }
@@ -233,7 +239,7 @@ pub async fn drop_all(
 ) -> SqlResult<()> {
     let mut ids = Vec::new();
     for name in names {
-        let Some((id, _)) = edit.find_table(name)? else {
+        let Some(id) = views::find_to_drop(edit, name, None)? else {
             if if_exists {
                 edit.notice(format!("table \"{}\" does not exist, skipping", name.name));
                 continue;
@@ -248,6 +254,7 @@ pub async fn drop_all(
         }
     }
 
+    views::release(edit, views::Going::Objects(&ids), dependents).await?;
     references::release_tables(edit, &ids, dependents).await?;
     defaults::release(edit, Dropped::Relations(&ids), dependents).await?;
     for id in ids {

@@ -14,7 +14,7 @@ use planner::parse::ddl::{Ddl, ObjectName, SequenceOptions};
 use planner::{CatalogView, Relation, TableRef};
 use tables::compiled::rewrite::draft::Pages;
 use tables::compiled::table::TableCodec;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::CatalogSnapshot;
 use txn::{ScanOptions, Transaction, TxnError, Values};
 
@@ -24,7 +24,10 @@ const PAGE_ENTRIES: u64 = 5_000;
 fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
     session.catalog.use_schema_of(name)?;
     match session.catalog.relation(name.schema.as_deref(), &name.name) {
-        Some(Relation::Table(table)) => Ok(table),
+        Some(Relation::Table(table)) if table.descriptor.view.is_none() => Ok(table),
+        Some(Relation::Table(_) | Relation::View(_)) => {
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", name.name)))
+        }
         _ => Err(undefined_table(name)),
     }
 }

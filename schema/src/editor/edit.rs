@@ -92,7 +92,7 @@ pub struct Editor<'a> {
     pub declared: BTreeMap<u32, catalog::job::FitRows>,
     pub run: Run,
     allowed: Option<Allowed<Change>>,
-    /// Objects that this statement has made.
+    /// Objects that this statement has made, or that go with one which it may drop.
     made: BTreeSet<u32>,
 }
 
@@ -273,6 +273,11 @@ impl<'a> Editor<'a> {
     }
     pub fn warn(&mut self, text: String, hint: &str) {
         self.outcome.notices.push(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
+    }
+
+    /// Lets the statement drop an object under CASCADE, whoever owns it.
+    pub fn cascade_to(&mut self, id: u32) {
+        self.made.insert(id);
     }
 
     /// Makes sure that the statement's proof covers an object, or that the statement has made it.

@@ -24,11 +24,22 @@ impl Editor<'_> {
         self.catalog.schema(name)
     }
 
-    /// A table by name, if there is one.
+    /// A table or a materialised view by name, if there is one.
     ///
     /// # Errors
     /// 42809 if the name is of something else.
     pub fn find_table(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<TableDescriptor>)>> {
+        match self.find_relation(name)? {
+            Some((_, view)) if view.is_plain_view() => Err(wrong_kind(name, "table")),
+            found => Ok(found),
+        }
+    }
+
+    /// As `find_table`, and finds views too.
+    ///
+    /// # Errors
+    /// As `find_table`.
+    pub fn find_relation(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<TableDescriptor>)>> {
         let Some((_, id)) = self.catalog.find_relation(name)? else {
             if self.find_index(name)?.is_some() {
                 return Err(wrong_kind(name, "table"));

@@ -36,6 +36,7 @@ impl Editor<'_> {
         let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
         let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
         ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
+        ids.extend(table.view.iter().flat_map(|view| view.enum_ids()));
         if let Some(rewrite) = &table.rewrite {
             ids.extend(table.enums.iter().map(|used| used.type_id));
             ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));

@@ -114,6 +114,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
     let mut both = [old, new].map(|table| TableDescriptor { owner: 0, grants: Vec::new(), ..table.clone() });
     for table in &mut both {
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
+        table.used_by_views.clear();
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.clear();
     }

@@ -29,6 +29,7 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
             add(rights::Object::table(d), &[d.database_id, d.schema_id]);
             ids.extend(d.columns.iter().filter(|c| !c.is_leaving()).filter_map(|c| c.enum_id()));
             ids.extend(tables::policy::all_uses(d).map(|used| used.module));
+            ids.extend(d.view.iter().flat_map(|view| view.relation_ids().chain(view.enum_ids())));
         }
         DescriptorKind::Enum(d) => ids.extend([d.database_id, d.schema_id, d.owner]),
         DescriptorKind::PolicyModule(d) => ids.extend([d.database_id, d.owner]),

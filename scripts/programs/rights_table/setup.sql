@@ -18,6 +18,10 @@ create table s.serials (id serial, v int);
 create table s.identities (id int generated always as identity, v int not null, twice int generated always as (v * 2) stored);
 create table s.parent (id int primary key);
 create sequence s.q;
+create table s.base (id int primary key, v int);
+create view s.v as select * from s.base;
+create view s.invoked with (security_invoker) as select * from s.base;
+create materialized view s.m as select * from s.base;
 create type s.e as enum ('a');
 create table bare.t (id int not null);
 grant select on all tables in schema s to rt_reader;
@@ -26,6 +30,7 @@ grant insert, update, delete, truncate on all tables in schema s to rt_writer;
 grant usage on s.q to rt_writer;
 grant all on all tables in schema s to rt_grantee with grant option;
 grant all on all sequences in schema s to rt_grantee with grant option;
+revoke all on s.base from rt_reader, rt_writer, rt_grantee;
 create table s.child (id int constraint up references s.parent);
 reset role;
 

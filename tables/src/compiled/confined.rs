@@ -16,6 +16,25 @@ use planner::plan::{ColumnConstraint, IndexSpan, Plan, Rel, RelKind, Scan};
 /// # Errors
 /// 53200, which is how the query ends if it needs the disk.
 pub fn check_spill(plan: &Plan, rel: &Rel, query: &QueryContext, region: &str) -> SqlResult<()> {
+    let refusal = |table: &str| {
+        let message = format!(
+            "query needs more than its {} bytes of memory, and rows of table \"{table}\" must not be written to a disk in region \"{region}\"",
+            query.memory_bytes
+        );
+        let hint = format!("Raise {MEMORY_SETTING}, or run the query in the region of its rows.");
+        Err(SqlError::new(SqlState::OUT_OF_MEMORY, message).with_hint(hint))
+    };
+    // The rows that steps leave to one another may come from any part of any table of the statement.
+    let used = plan.versions.iter().filter(|_| !plan.steps.is_empty());
+    for table in used
+        .filter_map(|(id, _)| query.catalog.snapshot.table(*id))
+        .filter(|table| !table.descriptor.is_plain_view())
+    {
+        if table.descriptor.domiciles().into_iter().any(|domicile| query.catalog.hides(domicile, region)) {
+            return refusal(&table.descriptor.name);
+        }
+    }
+
     let mut rels = vec![rel];
     rels.extend(plan.slots.iter().map(|slot| &slot.rel).chain(plan.ctes.iter().map(|cte| &cte.rel)));
     while let Some(rel) = rels.pop() {
@@ -23,12 +42,7 @@ pub fn check_spill(plan: &Plan, rel: &Rel, query: &QueryContext, region: &str) -
         if let RelKind::Scan(scan) = &rel.kind
             && reaches_hidden_rows(scan, query, region)?
         {
-            let message = format!(
-                "query needs more than its {} bytes of memory, and rows of table \"{}\" must not be written to a disk in region \"{region}\"",
-                query.memory_bytes, scan.table.descriptor.name
-            );
-            let hint = format!("Raise {MEMORY_SETTING}, or run the query in the region of its rows.");
-            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, message).with_hint(hint));
+            return refusal(&scan.table.descriptor.name);
         }
     }
     Ok(())

@@ -3,6 +3,7 @@
 //!
 //! `Compiled` is made once for each plan (codecs, positions, pipelines) and run many times with other parameters.
 
+pub mod changed_rows;
 pub mod confined;
 pub mod entries;
 pub mod eval;
@@ -54,6 +55,8 @@ pub struct SlotReader {
 pub struct Compiled {
     pub plan: Arc<Plan>,
     pub kind: CompiledKind,
+    /// Of each step of the plan.
+    pub steps: Vec<CompiledKind>,
     /// Of each slot of the plan.
     pub slots: Vec<SlotReader>,
     /// Result columns, as RowDescription shows them; empty: no rows.
@@ -88,29 +91,40 @@ impl Compiled {
             });
             slots.push(SlotReader { reader: reader(&plan, &slot.rel, &mut tables)?, uses_slots });
         }
-        let kind = match &plan.kind {
-            PlanKind::Query(rel) => CompiledKind::Query(reader(&plan, rel, &mut tables)?),
+        let kind = CompiledKind::new(&plan, &plan.kind, &mut tables)?;
+        let steps = plan
+            .steps
+            .kinds()
+            .map(|kind| CompiledKind::new(&plan, kind, &mut tables))
+            .collect::<SqlResult<_>>()?;
+        Ok(Compiled { plan, kind, steps, slots, fields })
+    }
+}
+
+impl CompiledKind {
+    fn new(plan: &Plan, kind: &PlanKind, tables: &mut Tables) -> SqlResult<CompiledKind> {
+        Ok(match kind {
+            PlanKind::Query(rel) => CompiledKind::Query(reader(plan, rel, tables)?),
             PlanKind::Insert(p) => CompiledKind::Write {
-                write: Write::insert(p, &mut tables)?,
-                source: reader(&plan, &p.source, &mut tables)?,
+                write: Write::insert(p, tables)?,
+                source: reader(plan, &p.source, tables)?,
             },
             PlanKind::Update(p) => CompiledKind::Write {
-                write: Write::update(p, &mut tables)?,
-                source: reader(&plan, &p.source, &mut tables)?,
+                write: Write::update(p, tables)?,
+                source: reader(plan, &p.source, tables)?,
             },
             PlanKind::Delete(p) => CompiledKind::Write {
-                write: Write::delete(p, &mut tables)?,
-                source: reader(&plan, &p.source, &mut tables)?,
+                write: Write::delete(p, tables)?,
+                source: reader(plan, &p.source, tables)?,
             },
             PlanKind::CopyFrom(p) => {
                 let CopyFrom { table, columns, .. } = p.as_ref();
                 let codec = tables.codec(table)?;
                 CompiledKind::CopyFrom { positions: codec.positions(columns)?, codec }
             }
-            PlanKind::CopyTo(p) => CompiledKind::CopyTo(reader(&plan, &p.source, &mut tables)?),
+            PlanKind::CopyTo(p) => CompiledKind::CopyTo(reader(plan, &p.source, tables)?),
             _ => CompiledKind::Other,
-        };
-        Ok(Compiled { plan, kind, slots, fields })
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! INSERT, UPDATE and DELETE, batch by batch: the source's rows come from this road or from the query runner, and memory
 //! holds one batch and the transaction's write buffer.
 
+use super::changed_rows::ChangedRows;
 use super::eval::{Env, eval, passes};
 use super::foreign_key::Changes;
 use super::generate::compute;
@@ -44,6 +45,8 @@ pub struct Write {
     positions: Vec<usize>,
     generated: Vec<Generated>,
     kind: Kind,
+    /// Present if the statement names a view.
+    view_checks: Option<Vec<Check>>,
     /// Columns of the source beyond `positions`.
     has_extra: bool,
     /// Of INSERT ... ON CONFLICT DO UPDATE, which reads the rows that are there.
@@ -87,6 +90,8 @@ pub struct Progress {
     pub changes: Changes,
     /// To be written after the last batch.
     pub moved: MovedEntries,
+    /// Present in a statement with steps.
+    pub changed: Option<ChangedRows>,
     /// Keys that this statement has written: of arbiters (INSERT ... ON CONFLICT), or of target rows.
     seen: HashSet<Key>,
     /// Keys of arbiters that updated rows have given up.
@@ -99,6 +104,7 @@ impl Progress {
             count: 0,
             changes,
             moved: MovedEntries::default(),
+            changed: None,
             seen: HashSet::new(),
             freed: HashSet::new(),
         }
@@ -125,6 +131,7 @@ impl Write {
         Ok(Write {
             positions: codec.positions(&plan.columns)?,
             generated: plan.generated.clone(),
+            view_checks: plan.view_checks.clone(),
             kind: Kind::Insert {
                 checks: plan.checks.clone(),
                 conflict,
@@ -143,6 +150,7 @@ impl Write {
         Ok(Write {
             positions: codec.positions(&plan.columns)?,
             generated: plan.generated.clone(),
+            view_checks: plan.view_checks.clone(),
             kind: Kind::Update {
                 assignments: plan.assignments.clone(),
                 checks: plan.checks.clone(),
@@ -160,6 +168,7 @@ impl Write {
         Ok(Write {
             positions: codec.positions(&plan.columns)?,
             generated: Vec::new(),
+            view_checks: None,
             kind: Kind::Delete { returning: plan.returning.clone() },
             has_extra: plan.source.columns.len() > plan.columns.len(),
             travel: None,
@@ -199,6 +208,7 @@ impl Write {
                 for row in batch {
                     let full = self.spread(cx, &row);
                     self.check(cx, checks, &row, &full)?;
+                    self.check_views(cx, &row, &full)?;
                     self.codec.insert(&cx.txn, &full, known_unique).await?;
                     progress.changes.inserted(&full)?;
                     self.codec.show_written(&full, &cx.eval);
@@ -225,6 +235,7 @@ impl Write {
                     compute(&self.generated, std::slice::from_mut(&mut new), env)?;
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
+                    self.check_views(cx, &new, &new_full)?;
                     self.codec.update_among(&cx.txn, &old_full, &new_full, &mut progress.moved).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
                     progress.changes.updated(&old_full, &new_full)?;
@@ -278,16 +289,33 @@ impl Write {
     fn check(&self, cx: &WriteContext, checks: &[Check], row: &[Datum], full: &[Datum]) -> SqlResult<()> {
         self.codec.check_row(checks, row, full, cx.env())
     }
-    /// Whether a target row comes for the first time; it may come again only through a join.
+    /// CHECK OPTION, for a row that is about to be written.
+    fn check_views(&self, cx: &WriteContext, row: &[Datum], full: &[Datum]) -> SqlResult<()> {
+        for check in self.view_checks.iter().flatten() {
+            if !passes(Some(&check.condition), row, cx.env())? {
+                return Err(self.codec.check_option_violation(&check.name, full, &cx.eval));
+            }
+        }
+        Ok(())
+    }
+    /// Whether the statement names a view, whose columns are not the table's.
+    pub fn is_through_view(&self) -> bool {
+        self.view_checks.is_some()
+    }
+    /// Whether a target row comes for the first time; it may come again only through a join, or in another step.
     fn is_first(&self, row: &[Datum], progress: &mut Progress) -> SqlResult<bool> {
-        if !self.has_extra {
+        if !self.has_extra && progress.changed.is_none() {
             return Ok(true);
         }
         let mut full = vec![Datum::Null; self.codec.columns_len()];
         for (at, value) in self.positions.iter().zip(row) {
             full[*at] = value.clone();
         }
-        Ok(progress.seen.insert(self.codec.primary().encode_key(&full)?))
+        let key = self.codec.primary().encode_key(&full)?;
+        match &mut progress.changed {
+            Some(changed) => changed.claim(key),
+            None => Ok(progress.seen.insert(key)),
+        }
     }
 
     async fn insert_or(
@@ -341,6 +369,9 @@ impl Write {
                 if !passes(filter.as_ref(), &both, cx.env())? {
                     continue;
                 }
+                if progress.changed.is_some() && !self.is_first(&both, progress)? {
+                    return Err(twice());
+                }
                 let mut new = both[..self.positions.len()].to_vec();
                 for (column, value) in assignments {
                     new[*column] = eval(value, &both, cx.env())?;
@@ -348,6 +379,7 @@ impl Write {
                 compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
                 let new_full = self.spread(cx, &new);
                 self.check(cx, checks, &new, &new_full)?;
+                self.check_views(cx, &new, &new_full)?;
                 self.codec.update(&cx.txn, &existing, &new_full).await?;
                 rekeyed.note(&self.codec, &existing, &new_full)?;
                 self.move_arbiters(conflict, &existing, &new_full, progress)?;
@@ -357,6 +389,7 @@ impl Write {
                 give(returning, &new, cx, returned)?;
                 continue;
             }
+            self.check_views(cx, &batch[n], full)?;
             self.codec.insert(&cx.txn, full, &settled).await?;
             progress.changes.inserted(full)?;
             self.codec.show_written(full, &cx.eval);

@@ -240,6 +240,11 @@ impl TableCodec {
         .with_constraint(name);
         self.name_table(self.show_row(error, row, ctx))
     }
+    /// 44000.
+    pub(super) fn check_option_violation(&self, view: &str, row: &[Datum], ctx: &EvalContext) -> SqlError {
+        let text = format!("new row violates check option for view \"{view}\"");
+        self.name_table(self.show_row(SqlError::new(SqlState::WITH_CHECK_OPTION_VIOLATION, text), row, ctx))
+    }
     pub(super) fn name_table(&self, error: SqlError) -> SqlError {
         super::stored::of_table(self.descriptor(), error)
     }

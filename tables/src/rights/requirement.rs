@@ -44,7 +44,7 @@ impl<'a> Asking<'a> {
         match requirement {
             R::Privileges(access) => {
                 let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
-                catalog.need(id, access.privileges)
+                catalog.need_as(access.role.unwrap_or(catalog.user_id), id, access.privileges)
             }
             R::Read(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), SELECT),
             R::Truncate(name, children) => self.truncate(name, children),

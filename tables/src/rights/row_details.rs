@@ -7,8 +7,12 @@ use planner::parse::ast::{Insert, SetExpr, StatementKind};
 use planner::parse::ddl::CopySource;
 
 /// Foreign keys are not among these: they word their DETAIL by the role's rights.
-const SHOWING_VALUES: [SqlState; 3] =
-    [SqlState::NOT_NULL_VIOLATION, SqlState::CHECK_VIOLATION, SqlState::UNIQUE_VIOLATION];
+const SHOWING_VALUES: [SqlState; 4] = [
+    SqlState::NOT_NULL_VIOLATION,
+    SqlState::CHECK_VIOLATION,
+    SqlState::UNIQUE_VIOLATION,
+    SqlState::WITH_CHECK_OPTION_VIOLATION,
+];
 
 /// The DETAIL that the current role may see.
 pub fn visible<'e>(catalog: &SessionCatalog, error: &'e SqlError) -> Option<&'e str> {

@@ -67,7 +67,15 @@ impl CatalogSnapshot {
         of_kind!(Schema, self.filed(Key::SchemasOf(database)))
     }
 
+    /// Those that store rows: tables and materialised views.
     pub fn tables(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
+        self.tables_and_views(database).filter(|(_, table)| !table.is_plain_view())
+    }
+    /// Materialised ones too.
+    pub fn views(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
+        self.tables_and_views(database).filter(|(_, table)| table.view.is_some())
+    }
+    pub fn tables_and_views(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> {
         of_kind!(Table, self.in_database(database))
     }
 

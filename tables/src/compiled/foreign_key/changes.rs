@@ -169,6 +169,12 @@ impl Changes {
         Ok(())
     }
 
+    /// Adds what another step of the same statement has done. No further row may be noted afterwards.
+    pub fn absorb(&mut self, other: Changes) {
+        self.written.extend(other.written);
+        self.removed.extend(other.removed);
+    }
+
     /// Whether no key has changed.
     pub fn is_empty(&self) -> bool {
         self.written.iter().all(|(suspects, _)| suspects.keys.is_empty())

@@ -1,0 +1,178 @@
+//! Views and materialised views: tables whose descriptor holds a query.
+//!
+//! The query is stored as it was written, together with what each of its names meant then. The binder looks these names up here and
+//! not in the catalog, and sees each relation with the columns that it had. So no rename, new column or search path changes a view.
+//!
+//! A view has no index and no rows. A materialised view is a table without a primary key that only REFRESH writes.
+
+use prost::Message;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum ViewKind {
+    Plain = 0,
+    Materialized = 1,
+}
+
+/// Which conditions a row must meet that is written through a view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[repr(i32)]
+pub enum CheckOption {
+    None = 0,
+    /// The view's own.
+    Local = 1,
+    /// Also those of all views below it.
+    Cascaded = 2,
+}
+
+/// See the module.
+#[derive(Clone, PartialEq, Message)]
+pub struct ViewDefinition {
+    /// A `regclass` literal in it holds an OID.
+    #[prost(string, tag = "1")]
+    pub sql: String,
+    #[prost(message, repeated, tag = "2")]
+    pub sources: Vec<Source>,
+    #[prost(message, repeated, tag = "3")]
+    pub types: Vec<NamedType>,
+    #[prost(enumeration = "ViewKind", tag = "4")]
+    pub kind: i32,
+    #[prost(message, required, tag = "5")]
+    pub options: ViewOptions,
+    /// OID in pg_rewrite.
+    #[prost(uint32, tag = "6")]
+    pub rule_oid: u32,
+    /// Of a materialised view: it holds the rows of its query, and may be read.
+    #[prost(bool, tag = "7")]
+    pub is_populated: bool,
+}
+
+/// An absent option is off, and is not shown in `pg_class.reloptions`.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct ViewOptions {
+    #[prost(bool, optional, tag = "1")]
+    pub security_barrier: Option<bool>,
+    #[prost(bool, optional, tag = "2")]
+    pub security_invoker: Option<bool>,
+    #[prost(enumeration = "CheckOption", tag = "3")]
+    pub check_option: i32,
+}
+
+/// A relation that the query names.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Source {
+    #[prost(uint32, tag = "1")]
+    pub id: u32,
+    /// As written; empty if the name has none.
+    #[prost(string, tag = "2")]
+    pub qualifier: String,
+    /// As written; empty if only a `regclass` literal names the relation.
+    #[prost(string, tag = "3")]
+    pub name: String,
+    /// The schema in which the name was found.
+    #[prost(string, tag = "4")]
+    pub schema: String,
+    /// It is a computed table, which has no descriptor and is found by `schema` and `name`.
+    #[prost(bool, tag = "5")]
+    pub is_system: bool,
+    #[prost(message, repeated, tag = "6")]
+    pub columns: Vec<SourceColumn>,
+    /// The query groups by the primary key and names other columns.
+    #[prost(bool, tag = "7")]
+    pub needs_primary_key: bool,
+}
+
+/// A column as it was when the view was defined.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SourceColumn {
+    /// 0 in a computed table or a sequence, whose columns are found by name.
+    #[prost(uint32, tag = "1")]
+    pub id: u32,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    #[prost(bool, tag = "3")]
+    pub hidden: bool,
+    /// The query reads it, so it must stay and keep its type.
+    #[prost(bool, tag = "4")]
+    pub is_read: bool,
+}
+
+/// A type of the catalog that the query names.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct NamedType {
+    #[prost(uint32, tag = "1")]
+    pub oid: u32,
+    /// As in `Source`.
+    #[prost(string, tag = "2")]
+    pub qualifier: String,
+    #[prost(string, tag = "3")]
+    pub name: String,
+}
+
+impl ViewKind {
+    /// What messages call it.
+    pub fn name(self) -> &'static str {
+        match self {
+            ViewKind::Plain => "view",
+            ViewKind::Materialized => "materialized view",
+        }
+    }
+}
+
+impl ViewDefinition {
+    /// The tables, views and sequences without which the view cannot be. One may come several times.
+    pub fn relation_ids(&self) -> impl Iterator<Item = u32> {
+        self.sources.iter().filter(|source| !source.is_system).map(|source| source.id)
+    }
+
+    /// The enum types that the query names, itself or by their arrays.
+    pub fn enum_ids(&self) -> impl Iterator<Item = u32> {
+        self.types.iter().map(|ty| datum::TypeId(ty.oid)).map(|ty| ty.element().unwrap_or(ty).0)
+    }
+
+    pub fn reads_column(&self, relation_id: u32, column_id: u32) -> bool {
+        let columns = self.sources.iter().filter(|s| s.id == relation_id).flat_map(|s| &s.columns);
+        columns.filter(|column| column.is_read).any(|column| column.id == column_id)
+    }
+
+    pub fn needs_primary_key_of(&self, table_id: u32) -> bool {
+        self.sources.iter().any(|source| source.id == table_id && source.needs_primary_key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_definition_keeps_its_stored_bytes() {
+        let column = SourceColumn { id: 2, name: "a".into(), hidden: true, is_read: true };
+        let source = Source {
+            id: 7,
+            qualifier: "q".into(),
+            name: "t".into(),
+            schema: "s".into(),
+            is_system: true,
+            columns: vec![column],
+            needs_primary_key: true,
+        };
+        let definition = ViewDefinition {
+            sql: "x".into(),
+            sources: vec![source],
+            types: vec![NamedType { oid: 9, qualifier: "q".into(), name: "e".into() }],
+            kind: ViewKind::Materialized as i32,
+            options: ViewOptions {
+                security_barrier: Some(true),
+                security_invoker: Some(false),
+                check_option: CheckOption::Cascaded as i32,
+            },
+            rule_oid: 5,
+            is_populated: true,
+        };
+
+        let stored: &[u8] = b"\x0a\x01x\x12\x1a\x08\x07\x12\x01q\x1a\x01t\x22\x01s\x28\x01\
+            \x32\x09\x08\x02\x12\x01a\x18\x01\x20\x01\x38\x01\x1a\x08\x08\x09\x12\x01q\x1a\x01e\
+            \x20\x01\x2a\x06\x08\x01\x10\x00\x18\x02\x30\x05\x38\x01";
+        assert_eq!(definition.encode_to_vec(), stored);
+    }
+}

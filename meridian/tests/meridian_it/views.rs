@@ -1,0 +1,218 @@
+//! Views and statements with several writes, where one session is not enough to show it: races, rights, plans and regions.
+
+use crate::backends::{session, until};
+use crate::demo::Demo;
+use crate::sql::{refused, rows, run};
+use tokio_postgres::Client;
+
+/// Three sessions at different routers, in a database of their own with the table `t`.
+struct Scene {
+    one: Client,
+    two: Client,
+    watcher: Client,
+    pids: [String; 2],
+}
+
+impl Scene {
+    async fn new(demo: &Demo, database: &str) -> Scene {
+        run(&session(demo, 0, "app").await.0, &format!("create database {database}")).await;
+        let (one, first) = session(demo, 0, database).await;
+        run(&one, "create table t (id int primary key, v int, secret text)").await;
+        run(&one, "insert into t values (1, 10, '1'), (2, 20, 'hidden')").await;
+        let (two, second) = session(demo, 1, database).await;
+        Scene { one, two, watcher: session(demo, 2, database).await.0, pids: [first, second] }
+    }
+
+    /// Commits the first session once the second one waits for it.
+    async fn commit_when_waited_for(&self) {
+        let [first, second] = &self.pids;
+        until(&self.watcher, &format!("select unnest(pg_blocking_pids({second}))"), first).await;
+        run(&self.one, "commit").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn views_hold_beside_other_sessions() {
+    let demo = Demo::start();
+    a_new_view_and_a_drop_take_turns(Scene::new(&demo, "races").await).await;
+    savepoints_and_plans_follow_a_replaced_view(Scene::new(&demo, "plans").await).await;
+    a_view_reads_with_the_rights_of_its_owner(Scene::new(&demo, "rights").await).await;
+    a_temporary_view_is_its_sessions_own(Scene::new(&demo, "temporaries").await).await;
+    a_refresh_keeps_out_only_another_refresh(Scene::new(&demo, "refreshes").await).await;
+    a_restart_repeats_no_step(Scene::new(&demo, "steps").await).await;
+    printed_definitions_make_equal_views(Scene::new(&demo, "printed").await).await;
+    a_materialized_view_copies_no_restricted_row(&demo).await;
+}
+
+async fn a_new_view_and_a_drop_take_turns(s: Scene) {
+    run(&s.one, "begin; create view v as select v from t").await;
+    tokio::join!(refused(&s.two, "alter table t drop v", "2BP01", "column v"), s.commit_when_waited_for());
+
+    run(&s.one, "begin; create or replace view v as select v, secret from t").await;
+    let retyped = refused(&s.two, "alter table t alter secret type varchar", "0A000", "used by a view");
+    tokio::join!(retyped, s.commit_when_waited_for());
+
+    run(&s.one, "begin; drop table t cascade").await;
+    let created = refused(&s.two, "create view w as select * from t", "42P01", "does not exist");
+    tokio::join!(created, s.commit_when_waited_for());
+}
+
+async fn savepoints_and_plans_follow_a_replaced_view(s: Scene) {
+    run(&s.one, "create view inner_v as select id, v from t; create view v as select * from inner_v").await;
+    let read = s.two.prepare("select v from v where id = $1").await.unwrap();
+    let value = async || s.two.query_one(&read, &[&1]).await.unwrap().get::<_, i32>(0);
+    for _ in 0..3 {
+        assert_eq!(value().await, 10);
+    }
+    let plan = rows(&s.two, "explain (costs off) select v from v where id = 1").await;
+    assert!(plan.contains("Index Scan using t_pkey"), "{plan}");
+
+    run(&s.one, "begin; create or replace view inner_v as select id, v + 1 as v from t; savepoint a").await;
+    run(&s.one, "drop view inner_v cascade; rollback to a").await;
+    assert_eq!(rows(&s.one, "select v from v where id = 1").await, "11");
+    assert_eq!(value().await, 10);
+    run(&s.one, "commit").await;
+    assert_eq!(value().await, 11);
+
+    run(&s.one, "create schema other; create table other.t (id int, v int)").await;
+    assert_eq!(rows(&s.one, "set search_path = other; select count(*) from public.v").await, "2");
+}
+
+async fn a_view_reads_with_the_rights_of_its_owner(s: Scene) {
+    let objects = "create role viewer; create role maker; grant select, update on t to maker;
+        create table shown (id int); insert into shown values (1); grant select on shown to maker;
+        create view own as select id, v as secret from t where id = 1 with check option;
+        create view invoked with (security_invoker) as select id from t;
+        create view safe with (security_barrier) as
+            select id, secret, secret::int as n from t where id in (select id from shown);
+        alter view own owner to maker; alter view safe owner to maker;
+        grant all on own, invoked, safe to viewer";
+    run(&s.one, objects).await;
+    run(&s.two, "set role viewer").await;
+
+    assert_eq!(rows(&s.two, "update own set secret = 11 returning *").await, "1|11");
+    assert_eq!(rows(&s.two, "select id from own for update").await, "1");
+    refused(&s.two, "delete from own", "42501", "permission denied for table t").await;
+    refused(&s.two, "select * from invoked", "42501", "permission denied for table t").await;
+    refused(&s.two, "create or replace view own as select 1", "42501", "").await;
+    let error = s.two.batch_execute("update own set id = 3, secret = 0").await.unwrap_err();
+    let error = error.as_db_error().unwrap();
+    assert_eq!((error.code().code(), error.detail()), ("44000", None));
+
+    // A cast of the hidden row's value would fail, and show it.
+    assert_eq!(rows(&s.two, "select id from safe where secret::int = 1").await, "1");
+    assert_eq!(rows(&s.two, "select id from safe where n = 1").await, "1");
+    assert_eq!(rows(&s.two, "update safe set id = id where secret::int = 1 returning id").await, "1");
+    let plan = rows(&s.two, "explain (costs off) select secret from safe where id = 1").await;
+    assert!(plan.contains("Index Scan using t_pkey"), "{plan}");
+
+    run(&s.one, "revoke select on own from viewer").await;
+    run(&s.two, "update own set secret = 12").await;
+    refused(&s.two, "update own set secret = secret", "42501", "permission denied for view own").await;
+    run(&s.one, "revoke select on t from maker").await;
+    refused(&s.two, "select * from safe", "42501", "permission denied for table t").await;
+}
+
+async fn a_temporary_view_is_its_sessions_own(s: Scene) {
+    run(&s.one, "create temp view mine as select id from t; create view above as select * from mine").await;
+    assert_eq!(rows(&s.one, "select count(*) from above").await, "2");
+    refused(&s.one, "create view public.lasting as select * from mine", "42P16", "temporary").await;
+    refused(&s.two, "select * from above", "42P01", "does not exist").await;
+    refused(&s.two, "drop table t", "2BP01", "other objects depend").await;
+    run(&s.one, "discard temp").await;
+    run(&s.two, "drop table t").await;
+}
+
+async fn a_refresh_keeps_out_only_another_refresh(s: Scene) {
+    run(&s.one, "create materialized view m as select id, v from t").await;
+    run(&s.one, "insert into t values (3, 30)").await;
+    run(&s.one, "begin; refresh materialized view m").await;
+    assert_eq!(rows(&s.one, "select count(*) from m").await, "3");
+    tokio::join!(run(&s.two, "refresh materialized view m"), s.commit_when_waited_for());
+    assert_eq!(rows(&s.watcher, "select count(*), count(distinct id) from m").await, "3|3");
+}
+
+async fn a_restart_repeats_no_step(s: Scene) {
+    const LOGGED: &str = "with logged as (insert into log (n) values ($1) returning n)
+        update t set v = v + (select n from logged) where id = 1 returning v";
+    run(&s.one, "create table log (id serial primary key, n int)").await;
+    let logged = s.two.prepare(LOGGED).await.unwrap();
+    assert_eq!(logged.columns().iter().map(|column| column.name()).collect::<Vec<_>>(), ["v"]);
+
+    run(&s.one, "begin; update t set v = 100 where id = 1").await;
+    let (changed, ()) = tokio::join!(s.two.query_one(&logged, &[&5]), s.commit_when_waited_for());
+    assert_eq!(changed.unwrap().get::<_, i32>(0), 105);
+    assert_eq!(rows(&s.one, "select n from log").await, "5");
+
+    let unread = "with gone as (delete from log) update t set v = 0";
+    assert_eq!(s.two.execute(unread, &[]).await.unwrap(), 2);
+    let merge = "merge into t using (values (1), (7)) s (id) on t.id = s.id
+        when matched then update set id = 8 when not matched then insert values (s.id)";
+    assert_eq!(s.two.execute(merge, &[]).await.unwrap(), 2);
+    assert_eq!(
+        rows(&s.one, "select id, (select count(*) from log) from t order by 1").await,
+        "2|0\n7|0\n8|0"
+    );
+
+    let reading = "with gone as (delete from t returning id) select * from gone";
+    refused(&s.one, &format!("begin read only; {reading}"), "25006", "read-only").await;
+    refused(&s.two, &format!("begin; declare c cursor for {reading}"), "0A000", "data-modifying").await;
+}
+
+async fn printed_definitions_make_equal_views(s: Scene) {
+    const QUERIES: [&str; 10] = [
+        "select * from t a full join u using (id) where a.v - (u.w - 1) > -1 or not a.secret is null",
+        "select j.x, j.id from (t join u using (id)) j (id, x) natural join (select 1 as id) one",
+        "select * from (select 1 as a, 2 as b) s (x), lateral (select x + 1 as y) l, unnest(array[x]) with ordinality",
+        "select id, v, grouping(id, v) from t group by rollup (id, v) order by 3, 1, 2",
+        "select distinct on (v % 2) 'x' as c, id from t order by v % 2, id desc",
+        "(select id from t except select id from u) union select '7' intersect select 7 order by 1 limit 5",
+        "select rank() over w, sum(v) over (w rows 1 preceding) from t window w as (order by id)",
+        "select t.id, (select count(*) from t where v > 10 and exists (select from u where u.id = t.id)) from t",
+        "select substring(secret from 2 for 2), trim(secret), position('d' in secret), (v, id) > (10, 1) as r from t",
+        "with u as (select v from t) select u.v, case v when 10 then 'a' end, x.w from u, public.u x",
+    ];
+    run(&s.one, "create table u (id bigint, w int); insert into u values (1, 5), (3, 6)").await;
+    let mut expected = Vec::new();
+    for (n, query) in QUERIES.iter().enumerate() {
+        run(&s.one, &format!("create view v{n} as {query}")).await;
+        expected
+            .push(rows(&s.one, &format!("select * from ({query}) q order by row_to_json(q)::text")).await);
+    }
+    run(&s.one, "alter table u rename id to v; alter table u add secret text; alter table t rename to one")
+        .await;
+
+    for (n, expected) in expected.iter().enumerate() {
+        for pretty in [false, true] {
+            let printed = rows(&s.one, &format!("select pg_get_viewdef('v{n}', {pretty})")).await;
+            run(&s.one, &format!("drop view if exists again; create view again as {printed}")).await;
+            for view in [&format!("v{n}"), "again"] {
+                let found =
+                    rows(&s.one, &format!("select * from {view} q order by row_to_json(q)::text")).await;
+                assert_eq!(found, *expected, "{view}: {printed}");
+            }
+        }
+    }
+}
+
+async fn a_materialized_view_copies_no_restricted_row(demo: &Demo) {
+    let shop = r#"create database shop primary region "eu-west" regions "us-east", "ap-south""#;
+    run(&session(demo, 0, "app").await.0, shop).await;
+    let (eu, _) = session(demo, 0, "shop").await;
+    let tables = "create table people (id int, primary key (meridian_region, id)) locality regional by row;
+        create table plans (id int primary key) locality global; create table local (id int primary key);
+        create view everybody as select id from people; create materialized view copied as select * from everybody";
+    run(&eu, tables).await;
+
+    let forbidden = async |sql: &str| refused(&eu, sql, "42P16", "PLACEMENT RESTRICTED forbids").await;
+    forbidden("alter database shop placement restricted").await;
+    run(&eu, "refresh materialized view copied with no data").await;
+    run(&eu, "alter database shop placement restricted").await;
+    forbidden("refresh materialized view copied").await;
+    forbidden("create materialized view m as select count(*) from people").await;
+
+    run(&eu, "create view near as select id from plans union select id from local").await;
+    run(&eu, "create materialized view m as select * from near").await;
+    forbidden("create or replace view near as select id from everybody").await;
+    forbidden(r#"alter table local set locality regional by table in "us-east""#).await;
+}

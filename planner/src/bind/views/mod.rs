@@ -1,0 +1,129 @@
+//! Views in the binder.
+//!
+//! ```text
+//! names      what the names in a view's query mean, and how that is noted when the view is made
+//! read       a view in FROM becomes its query
+//! write      a write to a view becomes one to its table
+//! refresh    the statements that fill a materialised view
+//! print      a view's query as SQL, with the names of today
+//! ```
+
+mod names;
+mod read;
+mod write;
+mod refresh;
+mod print;
+
+pub use names::{Described, check_view, describe_view};
+pub use print::{Parentheses, print_view};
+pub(super) use write::WriteTarget;
+pub use write::{updatable_columns, why_not_updatable};
+
+use super::Binder;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::view::TableRef;
+use catalog::view::ViewDefinition;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Views that are read by one another.
+const NESTED_MAX: usize = 32;
+/// Views in one statement. Each level of nesting can multiply them.
+const EXPANDED_MAX: usize = 2_000;
+
+/// What the binder knows about the views of a statement.
+#[derive(Default)]
+pub(super) struct Views {
+    /// The views whose queries are being bound, the outermost first.
+    frames: Vec<Frame>,
+    expanded: usize,
+    /// Only names and types are wanted, so views in FROM stay closed.
+    is_describing: bool,
+    /// Set while the query of a new view is bound.
+    notes: Option<names::Notes>,
+    /// The views through which a scan is read, by the identity of its first column.
+    origins: HashMap<usize, Vec<Frame>>,
+}
+
+#[derive(Clone)]
+struct Frame {
+    view: TableRef,
+    /// What its reader calls it.
+    alias: Arc<str>,
+}
+
+/// The role whose rights count for what a view names; `None`: the current one.
+fn role_of(view: &TableRef) -> Option<u32> {
+    let view = &view.descriptor;
+    view.view.as_ref().filter(|view| !view.options.security_invoker()).map(|_| view.owner)
+}
+
+impl Views {
+    pub fn is_inside(&self) -> bool {
+        !self.frames.is_empty()
+    }
+
+    /// As `role_of`, for the query at hand.
+    pub fn role(&self) -> Option<u32> {
+        role_of(&self.frames.last()?.view)
+    }
+
+    fn definition(&self) -> Option<&ViewDefinition> {
+        self.frames.last()?.view.descriptor.view.as_deref()
+    }
+}
+
+fn definition(view: &TableRef) -> Result<&ViewDefinition> {
+    view.descriptor.view.as_deref().ok_or_else(|| PlanError::internal("a view without a query"))
+}
+
+/// Checks that a view may be opened inside of these.
+fn check_nesting<'v>(view: &TableRef, mut outer: impl ExactSizeIterator<Item = &'v TableRef>) -> Result<()> {
+    let (name, depth) = (&view.descriptor.name, outer.len());
+    if outer.any(|outer| outer.id == view.id) {
+        let what = format!("infinite recursion detected in rules for relation \"{name}\"");
+        return Err(PlanErrorKind::InvalidObjectDefinition(what).into());
+    }
+    if depth >= NESTED_MAX {
+        let what = format!("view \"{name}\" lies below more than {NESTED_MAX} other views");
+        return Err(PlanError::new(PlanErrorKind::StatementTooComplex(what))
+            .with_hint("Materialize one of them, or let it read the tables itself."));
+    }
+    Ok(())
+}
+
+impl Binder<'_> {
+    /// Binds a part of a view's query, which sees no name of the statement around it.
+    fn in_view<T>(
+        &mut self,
+        view: &TableRef,
+        alias: &str,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        check_nesting(view, self.views.frames.iter().map(|frame| &frame.view))?;
+        self.views.expanded += 1;
+        if self.views.expanded > EXPANDED_MAX {
+            let what = format!("statement reads more than {EXPANDED_MAX} views");
+            return Err(PlanError::new(PlanErrorKind::StatementTooComplex(what))
+                .with_hint("Materialize the views that are read most often."));
+        }
+
+        use std::mem::take;
+        let outer = (
+            take(&mut self.scopes),
+            take(&mut self.selects),
+            take(&mut self.cte_names),
+            take(&mut self.untyped),
+        );
+        self.views.frames.push(Frame { view: view.clone(), alias: alias.into() });
+        let bound = bind(self);
+        self.views.frames.pop();
+        (self.scopes, self.selects, self.cte_names, self.untyped) = outer;
+
+        // The position is one in the view's text.
+        bound.map_err(|mut error| {
+            error.0.position = None;
+            error
+        })
+    }
+}

@@ -1,0 +1,225 @@
+//! What the names in a view's query mean. They are noted when the view is made, and looked up in its definition ever after.
+
+use super::{Frame, Views, definition};
+use crate::bind::Binder;
+use crate::bind::from::rename;
+use crate::bind::scope::{Scope, ScopeColumn};
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{Alias, Query, TypeName};
+use crate::parse::ddl::ObjectName;
+use crate::parse::view::parse_query;
+use crate::plan::{Column, Rel};
+use crate::scalar::Scalar;
+use crate::view::{CatalogView, Relation, TableRef};
+use catalog::view::{NamedType, Source, SourceColumn};
+use datum::TypeId;
+use std::cell::RefCell;
+use std::collections::HashMap;
+
+#[derive(Default)]
+pub(super) struct Notes {
+    sources: Vec<Source>,
+    /// The positions of a source and of its column, by the column's identity.
+    columns: HashMap<usize, (usize, usize)>,
+    types: RefCell<Vec<NamedType>>,
+}
+
+/// The query of a new view.
+pub struct Described {
+    pub columns: Vec<Column>,
+    pub sources: Vec<Source>,
+    pub types: Vec<NamedType>,
+}
+
+/// Binds the query of a new view, and notes what its names mean.
+///
+/// # Errors
+/// For the client.
+pub fn describe_view(query: &Query, catalog: &dyn CatalogView) -> Result<Described> {
+    let mut binder = Binder::new(catalog, Vec::new());
+    binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
+    let columns = binder.query(query)?.columns;
+    let Notes { sources, types, .. } = binder.views.notes.unwrap_or_default();
+    Ok(Described { columns, sources, types: types.into_inner() })
+}
+
+/// Binds the stored query of a view.
+///
+/// # Errors
+/// With their positions in the stored text.
+pub fn check_view(view: &TableRef, catalog: &dyn CatalogView) -> Result<()> {
+    Binder::describing(view, catalog).query(&parse_query(&definition(view)?.sql)?).map(drop)
+}
+
+fn is_named(source: &Source, name: &ObjectName) -> bool {
+    source.name == name.name && source.qualifier == name.schema.as_deref().unwrap_or_default()
+}
+
+fn column_id(column: &ScopeColumn) -> u32 {
+    column.column.source.map_or(0, |(_, id)| id)
+}
+
+impl Views {
+    /// Whether the query at hand is that of a view, stored or new.
+    pub fn binds_definition(&self) -> bool {
+        self.is_inside() || self.notes.is_some()
+    }
+
+    pub fn note_read(&mut self, value: &Scalar) {
+        let Some(notes) = &mut self.notes else { return };
+        for (source, column) in crate::rules::used_by(value).iter().filter_map(|id| notes.columns.get(id)) {
+            notes.sources[*source].columns[*column].is_read = true;
+        }
+    }
+
+    /// Notes that a grouped query names a column which only its table's primary key determines.
+    pub fn note_dependent(&mut self, column: &Scalar) {
+        if let (Some(notes), Scalar::Column { index, .. }) = (&mut self.notes, column)
+            && let Some((source, _)) = notes.columns.get(index)
+        {
+            notes.sources[*source].needs_primary_key = true;
+        }
+    }
+
+    /// The type of the catalog that a name means in the view at hand.
+    pub fn type_named(&self, name: &TypeName) -> Option<TypeId> {
+        let qualifier = name.schema.as_deref().unwrap_or_default();
+        let mut types = self.definition()?.types.iter();
+        let id = TypeId(types.find(|ty| ty.name == name.name && ty.qualifier == qualifier)?.oid);
+        if name.array { id.array() } else { Some(id) }
+    }
+
+    pub fn note_type(&self, name: &TypeName, id: TypeId) {
+        let Some(notes) = &self.notes else { return };
+        let qualifier = name.schema.clone().unwrap_or_default();
+        let (named, mut types) =
+            (NamedType { oid: id.0, qualifier, name: name.name.clone() }, notes.types.borrow_mut());
+        if !types.contains(&named) {
+            types.push(named);
+        }
+    }
+
+    fn source(&self, name: &ObjectName) -> Result<&Source> {
+        let source = self.definition().and_then(|view| view.sources.iter().find(|s| is_named(s, name)));
+        source.ok_or_else(|| PlanError::internal(format!("a view does not know its relation \"{name}\"")))
+    }
+}
+
+impl<'a> Binder<'a> {
+    /// A binder for the names and types of a view's stored query.
+    pub(super) fn describing(view: &TableRef, catalog: &'a dyn CatalogView) -> Binder<'a> {
+        let frames = vec![Frame { view: view.clone(), alias: "".into() }];
+        let views = Views { frames, is_describing: true, ..Views::default() };
+        Binder { views, ..Binder::new(catalog, Vec::new()) }
+    }
+
+    /// The relation that a name means in the view at hand. Nobody needs USAGE on its schema.
+    pub(in crate::bind) fn relation_of_view(&self, name: &ObjectName) -> Result<Relation> {
+        let source = self.views.source(name)?;
+        let found = match source.is_system {
+            true => self.view.relation(Some(&source.schema), &source.name),
+            false => self.view.relation_by_id(source.id),
+        };
+        found.ok_or_else(|| PlanErrorKind::UndefinedTable(name.to_string()).into())
+    }
+
+    /// A relation in the FROM clause of a view's query.
+    pub(in crate::bind) fn source_of_view(
+        &mut self,
+        name: &ObjectName,
+        alias: Option<&Alias>,
+        at: usize,
+    ) -> Result<(Rel, Scope)> {
+        let relation = self.relation(name)?;
+        if !self.views.is_inside() {
+            let scanned = self.relation_scan(relation.clone(), name, alias, at)?;
+            self.note_source(name, &relation, &scanned.0)?;
+            return Ok(scanned);
+        }
+
+        let is_table = matches!(relation, Relation::Table(_));
+        let label = alias.map(|alias| Alias { name: alias.name.clone(), columns: Vec::new() });
+        let (rel, scope) = self.relation_scan(relation, name, label.as_ref(), at)?;
+        if let Some(first) = rel.columns.first().filter(|_| is_table) {
+            self.views.origins.insert(first.id, self.views.frames.clone());
+        }
+        Ok((rel, self.as_defined(name, alias, scope.columns)?))
+    }
+
+    /// Shows the present columns of a relation as the view at hand has known them.
+    ///
+    /// A column that has been dropped keeps its place, as NULL. Columns that were added come last, hidden and without a name: only
+    /// a whole row has them.
+    pub(super) fn as_defined(
+        &mut self,
+        name: &ObjectName,
+        alias: Option<&Alias>,
+        mut present: Vec<ScopeColumn>,
+    ) -> Result<Scope> {
+        let source = self.views.source(name)?.clone();
+        let mut columns = Vec::with_capacity(present.len());
+        for old in &source.columns {
+            let is_it =
+                |c: &ScopeColumn| column_id(c) == old.id && (old.id != 0 || *c.column.name == *old.name);
+            let mut column = match present.iter().position(is_it) {
+                Some(at) => present.remove(at),
+                None => self.dropped_column(name, old)?,
+            };
+            (column.column.name, column.hidden) = (old.name.as_str().into(), old.hidden);
+            columns.push(column);
+        }
+        for mut added in present.into_iter().filter(|column| !column.hidden && column_id(column) != 0) {
+            (added.column.name, added.hidden) = ("".into(), true);
+            columns.push(added);
+        }
+
+        let mut scope = rename(columns, alias, &name.name, source.id, 0)?;
+        scope.tables[0].schema = alias.is_none().then(|| source.schema.as_str().into());
+        Ok(scope)
+    }
+
+    fn dropped_column(&mut self, relation: &ObjectName, old: &SourceColumn) -> Result<ScopeColumn> {
+        // Hidden columns can go with a change of the key or of the locality.
+        if old.is_read {
+            let what =
+                format!("column {}.{}, which a view reads, does not exist any more", relation.name, old.name);
+            return Err(PlanError::new(PlanErrorKind::UndefinedColumn(what)).with_hint("Replace the view."));
+        }
+        let column = Column { id: self.fresh(), name: "".into(), ty: TypeId::TEXT.plain(), source: None };
+        Ok(ScopeColumn { expr: Some(Scalar::null(column.ty)), column, hidden: false })
+    }
+
+    fn note_source(&mut self, name: &ObjectName, relation: &Relation, scan: &Rel) -> Result<()> {
+        let (id, schema, table) = match relation {
+            Relation::Table(t) | Relation::View(t) => {
+                (t.id, self.view.schema_name(t.descriptor.schema_id), Some(&t.descriptor))
+            }
+            Relation::Virtual(table) => (table.oid, Some(table.schema.to_string()), None),
+            Relation::Sequence { id, descriptor, .. } => {
+                (*id, self.view.schema_name(descriptor.schema_id), None)
+            }
+        };
+        let describe = |column: &Column| {
+            let id = column.source.map_or(0, |(_, id)| id);
+            let hidden = table.and_then(|table| table.column(id)).is_some_and(|column| column.hidden);
+            SourceColumn { id, name: column.name.to_string(), hidden, is_read: false }
+        };
+
+        let notes = self.views.notes.as_mut().ok_or_else(|| PlanError::internal("no view is being made"))?;
+        let at =
+            notes.sources.iter().position(|source| is_named(source, name)).unwrap_or(notes.sources.len());
+        if at == notes.sources.len() {
+            notes.sources.push(Source {
+                id,
+                qualifier: name.schema.clone().unwrap_or_default(),
+                name: name.name.clone(),
+                schema: schema.unwrap_or_default(),
+                is_system: matches!(relation, Relation::Virtual(_)),
+                columns: scan.columns.iter().map(describe).collect(),
+                needs_primary_key: false,
+            });
+        }
+        notes.columns.extend(scan.columns.iter().enumerate().map(|(n, column)| (column.id, (at, n))));
+        Ok(())
+    }
+}

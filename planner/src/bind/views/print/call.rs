@@ -1,0 +1,159 @@
+//! Prints calls of functions, aggregates and window functions.
+
+use super::Printer;
+use super::text::Text;
+use crate::error::Result;
+use crate::parse::ast::{Bound, Call, Expr, ExprKind, OrderItem, Over, WindowSpec};
+use crate::plan::{FrameExclude, FrameUnits};
+use crate::scalar::Scalar;
+use datum::TypeId;
+use datum::functions::string_any::quote_ident;
+
+/// What follows a sort key, where it differs from ascending order with NULLs last.
+pub(super) fn direction(item: &OrderItem) -> &'static str {
+    match (item.descending, item.nulls_first) {
+        (false, Some(true)) => " NULLS FIRST",
+        (false, _) => "",
+        (true, Some(false)) => " DESC NULLS LAST",
+        (true, _) => " DESC",
+    }
+}
+
+impl Printer<'_> {
+    pub(super) fn call(&mut self, e: &Expr, call: &Call) -> Result<Text> {
+        let types = self.argument_types(e, call)?;
+        let mut args = Vec::new();
+        for (at, arg) in call.args.iter().enumerate() {
+            args.push(self.argument(&arg.expr, types.get(at).copied())?);
+        }
+
+        let name = call.name.last().map_or("", String::as_str);
+        match (name, call.args.first().map(|first| &first.expr), &mut args[..]) {
+            ("extract", Some(Expr { kind: ExprKind::String(field), .. }), [_, value])
+                if !field.is_empty() && field.bytes().all(|byte| byte.is_ascii_alphabetic()) =>
+            {
+                return Ok(Text::closed(format!("EXTRACT({field} FROM {})", value.sql)));
+            }
+            ("timezone", Some(zone), [_, _]) if call.args[1].expr.at < zone.at => {
+                let sides: Vec<String> = args.into_iter().rev().map(Text::operand).collect();
+                return Ok(Text::closed(format!("({})", sides.join(" AT TIME ZONE "))));
+            }
+            _ => {}
+        }
+
+        let mut list = Vec::new();
+        for (at, (arg, written)) in args.into_iter().zip(&call.args).enumerate() {
+            let variadic = if call.variadic && at + 1 == call.args.len() { "VARIADIC " } else { "" };
+            let name = written.name.as_ref().map(|name| format!("{} => ", quote_ident(name)));
+            list.push(format!("{variadic}{}{}", name.unwrap_or_default(), arg.sql));
+        }
+        let schema = if call.name[0] == "information_schema" { "information_schema." } else { "" };
+        let distinct = if call.distinct { "DISTINCT " } else { "" };
+        let list = if call.star { "*".to_owned() } else { list.join(", ") };
+        let order = self.order(" ORDER BY ", &call.order_by)?;
+        Ok(Text::closed(format!(
+            "{schema}{}({distinct}{list}{order}){}",
+            quote_ident(name),
+            self.clauses(call)?
+        )))
+    }
+
+    fn argument(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<Text> {
+        if matches!(e.kind, ExprKind::Column(_) | ExprKind::Star(_)) {
+            let bound = self.binder.expr(e)?;
+            if let Some(table) = self.table_of_row(&bound) {
+                return Ok(Text::closed(format!("{table}.*")));
+            }
+        }
+        self.typed(e, wanted)
+    }
+
+    /// Empty where the binder's arguments are not those that were written.
+    fn argument_types(&mut self, e: &Expr, call: &Call) -> Result<Vec<TypeId>> {
+        let bound = self.binder.expr(e)?;
+        let args = match &bound {
+            Scalar::Call { function, args, spread: false, .. }
+                if call.name.last().is_some_and(|n| n == function.name) =>
+            {
+                Some(args)
+            }
+            // The keys of an aggregate with DISTINCT must look like its arguments.
+            Scalar::Placeholder { .. } if call.distinct && !call.order_by.is_empty() => None,
+            Scalar::Placeholder { index, .. } => self.binder.selects.iter().find_map(|select| {
+                let aggregates = select.aggregates.iter().map(|(id, call)| (id, &call.args));
+                let windows = select.windows.iter().map(|(id, call, ..)| (id, &call.args));
+                let sets = select.sets.iter().map(|(id, call)| (id, &call.args));
+                aggregates.chain(windows).chain(sets).find(|(id, _)| *id == index).map(|(_, args)| args)
+            }),
+            _ => None,
+        };
+        let is_positional = call.args.iter().all(|arg| arg.name.is_none());
+        let args =
+            args.filter(|args| is_positional && args.len() == call.args.len() + call.within_group.len());
+        Ok(args.into_iter().flatten().map(|arg| arg.ty().id).collect())
+    }
+
+    /// What follows the arguments.
+    fn clauses(&mut self, call: &Call) -> Result<String> {
+        let mut sql = String::new();
+        if !call.within_group.is_empty() {
+            sql += &format!(" WITHIN GROUP ({})", self.order("ORDER BY ", &call.within_group)?);
+        }
+        if let Some(filter) = &call.filter {
+            sql += &format!(" FILTER (WHERE {})", self.expr(filter)?.sql);
+        }
+        match &call.over {
+            Some(Over::Name(name)) => sql += &format!(" OVER {}", quote_ident(name)),
+            Some(Over::Spec(window)) => sql += &format!(" OVER {}", self.window(window)?),
+            None => {}
+        }
+        Ok(sql)
+    }
+
+    fn order(&mut self, lead: &str, items: &[OrderItem]) -> Result<String> {
+        let keys = items.iter().map(|item| Ok(self.key(&item.expr)? + direction(item)));
+        let keys = keys.collect::<Result<Vec<_>>>()?;
+        Ok(if keys.is_empty() { String::new() } else { lead.to_owned() + &keys.join(", ") })
+    }
+
+    pub(super) fn window(&mut self, window: &WindowSpec) -> Result<String> {
+        let mut parts: Vec<String> = window.base.iter().map(|name| quote_ident(name)).collect();
+        if !window.partition_by.is_empty() {
+            let keys = window.partition_by.iter().map(|key| self.key(key)).collect::<Result<Vec<_>>>()?;
+            parts.push(format!("PARTITION BY {}", keys.join(", ")));
+        }
+        if !window.order_by.is_empty() {
+            parts.push(self.order("ORDER BY ", &window.order_by)?);
+        }
+
+        if let Some(frame) = &window.frame {
+            let units = match frame.units {
+                FrameUnits::Rows => "ROWS",
+                FrameUnits::Range => "RANGE",
+                FrameUnits::Groups => "GROUPS",
+            };
+            let exclude = match frame.exclude {
+                FrameExclude::NoOthers => "",
+                FrameExclude::CurrentRow => " EXCLUDE CURRENT ROW",
+                FrameExclude::Group => " EXCLUDE GROUP",
+                FrameExclude::Ties => " EXCLUDE TIES",
+            };
+            parts.push(format!(
+                "{units} BETWEEN {} AND {}{exclude}",
+                self.bound(&frame.start)?,
+                self.bound(&frame.end)?
+            ));
+        }
+        Ok(format!("({})", parts.join(" ")))
+    }
+
+    fn bound(&mut self, bound: &Bound) -> Result<String> {
+        Ok(match bound {
+            Bound::UnboundedPreceding => "UNBOUNDED PRECEDING".into(),
+            Bound::Preceding(offset) => self.expr(offset)?.operand() + " PRECEDING",
+            Bound::CurrentRow => "CURRENT ROW".into(),
+            Bound::Following(offset) => self.expr(offset)?.operand() + " FOLLOWING",
+            Bound::UnboundedFollowing => "UNBOUNDED FOLLOWING".into(),
+        })
+    }
+}

@@ -1,0 +1,329 @@
+//! Prints expressions, with the casts that the binder adds.
+
+use super::Printer;
+use super::query::Output;
+use super::text::{Parentheses, Shape, Text, line};
+use crate::bind::shown_default::{literal, value_text};
+use crate::error::{PlanError, Result};
+use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
+use crate::scalar::Scalar;
+use datum::functions::string_any::quote_ident;
+use datum::{CastContext, SqlType, TypeId};
+
+/// Whether a cast to the type can be written.
+fn is_concrete(ty: TypeId) -> bool {
+    !matches!(ty.category(), 'P' | 'X')
+}
+
+fn negation(negated: bool) -> &'static str {
+    if negated { "NOT " } else { "" }
+}
+
+impl Printer<'_> {
+    /// An expression, as a value of the type that its place gives it.
+    pub(super) fn typed(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<Text> {
+        let text = self.literal_or_expr(e, wanted)?;
+        let Some(wanted) = wanted.filter(|ty| is_concrete(*ty)) else { return Ok(text) };
+        let own = self.binder.expr(e)?.ty().id;
+        Ok(if own != wanted && is_concrete(own) { self.parentheses.cast(text, wanted.plain()) } else { text })
+    }
+
+    /// As `typed`, but only a literal without a type is cast.
+    pub(super) fn literal_or_expr(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<Text> {
+        match (&e.kind, wanted.filter(|ty| is_concrete(*ty))) {
+            (ExprKind::String(_) | ExprKind::Null, Some(ty)) => self.cast(e, ty.plain()),
+            _ => self.expr(e),
+        }
+    }
+
+    pub(super) fn list(&mut self, items: &[Expr], wanted: Option<TypeId>) -> Result<String> {
+        let items = items.iter().map(|item| Ok(self.typed(item, wanted)?.sql));
+        Ok(items.collect::<Result<Vec<_>>>()?.join(", "))
+    }
+
+    pub(super) fn expr(&mut self, e: &Expr) -> Result<Text> {
+        let (parentheses, closed) = (self.parentheses, |sql: String| Ok(Text::closed(sql)));
+        match &e.kind {
+            ExprKind::Column(parts) if parts.last().is_some_and(|name| name == "tableoid") => {
+                self.table_oid(e, parts)
+            }
+            ExprKind::Column(_) | ExprKind::Star(_) => {
+                let bound = self.binder.expr(e)?;
+                self.named(&bound)
+            }
+            ExprKind::Number(written) => {
+                let bound = self.binder.expr(e)?;
+                closed(literal(&value_text(&bound, written), bound.ty()))
+            }
+            ExprKind::String(text) => closed(literal(text, TypeId::UNKNOWN.plain())),
+            ExprKind::Null => closed("NULL".into()),
+            ExprKind::Bool(value) => closed(value.to_string()),
+            ExprKind::ValueFunction { name, precision } => {
+                closed(name.to_uppercase() + &precision.map(|p| format!("({p})")).unwrap_or_default())
+            }
+            ExprKind::Cast { expr, ty } => {
+                let to = self.binder.resolve_type(ty)?;
+                self.cast(expr, to)
+            }
+            ExprKind::Call(call) => self.call(e, call),
+
+            ExprKind::Unary { op, expr } => {
+                Ok(parentheses.around(format!("{} {}", op.name, self.expr(expr)?.operand()), Shape::Operator))
+            }
+            ExprKind::Binary { op, left, right } => self.binary(e, &op.name, left, right),
+            ExprKind::IsDistinct { left, right, negated } => {
+                self.binary(e, &format!("IS {}DISTINCT FROM", negation(*negated)), left, right)
+            }
+            ExprKind::And(list) => self.joined(list, " AND ", Shape::And),
+            ExprKind::Or(list) => self.joined(list, " OR ", Shape::Or),
+            ExprKind::Not(arg) => {
+                Ok(parentheses.around(format!("NOT {}", self.expr(arg)?.within(Shape::Not)), Shape::Not))
+            }
+            ExprKind::IsNull { expr, negated } => self.test(expr, *negated, "NULL"),
+            ExprKind::IsBool { expr, value, negated } => self.test(
+                expr,
+                *negated,
+                value.map_or("UNKNOWN", |value| if value { "TRUE" } else { "FALSE" }),
+            ),
+            ExprKind::Between { expr, low, high, negated, symmetric } => {
+                self.expr(&spelled_out(expr, [low, high], *negated, *symmetric))
+            }
+            ExprKind::InList { expr, list, negated } => self.in_list(e, expr, list, *negated),
+            ExprKind::Quantified { expr, op, all, array } => {
+                let [left, right] = self.operand_types(e)?;
+                let (left, right) =
+                    (self.typed(expr, left)?.operand(), self.literal_or_expr(array, right)?.sql);
+                let quantifier = if *all { "ALL" } else { "ANY" };
+                Ok(parentheses
+                    .around(format!("{left} {} {quantifier} ({right})", op.name), Shape::Quantified))
+            }
+
+            ExprKind::QuantifiedQuery { expr, op, all, query, negated } => {
+                let test = match (op.name.as_str(), all) {
+                    ("=", false) => "IN".to_owned(),
+                    (op, false) => format!("{op} ANY"),
+                    (op, true) => format!("{op} ALL"),
+                };
+                let sql = format!("({} {test} {})", self.expr(expr)?.operand(), self.subquery(query)?);
+                Ok(if *negated {
+                    parentheses.around(format!("NOT {sql}"), Shape::Not)
+                } else {
+                    Text::closed(sql)
+                })
+            }
+            ExprKind::Exists(query) => closed(format!("(EXISTS {})", self.subquery(query)?)),
+            ExprKind::ScalarQuery(query) => closed(self.subquery(query)?),
+            ExprKind::ArrayQuery(query) => closed(format!("ARRAY{}", self.subquery(query)?)),
+
+            ExprKind::Case { operand, whens, otherwise } => {
+                self.case(e, operand.as_deref(), whens, otherwise.as_deref())
+            }
+            ExprKind::Coalesce(args) => self.choice(e, "COALESCE", args),
+            ExprKind::MinMax { greatest, args } => {
+                self.choice(e, if *greatest { "GREATEST" } else { "LEAST" }, args)
+            }
+            ExprKind::NullIf(left, right) => {
+                let [l, r] = self.operand_types(e)?;
+                closed(format!("NULLIF({}, {})", self.typed(left, l)?.sql, self.typed(right, r)?.sql))
+            }
+            ExprKind::Grouping(args) => closed(format!("GROUPING({})", self.list(args, None)?)),
+            ExprKind::Array(items) => {
+                let element = self.binder.expr(e)?.ty().id.element();
+                closed(format!("ARRAY[{}]", self.list(items, element)?))
+            }
+            ExprKind::Row { items, .. } => closed(format!("ROW({})", self.fields(items, &[])?.join(", "))),
+            ExprKind::Subscript { expr, index } => {
+                closed(format!("{}[{}]", self.container(expr)?, self.expr(index)?.sql))
+            }
+            ExprKind::Slice { expr, lower, upper } => {
+                let array = self.container(expr)?;
+                let mut bound = |e: &Option<Box<Expr>>| {
+                    e.as_ref().map_or(Ok(String::new()), |e| self.expr(e).map(|e| e.sql))
+                };
+                closed(format!("{array}[{}:{}]", bound(lower)?, bound(upper)?))
+            }
+            ExprKind::Field { expr, name } => match (&expr.kind, self.binder.expr(e)?) {
+                (ExprKind::Column(_) | ExprKind::Star(_), column @ Scalar::Column { .. }) => {
+                    self.named(&column)
+                }
+                _ => closed(format!("({}).{}", self.expr(expr)?.sql, quote_ident(name))),
+            },
+            ExprKind::Collate { expr, collation } => {
+                let name = quote_ident(collation.last().map_or("default", String::as_str));
+                Ok(parentheses
+                    .around(format!("{} COLLATE {name}", self.expr(expr)?.operand()), Shape::Operator))
+            }
+            ExprKind::BitString(_) | ExprKind::Param(_) | ExprKind::Default => {
+                Err(PlanError::internal("an expression that no view can hold"))
+            }
+        }
+    }
+
+    fn cast(&mut self, e: &Expr, to: SqlType) -> Result<Text> {
+        Ok(match (&e.kind, to.id.element()) {
+            (ExprKind::Null, _) => Text::closed(format!("NULL::{to}")),
+            (ExprKind::String(written), _) => {
+                let unknown = self.binder.expr(e)?;
+                let value = self.binder.coerce(unknown, to, CastContext::Explicit, 0)?;
+                let text = if to.id.is_reg() { written.clone() } else { value_text(&value, written) };
+                Text::closed(literal(&text, to))
+            }
+            (ExprKind::Array(items), Some(element)) => {
+                let cast = if items.is_empty() || to.typmod >= 0 { format!("::{to}") } else { String::new() };
+                Text::closed(format!("ARRAY[{}]{cast}", self.list(items, Some(element))?))
+            }
+            _ if self.binder.expr(e)?.ty() == to => self.expr(e)?,
+            _ => self.parentheses.cast(self.expr(e)?, to),
+        })
+    }
+
+    /// The types to which an operator brings its two sides.
+    fn operand_types(&mut self, e: &Expr) -> Result<[Option<TypeId>; 2]> {
+        let bound = self.binder.expr(e)?;
+        let is_binary = matches!(
+            bound,
+            Scalar::Operator { .. }
+                | Scalar::IsDistinct { .. }
+                | Scalar::NullIf { .. }
+                | Scalar::Quantified { .. }
+        );
+        Ok(match bound.children()[..] {
+            [left, right] if is_binary => [Some(left.ty().id), Some(right.ty().id)],
+            _ => [None, None],
+        })
+    }
+
+    fn binary(&mut self, e: &Expr, op: &str, left: &Expr, right: &Expr) -> Result<Text> {
+        let (shape, right_shape) = match op {
+            "*" | "/" | "%" => (Shape::Product, Shape::Closed),
+            "+" | "-" => (Shape::Sum, Shape::Product),
+            _ => (Shape::Operator, Shape::Closed),
+        };
+        let [l, r] = self.operand_types(e)?;
+        let (left, right) = (self.typed(left, l)?.within(shape), self.typed(right, r)?.within(right_shape));
+        Ok(self.parentheses.around(format!("{left} {op} {right}"), shape))
+    }
+
+    fn joined(&mut self, list: &[Expr], word: &str, shape: Shape) -> Result<Text> {
+        let parts = list.iter().map(|part| Ok(self.expr(part)?.within(shape))).collect::<Result<Vec<_>>>()?;
+        Ok(self.parentheses.around(parts.join(word), shape))
+    }
+
+    fn test(&mut self, arg: &Expr, negated: bool, what: &str) -> Result<Text> {
+        let sql = format!("{} IS {}{what}", self.expr(arg)?.operand(), negation(negated));
+        Ok(self.parentheses.around(sql, Shape::Operator))
+    }
+
+    fn in_list(&mut self, e: &Expr, arg: &Expr, list: &[Expr], negated: bool) -> Result<Text> {
+        if let [only] = list {
+            return self.expr(&comparison(arg, if negated { "<>" } else { "=" }, only));
+        }
+        let bound = self.binder.expr(e)?;
+        let types: Vec<TypeId> = bound.children().iter().map(|child| child.ty().id).collect();
+        let sql = match (&bound, &types[..]) {
+            (Scalar::InList { .. }, [left, item, ..]) if item.array().is_some() && is_concrete(*item) => {
+                let test = if negated { "<> ALL" } else { "= ANY" };
+                format!(
+                    "{} {test} (ARRAY[{}])",
+                    self.typed(arg, Some(*left))?.operand(),
+                    self.list(list, Some(*item))?
+                )
+            }
+            _ => {
+                format!("{} {}IN ({})", self.expr(arg)?.operand(), negation(negated), self.list(list, None)?)
+            }
+        };
+        Ok(self.parentheses.around(sql, Shape::Quantified))
+    }
+
+    fn choice(&mut self, e: &Expr, name: &str, args: &[Expr]) -> Result<Text> {
+        let ty = self.binder.expr(e)?.ty().id;
+        Ok(Text::closed(format!("{name}({})", self.list(args, Some(ty))?)))
+    }
+
+    fn case(
+        &mut self,
+        e: &Expr,
+        operand: Option<&Expr>,
+        whens: &[(Expr, Expr)],
+        otherwise: Option<&Expr>,
+    ) -> Result<Text> {
+        const ARM_INDENT: usize = 4;
+
+        let (ty, own_line) = (Some(self.binder.expr(e)?.ty().id), line(self.indent));
+        self.indent += ARM_INDENT;
+        let (mut sql, arm_line, mut tested) = (format!("{own_line}CASE"), line(self.indent), None);
+        if let Some(operand) = operand {
+            tested = Some(self.binder.expr(operand)?.ty().id);
+            sql += &format!(" {}", self.expr(operand)?.sql);
+        }
+        for (when, then) in whens {
+            let (when, then) = (self.literal_or_expr(when, tested)?.sql, self.typed(then, ty)?.sql);
+            sql += &format!("{arm_line}WHEN {when} THEN {then}");
+        }
+        let otherwise = self.typed(otherwise.unwrap_or(&Expr::new(e.at, ExprKind::Null)), ty)?.sql;
+        self.indent -= ARM_INDENT;
+        Ok(Text::closed(format!("{sql}{arm_line}ELSE {otherwise}{own_line}END")))
+    }
+
+    /// The items of a row, in which `t.*` stands for its columns. Literals get these types.
+    pub(super) fn fields(&mut self, items: &[Expr], types: &[SqlType]) -> Result<Vec<String>> {
+        let mut fields = Vec::new();
+        for item in items {
+            match self.binder.spread(item)? {
+                Some(columns) => {
+                    for column in &columns {
+                        fields.push(self.named(column)?.sql);
+                    }
+                }
+                None => fields.push(self.literal_or_expr(item, types.get(fields.len()).map(|ty| ty.id))?.sql),
+            }
+        }
+        Ok(fields)
+    }
+
+    /// What stands in front of a subscript.
+    fn container(&mut self, e: &Expr) -> Result<String> {
+        let is_bare = match &e.kind {
+            ExprKind::Column(_) => matches!(self.binder.expr(e)?, Scalar::Column { .. }),
+            other => matches!(other, ExprKind::Subscript { .. }),
+        };
+        let sql = self.expr(e)?.sql;
+        Ok(if is_bare { sql } else { format!("({sql})") })
+    }
+
+    fn subquery(&mut self, query: &Query) -> Result<String> {
+        Ok(format!("({})", self.query(query, Output::UNNAMED)?))
+    }
+
+    /// A key of ORDER BY, GROUP BY or DISTINCT ON.
+    pub(super) fn key(&mut self, e: &Expr) -> Result<String> {
+        let is_wrapped = match &e.kind {
+            ExprKind::Column(_) => false,
+            other => self.parentheses == Parentheses::WhereNeeded || matches!(other, ExprKind::Call(_)),
+        };
+        let sql = self.expr(e)?.sql;
+        Ok(if is_wrapped { format!("({sql})") } else { sql })
+    }
+}
+
+fn comparison(left: &Expr, op: &str, right: &Expr) -> Expr {
+    let (op, left, right) = (OperatorName::plain(op), Box::new(left.clone()), Box::new(right.clone()));
+    Expr::new(0, ExprKind::Binary { op, left, right })
+}
+
+/// BETWEEN as the comparisons that it means.
+fn spelled_out(value: &Expr, [low, high]: [&Expr; 2], negated: bool, symmetric: bool) -> Expr {
+    let within = |low: &Expr, high: &Expr| {
+        let kind = match negated {
+            true => ExprKind::Or(vec![comparison(value, "<", low), comparison(value, ">", high)]),
+            false => ExprKind::And(vec![comparison(value, ">=", low), comparison(value, "<=", high)]),
+        };
+        Expr::new(0, kind)
+    };
+    if !symmetric {
+        return within(low, high);
+    }
+    let both = vec![within(low, high), within(high, low)];
+    Expr::new(0, if negated { ExprKind::And(both) } else { ExprKind::Or(both) })
+}

@@ -1,0 +1,70 @@
+//! A view in FROM becomes its query, so the rules see through it as they see through a subquery.
+
+use super::{definition, role_of};
+use crate::bind::Binder;
+use crate::bind::scope::ScopeColumn;
+use crate::error::{PlanError, Result};
+use crate::parse::view::parse_query;
+use crate::plan::{AccessObject, Rel, Scan};
+use crate::rules::barrier;
+use crate::view::TableRef;
+use catalog::descriptor::privilege;
+use datum::{DatumError, SqlType};
+use std::sync::Arc;
+
+impl Binder<'_> {
+    /// The rows of a table, a view or a materialised view, and the columns for their scope.
+    pub(in crate::bind) fn rows_of(
+        &mut self,
+        relation: &TableRef,
+        alias: &str,
+    ) -> Result<(Rel, Vec<ScopeColumn>)> {
+        let view = match &relation.descriptor.view {
+            Some(view) if !self.views.is_describing && !view.is_populated => view,
+            _ => return Ok(self.scan(relation, alias, None)),
+        };
+        if !relation.descriptor.is_plain_view() {
+            let what = format!("materialized view \"{}\" has not been populated", relation.descriptor.name);
+            return Err(PlanError::from(DatumError::ObjectNotInPrerequisiteState(what))
+                .with_hint("Use the REFRESH MATERIALIZED VIEW command."));
+        }
+
+        let mut rel = self.query_of(relation, alias)?;
+        if view.options.security_barrier() {
+            rel = barrier(rel);
+        }
+        for (column, own) in rel.columns.iter_mut().zip(relation.descriptor.visible_columns()) {
+            (column.name, column.source) = (own.name.as_str().into(), Some((relation.id, own.id)));
+        }
+        let columns =
+            rel.columns.iter().map(|c| ScopeColumn { column: c.clone(), hidden: false, expr: None });
+        let columns = columns.collect();
+        Ok((rel, columns))
+    }
+
+    /// The stored query, with the types of the view's columns.
+    pub(super) fn query_of(&mut self, view: &TableRef, alias: &str) -> Result<Rel> {
+        let types: Vec<SqlType> = view.descriptor.visible_columns().map(|column| column.sql_type()).collect();
+        self.in_view(view, alias, |binder| {
+            let rel = binder.query(&parse_query(&definition(view)?.sql)?)?;
+            binder.cast_columns(rel, &types, 0)
+        })
+    }
+
+    /// What a locking clause of the query at hand calls a scan: the name of the view that it belongs to, or its own.
+    pub(in crate::bind) fn locked_name(&self, scan: &Scan) -> Arc<str> {
+        let origin = scan.fetch_ids.first().and_then(|id| self.views.origins.get(id));
+        origin.and_then(|views| views.get(self.views.frames.len())).map_or(&scan.alias, |v| &v.alias).clone()
+    }
+
+    /// Locking rows takes UPDATE on their table, and on each view on the way to it.
+    pub(in crate::bind) fn need_to_lock(&mut self, scan: &Scan) {
+        let origin = scan.fetch_ids.first().and_then(|id| self.views.origins.get(id)).cloned();
+        let mut role = self.views.role();
+        for frame in origin.iter().flatten().skip(self.views.frames.len()) {
+            self.need_as(role, AccessObject::Table(frame.view.id), privilege::UPDATE);
+            role = role_of(&frame.view);
+        }
+        self.need_as(role, AccessObject::Table(scan.table.id), privilege::UPDATE);
+    }
+}

@@ -1,0 +1,354 @@
+//! A write to a view becomes one to the table below it.
+//!
+//! The statement is bound as one to the table, with three changes. The columns that it assigns get the table's names. Its
+//! expressions see the view's columns, as expressions over the table's row. The conditions of the views choose the rows to change,
+//! and under CHECK OPTION they judge the new ones.
+
+use super::{check_nesting, definition, role_of};
+use crate::bind::query::filter;
+use crate::bind::scope::{Scope, ScopeColumn, ScopeTable};
+use crate::bind::whole_row::Presence;
+use crate::bind::{Binder, error};
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{
+    Assignment, ConflictTarget, Expr, ExprKind, Insert, Query, Select, SetExpr, TableExpr,
+};
+use crate::parse::ddl::ObjectName;
+use crate::parse::view::parse_query;
+use crate::plan::{AccessObject, Check, Column, Rel};
+use crate::rules::{barrier, number_scalar};
+use crate::scalar::Scalar;
+use crate::view::{CatalogView, Relation, TableRef};
+use catalog::ColumnDescriptor;
+use catalog::view::CheckOption;
+use datum::DatumError;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+const NO_SINGLE_SOURCE: &str =
+    "Views that do not select from a single table or view are not automatically updatable.";
+
+/// What INSERT, UPDATE or DELETE names.
+pub(in crate::bind) struct WriteTarget {
+    /// Of the named relation, on which the current role needs its privileges.
+    pub id: u32,
+    pub table: TableRef,
+    /// The table with the defaults of the views.
+    pub with_defaults: TableRef,
+    /// The named view first; empty if the statement names a table.
+    layers: Vec<Layer>,
+    /// For each column of the named view, the name of the table's column that it shows.
+    shown: Vec<Option<String>>,
+}
+
+struct Layer {
+    view: TableRef,
+    select: Select,
+}
+
+/// The columns of a view and its condition, over a row of the table.
+struct Seen {
+    columns: Vec<ScopeColumn>,
+    condition: Option<Scalar>,
+}
+
+/// Says why nobody can write through a view, by its own query alone.
+pub fn why_not_updatable(view: &TableRef, catalog: &dyn CatalogView) -> Option<String> {
+    Binder::describing(view, catalog).layer(view, "write to").err().and_then(|error| error.0.detail)
+}
+
+/// Which columns of a view can be assigned; `None` if not even DELETE works.
+pub fn updatable_columns(view: &TableRef, catalog: &dyn CatalogView) -> Option<Vec<bool>> {
+    let mut binder = Binder::new(catalog, Vec::new());
+    binder.views.is_describing = true;
+    Some(binder.view_target(view, "write to").ok()?.shown.iter().map(Option::is_some).collect())
+}
+
+/// The SELECT of a query whose rows are rows of what it reads, or else the reason.
+fn simple_select(query: Query) -> std::result::Result<Select, String> {
+    let refuse = |what: &str| Err(format!("Views {what} are not automatically updatable."));
+    if query.with.is_some() {
+        return refuse("containing WITH");
+    }
+    if query.limit.is_some() || query.offset.is_some() {
+        return refuse("containing LIMIT or OFFSET");
+    }
+    let select = match query.body {
+        SetExpr::Select(select) => *select,
+        SetExpr::Query(inner) => return simple_select(*inner),
+        SetExpr::SetOp { .. } => return refuse("containing UNION, INTERSECT, or EXCEPT"),
+        SetExpr::Values(_) | SetExpr::Write(_) => return Err(NO_SINGLE_SOURCE.into()),
+    };
+
+    let mut called = None;
+    let outputs =
+        select.items.iter().map(|item| &item.expr).chain(query.order_by.iter().map(|key| &key.expr));
+    outputs.for_each(|expr| expr.walk(&mut |part| called = called.or_else(|| multiplying_call(part))));
+    match called {
+        _ if select.distinct.is_some() => refuse("containing DISTINCT"),
+        _ if !select.group_by.is_empty() => refuse("containing GROUP BY"),
+        _ if select.having.is_some() => refuse("containing HAVING"),
+        Some(what) => refuse(what),
+        None => Ok(select),
+    }
+}
+
+/// Describes a call whose value belongs to several rows, or that makes several.
+fn multiplying_call(expr: &Expr) -> Option<&'static str> {
+    let ExprKind::Call(call) = &expr.kind else { return None };
+    let name = call.name.last()?;
+    if call.over.is_some() {
+        Some("that return window functions")
+    } else if !call.within_group.is_empty() || !datum::aggregates::by_name(name).is_empty() {
+        Some("that return aggregate functions")
+    } else {
+        let is_set =
+            !datum::table_functions::by_name(name).is_empty() && datum::functions::by_name(name).is_empty();
+        is_set.then_some("that return set-returning functions")
+    }
+}
+
+impl WriteTarget {
+    fn of_table(table: TableRef) -> WriteTarget {
+        WriteTarget {
+            id: table.id,
+            with_defaults: table.clone(),
+            table,
+            layers: Vec::new(),
+            shown: Vec::new(),
+        }
+    }
+
+    /// The table's name for a column that the statement assigns.
+    fn column(&self, name: &str, at: usize, verb: &str) -> Result<String> {
+        let view = &self.layers[0].view.descriptor;
+        let Some(position) = view.columns.iter().position(|column| column.name == name) else {
+            let what = format!("column \"{name}\" of relation \"{}\" does not exist", view.name);
+            return error(PlanErrorKind::UndefinedColumn(what), at);
+        };
+        self.shown[position].clone().ok_or_else(|| {
+            let what = format!("cannot {verb} column \"{name}\" of view \"{}\"", view.name);
+            PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+                .with_detail("View columns that are not columns of their base relation are not updatable.")
+        })
+    }
+
+    /// A SET clause with the table's names.
+    pub fn assignments<'s>(&self, list: &'s [Assignment]) -> Result<Cow<'s, [Assignment]>> {
+        if self.layers.is_empty() {
+            return Ok(Cow::Borrowed(list));
+        }
+        let mut list = list.to_vec();
+        for (name, at) in list.iter_mut().flat_map(|assignment| &mut assignment.columns) {
+            *name = self.column(name, *at, "update")?;
+        }
+        Ok(Cow::Owned(list))
+    }
+}
+
+impl Binder<'_> {
+    /// `verb` completes "cannot ... view".
+    pub(in crate::bind) fn write_target(&mut self, name: &ObjectName, verb: &str) -> Result<WriteTarget> {
+        match self.relation(name)? {
+            Relation::View(view) => self.view_target(&view, verb),
+            _ => self.target_table(name, verb).map(WriteTarget::of_table),
+        }
+    }
+
+    fn view_target(&mut self, view: &TableRef, verb: &str) -> Result<WriteTarget> {
+        let (mut layers, mut below) = (Vec::<Layer>::new(), view.clone());
+        while below.descriptor.is_plain_view() {
+            check_nesting(&below, layers.iter().map(|layer| &layer.view))?;
+            self.uses(below.id, below.version);
+            let (layer, next) = self.in_view(&below, "", |binder| binder.layer(&below, verb))?;
+            layers.push(layer);
+            below = next;
+        }
+        self.uses(below.id, below.version);
+        let mut target = WriteTarget { id: view.id, layers, ..WriteTarget::of_table(below) };
+
+        // The default of an outer view goes before that of an inner one. As in PostgreSQL, UPDATE knows only those of the named view.
+        let mut table = (*target.table.descriptor).clone();
+        let (scope, ids) = self.row_scope(&target.table, "", &table.columns);
+        for (seen, layer) in self.see(&target, scope)?.iter().zip(target.layers.iter().rev()) {
+            target.shown.clear();
+            for (column, own) in seen.columns.iter().zip(&layer.view.descriptor.columns) {
+                let at = ids.iter().position(|id| column.expr.is_none() && *id == column.column.id);
+                target.shown.push(at.map(|at| table.columns[at].name.clone()));
+                let is_decided = own.default_sql.is_some() || verb == "update";
+                if let Some(base) =
+                    at.map(|at| &mut table.columns[at]).filter(|c| is_decided && c.identity == 0)
+                {
+                    base.default_sql.clone_from(&own.default_sql);
+                }
+            }
+        }
+        target.with_defaults.descriptor = Arc::new(table);
+        Ok(target)
+    }
+
+    /// The view at hand as a layer, and the table or view below it.
+    fn layer(&mut self, view: &TableRef, verb: &str) -> Result<(Layer, TableRef)> {
+        let refusal = |reason: String| {
+            let what = format!("cannot {verb} view \"{}\"", view.descriptor.name);
+            PlanError::from(DatumError::ObjectNotInPrerequisiteState(what)).with_detail(reason)
+        };
+        let select = simple_select(parse_query(&definition(view)?.sql)?).map_err(refusal)?;
+        let [TableExpr::Table { name, .. }] = &select.from[..] else {
+            return Err(refusal(NO_SINGLE_SOURCE.into()));
+        };
+        let below = match self.relation(name)? {
+            Relation::View(below) => below,
+            Relation::Table(below) if below.descriptor.view.is_none() => below,
+            _ => return Err(refusal(NO_SINGLE_SOURCE.into())),
+        };
+        Ok((Layer { view: view.clone(), select }, below))
+    }
+
+    /// What each view makes of a row of the table, the innermost first.
+    fn see(&mut self, target: &WriteTarget, row: Scope) -> Result<Vec<Seen>> {
+        let mut all: Vec<Seen> = Vec::new();
+        for layer in target.layers.iter().rev() {
+            let below = all.last().map_or(&row.columns, |seen| &seen.columns).clone();
+            all.push(self.in_view(&layer.view, "", |binder| binder.see_layer(layer, below))?);
+        }
+        Ok(all)
+    }
+
+    fn see_layer(&mut self, Layer { view, select }: &Layer, below: Vec<ScopeColumn>) -> Result<Seen> {
+        let [TableExpr::Table { name, alias, .. }] = &select.from[..] else {
+            return Err(PlanError::internal("an updatable view without a table"));
+        };
+        let scope = self.as_defined(name, alias.as_ref(), below)?;
+        self.scopes.push(scope);
+
+        let mut condition = None;
+        if let Some(written) = &select.filter {
+            let bound = self.plain_expr(written, "WHERE")?;
+            condition = Some(self.coerce_bool(bound, "WHERE", 0)?);
+        }
+        let mut columns = Vec::new();
+        for (value, own) in self.targets(&select.items, false)?.into_iter().zip(&view.descriptor.columns) {
+            let (id, expr) = match value.expr {
+                Scalar::Column { index, .. } => (index, None),
+                computed => (self.fresh(), Some(computed)),
+            };
+            let (name, source) = (own.name.as_str().into(), Some((view.id, own.id)));
+            columns.push(ScopeColumn {
+                column: Column { id, name, ty: own.sql_type(), source },
+                hidden: false,
+                expr,
+            });
+        }
+        Ok(Seen { columns, condition })
+    }
+
+    /// Turns the scope of a row of the table into the one that the statement sees.
+    pub(in crate::bind) fn target_scope(&mut self, target: &WriteTarget, row: Scope) -> Result<Scope> {
+        Ok(self.target_rows(target, Rel::one_row(), row)?.1)
+    }
+
+    /// As `target_scope`, and leaves out the rows that the views do not show.
+    pub(in crate::bind) fn target_rows(
+        &mut self,
+        target: &WriteTarget,
+        mut rows: Rel,
+        row: Scope,
+    ) -> Result<(Rel, Scope)> {
+        let Some(named) = target.layers.first() else { return Ok((rows, row)) };
+        let mut columns = Vec::new();
+        for (seen, layer) in self.see(target, row.clone())?.into_iter().zip(target.layers.iter().rev()) {
+            rows = seen.condition.into_iter().fold(rows, filter);
+            if definition(&layer.view)?.options.security_barrier() {
+                rows = barrier(rows);
+            }
+            columns = seen.columns;
+        }
+
+        // Reading a column takes SELECT on the view, and the assignment to a part of one finds it by the table's id.
+        for base in row.columns.iter().map(|base| &base.column) {
+            self.target_columns.entry(base.id).and_modify(|id| *id = target.id);
+            columns.iter_mut().filter(|c| c.column.id == base.id).for_each(|c| c.column.source = base.source);
+        }
+        let (alias, view) = (row.tables[0].alias.clone(), &named.view.descriptor);
+        let schema = self.view.schema_name(view.schema_id).filter(|_| *alias == *view.name).map(Into::into);
+        Ok((rows, Scope::of_table(ScopeTable { alias, schema, oid: 0, presence: Presence::Always, columns })))
+    }
+
+    /// An INSERT with the table's names.
+    pub(in crate::bind) fn insert_into<'s>(
+        &mut self,
+        target: &WriteTarget,
+        s: &'s Insert,
+    ) -> Result<Cow<'s, Insert>> {
+        let Some(view) = target.layers.first().map(|layer| &layer.view.descriptor) else {
+            return Ok(Cow::Borrowed(s));
+        };
+        let mut insert = s.clone();
+        insert.alias.get_or_insert_with(|| view.name.clone());
+        if let Some(source) = s.source.as_ref().filter(|_| s.columns.is_empty()) {
+            let given = view.columns.iter().take(self.width(source)?);
+            insert.columns = given.map(|column| (column.name.clone(), s.at)).collect();
+        }
+        for (name, at) in &mut insert.columns {
+            *name = target.column(name, *at, "insert into")?;
+        }
+
+        if let Some(ConflictTarget::Columns(keys)) = insert.on_conflict.as_mut().map(|c| &mut c.target) {
+            for key in keys {
+                let ExprKind::Column(parts) = &mut key.kind else {
+                    return Err(PlanError::not_supported("an expression as arbiter of a view").at(key.at));
+                };
+                *parts =
+                    vec![target.column(parts.last().map_or("", String::as_str), key.at, "insert into")?];
+            }
+        }
+        if let Some((list, _)) = insert.on_conflict.as_mut().and_then(|conflict| conflict.update.as_mut()) {
+            *list = target.assignments(list)?.into_owned();
+        }
+        Ok(Cow::Owned(insert))
+    }
+
+    fn width(&mut self, source: &Query) -> Result<usize> {
+        if let SetExpr::Values(rows) = &source.body {
+            return Ok(rows.first().map_or(0, Vec::len));
+        }
+        self.untyped = true;
+        Ok(self.query(source)?.columns.len())
+    }
+
+    /// The conditions of CHECK OPTION over a row laid out as `columns`, the innermost first; `None` without a view.
+    pub(in crate::bind) fn view_checks(
+        &mut self,
+        target: &WriteTarget,
+        columns: &[ColumnDescriptor],
+    ) -> Result<Option<Vec<Check>>> {
+        if target.layers.is_empty() {
+            return Ok(None);
+        }
+        let (row, ids) = self.row_scope(&target.table, "", columns);
+        let (mut checks, mut is_cascaded) = (Vec::new(), false);
+        for (seen, layer) in self.see(target, row)?.into_iter().rev().zip(&target.layers) {
+            let option = definition(&layer.view)?.options.check_option();
+            is_cascaded |= option == CheckOption::Cascaded;
+            if let Some(mut condition) =
+                seen.condition.filter(|_| is_cascaded || option == CheckOption::Local)
+            {
+                number_scalar(&mut condition, &ids)?;
+                checks.insert(0, Check { name: layer.view.descriptor.name.clone(), condition });
+            }
+        }
+        Ok(Some(checks))
+    }
+
+    /// Asks of each view's owner, on the relation below the view, what the statement needs on the named one.
+    pub(in crate::bind) fn pass_needs_down(&mut self, target: &WriteTarget) {
+        let named =
+            self.access.iter().find(|a| a.object == AccessObject::Table(target.id) && a.role.is_none());
+        let privileges = named.map_or(0, |access| access.privileges);
+        let below = target.layers.iter().skip(1).map(|layer| layer.view.id).chain([target.table.id]);
+        for (layer, id) in target.layers.iter().zip(below) {
+            self.need_as(role_of(&layer.view), AccessObject::Table(id), privileges);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Conditions that tell nothing about a row but whether it passes, and so may be evaluated on rows that a view hides.
+
+use super::{for_each_rel_mut, used_by};
+use crate::plan::{Rel, RelKind};
+use crate::scalar::Scalar;
+use datum::{Operator, TypeId};
+use std::collections::HashSet;
+
+/// Keeps all other conditions from moving into a tree. It is a LIMIT without bounds, which no other rule passes.
+pub fn barrier(rel: Rel) -> Rel {
+    let columns = rel.columns.clone();
+    Rel::new(RelKind::Limit { input: Box::new(rel), limit: None, offset: None, ties: Vec::new() }, columns)
+}
+
+/// Splits conditions into those that may move into the tree behind a barrier, and the others.
+pub fn split(conditions: Vec<Scalar>, behind: &mut Rel) -> (Vec<Scalar>, Vec<Scalar>) {
+    // Further down, a condition on such a column would contain its expression.
+    let mut computed = HashSet::new();
+    let is_safe = |scalar: &Scalar, computed: &HashSet<usize>| {
+        is_leakproof(scalar) && used_by(scalar).is_disjoint(computed)
+    };
+    for_each_rel_mut(behind, &mut |rel| {
+        let RelKind::Project { exprs, .. } = &rel.kind else { return };
+        for (value, column) in exprs.iter().zip(&rel.columns) {
+            if !is_safe(value, &computed) {
+                computed.insert(column.id);
+            }
+        }
+    });
+    conditions.into_iter().partition(|condition| is_safe(condition, &computed))
+}
+
+/// Whether evaluating an expression can neither fail nor have an effect.
+pub fn is_leakproof(scalar: &Scalar) -> bool {
+    let is_safe = match scalar {
+        Scalar::Column { .. }
+        | Scalar::Const { .. }
+        | Scalar::Param { .. }
+        | Scalar::Slot { .. }
+        | Scalar::Relabel { .. }
+        | Scalar::And(_)
+        | Scalar::Or(_)
+        | Scalar::Not(_)
+        | Scalar::IsNull { .. }
+        | Scalar::IsBool { .. } => true,
+        Scalar::Operator { operator, .. }
+        | Scalar::InList { operator, .. }
+        | Scalar::Quantified { operator, .. }
+        | Scalar::IsDistinct { equal: operator, .. } => is_plain_comparison(operator),
+        Scalar::Cast { cast, .. } => {
+            is_integer(cast.from) && is_integer(cast.to) && cast.from.width() <= cast.to.width()
+        }
+        _ => false,
+    };
+    is_safe && scalar.children().into_iter().all(is_leakproof)
+}
+
+fn is_integer(ty: TypeId) -> bool {
+    matches!(ty, TypeId::INT2 | TypeId::INT4 | TypeId::INT8)
+}
+
+/// Comparisons of other types may convert a value, or look into its parts.
+fn is_plain_comparison(operator: &Operator) -> bool {
+    let is_simple = |ty: TypeId| ty == TypeId::ANYENUM || !matches!(ty.category(), 'A' | 'P' | 'C');
+    let (Some(left), right) = (operator.left, operator.right) else { return false };
+    matches!(operator.name, "=" | "<>" | "<" | "<=" | ">" | ">=")
+        && (left == right && is_simple(left) || is_integer(left) && is_integer(right))
+}

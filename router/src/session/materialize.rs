@@ -1,0 +1,117 @@
+//! CREATE and REFRESH MATERIALIZED VIEW: a schema change, and then the rows, in one transaction.
+//!
+//! A refresh deletes the rows and inserts them anew. Others read the old ones until it commits.
+
+use super::prepared::Prepared;
+use super::run::{Bound, Mode};
+use super::{Session, planning};
+use crate::wire::Wire;
+use catalog::view::ViewKind;
+use planner::parse::Statement;
+use planner::parse::ast::{Refill, StatementKind};
+use planner::parse::ddl::Ddl;
+use planner::parse::view::ViewStatement;
+use std::sync::Arc;
+use tables::SessionCatalog;
+use tables::error::{SqlError, SqlResult};
+
+/// Whether the statement changes the rows of a materialised view.
+pub(super) fn has_rows(statement: &ViewStatement) -> bool {
+    match statement {
+        ViewStatement::Create(view) => view.kind == ViewKind::Materialized && view.with_data,
+        other => matches!(other, ViewStatement::Refresh { .. }),
+    }
+}
+
+/// A statement that is a part of the client's.
+fn inner(outer: &Bound, kind: StatementKind) -> Statement {
+    let Statement { text, offset, fingerprint, .. } = &*outer.prepared.statement;
+    Statement {
+        text: text.clone(),
+        offset: *offset,
+        fingerprint: *fingerprint,
+        kind,
+        parameters: 0,
+        as_of: None,
+        warnings: Vec::new(),
+    }
+}
+
+impl Session {
+    /// Gives the statement's tag.
+    ///
+    /// # Errors
+    /// For the client, or for a retry; nothing of the statement is left in the transaction then.
+    pub(super) async fn materialize(
+        &mut self,
+        wire: &mut Wire,
+        catalog: &Arc<SessionCatalog>,
+        statement: &ViewStatement,
+        bound: &Bound,
+    ) -> SqlResult<String> {
+        // As for CREATE TABLE AS, altered tables are held first.
+        let reading = match statement {
+            ViewStatement::Create(view) => Some(StatementKind::Query(Box::new(view.query.clone()))),
+            ViewStatement::Refresh { name, with_data: true, .. } => {
+                catalog.find_relation(name)?.map(|(_, id)| StatementKind::Refill(id, Refill::Load))
+            }
+            _ => None,
+        };
+        // The statement itself says what is wrong with it.
+        if let Some(reading) = reading.filter(|_| self.txn.schema.has_changes())
+            && let Ok(plan) = planning::plan(&inner(bound, reading), &[], &**catalog)
+        {
+            Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
+        }
+
+        let before = self.begin_compound();
+        let result = self.change_and_fill(wire, catalog, statement, bound).await;
+        self.end_compound(before, result)
+    }
+
+    async fn change_and_fill(
+        &mut self,
+        wire: &mut Wire,
+        catalog: &Arc<SessionCatalog>,
+        statement: &ViewStatement,
+        bound: &Bound,
+    ) -> SqlResult<String> {
+        let (text, ddl) = (&bound.prepared.statement.text, Ddl::View(statement.clone()));
+        let (tag, has_changed) =
+            Box::pin(self.reporter().beside(wire, self.ddl(catalog, text, &ddl))).await?;
+        if !has_changed {
+            return Ok(tag);
+        }
+
+        let (_, id) = self.look_up(None, |catalog| view_id(catalog, statement)).await?;
+        let id = id?.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
+        let ViewStatement::Refresh { with_data, .. } = statement else {
+            let inserted = self.refill(wire, bound, id, Refill::Load).await?;
+            return Ok(format!("SELECT {}", inserted.rsplit(' ').next().unwrap_or("0")));
+        };
+        self.refill(wire, bound, id, Refill::Clear).await?;
+        if *with_data {
+            self.refill(wire, bound, id, Refill::Load).await?;
+        }
+        Ok(tag)
+    }
+
+    async fn refill(&mut self, wire: &mut Wire, outer: &Bound, id: u32, half: Refill) -> SqlResult<String> {
+        let prepared = Prepared::new(Arc::new(inner(outer, StatementKind::Refill(id, half))), Vec::new());
+        let bound = Bound { prepared, params: Arc::default(), formats: Vec::new() };
+        let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };
+        Ok(self.attempt_inner(wire, &bound, mode).await?.unwrap_or_default())
+    }
+}
+
+fn view_id(catalog: &SessionCatalog, statement: &ViewStatement) -> SqlResult<Option<u32>> {
+    Ok(match statement {
+        // The search path might find another relation of this name first.
+        ViewStatement::Create(view) => {
+            let (schema_id, _) = catalog.creation_schema(&view.name)?;
+            catalog.snapshot.relation(catalog.database_id, schema_id, &view.name.name).map(|entry| entry.id)
+        }
+        ViewStatement::Refresh { name, .. } => catalog.find_relation(name)?.map(|(_, id)| id),
+        _ => None,
+    })
+}

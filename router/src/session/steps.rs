@@ -1,0 +1,229 @@
+//! Runs a statement that writes more than once (`planner::steps`): WITH with writes in it, and MERGE.
+//!
+//! All steps read through one handle that sees the transaction as it was before the statement. Constraints are checked once, after
+//! the last step. No row reaches the client before that, so a restart takes back all steps together.
+
+use super::cursor::row_bytes;
+use super::prepared::Verb;
+use super::run::{Bound, Finished, Mode, kind, read_only};
+use super::source::Source;
+use super::{Session, slots};
+use crate::wire::Wire;
+use datum::Datum;
+use planner::Scalar;
+use planner::plan::{Plan, PlanKind, RelKind};
+use planner::steps::Step;
+use std::sync::Arc;
+use tables::compiled::changed_rows::ChangedRows;
+use tables::compiled::foreign_key::{Changes, Scope};
+use tables::compiled::modify::{Progress, Write, WriteContext};
+use tables::compiled::{Compiled, CompiledKind};
+use tables::error::{Retry, SqlError, SqlResult};
+use tables::query::{QueryContext, QueryError, RowBatch};
+use tables::rights::Allowed;
+use txn::Transaction;
+
+/// One attempt at the statement.
+struct Attempt<'a> {
+    compiled: &'a Compiled,
+    /// With the rows that the steps so far have left.
+    plan: Arc<Plan>,
+    query: QueryContext,
+    before_statement: Transaction,
+    changed: ChangedRows,
+    /// For the foreign keys, once a step has written a table that has some.
+    scope: Option<Scope>,
+    changes: Changes,
+    held_bytes: usize,
+}
+
+/// What a step has done.
+#[derive(Default)]
+struct Outcome {
+    rows: RowBatch,
+    written: u64,
+}
+
+impl Attempt<'_> {
+    /// Counts rows that stay in memory until the statement ends.
+    fn hold(&mut self, rows: &[Vec<Datum>]) -> SqlResult<()> {
+        self.held_bytes += rows.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();
+        if self.held_bytes > self.query.memory_bytes {
+            return Err(QueryError::MemoryExceeded { limit_bytes: self.query.memory_bytes }.into());
+        }
+        Ok(())
+    }
+
+    fn fill(&mut self, cte: usize, rows: RowBatch) {
+        let rel = &mut Arc::make_mut(&mut self.plan).ctes[cte].rel;
+        let constants = |row: Vec<Datum>| {
+            row.into_iter()
+                .zip(&rel.columns)
+                .map(|(value, column)| Scalar::constant(value, column.ty))
+                .collect()
+        };
+        rel.kind = RelKind::Values(rows.into_iter().map(constants).collect());
+    }
+}
+
+impl Session {
+    /// # Errors
+    /// For the client, or for a retry.
+    pub(super) async fn run_steps(
+        &mut self,
+        wire: &mut Wire,
+        compiled: &Allowed<Arc<Compiled>>,
+        bound: &Bound,
+        mode: Mode,
+        query: QueryContext,
+    ) -> SqlResult<Finished> {
+        let plan = &compiled.plan;
+        if self.txn.read_only {
+            return Err(read_only(kind(plan)));
+        }
+        self.prepare_reading(plan, &query.catalog).await?;
+        // A write reads when it is executed, not when its portal was bound.
+        self.txn.opening = None;
+        let txn = self.begin_reading(plan, &query.catalog);
+        if let Some(profile) = &query.profile {
+            profile.begin(plan);
+        }
+
+        let mut attempt = Attempt {
+            compiled,
+            plan: plan.clone(),
+            query,
+            before_statement: txn.open_cursor(Some(&txn.cursor())),
+            changed: ChangedRows::default(),
+            scope: None,
+            changes: Changes::default(),
+            held_bytes: 0,
+        };
+        let outcome = self.all_steps(&mut attempt).await.map_err(|error| self.name_conflict(error))?;
+        let (scope, changes, eval) =
+            (attempt.scope.take(), std::mem::take(&mut attempt.changes), attempt.query.eval.clone());
+        drop(attempt);
+        self.end_write(scope, changes, mode).await?;
+
+        let verb = match &compiled.kind {
+            CompiledKind::Write { .. } if plan.steps.first_action.is_some() => {
+                return Ok(Finished::tag(format!("MERGE {}", outcome.written)));
+            }
+            CompiledKind::Write { write, .. } if !write.returns_rows() => {
+                return Ok(Finished::tag(write.tag(outcome.written)));
+            }
+            CompiledKind::Write { write, .. } => Verb::Fixed(write.tag(outcome.written)),
+            _ => Verb::Select,
+        };
+        let given =
+            self.give_rows(wire, compiled, bound, mode, &eval, Source::Rows(Some(outcome.rows)), verb).await;
+        // What has committed is not run again.
+        given.map_err(|error| if mode.autocommit { error.with_retry(Retry::Never) } else { error })
+    }
+
+    /// Gives the outcome of the statement's own part, or of all actions of MERGE.
+    async fn all_steps(&mut self, attempt: &mut Attempt<'_>) -> SqlResult<Outcome> {
+        let Compiled { plan, kind, steps: kinds, .. } = attempt.compiled;
+        let (before, after) = kinds.split_at(plan.steps.before.len());
+
+        let mut merged = 0;
+        for (at, (Step { kind: planned, cte, slots, .. }, kind)) in
+            plan.steps.before.iter().zip(before).enumerate()
+        {
+            attempt.changed.refuses_repeats = plan.steps.first_action.is_some_and(|first| at >= first);
+            let outcome = self.step(attempt, planned, kind, slots.clone()).await?;
+            match cte {
+                Some(cte) => attempt.fill(*cte, outcome.rows),
+                None => merged += outcome.written,
+            }
+        }
+
+        attempt.changed.refuses_repeats = plan.steps.first_action.is_some();
+        let own = self.step(attempt, &plan.kind, kind, plan.steps.own_slots.clone()).await?;
+        attempt.changed.refuses_repeats = false;
+        for (step, kind) in plan.steps.after.iter().zip(after) {
+            self.step(attempt, &step.kind, kind, step.slots.clone()).await?;
+        }
+        Ok(Outcome { written: own.written + merged, ..own })
+    }
+
+    async fn step(
+        &mut self,
+        attempt: &mut Attempt<'_>,
+        planned: &PlanKind,
+        kind: &CompiledKind,
+        own_slots: std::ops::Range<usize>,
+    ) -> SqlResult<Outcome> {
+        let (Some(rel), CompiledKind::Query(reader) | CompiledKind::Write { source: reader, .. }) =
+            (planned.source(), kind)
+        else {
+            return Err(SqlError::internal("a step that neither reads nor writes"));
+        };
+        let reading = slots::Reading {
+            services: &self.services,
+            compiled: attempt.compiled,
+            plan: &attempt.plan,
+            query: &attempt.query,
+            txn: &attempt.before_statement,
+        };
+        // The query runner evaluates the slots of its rows by itself.
+        let needs_slots =
+            matches!(reader, tables::compiled::Reader::Pipeline(_)) || planned.writes_by_slots();
+        let slots = if needs_slots { reading.evaluate_only(own_slots).await? } else { Arc::default() };
+        let mut source = reading.open(rel, reader, &slots).await?;
+
+        if let CompiledKind::Write { write, .. } = kind {
+            let outcome = self.write_step(attempt, write, source, slots).await?;
+            self.counters.count_write(planned, outcome.written);
+            self.count_changes(write.codec.table.id, outcome.written);
+            return Ok(outcome);
+        }
+        let mut outcome = Outcome::default();
+        while let Some(batch) = source.next().await? {
+            attempt.hold(&batch)?;
+            outcome.rows.extend(batch);
+        }
+        Ok(outcome)
+    }
+
+    async fn write_step(
+        &mut self,
+        attempt: &mut Attempt<'_>,
+        write: &Write,
+        mut source: Source,
+        slots: Arc<[Datum]>,
+    ) -> SqlResult<Outcome> {
+        let (eval, params) = (attempt.query.eval.clone(), attempt.query.params.clone());
+        let cx = WriteContext {
+            eval,
+            params,
+            slots,
+            txn: self.transaction(),
+            row_ids: self.services.row_ids.clone(),
+        };
+        let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
+        let mut progress = Progress::new(changes);
+        progress.changed = Some(std::mem::take(&mut attempt.changed));
+        if let Source::Cursor(cursor) = &mut source {
+            cursor.expect_all_rows();
+        }
+
+        let mut rows = RowBatch::new();
+        while let Some(batch) = source.next().await? {
+            let held = rows.len();
+            write.run(&cx, batch, &mut progress, &mut rows).await?;
+            attempt.hold(&rows[held..])?;
+            if let Some(scope) = &scope {
+                progress.changes.sift(scope).await?;
+            }
+        }
+        progress.moved.write(&cx.txn).await?;
+        // ON CONFLICT of a later step must meet these rows.
+        cx.txn.see_own_writes();
+
+        attempt.changed = progress.changed.unwrap_or_default();
+        attempt.changes.absorb(progress.changes);
+        attempt.scope = attempt.scope.take().or(scope);
+        Ok(Outcome { rows, written: progress.count })
+    }
+}

@@ -1,0 +1,184 @@
+//! The views that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
+
+use crate::ddl::table;
+use crate::editor::Editor;
+use catalog::TableDescriptor;
+use catalog::rights::Dependents;
+use catalog::view::ViewDefinition;
+use datum::TypeId;
+use planner::TableRef;
+use planner::parse::ddl::AlterTable;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::Object;
+
+/// What a statement drops.
+#[derive(Clone, Copy)]
+pub enum Going<'a> {
+    /// Relations with the sequences of their columns, and types.
+    Objects(&'a [u32]),
+    Column {
+        table: u32,
+        column: u32,
+    },
+    PrimaryKey {
+        table: u32,
+    },
+}
+
+/// A view, and the object that it needs as messages name it.
+type Dependent = (u32, String);
+
+fn holds(table: &TableDescriptor, test: impl FnOnce(&ViewDefinition) -> bool) -> bool {
+    table.view.as_deref().is_some_and(test)
+}
+
+/// The views that name a table or a view.
+pub fn views_of(edit: &Editor<'_>, id: u32) -> Vec<TableRef> {
+    let listed =
+        edit.snapshot().table(id).map(|table| table.descriptor.used_by_views.clone()).unwrap_or_default();
+    let views = listed.into_iter().filter_map(|view| edit.snapshot().table(view));
+    views
+        .filter(|view| holds(&view.descriptor, |view| view.relation_ids().any(|named| named == id)))
+        .collect()
+}
+
+/// The kind and name of an object, with its schema if the search path does not find it.
+fn described(edit: &Editor<'_>, id: u32) -> String {
+    let (kind, names) = match edit.snapshot().entry(id).map(|entry| &entry.object) {
+        Some(Object::Table(table)) => (table.kind_name(), TypeId::REGCLASS),
+        Some(Object::Enum(_)) => ("type", TypeId::REGTYPE),
+        _ => ("sequence", TypeId::REGCLASS),
+    };
+    format!("{kind} {}", edit.catalog.virtuals.reg_out(&edit.catalog, names.0, id).unwrap_or_default())
+}
+
+fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
+    let (catalog, mut of_sequences) = (edit.snapshot(), Vec::new());
+    let views: Vec<u32> = match catalog.entry(id).map(|entry| &entry.object) {
+        Some(Object::Table(table)) => {
+            of_sequences
+                .extend(table.columns.iter().flat_map(|column| needing_object(edit, column.owned_sequence)));
+            views_of(edit, id).iter().map(|view| view.id).collect()
+        }
+        // A sequence lists no views. Its lock keeps new ones away.
+        Some(Object::Sequence(sequence)) => {
+            let candidates: Vec<u32> = match catalog.is_temporary(sequence.schema_id) {
+                true => catalog.in_schema(sequence.schema_id).map(|entry| entry.id).collect(),
+                false => catalog.views(sequence.database_id).map(|(id, _)| id).collect(),
+            };
+            let names_it = |view: &TableRef| {
+                holds(&view.descriptor, |view| view.relation_ids().any(|named| named == id))
+            };
+            candidates
+                .into_iter()
+                .filter(|view| catalog.table(*view).as_ref().is_some_and(names_it))
+                .collect()
+        }
+        Some(Object::Enum(_)) => catalog
+            .tables_using_enum(id)
+            .filter(|(_, table)| table.view.is_some())
+            .map(|(id, _)| id)
+            .collect(),
+        _ => Vec::new(),
+    };
+    views.into_iter().map(|view| (view, described(edit, id))).chain(of_sequences).collect()
+}
+
+/// What goes, unless there are several, and the views that need it themselves.
+fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Vec<Dependent>)> {
+    let those = |table: u32, what: &String, test: &dyn Fn(&ViewDefinition) -> bool| -> Vec<Dependent> {
+        let views = views_of(edit, table).into_iter().filter(|view| holds(&view.descriptor, test));
+        views.map(|view| (view.id, what.clone())).collect()
+    };
+    Ok(match going {
+        Going::Objects(ids) => {
+            let all = ids.iter().flat_map(|id| needing_object(edit, *id));
+            let found: Vec<Dependent> = all.filter(|(view, _)| !ids.contains(view)).collect();
+            ((ids.len() == 1 && !found.is_empty()).then(|| described(edit, ids[0])), found)
+        }
+        Going::Column { table, column } => {
+            let own = edit.table_to_edit(table)?.column(column).cloned().unwrap_or_default();
+            let what = format!("column {} of {}", own.name, described(edit, table));
+            let mut found = those(table, &what, &|view| view.reads_column(table, column));
+            found.extend(needing_object(edit, own.owned_sequence));
+            (Some(what), found)
+        }
+        Going::PrimaryKey { table } => {
+            let what = format!(
+                "constraint {} on {}",
+                edit.table_to_edit(table)?.primary.name,
+                described(edit, table)
+            );
+            let found = those(table, &what, &|view| view.needs_primary_key_of(table));
+            (Some(what), found)
+        }
+    })
+}
+
+/// Drops, under CASCADE, the views that need what is about to go, whoever owns them.
+///
+/// # Errors
+/// 2BP01 without CASCADE.
+pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Dependents) -> SqlResult<()> {
+    let (what, mut pending) = needing(edit, going)?;
+    let goes_anyway = |view: &u32| matches!(going, Going::Objects(ids) if ids.contains(view));
+    let mut found: Vec<Dependent> = Vec::new();
+    pending.reverse();
+    while let Some((view, on)) = pending.pop() {
+        if !goes_anyway(&view) && found.iter().all(|(earlier, _)| *earlier != view) {
+            found.push((view, on));
+            pending.extend(needing_object(edit, view).into_iter().rev());
+        }
+    }
+    if found.is_empty() {
+        return Ok(());
+    }
+
+    if dependents == Dependents::Restrict {
+        let text = match what {
+            Some(what) => format!("cannot drop {what} because other objects depend on it"),
+            None => "cannot drop desired object(s) because other objects depend on them".to_owned(),
+        };
+        let lines: Vec<_> =
+            found.iter().map(|(view, on)| format!("{} depends on {on}", described(edit, *view))).collect();
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+            .with_detail(lines.join("\n"))
+            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+    }
+
+    let lines: Vec<_> =
+        found.iter().map(|(view, _)| format!("drop cascades to {}", described(edit, *view))).collect();
+    edit.outcome.notices.push(match &lines[..] {
+        [line] => SqlError::notice(line),
+        _ => SqlError::notice(format!("drop cascades to {} other objects", lines.len()))
+            .with_detail(lines.join("\n")),
+    });
+    for (view, _) in found {
+        edit.cascade_to(view);
+        table::forget(edit, view).await?;
+    }
+    Ok(())
+}
+
+/// # Errors
+/// 0A000: an action changes the type of a column that a view reads.
+pub fn check_new_types(
+    edit: &Editor<'_>,
+    id: u32,
+    table: &TableDescriptor,
+    actions: &[AlterTable],
+) -> SqlResult<()> {
+    for action in actions {
+        let AlterTable::AlterColumnType { name, .. } = action else { continue };
+        let Some(column) = table.column_by_name(name) else { continue };
+        let reads_it = |view: &TableRef| holds(&view.descriptor, |view| view.reads_column(id, column.id));
+        if let Some(view) = views_of(edit, id).into_iter().find(reads_it) {
+            return Err(SqlError::unsupported("cannot alter type of a column used by a view or rule")
+                .with_detail(format!(
+                    "rule _RETURN on {} depends on column \"{name}\"",
+                    described(edit, view.id)
+                )));
+        }
+    }
+    Ok(())
+}
