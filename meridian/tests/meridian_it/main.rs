@@ -46,6 +46,7 @@ mod statements;
 mod table_locks;
 mod together;
 mod turns;
+mod views;
 
 use std::cell::RefCell;
 use std::rc::Rc;

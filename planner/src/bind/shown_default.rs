@@ -87,7 +87,7 @@ impl Printer<'_> {
 }
 
 /// The canonical text of a literal. One whose value depends on the session stays as `written`.
-fn value_text(bound: &Scalar, written: &str) -> String {
+pub(super) fn value_text(bound: &Scalar, written: &str) -> String {
     match bound {
         Scalar::Const { value, ty } => datum::text_format::output(value, ty.id, &EvalContext::default()),
         _ => written.to_owned(),

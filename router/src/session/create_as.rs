@@ -157,12 +157,14 @@ impl Session {
         }
         // The table went to the first schema of the path; the name alone might find another one.
         let schema = create.name.schema.clone().or_else(|| catalog.schemas(false).into_iter().next());
+        // Only the statement's own WITH may hold writes.
+        let mut query = (**query).clone();
         let insert = Insert {
-            with: None,
+            with: query.with.take(),
             table: ObjectName { schema, ..create.name.clone() },
             alias: None,
             columns: Vec::new(),
-            source: Some((**query).clone()),
+            source: Some(query),
             overriding: None,
             on_conflict: None,
             returning: Vec::new(),

@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{distribution, foreign_key, index, interleave, key_layout, like, locality, policy_column, sequence};
+use super::{distribution, foreign_key, index, interleave, key_layout, like, locality, policy_column, sequence, views};
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::Timing;
 use catalog::rights::Dependents;
@@ -25,17 +25,11 @@ pub const ROW_ID: &str = "rowid";
 pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()> {
     let (schema_id, _) = edit.catalog.creation_schema(&create.name)?;
     let name = &create.name.name;
-    if edit.name_taken(schema_id, name) {
-        if create.if_not_exists {
-            edit.notice(format!("relation \"{name}\" already exists, skipping"));
-            return Ok(());
-        }
-        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
+    if create.if_not_exists && edit.name_taken(schema_id, name) {
+        edit.notice(format!("relation \"{name}\" already exists, skipping"));
+        return Ok(());
     }
-    if edit.snapshot().enum_named(schema_id, name).is_some() {
-        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
-            .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
-    }
+    check_name(edit, schema_id, name)?;
     check_width(create.columns.len())?;
     let id = edit.new_id().await?;
     let mut table = TableDescriptor {
@@ -158,6 +152,18 @@ fn check_width(columns: usize) -> SqlResult<()> {
     Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, format!("tables can have at most {COLUMNS_MAX} columns")))
 }
 
+/// Refuses a name for a new table or view that a relation or a type has.
+pub fn check_name(edit: &Editor<'_>, schema_id: u32, name: &str) -> SqlResult<()> {
+    if edit.name_taken(schema_id, name) {
+        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
+    }
+    if edit.snapshot().enum_named(schema_id, name).is_some() {
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
+            .with_hint("A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type."));
+    }
+    Ok(())
+}
+
 /// Adds a column, with the sequence that SERIAL or IDENTITY makes for it.
 pub async fn add_column(
     edit: &mut Editor<'_>,
@@ -268,7 +274,7 @@ pub async fn drop_all(
 ) -> SqlResult<()> {
     let mut ids = Vec::new();
     for name in names {
-        let Some((id, _)) = edit.find_table(name)? else {
+        let Some(id) = views::find_to_drop(edit, name, None)? else {
             if if_exists {
                 edit.notice(format!("table \"{}\" does not exist, skipping", name.name));
                 continue;
@@ -283,6 +289,7 @@ pub async fn drop_all(
         }
     }
 
+    views::release(edit, views::Going::Objects(&ids), dependents).await?;
     references::release_tables(edit, &ids, dependents).await?;
     defaults::release(edit, Dropped::Relations(&ids), dependents).await?;
     for id in ids {

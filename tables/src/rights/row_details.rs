@@ -12,6 +12,7 @@ const SHOWING_VALUES: [SqlState; 4] = [
     SqlState::CHECK_VIOLATION,
     SqlState::UNIQUE_VIOLATION,
     SqlState::EXCLUSION_VIOLATION,
+    SqlState::WITH_CHECK_OPTION_VIOLATION,
 ];
 
 /// The DETAIL that the current role may see.
