@@ -108,6 +108,9 @@ impl Coordinator {
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
         assert!(!self.state.lock().tasks.is_leaf(), "only the coordinator commits");
         self.check_absences().await?;
+        if self.state.lock().weak.is_some() {
+            Box::pin(self.prepare_weak_commit()).await?;
+        }
         self.buffer_number().await?;
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
@@ -324,7 +327,11 @@ impl Coordinator {
     async fn commit_in_two_phases(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
         self.ensure_records().await?;
         for _ in 0..REFRESHES_MAX {
-            self.refresh_to_write_ts().await?;
+            if self.state.lock().weak.is_some() {
+                Box::pin(self.prove_before_decision()).await?;
+            } else {
+                self.refresh_to_write_ts().await?;
+            }
             match self.decide().await {
                 Ok(info) => return Ok(info),
                 Err(error) => {

@@ -128,10 +128,28 @@ impl Coordinator {
         }
     }
     /// Sends, and learns from the reply or the error what concerns the whole transaction.
-    pub async fn send(&self, header: Header, requests: Vec<Request>) -> Result<BatchReply, KvError> {
+    pub fn send(
+        &self,
+        header: Header,
+        requests: Vec<Request>,
+    ) -> impl Future<Output = Result<BatchReply, KvError>> {
         // A range that refuses a commit may have moved the reads without having looked at them.
         let has_reads = requests.iter().any(|r| matches!(r, Request::Refresh(_)));
         let forwarded = header.can_forward_read_ts && !has_reads;
+        self.send_and_absorb(header, requests, forwarded)
+    }
+
+    /// As `send`, for reads at a timestamp of their own: where the range moves them, the read timestamp stays.
+    pub async fn send_beside(&self, header: Header, requests: Vec<Request>) -> Result<BatchReply, KvError> {
+        self.send_and_absorb(header, requests, false).await
+    }
+
+    async fn send_and_absorb(
+        &self,
+        header: Header,
+        requests: Vec<Request>,
+        forwarded: bool,
+    ) -> Result<BatchReply, KvError> {
         let batch = BatchRequest::new(header, requests);
         let result = match self.cost.get() {
             None => self.services.sender.send(batch).await,

@@ -10,7 +10,7 @@ use crate::state::State;
 use kv::{Key, Span, Timestamp, mvcc::LockStrength, request::Refresh};
 
 /// Deferred reads of one transaction.
-const DEFERRED_MAX: usize = 32;
+pub(crate) const DEFERRED_MAX: usize = 32;
 
 impl State {
     /// Defers all reads, if each is of a key that is locked and has a buffered write.

@@ -30,6 +30,9 @@ pub enum TxnError {
     /// What was read has changed since; `retry_at` is the timestamp that a new attempt must lie above to see why.
     #[error("transaction must restart at {retry_at}: {source}")]
     Restart { retry_at: Timestamp, source: KvError },
+    /// A row or the schema has changed since a snapshot that cannot move. No new attempt at the statement helps.
+    #[error("the snapshot is too old: {source}")]
+    SnapshotTooOld { source: KvError },
     /// The commit would lie at or above the limit given by `set_commit_below`: get new descriptor leases, then restart.
     #[error("commit too late for the descriptors it used: {source}")]
     CommitTooLate { source: KvError },
@@ -86,6 +89,7 @@ impl TxnError {
     pub fn kind(&self) -> TxnErrorKind {
         match self {
             TxnError::Restart { .. }
+            | TxnError::SnapshotTooOld { .. }
             | TxnError::CommitTooLate { .. }
             | TxnError::Aborted { .. }
             | TxnError::Deadlock { .. } => TxnErrorKind::Restart,

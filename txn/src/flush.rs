@@ -211,7 +211,10 @@ impl Coordinator {
                         continue;
                     }
                     Err(KvError::ConditionFailed(failed)) => {
-                        self.state.lock().statement_reads.insert(Span::point(failed.key.clone()));
+                        let mut state = self.state.lock();
+                        if state.weak.is_none() {
+                            state.statement_reads.insert(Span::point(failed.key.clone()));
+                        }
                         KvError::ConditionFailed(failed)
                     }
                     Err(error) => error,

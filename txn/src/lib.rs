@@ -12,6 +12,7 @@
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
 //!   deferred           reads of locked rows, which the commit proves
+//!   weak               READ COMMITTED and REPEATABLE READ: snapshots, and what their commits prove
 //!   task               parts of the transaction that a cell of another region runs
 //!   cost               by region, for who asks
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
@@ -68,6 +69,7 @@ mod transaction;
 mod unlock;
 mod view;
 pub mod watch;
+mod weak;
 mod write;
 
 pub use clock::{Clock, PhysicalClock, SystemClock};
@@ -91,4 +93,5 @@ pub use state::TxnOptions;
 pub use task::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
 pub use task::{RemoteTask, TaskHost, TaskRunner, Ticket};
 pub use transaction::Transaction;
+pub use weak::{Isolation, Recheck};
 pub use write::EntryWrite;

@@ -15,7 +15,7 @@ use kv::{
 use std::sync::Arc;
 
 /// Fewer rows are locked one by one, so that a new leaseholder hears of their locks.
-const UNCHANGED_ROWS_MIN: usize = 64;
+pub(crate) const UNCHANGED_ROWS_MIN: usize = 64;
 
 /// About as many pages as a range remembers the locks of.
 const PAGES_AHEAD_MAX: usize = 500;

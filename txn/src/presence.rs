@@ -12,6 +12,7 @@ use crate::{
     read::{BatchLimits, READS_MAX},
     state::{Requirement, State},
     view::View,
+    weak::Basis,
 };
 use kv::{
     Key, KvError, Reply, Request,
@@ -76,7 +77,11 @@ impl Coordinator {
         self: &Arc<Self>,
         keys: &[Key],
         kind: PresenceKind,
+        basis: Basis,
     ) -> Result<Vec<bool>, TxnError> {
+        // A check of a weak transaction must not leave a deleter the chance to fail its commit.
+        let (kind, basis) =
+            if basis == Basis::Check { (PresenceKind::Lock, basis) } else { (kind, Basis::Serial) };
         let (mut found, written, untouched, sequence) = {
             let state = self.state.lock();
             state.usable()?;
@@ -90,8 +95,8 @@ impl Coordinator {
 
         // A follower serves only reads of sequence 0, which need not see own intents.
         let (of_written, of_untouched) = futures::future::try_join(
-            self.present_at_ranges(&written, kind, sequence),
-            self.present_at_ranges(&untouched, kind, 0),
+            self.present_at_ranges(&written, kind, View { basis, ..View::at(sequence) }),
+            self.present_at_ranges(&untouched, kind, View { basis, ..View::at(0) }),
         )
         .await?;
 
@@ -104,7 +109,7 @@ impl Coordinator {
         self: &Arc<Self>,
         keys: &[&Key],
         kind: PresenceKind,
-        sequence: u32,
+        view: View,
     ) -> Result<Vec<bool>, TxnError> {
         let mut found = Vec::with_capacity(keys.len());
         for lot in keys.chunks(READS_MAX) {
@@ -113,9 +118,7 @@ impl Coordinator {
                 .map(|&key| Request::Presence(Presence { key: key.clone(), kind: kind as i32 }))
                 .collect();
             let locking = kind == PresenceKind::Lock;
-            let reply = self
-                .read(requests, BatchLimits::default(), locking, WaitPolicy::Block, View::at(sequence))
-                .await?;
+            let reply = self.read(requests, BatchLimits::default(), locking, WaitPolicy::Block, view).await?;
 
             for reply in reply.replies {
                 let Some(Reply::Get(got)) = reply.reply else {
@@ -144,7 +147,7 @@ impl Coordinator {
         let Some(newest) = open.last().map(|r| r.sequence) else { return Ok(()) };
 
         let keys: Vec<Key> = open.iter().map(|r| r.key.clone()).collect();
-        let found = self.are_present(&keys, PresenceKind::Await).await?;
+        let found = self.are_present(&keys, PresenceKind::Await, Basis::Serial).await?;
         if let Some((missing, _)) = open.iter().zip(found).find(|(_, is_present)| !is_present) {
             return Err(missing.failure());
         }

@@ -2,15 +2,17 @@
 
 use crate::{
     TxnError,
-    coordinator::{Coordinator, REFRESHES_MAX},
+    coordinator::{Coordinator, Gate, REFRESHES_MAX},
     spans::SpanSet,
+    state::State,
     view::View,
+    weak::{Basis, Reads},
 };
 use kv::{
     BatchReply, Bytes, Header, Key, KvError, Reply, Request, Span,
     mvcc::LockStrength,
     program::Program,
-    reply::{GetReply, Row},
+    reply::{GetReply, ReplyUnion, Row},
     request::{ColumnIds, Get, Scan, WaitPolicy},
 };
 use std::sync::Arc;
@@ -282,25 +284,22 @@ impl Coordinator {
             }
         }
 
+        if let Basis::Snapshot(snapshot) = view.basis {
+            let reads = Reads { requests: &requests, limits: &limits, wait, view };
+            return Box::pin(self.read_snapshot(reads, snapshot)).await;
+        }
+
         let keys = || requests.iter().map(|r| r.span().start).collect::<Vec<Key>>();
         for _ in 0..REFRESHES_MAX {
             let error = {
-                let gate = self.enter().await;
+                // Checks go out side by side, and move the read timestamp without a refresh anyway.
+                let gate = match view.basis {
+                    Basis::Serial => self.enter().await,
+                    _ => Gate::Shared(self.read_gate.read().await),
+                };
                 let header = {
                     let state = &mut *self.state.lock();
-                    state.usable()?;
-                    if locking {
-                        requests.iter().for_each(|r| state.footprint.lock(r.span(), false));
-                    }
-                    self.check_start(state)?;
-                    let mut header = self.header_without_deadline(state, view.sequence(state), wait);
-                    if view.is_of_current_statement(state) {
-                        header.timeout_ms = state.timeout_ms()?;
-                    }
-                    header.skips_newer = limits.skips_newer;
-                    header.keys_max = limits.keys_max;
-                    header.bytes_max = limits.bytes_max;
-                    limits.values.ask(&mut header);
+                    let mut header = self.read_header(state, &requests, &limits, wait, view)?;
                     header.can_forward_read_ts = gate.may_forward(state);
                     header
                 };
@@ -326,12 +325,46 @@ impl Coordinator {
         }
         Err(self.too_many_refreshes())
     }
+
+    /// Notes the locks that a batch of reads may take, and makes its header.
+    pub fn read_header(
+        &self,
+        state: &mut State,
+        requests: &[Request],
+        limits: &BatchLimits,
+        wait: WaitPolicy,
+        view: View,
+    ) -> Result<Header, TxnError> {
+        state.usable()?;
+        requests.iter().filter(|r| r.is_write()).for_each(|r| state.footprint.lock(r.span(), false));
+        self.check_start(state)?;
+
+        let mut header = self.header_without_deadline(state, view.sequence(state), wait);
+        if view.is_of_current_statement(state) {
+            header.timeout_ms = state.timeout_ms()?;
+        }
+        if let (Basis::Check | Basis::Search, Some(txn)) = (view.basis, &mut header.txn) {
+            // Constraints hold by the order of timestamps, whatever the order in real time was.
+            txn.uncertainty_limit = txn.read_ts;
+        }
+
+        header.skips_newer = limits.skips_newer;
+        header.keys_max = limits.keys_max;
+        header.bytes_max = limits.bytes_max;
+        limits.values.ask(&mut header);
+        Ok(header)
+    }
+
     /// Keeps what was read, for a refresh.
     fn track(&self, requests: &[Request], reply: &BatchReply, wait: WaitPolicy, view: View) {
         if self.options.start.is_some() {
             return;
         }
         let state = &mut *self.state.lock();
+        if view.basis != Basis::Serial {
+            return state.track_check(requests, reply, view.basis);
+        }
+
         let reads =
             if view.is_of_current_statement(state) { &mut state.statement_reads } else { &mut state.reads };
         if wait == WaitPolicy::Skip {
@@ -342,15 +375,7 @@ impl Coordinator {
         }
 
         for (request, reply) in requests.iter().zip(&reply.replies) {
-            let mut span = request.span();
-            if let (Request::Scan(scan), Some(Reply::Scan(page))) = (request, &reply.reply)
-                && let Some(resume) = &page.resume
-            {
-                span = match scan.reverse {
-                    true => Span::new(resume.end_key(), span.end_key()),
-                    false => Span::new(span.start, resume.start.clone()),
-                };
-            }
+            let span = read_span(request, reply);
             match (request, &reply.reply) {
                 (Request::Presence(_), Some(Reply::Get(got))) if got.value.is_some() => {
                     state.statement_presences.insert(span);
@@ -361,8 +386,19 @@ impl Coordinator {
     }
 }
 
+/// The part of its span that a request has read.
+pub(crate) fn read_span(request: &Request, reply: &ReplyUnion) -> Span {
+    let span = request.span();
+    let (Request::Scan(scan), Some(Reply::Scan(page))) = (request, &reply.reply) else { return span };
+    match &page.resume {
+        None => span,
+        Some(resume) if scan.reverse => Span::new(resume.end_key(), span.end_key()),
+        Some(resume) => Span::new(span.start, resume.start.clone()),
+    }
+}
+
 /// The keys that locking reads have locked.
-fn locked_keys(requests: &[Request], reply: &BatchReply) -> Vec<(Key, LockStrength)> {
+pub(crate) fn locked_keys(requests: &[Request], reply: &BatchReply) -> Vec<(Key, LockStrength)> {
     let mut keys = Vec::with_capacity(requests.len());
     for (request, reply) in requests.iter().zip(&reply.replies) {
         match (request, &reply.reply) {

@@ -9,7 +9,7 @@ use kv::{
 };
 
 /// Spans of one batch.
-const REFRESH_SPANS_MAX: usize = 256;
+pub(crate) const REFRESH_SPANS_MAX: usize = 256;
 
 impl Coordinator {
     /// Does what can be done about an error, so that the request can be sent again.
@@ -36,7 +36,9 @@ impl Coordinator {
     /// `Restart` with `cause` if something that was read has changed since.
     pub async fn refresh_to(&self, at: Timestamp, cause: KvError) -> Result<(), TxnError> {
         let _alone = self.read_gate.write().await;
-        self.refresh_tasks(at).await?;
+        if self.state.lock().weak.as_ref().is_none_or(|weak| weak.is_committing) {
+            self.refresh_tasks(at).await?;
+        }
         let at = at.max(self.state.lock().read_ts);
         let (refreshes, header) = {
             let mut state = self.state.lock();
@@ -79,7 +81,7 @@ impl Coordinator {
         state.write_ts.forward(at);
         Ok(())
     }
-    async fn refresh_lot(&self, header: &kv::Header, requests: Vec<Request>) -> Result<(), KvError> {
+    pub async fn refresh_lot(&self, header: &kv::Header, requests: Vec<Request>) -> Result<(), KvError> {
         let mut todo = requests;
         while !todo.is_empty() {
             let reply = self.send(header.clone(), todo.clone()).await?;

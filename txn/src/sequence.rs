@@ -9,6 +9,8 @@ pub struct Savepoint {
     pub(crate) sequence: u32,
     /// Names the locks that a rollback to it frees; `None`: it keeps them.
     pub(crate) layer: Option<u64>,
+    /// The number of the statement in which it was set.
+    pub(crate) statement: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -53,7 +55,7 @@ impl Sequences {
         self.read_at = Some(self.last);
     }
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint { sequence: self.last, layer: None }
+        Savepoint { sequence: self.last, layer: None, statement: 0 }
     }
     /// All writes since the savepoint count as never written.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {

@@ -8,6 +8,7 @@ use crate::{
     settle::Decision,
     spans::SpanSet,
     task::Tasks,
+    weak::WeakState,
 };
 use kv::{BatchReply, Bytes, KvError, Timestamp, Txn, TxnId, mvcc::LockStrength, request::Refresh};
 use tokio::time::{Duration, Instant};
@@ -91,6 +92,8 @@ pub(crate) struct State {
     pub statement_presences: SpanSet,
     /// Keys that were read at a timestamp of their own, the oldest first: see `deferred`.
     pub deferred: Vec<(kv::Key, Timestamp)>,
+    /// `None`: the transaction is serializable.
+    pub weak: Option<Box<WeakState>>,
     /// Parts that were handed out to be scanned at the same time.
     pub scan_parts: usize,
     /// Whether all cells know the strengths below `Exclusive`.
@@ -131,9 +134,10 @@ impl State {
             presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             statement_presences: SpanSet::new(READ_SPANS_BYTES_MAX),
             deferred: Vec::new(),
+            weak: None,
             scan_parts: 0,
             has_weak_locks: false,
-            statement_start: Savepoint { sequence: 0, layer: None },
+            statement_start: Savepoint { sequence: 0, layer: None, statement: 0 },
             statement: 0,
             footprint: Footprint::default(),
             heartbeats: false,
@@ -225,7 +229,8 @@ impl State {
     }
 
     pub fn read_spans(&self) -> Vec<kv::Span> {
-        self.reads.iter().chain(self.statement_reads.iter()).collect()
+        let looked = self.weak.iter().flat_map(|weak| weak.looked.iter());
+        self.reads.iter().chain(self.statement_reads.iter()).chain(looked).collect()
     }
     pub fn rollback_to(&mut self, savepoint: Savepoint) {
         self.buffer.truncate_after(savepoint.sequence);
@@ -243,6 +248,7 @@ impl State {
             .iter()
             .all(|set| set.is_empty())
             && !self.tasks.have_read()
+            && self.weak.as_ref().is_none_or(|weak| weak.looked.is_empty())
     }
     /// Learns from a reply how far the writes were pushed, and the reads moved.
     pub fn absorb(&mut self, reply: &BatchReply, forwarded: bool) {

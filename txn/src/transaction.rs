@@ -7,6 +7,7 @@ use crate::{
     coordinator::Coordinator,
     read::Values,
     view::{KeptValues, Owner, View},
+    weak::{Basis, Isolation, KeptSnapshot},
 };
 use futures::future::BoxFuture;
 use kv::{
@@ -15,21 +16,29 @@ use kv::{
 };
 use std::sync::Arc;
 
-/// A serializable transaction. Clones are handles of the same one; when the last is dropped without an end, it is rolled
+/// A transaction, serializable unless `with_isolation` says otherwise. Clones are handles of the same one; when the last is dropped without an end, it is rolled
 /// back in the background.
 ///
 /// Cancellation: dropping the future of a read is harmless. Dropping a `flush` (or a write that flushes) leaves the
 /// transaction usable for `rollback` and `rollback_to` only. After a dropped `commit`, `settle` finds the outcome.
 #[derive(Clone)]
 pub struct Transaction {
-    inner: Arc<Coordinator>,
-    view: View,
+    pub(crate) inner: Arc<Coordinator>,
+    pub(crate) view: View,
+    pub(crate) isolation: Isolation,
     _kept: Option<Arc<KeptValues>>,
+    pub(crate) kept_snapshot: Option<Arc<KeptSnapshot>>,
 }
 
 impl Transaction {
     pub(crate) fn new(inner: Arc<Coordinator>) -> Transaction {
-        Transaction { inner, view: View::default(), _kept: None }
+        Transaction {
+            inner,
+            view: View::default(),
+            isolation: Isolation::default(),
+            _kept: None,
+            kept_snapshot: None,
+        }
     }
 
     /// A handle whose reads see what was written until now, and nothing later. No restart of a statement forgets them. It must
@@ -51,7 +60,9 @@ impl Transaction {
     fn with_view(&self, sequence: u32, owner: Owner) -> Transaction {
         Transaction {
             inner: self.inner.clone(),
-            view: View { sequence: Some(sequence), owner },
+            view: View { sequence: Some(sequence), owner, basis: self.view.basis },
+            isolation: self.isolation,
+            kept_snapshot: self.kept_snapshot.clone(),
             _kept: (sequence > 0).then(|| Arc::new(KeptValues::new(self.inner.clone(), sequence))),
         }
     }
@@ -89,9 +100,9 @@ impl Transaction {
     pub fn start_ts(&self) -> Timestamp {
         self.inner.start_ts
     }
-    /// All reads are as of this; it moves up when a refresh allows.
+    /// The reads of this handle are as of this; it moves up when a refresh allows.
     pub fn read_ts(&self) -> Timestamp {
-        self.inner.state.lock().read_ts
+        self.snapshot_ts().unwrap_or_else(|| self.inner.state.lock().read_ts)
     }
     /// Where the transaction would commit now; after its commit, where it did.
     pub fn write_ts(&self) -> Timestamp {
@@ -212,6 +223,9 @@ impl Transaction {
         strength: LockStrength,
         page_rows: u64,
     ) -> Result<(), TxnError> {
+        if self.snapshot_ts().is_some() {
+            return Ok(()); // a newer row costs a snapshot no refresh
+        }
         self.inner.lock_ahead(rest, strength, page_rows).await?;
         self.refresh("others have written among the rows that it has read").await
     }
@@ -224,7 +238,7 @@ impl Transaction {
     /// Which keys have a value, after all own writes including those of the current statement. The transaction commits only
     /// where the answers still hold. It does not conflict with writers that overwrite a value.
     pub async fn hold_present(&self, keys: &[Key], hold: Hold) -> Result<Vec<bool>, TxnError> {
-        self.inner.are_present(keys, hold.into()).await
+        self.inner.are_present(keys, hold.into(), self.view.basis).await
     }
 
     /// Which keys have a value; the values stay where they are. With `lock`, locks all of them against other writers first.
@@ -379,6 +393,11 @@ impl Transaction {
         let mut state = self.inner.state.lock();
         state.begin_statement();
         state.start_deadline();
+        if self.is_weak() && !(self.isolation == Isolation::RepeatableRead && self.is_read_only()) {
+            let clock = &self.inner.services.clock;
+            let now = clock.now();
+            state.begin_weak_statement(now.to_timestamp(), clock.uncertainty_limit(now));
+        }
     }
     /// Flushes; reads of the same statement then see all that was written until now (constraint checks at its end).
     pub async fn step(&self) -> Result<(), TxnError> {
@@ -407,6 +426,9 @@ impl Transaction {
             state.rollback_to(start);
             state.statement_reads.clear();
             state.statement_presences.clear();
+            if let Some(weak) = &mut state.weak {
+                weak.forget_statements(state.statement);
+            }
             state.usable()?;
         }
 
@@ -415,7 +437,13 @@ impl Transaction {
             // That costs nothing, and at `retry_at` a distant session would read what has changed again already.
             at.forward(self.inner.services.clock.now().to_timestamp());
         }
-        self.inner.refresh_to(at, source).await
+        self.inner.refresh_to(at, source).await?;
+
+        if self.is_weak() {
+            let now = self.inner.services.clock.now().to_timestamp();
+            self.inner.state.lock().renew_snapshot(now);
+        }
+        Ok(())
     }
     /// Moves all reads up to the present if what was read is unchanged; without reads that costs nothing.
     ///
@@ -425,6 +453,10 @@ impl Transaction {
         if self.inner.options.start.is_some() {
             return Ok(()); // it reads the past on purpose
         }
+        if matches!(self.view.basis, Basis::Snapshot(_)) {
+            // A statement's snapshot is its present, and that of a transaction must stay.
+            return if self.isolation == Isolation::ReadCommitted { Ok(()) } else { Err(self.retry(reason)) };
+        }
         let at = self.inner.services.clock.now().to_timestamp();
         let cause = TxnRetry { retry_at: at, reason: reason.to_owned(), key: Key::new() };
         self.inner.refresh_to(at, KvError::TxnRetry(cause)).await
@@ -433,6 +465,9 @@ impl Transaction {
     /// Waits until the transaction's uncertainty has passed, and reads at its end from then on: no value can move the read
     /// timestamp any more. Does nothing unless the transaction is read-only and has not read yet.
     pub async fn outwait_uncertainty(&self) {
+        if self.is_read_only() && self.inner.outwait_snapshot().await {
+            return;
+        }
         let limit = self.inner.state.lock().uncertainty_limit;
         let may_move = || self.is_read_only() && self.inner.state.lock().read_spans().is_empty();
         if !may_move() {
@@ -457,7 +492,7 @@ impl Transaction {
     /// A cheaper savepoint for work that is tried again, and wants the same rows then.
     pub fn savepoint_keeping_locks(&self) -> Savepoint {
         let mut state = self.inner.state.lock();
-        let savepoint = state.sequences.savepoint();
+        let savepoint = Savepoint { statement: state.statement, ..state.sequences.savepoint() };
         state.buffer.mark_savepoint(savepoint.sequence);
         savepoint
     }
@@ -468,6 +503,9 @@ impl Transaction {
     pub fn rollback_to(&self, savepoint: Savepoint) -> Result<(), TxnError> {
         let mut state = self.inner.state.lock();
         state.rollback_to(savepoint);
+        if let Some(weak) = &mut state.weak {
+            weak.forget_statements(savepoint.statement + 1);
+        }
         state.usable()?;
         if let Some(layer) = savepoint.layer {
             self.inner.unlock_since(&mut state, layer);
@@ -509,6 +547,9 @@ impl Transaction {
             &mut state.statement_presences,
         ] {
             set.subtract(&exclusive);
+        }
+        if let Some(weak) = &mut state.weak {
+            weak.forget_reads(&exclusive);
         }
     }
 

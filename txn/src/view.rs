@@ -3,7 +3,7 @@
 //! A cursor keeps the sequence number of its declaration. It may read while other statements run; a restart of those must not
 //! forget its reads, and their deadlines do not concern it.
 
-use crate::{coordinator::Coordinator, state::State};
+use crate::{coordinator::Coordinator, state::State, weak::Basis};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -11,6 +11,7 @@ pub(crate) struct View {
     /// Own writes up to it are seen; `None`: those that the current statement sees.
     pub sequence: Option<u32>,
     pub owner: Owner,
+    pub basis: Basis,
 }
 
 /// The statement whose restart also restarts a read.
@@ -25,7 +26,7 @@ pub(crate) enum Owner {
 impl View {
     /// A read of the current statement that sees own writes up to `sequence`.
     pub fn at(sequence: u32) -> View {
-        View { sequence: Some(sequence), owner: Owner::Current }
+        View { sequence: Some(sequence), ..View::default() }
     }
 
     pub fn sequence(self, state: &State) -> u32 {

@@ -7,7 +7,7 @@ use crate::{
     flush::Due,
     read::Values,
     state::Requirement,
-    view::View,
+    weak::Basis,
 };
 use kv::{
     Bytes, Key, KvError,
@@ -36,7 +36,8 @@ pub enum EntryWrite<'a> {
 
 impl Coordinator {
     pub async fn write(self: &Arc<Self>, key: Key, kind: WriteKind, tag: u64) -> Result<(), TxnError> {
-        let due = self.buffer(|buffer, sequence| buffer.push(BufferedWrite { key, kind, sequence, tag }))?;
+        let write = |sequence| BufferedWrite { key: key.clone(), kind, sequence, tag };
+        let due = self.buffer(&key, |buffer, sequence| buffer.push(write(sequence)))?;
         self.attend_to(due).await
     }
 
@@ -49,7 +50,7 @@ impl Coordinator {
             EntryWrite::InsertNew(value, tag) => (insert(value), Some(Check::WhenSent), tag),
         };
 
-        self.buffer(|buffer, sequence| {
+        self.buffer(key, |buffer, sequence| {
             let write = BlockWrite { key, sequence, action };
             if buffer.is_packed() {
                 return buffer.packed.append(write, check, tag);
@@ -64,14 +65,18 @@ impl Coordinator {
         })
     }
 
-    fn buffer(&self, push: impl FnOnce(&mut WriteBuffer, u32)) -> Result<Due, TxnError> {
+    fn buffer(&self, key: &[u8], push: impl FnOnce(&mut WriteBuffer, u32)) -> Result<Due, TxnError> {
         if self.is_read_only() {
             return Err(TxnError::ReadOnly);
         }
 
         let state = &mut *self.state.lock();
         state.usable()?;
-        push(&mut state.buffer, state.sequences.next());
+        let sequence = state.sequences.next();
+        push(&mut state.buffer, sequence);
+        if let Some(weak) = &mut state.weak {
+            weak.note_write(key, sequence);
+        }
         Ok(self.after_write(state))
     }
 
@@ -120,9 +125,14 @@ impl Coordinator {
             (open, sequence)
         };
         let keys: Vec<Key> = open.iter().map(|a| a.key.clone()).collect();
-        let found = self
-            .get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, View::at(sequence), Values::None)
-            .await?;
+        let view = self.state.lock().check_view(sequence);
+        if view.basis != Basis::Serial {
+            let mut places = keys.clone();
+            places.extend(self.state.lock().buffer.conditions().map(|write| write.key.clone()));
+            Box::pin(self.lock_everywhere(places)).await?;
+        }
+        let found =
+            self.get_at_ranges(&keys, LockStrength::None, WaitPolicy::Block, view, Values::None).await?;
         let taken = open.drain(..).zip(found).find(|(_, reply)| reply.value.is_some());
         match taken {
             Some((Requirement { key, tag, .. }, _)) => Err(TxnError::ConditionFailed { tag, key }),
@@ -164,6 +174,7 @@ impl Coordinator {
             open.iter().filter_map(before).collect()
         };
         let certain: Vec<u32> = found.keys().copied().collect();
+        let view = self.state.lock().check_view(sequence);
 
         // The value that is in the way of a new row stays where it is.
         for values in [Values::None, Values::All] {
@@ -171,15 +182,8 @@ impl Coordinator {
             let unknown = open.iter().filter(|w| is_new(w) == (values == Values::None));
             let unknown = unknown.filter(|w| !found.contains_key(&w.sequence));
             let (writes, keys): (Vec<u32>, Vec<Key>) = unknown.map(|w| (w.sequence, w.key.clone())).unzip();
-            let read = self
-                .get_at_ranges(
-                    &keys,
-                    LockStrength::NoKeyUpdate,
-                    WaitPolicy::Block,
-                    View::at(sequence),
-                    values,
-                )
-                .await?;
+            let read =
+                self.get_at_ranges(&keys, LockStrength::NoKeyUpdate, WaitPolicy::Block, view, values).await?;
             found.extend(writes.into_iter().zip(read.into_iter().map(|reply| reply.value)));
         }
         for write in open {

@@ -18,6 +18,7 @@ use crate::{
     sequence::Sequences,
     state::{Phase, State},
     view::View,
+    weak::Basis,
 };
 use futures::future::BoxFuture;
 use kv::{
@@ -86,6 +87,10 @@ impl Coordinator {
             self.flush().await?;
         }
 
+        if let Basis::Snapshot(snapshot) = view.basis {
+            return Box::pin(self.read_snapshot_by_task(task, view, snapshot)).await;
+        }
+
         let mut gate = self.read_gate.read().await;
         let Some(reply) = self.send_reading(&task, view).await? else { return Ok(None) };
         let at = reply.reads.read_ts;
@@ -114,13 +119,16 @@ impl Coordinator {
     }
 
     /// `None`: no cell has completed the task.
-    async fn send_reading(&self, task: &ReadingTask, view: View) -> Result<Option<TaskReply>, TxnError> {
+    pub async fn send_reading(&self, task: &ReadingTask, view: View) -> Result<Option<TaskReply>, TxnError> {
         let (header, read_sequence) = {
-            let state = self.state.lock();
+            let mut state = self.state.lock();
             state.usable()?;
             self.check_start(&state)?;
             let left_ms = if view.is_of_current_statement(&state) { state.timeout_ms()? } else { 0 };
-            let header = self.header_without_deadline(&state, state.sequences.last(), WaitPolicy::Block);
+            let mut header = self.header_without_deadline(&state, state.sequences.last(), WaitPolicy::Block);
+            if let Basis::Snapshot(snapshot) = view.basis {
+                state.aim_at(snapshot, &mut header);
+            }
             let timeout_ms = if left_ms == 0 { TIMEOUT_MS } else { left_ms.min(TIMEOUT_MS) };
             (Header { timeout_ms, ..header }, view.sequence(&state))
         };

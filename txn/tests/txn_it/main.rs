@@ -27,6 +27,7 @@ mod tasks;
 mod travel;
 mod turns;
 mod watch;
+mod weak;
 
 use faults::Faults;
 use kv::{DomicileId, Key, key};

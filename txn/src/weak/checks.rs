@@ -1,0 +1,123 @@
+//! The reads by which a weakly isolated statement keeps constraints. They see the present, whatever its snapshot is.
+//!
+//! They lock where SERIALIZABLE would only prove, so that a rival waits and then meets the constraint, instead of failing a commit.
+
+use super::{
+    Basis, Isolation,
+    proofs::{Kind, Origin},
+};
+use crate::{
+    TxnError, Values,
+    coordinator::Coordinator,
+    read::{READS_MAX, read_span},
+    state::State,
+    view::View,
+};
+use kv::{
+    BatchReply, Key, KvError, Request, Span, Timestamp,
+    error::TxnRetry,
+    key,
+    mvcc::LockStrength,
+    request::{Refresh, WaitPolicy},
+};
+use std::sync::Arc;
+
+impl State {
+    /// The view of a check that sees own writes up to `sequence`.
+    pub(crate) fn check_view(&self, sequence: u32) -> View {
+        let basis = if self.weak.is_some() { Basis::Check } else { Basis::Serial };
+        View { basis, ..View::at(sequence) }
+    }
+
+    /// Notes what a check has read at the read timestamp.
+    pub(crate) fn track_check(&mut self, requests: &[Request], reply: &BatchReply, basis: Basis) {
+        self.note_locks(requests, reply, self.read_ts);
+        let Some(weak) = &mut self.weak else { return };
+
+        let origin = Origin { at: self.read_ts, statement: self.statement };
+        let kind = if basis == Basis::Search { Kind::Search } else { Kind::Value };
+        for (request, reply) in requests.iter().zip(&reply.replies) {
+            match (request, &reply.reply) {
+                // The parent may be moving to the region that is asked next.
+                (Request::Presence(_), Some(kv::Reply::Get(got))) if got.value.is_none() => {
+                    weak.looked.insert(request.span());
+                }
+                (Request::Get(get), _) if weak.proofs.has_value_of(&get.key) => {}
+                (Request::Get(_) | Request::Scan(_), _) => {
+                    let span = read_span(request, reply);
+                    weak.proofs.add_span(kind, span.clone(), origin);
+                    weak.looked.insert(span);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Begins a statement. Its checks and writes lie at the present, unless that would take a refresh.
+    pub(crate) fn begin_weak_statement(&mut self, now: Timestamp, uncertainty_limit: Timestamp) {
+        let Some(weak) = &mut self.weak else { return };
+        weak.looked.clear();
+        self.scan_parts = 0;
+        self.uncertainty_limit.forward(uncertainty_limit);
+        if self.may_forward() {
+            self.read_ts.forward(now);
+            self.write_ts.forward(now);
+        }
+    }
+}
+
+impl Coordinator {
+    /// See `Transaction::look_at_present`.
+    pub(super) async fn look_at_present(&self) -> Result<(), TxnError> {
+        {
+            let state = &mut *self.state.lock();
+            let Some(weak) = &mut state.weak else { return Ok(()) };
+            weak.looked.clear();
+            state.write_ts.forward(self.services.clock.now().to_timestamp());
+        }
+        self.refresh_to_write_ts().await
+    }
+
+    /// See `Transaction::lock_everywhere`.
+    pub(crate) async fn lock_everywhere(self: &Arc<Self>, mut keys: Vec<Key>) -> Result<(), TxnError> {
+        keys.sort_unstable();
+        keys.dedup();
+
+        // The place of an entry is its domicile, and all that follows is the same in each.
+        let name = |key: &Key| key.slice(key::domicile_of(key).map_or(0, |_| size_of::<u32>())..);
+        let mut named = std::collections::BTreeSet::new();
+        let (first, others): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|key| named.insert(name(key)));
+
+        let view = {
+            let state = self.state.lock();
+            state.check_view(state.sequences.last())
+        };
+        for lot in first.chunks(READS_MAX).chain(others.chunks(READS_MAX)) {
+            self.get_at_ranges(lot, LockStrength::NoKeyUpdate, WaitPolicy::Block, view, Values::None).await?;
+        }
+        Ok(())
+    }
+
+    /// See `Transaction::require_seen`.
+    pub(super) async fn require_seen(&self, keys: &[Key]) -> Result<(), TxnError> {
+        let (refreshes, at) = {
+            let state = &mut *self.state.lock();
+            let weak = state.weak.as_mut().filter(|weak| weak.level == Isolation::RepeatableRead);
+            let Some(from) = weak.and_then(|weak| weak.snapshots.newest()).map(|snapshot| snapshot.at) else {
+                return Ok(());
+            };
+
+            let stored = keys.iter().filter(|key| state.buffer.value_at(key, u32::MAX).is_none());
+            let refresh = |key: &Key| Refresh { span: Span::point(key.clone()), from, presence_only: false };
+            (stored.map(refresh).collect::<Vec<_>>(), state.read_ts)
+        };
+
+        if self.are_unchanged(&refreshes, at).await? {
+            return Ok(());
+        }
+        let reason = "a row that the statement has met is newer than the snapshot".to_owned();
+        Err(TxnError::SnapshotTooOld {
+            source: KvError::TxnRetry(TxnRetry { retry_at: at, reason, key: Key::new() }),
+        })
+    }
+}

@@ -1,0 +1,221 @@
+//! Snapshots: the timestamps at which queries read, apart from the transaction's read timestamp.
+//!
+//! ```text
+//! open     the client has seen nothing of it: an uncertain value moves it, or restarts its statement
+//! fixed    the client has seen rows, or its statement has ended: whatever lies above it is not seen
+//! ```
+//! A fixed snapshot has no uncertainty, so nobody can fail its reads. It may then miss a commit that was acknowledged through
+//! another router just before it was taken, by as much as the clocks really differ.
+
+use super::Isolation;
+use crate::{
+    TxnError,
+    coordinator::Coordinator,
+    spans::SpanSet,
+    state::{READ_SPANS_BYTES_MAX, State},
+};
+use kv::{Header, Key, KvError, Timestamp, error::TxnRetry, request::Refresh};
+use std::{collections::BTreeMap, sync::Arc};
+
+/// How a handle reads a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SnapshotView {
+    pub(super) number: u64,
+    /// The snapshot must not lie below it: indexes have no entries of the time before they were built.
+    pub(super) since: Timestamp,
+    /// See `Transaction::follow_rows`.
+    pub(super) follows: bool,
+}
+
+pub(super) struct Snapshot {
+    pub at: Timestamp,
+    /// It stays over the restarts of a statement, so that they come to an end.
+    pub uncertainty_limit: Timestamp,
+    pub is_fixed: bool,
+    /// A read has failed because it could not move. The error may still be on its way behind rows.
+    pub failure: Option<TxnError>,
+    /// A move proves them. The commit does not.
+    pub reads: SpanSet,
+    handles: usize,
+}
+
+/// The newest snapshot, and older ones that cursors keep. Only the newest can be open.
+#[derive(Default)]
+pub(super) struct Snapshots {
+    all: BTreeMap<u64, Snapshot>,
+    newest: u64,
+}
+
+impl Snapshots {
+    pub fn newest(&mut self) -> Option<&mut Snapshot> {
+        self.all.get_mut(&self.newest)
+    }
+
+    pub fn open(&mut self) -> Option<&mut Snapshot> {
+        self.newest().filter(|snapshot| !snapshot.is_fixed)
+    }
+
+    /// The number of the snapshot for a query that begins now.
+    pub fn take(&mut self, level: Isolation, at: Timestamp, uncertainty_limit: Timestamp) -> u64 {
+        if self.newest().is_some_and(|newest| !newest.is_fixed || level == Isolation::RepeatableRead) {
+            return self.newest;
+        }
+
+        self.all.retain(|_, snapshot| snapshot.handles > 0);
+        self.newest += 1;
+        let reads = SpanSet::new(READ_SPANS_BYTES_MAX);
+        let snapshot = Snapshot { at, uncertainty_limit, is_fixed: false, failure: None, reads, handles: 0 };
+        self.all.insert(self.newest, snapshot);
+        self.newest
+    }
+}
+
+impl State {
+    pub(super) fn snapshot(&mut self, view: SnapshotView) -> &mut Snapshot {
+        let snapshot = self.weak.as_mut().and_then(|weak| weak.snapshots.all.get_mut(&view.number));
+        snapshot.expect("a handle keeps its snapshot")
+    }
+
+    /// Makes a batch read the snapshot, and returns its timestamp.
+    pub(crate) fn aim_at(&mut self, view: SnapshotView, header: &mut Header) -> Timestamp {
+        let snapshot = self.snapshot(view);
+        if let Some(txn) = &mut header.txn {
+            txn.read_ts = snapshot.at;
+            txn.write_ts.forward(snapshot.at);
+            txn.uncertainty_limit = if snapshot.is_fixed { snapshot.at } else { snapshot.uncertainty_limit };
+        }
+        snapshot.at
+    }
+
+    /// Lets the next attempt at a statement read at the present, unless the snapshot is fixed.
+    pub(crate) fn renew_snapshot(&mut self, now: Timestamp) {
+        let Some(weak) = &mut self.weak else { return };
+        let at = now.max(self.read_ts).max(weak.locked_at);
+        if let Some(snapshot) = weak.snapshots.open() {
+            snapshot.at.forward(at);
+            snapshot.reads.clear();
+            snapshot.failure = None;
+        }
+    }
+}
+
+/// Keeps a snapshot for the handles that read it.
+pub(crate) struct KeptSnapshot {
+    of: Arc<Coordinator>,
+    view: SnapshotView,
+}
+
+impl KeptSnapshot {
+    pub(super) fn new(of: Arc<Coordinator>, view: SnapshotView) -> KeptSnapshot {
+        of.state.lock().snapshot(view).handles += 1;
+        KeptSnapshot { of, view }
+    }
+}
+
+impl Drop for KeptSnapshot {
+    fn drop(&mut self) {
+        self.of.state.lock().snapshot(self.view).handles -= 1;
+    }
+}
+
+impl Coordinator {
+    /// Moves a snapshot up to `at` if what was read of it is the same there, and says whether it is there now.
+    async fn try_to_move(&self, view: SnapshotView, at: Timestamp) -> Result<bool, TxnError> {
+        let _alone = self.read_gate.write().await;
+        let refreshes: Vec<_> = {
+            let mut state = self.state.lock();
+            let snapshot = state.snapshot(view);
+            if snapshot.at >= at {
+                return Ok(true);
+            }
+            snapshot
+                .reads
+                .iter()
+                .map(|span| Refresh { span, from: snapshot.at, presence_only: false })
+                .collect()
+        };
+
+        let is_unchanged = self.are_unchanged(&refreshes, at).await?;
+        if is_unchanged {
+            self.state.lock().snapshot(view).at.forward(at);
+        }
+        Ok(is_unchanged)
+    }
+
+    /// Moves a snapshot up to `at`.
+    ///
+    /// # Errors
+    /// What was read has changed: `Restart` with `cause`, or `SnapshotTooOld` if the snapshot is fixed.
+    pub(super) async fn move_snapshot(
+        &self,
+        view: SnapshotView,
+        at: Timestamp,
+        cause: KvError,
+    ) -> Result<(), TxnError> {
+        if self.try_to_move(view, at).await? { Ok(()) } else { Err(self.give_up(view, at, cause)) }
+    }
+
+    /// The error of a read that the snapshot cannot answer.
+    pub(super) fn give_up(&self, view: SnapshotView, retry_at: Timestamp, source: KvError) -> TxnError {
+        let mut state = self.state.lock();
+        let snapshot = state.snapshot(view);
+        if snapshot.is_fixed {
+            return TxnError::SnapshotTooOld { source };
+        }
+        snapshot.failure.insert(TxnError::Restart { retry_at, source }).clone()
+    }
+
+    /// Deals with a value that may have been committed before the snapshot was taken, so that the read can be sent again.
+    pub(super) async fn pass_uncertain(
+        &self,
+        view: SnapshotView,
+        value_ts: Timestamp,
+        cause: KvError,
+    ) -> Result<(), TxnError> {
+        if self.state.lock().snapshot(view).is_fixed {
+            return Ok(());
+        }
+
+        // Beside busy writers, a move to the value alone would meet the next one.
+        self.services.clock.reach(value_ts).await;
+        let limit = self.state.lock().snapshot(view).uncertainty_limit;
+        let at = self.services.clock.now().to_timestamp().min(limit).max(value_ts);
+        match self.move_snapshot(view, at, cause).await {
+            Err(TxnError::SnapshotTooOld { .. }) => Ok(()),
+            moved => moved,
+        }
+    }
+
+    /// Moves a snapshot above the descriptors that its reader goes by.
+    pub(super) async fn catch_up(&self, view: SnapshotView) -> Result<(), TxnError> {
+        if self.state.lock().snapshot(view).at >= view.since {
+            return Ok(());
+        }
+
+        let reason = "the schema has changed since the snapshot was taken".to_owned();
+        let cause = KvError::TxnRetry(TxnRetry { retry_at: view.since, reason, key: Key::new() });
+        Box::pin(self.move_snapshot(view, view.since, cause)).await
+    }
+
+    /// See `Transaction::outwait_uncertainty`. Says whether the transaction has a snapshot.
+    pub(crate) async fn outwait_snapshot(&self) -> bool {
+        let (number, limit) = {
+            let mut state = self.state.lock();
+            let Some(snapshots) = state.weak.as_mut().map(|weak| &mut weak.snapshots) else { return false };
+            let number = snapshots.newest;
+            match snapshots.newest() {
+                Some(snapshot) if snapshot.reads.is_empty() => (number, snapshot.uncertainty_limit),
+                other => return other.is_some(),
+            }
+        };
+        self.services.clock.reach(limit).await;
+
+        let _alone = self.read_gate.write().await;
+        let mut state = self.state.lock();
+        let snapshot = state.weak.as_mut().and_then(|weak| weak.snapshots.all.get_mut(&number));
+        if let Some(snapshot) = snapshot.filter(|snapshot| snapshot.reads.is_empty()) {
+            snapshot.at.forward(limit);
+        }
+        true
+    }
+}

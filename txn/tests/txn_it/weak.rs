@@ -1,0 +1,121 @@
+//! READ COMMITTED and REPEATABLE READ against real cells: uncertain values, and locks that are lost.
+
+use crate::{
+    bytes,
+    cells::Cells,
+    faults::Faults,
+    presence::{begin, parent, with_parent},
+    row,
+};
+use kv::{
+    Request, Span, Timestamp,
+    mvcc::LockStrength,
+    request::{AdminTransferLease, WaitPolicy},
+};
+use txn::{Db, Hold, Isolation, ScanOptions, Transaction, TxnError};
+
+/// Begins a statement, and gives the handle with which it reads.
+fn statement(txn: &Transaction) -> Transaction {
+    txn.fix_snapshot();
+    txn.begin_statement();
+    txn.clone().at_snapshot(Timestamp::ZERO)
+}
+
+async fn move_lease(db: &Db) {
+    for target_store in [1, 2] {
+        let transfer = AdminTransferLease { key: parent(), target_store };
+        db.send(vec![Request::AdminTransferLease(transfer)], 30_000).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_uncertain_value_restarts_an_open_snapshot_and_is_unseen_by_a_fixed_one() {
+    let cells = Cells::start(&[16], 250_000_000).await;
+    let db = cells.db();
+    let set_both = async |value| {
+        for n in [1, 2] {
+            db.put(row(16, n), bytes(value)).await.unwrap();
+        }
+    };
+    set_both(0).await;
+
+    let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
+    let query = statement(&txn);
+    query.get(row(16, 1)).await.unwrap();
+    set_both(1).await;
+    let error = query.get(row(16, 2)).await.unwrap_err();
+    assert!(txn.show_snapshot().is_err(), "no row may leave behind the failure");
+
+    txn.restart_statement(error).await.unwrap();
+    assert_eq!(query.get(row(16, 1)).await.unwrap(), Some(bytes(1)));
+    txn.show_snapshot().unwrap();
+    set_both(2).await;
+    assert_eq!(query.get(row(16, 2)).await.unwrap(), Some(bytes(1)));
+    assert_eq!(statement(&txn).get(row(16, 2)).await.unwrap(), Some(bytes(2)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_survives_a_change_of_leaseholder() {
+    let (_cells, db) = with_parent().await;
+    let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
+    statement(&txn).get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    move_lease(&db).await;
+
+    assert!(begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
+    statement(&txn).put(parent(), bytes(1)).await.unwrap();
+    txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_lock_fails_every_way_to_commit() {
+    // The rows that are locked, and how many of them are written.
+    for (locked, written) in [(1, 1), (1, 0), (3, 1), (2_000, 2_000), (2_000, 1), (2_000, 0)] {
+        let (cells, db) = with_parent().await;
+        let filler = begin(&db);
+        for n in 1..=locked {
+            filler.put(row(16, n), bytes(0)).await.unwrap();
+        }
+        filler.commit().await.unwrap();
+
+        let faults = Faults::new(cells.transport(), 1, 0, 0);
+        let txn = begin(&cells.db_over(faults.clone())).with_isolation(Isolation::ReadCommitted);
+        let options = ScanOptions { lock: LockStrength::Exclusive, ..Default::default() };
+        let page = statement(&txn).scan(Span::new(row(16, 0), row(16, 5_000)), options).await.unwrap();
+        assert_eq!(page.rows.len() as u64, locked);
+        for n in 1..=written {
+            txn.put(row(16, n), bytes(1)).await.unwrap();
+        }
+
+        *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(_))));
+        move_lease(&db).await;
+        db.put(parent(), bytes(7)).await.unwrap();
+        *faults.filter.lock() = None;
+
+        tokio::time::advance(std::time::Duration::from_millis(1)).await;
+        txn.begin_statement();
+        let ended = txn.commit().await;
+        assert!(matches!(ended, Err(TxnError::Restart { .. })), "{locked}, {written}: {ended:?}");
+        assert_eq!(db.get(parent()).await.unwrap(), Some(bytes(7)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_child_that_has_lost_its_lock_does_not_outlive_its_parent() {
+    let (cells, db) = with_parent().await;
+    let faults = Faults::new(cells.transport(), 1, 0, 0);
+    let child = begin(&cells.db_over(faults.clone())).with_isolation(Isolation::ReadCommitted).for_checks();
+    child.begin_statement();
+    child.put(row(17, 1), bytes(1)).await.unwrap();
+    assert_eq!(child.hold_present(&[parent()], Hold::Prove).await.unwrap(), [true]);
+
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Presence(_))));
+    move_lease(&db).await;
+    let remover = begin(&db);
+    remover.scan(Span::new(row(17, 0), row(17, 9)), ScanOptions::default()).await.unwrap();
+    remover.delete(parent()).await.unwrap();
+    remover.commit().await.unwrap();
+    *faults.filter.lock() = None;
+
+    assert!(child.commit().await.is_err());
+    assert_eq!(db.get(row(17, 1)).await.unwrap(), None);
+}
