@@ -4,13 +4,14 @@
 
 use crate::{
     cluster::{GLOBAL, HIDDEN, OPEN, Process},
+    planted::Planted,
     programs::{self, Scans},
 };
 use async_trait::async_trait;
 use kv::{Bytes, DomicileId, Key, Span, key, request::WaitPolicy};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use std::time::Duration;
-use txn::{Savepoint, ScanOptions, TxnError, TxnErrorKind, TxnOptions};
+use txn::{Isolation, Savepoint, ScanOptions, TxnError, TxnErrorKind, TxnOptions};
 use workload::{Client, ClientError};
 
 /// Longest wait for one lock, milliseconds.
@@ -58,11 +59,22 @@ pub struct SimClient {
     /// Whether processes die.
     pub mortal: bool,
     pub scans: Scans,
+    /// Each transaction draws its level from this one upwards.
+    pub weakest: Isolation,
+    pub planted: Planted,
 }
 
 impl SimClient {
     pub fn new(make: MakeProcess, seed: u64, mortal: bool) -> SimClient {
-        SimClient { process: make(), make, rng: StdRng::seed_from_u64(seed), mortal, scans: Scans::Rows }
+        SimClient {
+            process: make(),
+            make,
+            rng: StdRng::seed_from_u64(seed),
+            mortal,
+            scans: Scans::Rows,
+            weakest: Isolation::Serializable,
+            planted: Planted::Nothing,
+        }
     }
     pub fn region(&self) -> &str {
         self.process.region
@@ -73,7 +85,25 @@ impl SimClient {
         txn.flushes &= !bulk;
         Box::new(txn)
     }
+
+    /// The level that the next transaction asks for. The weakest comes most often.
+    fn draw_level(&mut self) -> Isolation {
+        if self.weakest == Isolation::Serializable {
+            return self.weakest;
+        }
+        let stronger = [
+            Isolation::ReadCommitted,
+            Isolation::ReadCommitted,
+            Isolation::RepeatableRead,
+            Isolation::Serializable,
+        ];
+        stronger[self.rng.random_range(0..stronger.len())].max(self.weakest)
+    }
+
     pub(crate) fn transaction(&mut self) -> SimTransaction<'_> {
+        let level = self.draw_level();
+        let is_lowered = self.planted == Planted::SnapshotPerStatement && level == Isolation::RepeatableRead;
+        let level = if is_lowered { Isolation::ReadCommitted } else { level };
         let options = TxnOptions {
             lock_timeout_ms: LOCK_TIMEOUT_MS,
             statement_timeout_ms: STATEMENT_TIMEOUT_MS,
@@ -88,10 +118,11 @@ impl SimClient {
         };
         let by_statements = rng.random_range(0..2) == 0;
         SimTransaction {
-            txn: self.process.db.begin(options),
+            txn: self.process.db.begin(options).with_isolation(level),
             flushes: by_statements || rng.random_range(0..2) == 0,
-            locks: rng.random_range(0..3) == 0,
-            by_statements,
+            // Under READ COMMITTED only a lock keeps what was read.
+            locks: rng.random_range(0..3) == 0 || level == Isolation::ReadCommitted,
+            by_statements: by_statements || level != Isolation::Serializable,
             death,
             savepoint: None,
             client: self,
@@ -182,8 +213,11 @@ impl SimTransaction<'_> {
             if self.by_statements {
                 self.txn.begin_statement();
             }
-            match read.run(&self.txn).await {
-                Ok(rows) => return Ok(rows),
+            match read.run(&self.txn.clone().at_snapshot(kv::Timestamp::ZERO)).await {
+                Ok(rows) => {
+                    self.txn.fix_snapshot();
+                    return Ok(rows);
+                }
                 Err(e @ TxnError::Restart { .. })
                     if self.by_statements && restarts < STATEMENT_RESTARTS_MAX =>
                 {
@@ -201,6 +235,10 @@ impl SimTransaction<'_> {
 
 #[async_trait]
 impl workload::Transaction for SimTransaction<'_> {
+    fn is_serializable(&self) -> bool {
+        !self.txn.is_weak()
+    }
+
     async fn read(&mut self, table: &str, key: i64) -> Result<Option<i64>, ClientError> {
         let key = cell_key(table, key);
         let read = if self.locks { Statement::GetForUpdate(key) } else { Statement::Get(key) };
@@ -219,6 +257,9 @@ impl workload::Transaction for SimTransaction<'_> {
         rows.iter().map(cell).collect()
     }
     async fn write(&mut self, table: &str, key: i64, value: i64) -> Result<(), ClientError> {
+        if self.txn.is_weak() {
+            self.statement(Statement::GetForUpdate(cell_key(table, key))).await?; // as UPDATE does
+        }
         let bytes = value.to_be_bytes().to_vec();
         self.txn.put(cell_key(table, key), bytes).await.map_err(|e| before_commit(&e))?;
         self.flush().await

@@ -221,7 +221,8 @@ impl Family {
     ) -> Result<(), TxnError> {
         for level in first_level..LEVELS {
             txn.see_own_writes();
-            for id in self.children(txn, level, std::mem::take(&mut gone)).await? {
+            txn.look_at_present().await?;
+            for id in self.children(&txn.for_search(), level, std::mem::take(&mut gone)).await? {
                 let (new, strength) = match (action, moved_to) {
                     (Action::Refuse, _) => return Err(violation(self.row_key(level, id))),
                     (Action::Cascade, None) => (None, LockStrength::Exclusive),

@@ -23,6 +23,7 @@ use std::{
     },
     time::Duration,
 };
+use txn::Isolation;
 use workload::{
     Client, ClientError,
     bank::{Bank, Counts},
@@ -51,6 +52,7 @@ pub enum Work {
 pub struct Load {
     cluster: Arc<Cluster>,
     work: Work,
+    weakest: Isolation,
     pub orphans: Orphans,
     sessions: Sessions,
     bank: Bank,
@@ -90,11 +92,12 @@ async fn voter(client: &SimClient, rng: &mut StdRng, key: &Key) -> Option<(Store
 }
 
 impl Load {
-    pub fn new(cluster: Arc<Cluster>, work: Work, planted: Planted) -> Arc<Load> {
+    pub fn new(cluster: Arc<Cluster>, work: Work, planted: Planted, weakest: Isolation) -> Arc<Load> {
         Arc::new(Load {
             sessions: Sessions::new(cluster.clone(), planted),
             cluster,
             work,
+            weakest,
             orphans: Orphans::default(),
             bank: Bank { tables: both("bank"), accounts: 6, initial: 50 },
             tokens: Tokens { tables: both("token"), count: 6 },
@@ -139,6 +142,7 @@ impl Load {
             outcome = self.turn(id, &mut client, &mut rng).await;
             tokio::time::sleep(Duration::from_millis(rng.random_range(1..30))).await;
         }
+        client.weakest = Isolation::Serializable;
         self.ended.lock().push(outcome.map(|()| client));
     }
     async fn turn(&self, id: u64, client: &mut SimClient, rng: &mut StdRng) -> Result<(), String> {
@@ -152,12 +156,25 @@ impl Load {
             }
             return self.sessions.step(mix, client, rng, number.cast_unsigned()).await;
         }
+
+        let is_family = self.work == Work::Families && turn < 33;
+        client.weakest =
+            if is_family || matches!(turn, 0..9 | 19..29) { self.weakest } else { Isolation::Serializable };
         match turn {
-            0..33 if self.work == Work::Families => self.orphans.step(client, rng, &self.cluster.trace).await,
+            _ if is_family => self.orphans.step(client, rng, &self.cluster.trace).await,
             0..9 => {
                 let mut once = false;
                 let stop = move || std::mem::replace(&mut once, true);
-                self.bank.run(client, rng, &self.counts, 3, stop).await
+                let audit_every = match self.weakest {
+                    // An audit has several statements, so it needs a snapshot for all of them.
+                    Isolation::ReadCommitted if turn < 3 => {
+                        client.weakest = Isolation::RepeatableRead;
+                        1
+                    }
+                    Isolation::ReadCommitted => u32::MAX,
+                    _ => 3,
+                };
+                self.bank.run(client, rng, &self.counts, audit_every, stop).await
             }
             9..18 => self.register(id, client, rng, number, turn % 3).await,
             18 => self.look_back(client, rng).await,
@@ -282,7 +299,11 @@ impl Load {
     /// What was wrong.
     pub fn judge_histories(&self, strict: bool) -> Result<(), String> {
         linearizable::check(self.history.take()).map_err(|v| v.to_string())?;
-        self.transactions.check(strict)
+        match self.weakest {
+            Isolation::Serializable => self.transactions.check(strict),
+            Isolation::RepeatableRead => self.transactions.check_as("snapshot-isolation"),
+            Isolation::ReadCommitted => self.transactions.check_as("read-committed"),
+        }
     }
 }
 

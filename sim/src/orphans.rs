@@ -6,6 +6,7 @@
 use crate::{
     client::{SimClient, before_commit},
     family::{FAMILIES, Family, LEVELS, Statement},
+    planted::Planted,
     trace::Trace,
 };
 use kv::Timestamp;
@@ -77,8 +78,10 @@ impl Orphans {
 
     async fn transact(&self, client: &mut SimClient, rng: &mut StdRng) -> Result<(), ClientError> {
         let family = Family::draw(rng);
+        let is_faulty = client.planted == Planted::SearchInSnapshot;
         let session = client.transaction();
         let txn = session.txn.clone();
+        let txn = if is_faulty { txn.at_snapshot(Timestamp::ZERO) } else { txn.for_checks() };
         txn.allow_weak_locks();
         statements(&txn, family, rng).await.map_err(|e| before_commit(&e))?;
 

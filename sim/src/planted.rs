@@ -26,6 +26,10 @@ pub enum Planted {
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
     CursorWithoutView,
+    /// REPEATABLE READ takes a new snapshot for each statement.
+    SnapshotPerStatement,
+    /// Below SERIALIZABLE, the remover of a parent looks for its children as a query would.
+    SearchInSnapshot,
     /// Every process believes its wall clock.
     UnguardedClocks,
     TrustNewVoters,

@@ -68,6 +68,8 @@ pub struct Options {
     pub breakage: Breakage,
     pub strain: Strain,
     pub scans: Scans,
+    /// Transfers, audits, lists and families draw their levels from this one upwards.
+    pub weakest: txn::Isolation,
     /// Virtual time of the faults.
     pub faults_for: Duration,
 }
@@ -82,6 +84,7 @@ impl Default for Options {
             breakage: Breakage::Random,
             strain: Strain::None,
             scans: Scans::Rows,
+            weakest: txn::Isolation::Serializable,
             faults_for,
         }
     }
@@ -166,7 +169,7 @@ pub struct Play {
 impl Play {
     pub fn new(cluster: Arc<Cluster>, options: Options) -> Play {
         options.planted.prepare(&cluster);
-        let load = Load::new(cluster.clone(), options.work, options.planted);
+        let load = Load::new(cluster.clone(), options.work, options.planted, options.weakest);
         Play { load, cluster, recovery: Arc::default(), act: Act::default(), options }
     }
     /// One seed in four has perfect clocks: there more is promised.
@@ -186,7 +189,7 @@ impl Play {
         let shown = present.clone();
         let make = move || shown.lock().insert(cluster.process(&*wires, number, region)).clone();
         let mut client = SimClient::new(Box::new(make), seed, number < CLIENTS);
-        client.scans = self.options.scans;
+        (client.scans, client.planted) = (self.options.scans, self.options.planted);
         (client, present)
     }
     /// The life of a client with work.

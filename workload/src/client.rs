@@ -32,9 +32,14 @@ pub trait Client: Send {
     async fn begin(&mut self) -> Result<Box<dyn Transaction + '_>, ClientError>;
 }
 
-/// An open serializable transaction; dropping it rolls it back.
+/// An open transaction; dropping it rolls it back.
 #[async_trait]
 pub trait Transaction: Send {
+    /// Otherwise a scan does not keep others from writing where it has found nothing.
+    fn is_serializable(&self) -> bool {
+        true
+    }
+
     async fn read(&mut self, table: &str, key: i64) -> Result<Option<i64>, ClientError>;
     /// All cells with `first <= key <= last`, in order.
     async fn scan(&mut self, table: &str, first: i64, last: i64) -> Result<Vec<(i64, i64)>, ClientError>;

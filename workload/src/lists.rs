@@ -95,7 +95,7 @@ impl Lists {
             if let Some(value) = action.append {
                 let (table, next) = (&self.tables[action.table], elements.len() as i64);
                 let key = action.list * ELEMENTS_MAX + next;
-                if rng.random_range(0..2) == 0 {
+                if rng.random_range(0..2) == 0 && txn.is_serializable() {
                     txn.write(table, key, value).await?;
                 } else if !txn.insert(table, key, value).await? {
                     return Err(ClientError::Retry("another append came first".to_owned()));
@@ -139,6 +139,14 @@ impl Transactions {
     /// # Errors
     /// The anomalies, explained.
     pub fn check(&self, strict: bool) -> Result<(), String> {
+        self.check_as(if strict { "strict-serializable" } else { "serializable" })
+    }
+
+    /// Judges the history by one of `adya`'s consistency models.
+    ///
+    /// # Errors
+    /// The anomalies, explained.
+    pub fn check_as(&self, model: &str) -> Result<(), String> {
         let mut names = Interner::default();
         let ops: Vec<Op> = self.events.with(|events| {
             let op = |(index, (kind, process, actions)): (usize, &(OpType, i64, Vec<Action>))| Op {
@@ -153,7 +161,6 @@ impl Transactions {
         if ops.is_empty() {
             return Ok(());
         }
-        let model = if strict { "strict-serializable" } else { "serializable" };
         let options = Opts { models: vec![model.to_owned()], ..Opts::default() };
         let history = adya::History::from_ops(ops, names);
         let report = adya::check(&history, adya::Workload::ListAppend, &options);
