@@ -142,6 +142,12 @@ pub struct DatabaseDescriptor {
     /// CONNECTION LIMIT: its sessions on one router at most.
     #[prost(int32, optional, tag = "90")]
     pub connection_limit: Option<i32>,
+    /// Transactions run at the level that they ask for. Otherwise all are serializable, as before release 0.6.
+    #[prost(bool, tag = "320")]
+    pub has_isolation_levels: bool,
+    /// `default_transaction_isolation` of its new sessions; empty: not set.
+    #[prost(string, tag = "321")]
+    pub default_isolation: String,
 }
 
 /// A region of a database: the domicile of rows that live there.
@@ -261,6 +267,9 @@ pub struct RoleDescriptor {
     /// The roles in `member_of` that it holds WITH ADMIN OPTION.
     #[prost(uint32, repeated, tag = "35")]
     pub admin_of: Vec<u32>,
+    /// `default_transaction_isolation` of its new sessions, which goes before that of the database; empty: not set.
+    #[prost(string, tag = "320")]
+    pub default_isolation: String,
 }
 
 /// An enum type. Its id is even, and the next one is that of the type of its arrays (`datum::types`).

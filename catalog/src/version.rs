@@ -106,6 +106,12 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Role(role) if rights::has_admin_option(role) => vec![Feature::AdminOption],
         _ => Vec::new(),
     };
+    let names_isolation = match kind {
+        DescriptorKind::Database(database) => !database.default_isolation.is_empty(),
+        DescriptorKind::Role(role) => !role.default_isolation.is_empty(),
+        _ => false,
+    };
+    used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used
 }

@@ -148,6 +148,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             and(CreateDatabase { unless_exists }, owner.as_deref().map(Become))
         }
         Ddl::AlterRegions { database: name, .. }
+        | Ddl::AlterDatabaseSet { database: name, .. }
         | Ddl::LimitConnections { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
         | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],

@@ -166,6 +166,7 @@ async fn log_in(
     })?;
 
     let mut settings = settings(startup, user)?;
+    settings.begin_isolation(&role, descriptor);
     settings.set_initial("max_connections", options.connections_max.to_string());
     identity::log_in(&mut settings, &snapshot, user_id)?;
     // Only now: `log_in` takes what it finds for the client's wish.

@@ -49,6 +49,7 @@ pub fn seed<'a>(db: &'a Db, options: &'a SeedOptions) -> BoxFuture<'a, SqlResult
             owner,
             domicile_id: options.domicile.0,
             grants: public_database(owner),
+            has_isolation_levels: true,
             ..Default::default()
         };
         // Tools connect to this one when they are told no other, as to list databases or to make one.

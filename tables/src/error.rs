@@ -549,6 +549,7 @@ impl From<txn::TxnError> for SqlError {
                 error.0.txn = Some(e);
                 error.with_retry(Retry::Restart(at))
             }
+            E::SnapshotTooOld { .. } => serialization("could not serialize access due to concurrent update"),
             E::CommitTooLate { .. } => {
                 serialization("the schema that the transaction used is no longer certain")
                     .with_retry(Retry::NewCatalog)

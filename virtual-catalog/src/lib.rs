@@ -182,6 +182,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_roles" => roles::pg_roles(rows, catalog),
         "pg_user" | "pg_shadow" => roles::pg_user(rows, catalog),
         "pg_group" => roles::pg_group(rows, catalog),
+        "pg_db_role_setting" => roles::pg_db_role_setting(rows, catalog),
         "pg_auth_members" => roles::pg_auth_members(rows, catalog),
         "pg_database" => roles::pg_database(rows, catalog),
         "pg_namespace" => roles::pg_namespace(rows, catalog),

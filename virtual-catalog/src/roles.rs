@@ -1,6 +1,6 @@
 //! Roles, databases, schemas, and the session itself. Passwords are never shown.
 
-use super::definition::{Rows, oids, row};
+use super::definition::{Rows, oids, row, texts};
 use super::{cluster, names, print};
 use catalog::rights;
 use catalog::{RoleDescriptor, reserved};
@@ -28,6 +28,7 @@ pub fn pg_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
             rolcreatedb: r.create_database, rolcanlogin: r.login, rolreplication: false,
             rolconnlimit: r.connection_limit, rolpassword: PASSWORD_HIDDEN, rolbypassrls: false, oid: id,
+            rolconfig: config(&r.default_isolation),
         });
     }
 }
@@ -39,7 +40,7 @@ pub fn pg_user(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, r) in users(catalog) {
         row!(rows, {
             usename: &r.name, usesysid: id, usecreatedb: r.create_database, usesuper: r.superuser, userepl: false,
-            usebypassrls: false, passwd: PASSWORD_HIDDEN,
+            usebypassrls: false, passwd: PASSWORD_HIDDEN, useconfig: config(&r.default_isolation),
         });
     }
 }
@@ -68,6 +69,22 @@ pub fn applicable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 is_grantable: if r.admin_of.contains(parent) { "YES" } else { "NO" },
             });
         }
+    }
+}
+
+/// The settings that a role or a database gives its sessions.
+fn config(default_isolation: &str) -> Datum {
+    match default_isolation {
+        "" => Datum::Null,
+        level => texts([format!("default_transaction_isolation={level}")]),
+    }
+}
+
+pub fn pg_db_role_setting(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let databases = catalog.snapshot.databases().map(|(id, d)| (id, 0, &d.default_isolation));
+    let roles = catalog.snapshot.roles().map(|(id, r)| (0, id, &r.default_isolation));
+    for (database_id, role_id, level) in databases.chain(roles).filter(|(.., level)| !level.is_empty()) {
+        row!(rows, { setdatabase: database_id, setrole: role_id, setconfig: config(level) });
     }
 }
 

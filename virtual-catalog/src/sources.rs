@@ -49,10 +49,11 @@ const OF_NOTHING: [&str; 19] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 11] = [
+const OF_OUTLINE: [&str; 12] = [
     "pg_auth_members",
     "pg_authid",
     "pg_database",
+    "pg_db_role_setting",
     "pg_enum",
     "pg_group",
     "pg_namespace",

@@ -24,7 +24,7 @@ pub async fn run(client: &Client, sql: &str) {
     client.batch_execute(sql).await.expect(sql);
 }
 
-async fn until(client: &Client, sql: &str, wanted: &str) {
+pub async fn until(client: &Client, sql: &str, wanted: &str) {
     let mut looks = tokio::time::interval(Duration::from_millis(20));
     for _ in 0..6_000 {
         if answer(client, sql).await == wanted {

@@ -15,6 +15,7 @@ mod demo;
 mod drivers;
 mod foreign_key_regions;
 mod foreign_keys;
+mod isolation;
 mod joins;
 mod fragments;
 mod known_places;

@@ -120,6 +120,13 @@ pub enum Ddl {
         template: Option<String>,
         regions: RegionOptions,
         connection_limit: Option<i64>,
+        isolation: Option<String>,
+    },
+    /// Without a value: RESET.
+    AlterDatabaseSet {
+        database: String,
+        variable: String,
+        value: Option<SetValue>,
     },
     /// ALTER DATABASE ... CONNECTION LIMIT.
     LimitConnections {
@@ -649,12 +656,34 @@ pub enum SetValue {
     Current,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum IsolationLevel {
+    #[default]
     Serializable,
     RepeatableRead,
     ReadCommitted,
     ReadUncommitted,
+}
+
+impl IsolationLevel {
+    /// The hint for a name that is none of theirs.
+    pub const HINT: &str =
+        "Available values: serializable, repeatable read, read committed, read uncommitted.";
+
+    /// As a setting shows it.
+    pub fn name(self) -> &'static str {
+        match self {
+            IsolationLevel::Serializable => "serializable",
+            IsolationLevel::RepeatableRead => "repeatable read",
+            IsolationLevel::ReadCommitted => "read committed",
+            IsolationLevel::ReadUncommitted => "read uncommitted",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<IsolationLevel> {
+        let all = [Self::Serializable, Self::RepeatableRead, Self::ReadCommitted, Self::ReadUncommitted];
+        all.into_iter().find(|level| level.name().eq_ignore_ascii_case(name.trim()))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Default)]

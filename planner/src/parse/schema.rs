@@ -80,7 +80,7 @@ impl Parser<'_> {
             name.push_str(&self.name()?);
             self.eat("with");
             let (mut owner, mut encoding, mut template) = (None, None, None);
-            let mut connection_limit = None;
+            let (mut connection_limit, mut isolation) = (None, None);
             let mut regions = RegionOptions::default();
             while let Some(option) = self.word().map(str::to_string) {
                 if self.region_option(&mut regions)? {
@@ -107,6 +107,7 @@ impl Parser<'_> {
                 match option.as_str() {
                     "owner" => owner = Some(value),
                     "encoding" => encoding = Some(value),
+                    "isolation" => isolation = Some(value),
                     "template" => template = Some(value),
                     "lc_collate" | "lc_ctype" | "locale" | "allow_connections" | "is_template"
                     | "tablespace" | "strategy" | "locale_provider" | "icu_locale" => {}
@@ -126,6 +127,7 @@ impl Parser<'_> {
                 template,
                 regions,
                 connection_limit,
+                isolation,
             });
         }
         if self.eat("schema") {
@@ -618,8 +620,12 @@ impl Parser<'_> {
             if let Some(change) = self.region_change(&name)? {
                 return Ok(change);
             }
+            if self.is("set") && self.is_at(1, "tablespace") {
+                return Err(PlanError::not_supported("ALTER DATABASE ... SET TABLESPACE").at(at));
+            }
             if self.is_any(&["set", "reset"]) {
-                return Err(PlanError::not_supported("ALTER DATABASE ... SET").at(at));
+                let (variable, value) = self.stored_setting()?;
+                return Ok(Ddl::AlterDatabaseSet { database: name, variable, value });
             }
             self.expect_all(&["rename", "to"])?;
             return Ok(Ddl::RenameDatabase { name, to: self.name()? });
@@ -630,13 +636,9 @@ impl Parser<'_> {
             if self.eat_all(&["in", "database"]) {
                 return Err(PlanError::not_supported("ALTER ROLE ... IN DATABASE").at(at));
             }
-            if self.eat("set") {
-                let variable = self.setting_name()?;
-                return Ok(Ddl::AlterRoleSet { name, variable, value: Some(self.set_value()?) });
-            }
-            if self.eat("reset") {
-                let variable = if self.eat("all") { "all".into() } else { self.setting_name()? };
-                return Ok(Ddl::AlterRoleSet { name, variable, value: None });
+            if self.is_any(&["set", "reset"]) {
+                let (variable, value) = self.stored_setting()?;
+                return Ok(Ddl::AlterRoleSet { name, variable, value });
             }
             let Some(name) = name else { return self.unexpected() };
             if self.eat_all(&["rename", "to"]) {

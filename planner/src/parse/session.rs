@@ -298,6 +298,19 @@ impl Parser<'_> {
         let value = self.set_value()?;
         Ok(Session::Set { name, value, local })
     }
+
+    /// SET or RESET of ALTER DATABASE and ALTER ROLE: the parameter or "all", and the value unless it is RESET.
+    pub fn stored_setting(&mut self) -> Result<(String, Option<SetValue>)> {
+        if self.eat("reset") {
+            return Ok((if self.eat("all") { "all".into() } else { self.setting_name()? }, None));
+        }
+
+        self.expect("set")?;
+        let variable = self.setting_name()?;
+        let value = if self.eat_all(&["from", "current"]) { SetValue::Current } else { self.set_value()? };
+        Ok((variable, Some(value)))
+    }
+
     /// `= value, ...` or `TO value, ...` or `TO DEFAULT`.
     pub fn set_value(&mut self) -> Result<SetValue> {
         if !self.eat_op("=") {

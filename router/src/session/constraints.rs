@@ -36,7 +36,7 @@ impl Session {
     fn scope(&mut self, catalog: &SessionCatalog, eval: EvalContext) -> Scope {
         self.links.take_if(|links| !Arc::ptr_eq(&links.catalog, &catalog.snapshot));
         let links = self.links.get_or_insert_with(|| Links::new(catalog.snapshot.clone())).clone();
-        Scope { links, txn: self.transaction(), eval, role_id: catalog.user_id }
+        Scope { links, txn: self.transaction().for_checks(), eval, role_id: catalog.user_id }
     }
 
     /// Sees that the constraints of a statement's rows hold, and commits if the statement is a transaction by itself.
@@ -96,7 +96,7 @@ impl Session {
             // The catalog of the last write is pinned; a newer one would cost a refresh.
             Some(links) => Scope {
                 links,
-                txn: self.transaction(),
+                txn: self.transaction().for_checks(),
                 eval: self.eval_context(),
                 role_id: self.shared.catalog().user_id,
             },

@@ -4,13 +4,13 @@ use super::parameter;
 use super::prepared::{Named, Prepared, Verb};
 use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
-use super::{Session, identity, planning};
+use super::{Session, identity, isolation, planning};
 use crate::wire::Wire;
 use crate::wire::backend::{self};
 use crate::wire::row::RowWriter;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::Session as Command;
-use planner::parse::ddl::{Discard, IsolationLevel, ObjectName, SetValue, TransactionModes};
+use planner::parse::ddl::{Discard, ObjectName, SetValue, TransactionModes};
 use planner::{CatalogView, Relation};
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -153,6 +153,9 @@ impl Session {
             Command::SetSessionCharacteristics(modes) => {
                 if modes.as_of.is_some() {
                     return Err(SqlError::unsupported("AS OF SYSTEM TIME of a session is not supported"));
+                }
+                if let Some(level) = modes.isolation {
+                    self.set(isolation::DEFAULT, Some(vec![level.name().to_owned()]), false)?;
                 }
                 if let Some(read_only) = modes.read_only {
                     let value = if read_only { "on" } else { "off" }.to_owned();
@@ -344,6 +347,7 @@ impl Session {
     ) -> SqlResult<Option<String>> {
         let (failed, block) = (self.txn.failed, self.txn.block);
         let (read_only, as_of) = (self.txn.read_only, self.txn.as_of);
+        let level = chain.then(|| self.shared.settings.lock().isolation());
         if block != Block::Explicit {
             if chain {
                 let what = if commit { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" };
@@ -371,14 +375,14 @@ impl Session {
         if chain {
             self.begin_block(Block::Explicit);
             (self.txn.read_only, self.txn.as_of) = (read_only, as_of);
+            self.shared.settings.lock().levels.of_block = level;
         }
         Ok(Some(done.to_owned()))
     }
 
     fn set_modes(&mut self, modes: &TransactionModes) -> SqlResult<()> {
-        if let Some(level) = &modes.isolation {
-            self.txn.wants_snapshot =
-                matches!(level, IsolationLevel::RepeatableRead | IsolationLevel::Serializable);
+        if let Some(level) = modes.isolation {
+            self.set_isolation(level)?;
         }
         if let Some(time) = &modes.as_of {
             self.begin_in_past(time)?;
@@ -414,6 +418,10 @@ impl Session {
 
     /// SET, outside of a block in a transaction of its own.
     fn set(&mut self, name: &str, values: Option<Vec<String>>, local: bool) -> SqlResult<()> {
+        if name.eq_ignore_ascii_case(isolation::CURRENT) {
+            let level = self.shared.settings.lock().named_isolation(values.as_deref())?;
+            return self.set_isolation(level);
+        }
         if name.eq_ignore_ascii_case("transaction_read_only") {
             let on = values
                 .as_deref()

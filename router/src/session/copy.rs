@@ -66,7 +66,7 @@ impl Session {
         let rows = loop {
             attempt += 1;
             self.use_tables(&compiled.plan, &catalog.snapshot).await?;
-            let txn = self.transaction();
+            let txn = self.transaction().for_checks();
             txn.begin_statement();
             txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;

@@ -222,23 +222,30 @@ impl Session {
     }
 
     /// Reads the first batch of a query, or all its rows if that batch draws from a sequence: a statement gets more values by
-    /// starting over, which it cannot do once the client has rows.
+    /// starting over, which it cannot do once the client has rows. Below SERIALIZABLE it may read more: see `isolation`.
     ///
     /// # Errors
     /// For the client, or for a retry.
     pub(super) async fn first_rows(&self, source: &mut Source) -> SqlResult<RowBatch> {
         let (mut rows, mut bytes) = (RowBatch::new(), 0);
-        while let Some(batch) = source.next().await? {
-            if rows.is_empty() && !self.shared.sequences.lock().has_drawn() {
+        loop {
+            let Some(batch) = source.next().await? else {
+                *source = Source::Rows(None);
+                break;
+            };
+            let has_drawn = self.shared.sequences.lock().has_drawn();
+            if rows.is_empty() && !has_drawn && !self.keeps_rows_back(0) {
                 return Ok(batch);
             }
+
             bytes += batch.iter().map(|row| size_of::<Vec<Datum>>() + row_bytes(row)).sum::<usize>();
             rows.extend(batch);
-            if bytes > HELD_BYTES_MAX {
-                return Ok(rows);
+            if bytes > HELD_BYTES_MAX || !(has_drawn || self.keeps_rows_back(bytes)) {
+                break;
             }
         }
-        *source = Source::Rows(None);
+
+        self.show_snapshot()?;
         Ok(rows)
     }
 

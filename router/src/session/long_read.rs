@@ -34,6 +34,8 @@ impl Session {
 
         // One that became read-only later may have writes, whose commit moves it further.
         if self.transaction().is_read_only() {
+            // The snapshot is taken now, so that its uncertainty ends with the uses.
+            drop(self.transaction().at_snapshot(snapshot.loaded_at));
             let clock = self.services.db.clock();
             self.txn.uses.end_at(clock.uncertainty_limit(clock.now()));
         }

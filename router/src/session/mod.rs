@@ -21,6 +21,7 @@
 //! create_as    CREATE TABLE AS
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
+//! isolation    the level of a transaction, and the snapshots of its statements
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! portal_view  what a cursor sees of its own transaction
 //! loading      the parts of the catalog that a statement lacks
@@ -53,6 +54,7 @@ mod dependencies;
 mod held;
 pub mod identity;
 mod interrupt;
+mod isolation;
 mod loading;
 mod long_read;
 pub mod parameter;

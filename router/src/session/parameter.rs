@@ -1,5 +1,6 @@
 //! The table of run-time parameters: PostgreSQL's names, defaults and validation.
 
+use planner::parse::ddl::IsolationLevel;
 use std::borrow::Cow;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -25,7 +26,6 @@ pub enum Kind {
     DateStyle,
     TimeZone,
     Encoding,
-    /// Every level is accepted; all run as SERIALIZABLE, and SHOW says so.
     Isolation,
     /// May be shown, not set.
     Fixed,
@@ -380,14 +380,11 @@ impl Parameter {
                     .with_hint("Set PGCLIENTENCODING=UTF8, or the client encoding of the driver.")),
                 }
             }
-            Kind::Isolation => match one()?.trim().to_ascii_lowercase().as_str() {
-                "serializable" | "repeatable read" | "read committed" | "read uncommitted" => {
-                    Ok("serializable".to_owned())
-                }
-                other => Err(invalid(self, other).with_hint(
-                    "Available values: serializable, repeatable read, read committed, read uncommitted.",
-                )),
-            },
+            Kind::Isolation => {
+                let name = one()?;
+                let level = IsolationLevel::named(name).map(|level| level.name().to_owned());
+                level.ok_or_else(|| invalid(self, name).with_hint(IsolationLevel::HINT))
+            }
             Kind::DateStyle => date_style(values, current).ok_or_else(|| invalid(self, &values.join(", "))),
             Kind::TimeZone => {
                 let v = one()?;
@@ -501,7 +498,7 @@ mod tests {
         assert_eq!(check("lock_timeout", "2min").unwrap(), "2min");
         assert_eq!(check("work_mem", "8192").unwrap(), "8MB");
         assert_eq!(check("jit", "ye").unwrap(), "on");
-        assert_eq!(check("default_transaction_isolation", "READ COMMITTED").unwrap(), "serializable");
+        assert_eq!(check("default_transaction_isolation", "READ COMMITTED").unwrap(), "read committed");
         assert_eq!(check("datestyle", "German").unwrap(), "German, DMY");
         assert_eq!(check("datestyle", "sql, dmy").unwrap(), "SQL, DMY");
     }

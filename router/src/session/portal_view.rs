@@ -1,4 +1,4 @@
-//! A cursor or portal reads its transaction's own writes as they were at DECLARE or Bind.
+//! A cursor or portal reads its transaction's own writes, and below SERIALIZABLE all rows, as they were at DECLARE or Bind.
 
 use super::Session;
 use planner::plan::{Plan, PlanKind};
@@ -16,24 +16,26 @@ pub struct PortalView {
 impl Session {
     /// The present moment, for a query. Other statements read when they are executed.
     pub(super) fn portal_view(&self, plan: &Arc<Plan>) -> Option<PortalView> {
+        self.fix_snapshot();
         matches!(plan.kind, PlanKind::Query(_)).then(|| PortalView {
-            declared: self.txn.txn.as_ref().map(Transaction::cursor),
+            declared: self.txn.txn.as_ref().map(|txn| txn.cursor().at_snapshot(kv::Timestamp::ZERO)),
             plan: plan.clone(),
         })
     }
 
     /// The handle with which the current statement reads `plan`.
-    pub(super) fn reading_handle(&self, txn: Transaction, plan: &Plan) -> Transaction {
-        let Some(view) = &self.txn.opening else { return txn };
+    pub(super) fn reading_handle(&mut self, txn: Transaction, plan: &Plan) -> Transaction {
+        let Some(view) = self.txn.opening.clone() else { return self.with_snapshot(txn, plan, None) };
 
         // A schema change of this transaction may have written the rows or entries of this plan after that moment.
         let is_rewritten = self.txn.schema.has_changes()
             && (plan.versions != view.plan.versions
                 || plan.versions.iter().any(|table| self.txn.copied_drafts.contains(table)));
-        if is_rewritten {
+        let handle = if is_rewritten {
             txn.open_cursor(Some(&txn.cursor()))
         } else {
             txn.open_cursor(view.declared.as_ref())
-        }
+        };
+        self.with_snapshot(handle, plan, view.declared.as_ref())
     }
 }

@@ -30,6 +30,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How often a statement is tried.
 const ATTEMPTS_MAX: u32 = 60;
+/// The same under READ COMMITTED, where each attempt keeps the locks that it has got.
+const READ_COMMITTED_ATTEMPTS_MAX: u32 = 1_000;
 /// Attempts without a pause between them.
 const ATTEMPTS_AT_ONCE: u32 = 3;
 const PAUSE_MS_MAX: u64 = 100;
@@ -103,7 +105,11 @@ impl Session {
         self.shared.activity.lock().run(&bound.prepared.statement.text, self.statement_micros, block_start);
         let timed_from = self.first_message.take().unwrap_or(started);
         self.log_statement(&bound.prepared.statement);
+        if self.txn.opening.is_none() {
+            self.fix_snapshot(); // of a portal that was bound and not executed
+        }
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
+        self.fix_snapshot();
         self.txn.opening = None;
         (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
         self.audit(&bound.prepared.statement, result.as_ref().err());
@@ -214,12 +220,20 @@ impl Session {
                     continue;
                 }
                 Retry::WithLocks => {}
-                _ if self.attempt >= ATTEMPTS_MAX => return Err(error),
+                _ if self.attempt >= self.attempts_max() => return Err(error),
                 _ => self.attempt += 1,
             }
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
             pause_before(&self.services.db, self.attempt).await;
+        }
+    }
+
+    fn attempts_max(&self) -> u32 {
+        if self.isolation() == txn::Isolation::ReadCommitted {
+            READ_COMMITTED_ATTEMPTS_MAX
+        } else {
+            ATTEMPTS_MAX
         }
     }
 
@@ -452,7 +466,7 @@ impl Session {
                         memory_bytes: self.query_memory_bytes(),
                         profile: self.profile.upgrade(),
                     };
-                    let txn = self.transaction();
+                    let txn = self.transaction().at_snapshot(self.txn.reading.since);
                     Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
                 };
                 let (source, slots) = opened.await.map_err(|e| self.name_conflict(e))?;
@@ -627,6 +641,7 @@ impl Session {
             self.notice(notice);
         }
         if outcome.catalog_changed {
+            self.txn.reading.altered_at = self.services.db.clock().now().to_timestamp().max(txn.read_ts());
             self.txn.change_lock_timeout =
                 session.waiter.at_most(self.txn.change_lock_timeout).lock_timeout();
         }

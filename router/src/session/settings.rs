@@ -3,10 +3,12 @@
 //! Two layers over the defaults: `session` lives on after commit, `local` until the end of the transaction. Both are
 //! shared maps, so that a savepoint keeps a copy for the price of two counters.
 
+use super::isolation::{self, Levels};
 use super::parameter::{self, Kind, PARAMETERS, Parameter};
 use super::statement_log::LogLevel;
 use crate::wire::keepalive::Keepalive;
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
+use planner::parse::ddl::IsolationLevel;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +35,7 @@ pub struct Derived {
     pub bytea_escape: bool,
     pub extra_float_digits: i32,
     pub default_read_only: bool,
+    pub default_isolation: IsolationLevel,
     /// Least severity of messages that go to the client: 0 all, 1 warnings, 2 errors only.
     pub min_messages: u8,
     pub log_statement: LogLevel,
@@ -49,6 +52,8 @@ pub struct Settings {
     at_begin: Option<Layer>,
     savepoints: Vec<(Layer, Layer)>,
     derived: Derived,
+    /// Apart from the layers, so that choosing a level costs no plan its shortcut.
+    pub(super) levels: Levels,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
     /// Grows with each change that may make a cached plan wrong.
@@ -71,6 +76,7 @@ impl Settings {
             at_begin: None,
             savepoints: Vec::new(),
             derived: Derived::default(),
+            levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
         };
@@ -108,6 +114,11 @@ impl Settings {
         self.local.get(key).or_else(|| self.session.get(key)).or_else(|| self.reset.get(key))
     }
     fn value_of(&self, p: &Parameter) -> &str {
+        match p.kind {
+            Kind::Isolation if p.name == isolation::CURRENT => return self.isolation().name(),
+            Kind::Isolation => return self.default_isolation().name(),
+            _ => {}
+        }
         self.lookup(&p.name.to_ascii_lowercase()).map_or(p.default, String::as_str)
     }
     /// The value as SHOW prints it; `None`: no such parameter.
@@ -142,6 +153,9 @@ impl Settings {
     /// 42704 for an unknown name; the value's own.
     pub fn set(&mut self, name: &str, values: Option<&[String]>, local: bool) -> SqlResult<()> {
         let key = name.to_ascii_lowercase();
+        if key == isolation::CURRENT {
+            return self.keep_isolation(values);
+        }
         let value = match (parameter::find(name), values) {
             (Some(p), Some(v)) => Some(p.check(v, self.value_of(p))?),
             (Some(p), None) => {
@@ -197,6 +211,7 @@ impl Settings {
     /// The transaction ends.
     pub fn end_transaction(&mut self, committed: bool) {
         self.savepoints.clear();
+        self.levels.of_block = None;
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
         if had_local {
@@ -316,6 +331,10 @@ impl Settings {
             bytea_escape: get("bytea_output") == "escape",
             extra_float_digits: i32::try_from(int("extra_float_digits")).unwrap_or(1),
             default_read_only: get("default_transaction_read_only") == "on",
+            default_isolation: self
+                .lookup(isolation::DEFAULT)
+                .and_then(|name| IsolationLevel::named(name))
+                .unwrap_or_default(),
             log_statement: LogLevel::named(&self.get("log_statement").unwrap_or_default()),
             log_min_duration: u64::try_from(int("log_min_duration_statement"))
                 .ok()

@@ -64,6 +64,7 @@ pub struct TxnContext {
     pub read_only: bool,
     /// It has named REPEATABLE READ or SERIALIZABLE.
     pub wants_snapshot: bool,
+    pub(super) reading: super::isolation::Reading,
     /// The catalog of its first query, if it is a long read.
     pub kept_catalog: Option<Arc<CatalogSnapshot>>,
     /// It reads as of this time.
@@ -115,6 +116,7 @@ impl Session {
             follower_read: self.txn.as_of.is_some(),
             is_background: false,
         });
+        let txn = txn.with_isolation(self.isolation());
         self.shared.activity.lock().txn = txn.observer();
         self.txn.txn = Some(txn.clone());
         txn
@@ -130,7 +132,9 @@ impl Session {
     pub(super) fn begin_block(&mut self, block: Block) {
         self.txn.block = block;
         self.txn.start_micros = self.now_micros();
-        self.txn.read_only = self.shared.settings.lock().derived().default_read_only;
+        let mut settings = self.shared.settings.lock();
+        self.txn.read_only = settings.derived().default_read_only;
+        settings.levels.of_block = Some(settings.default_isolation());
     }
 
     /// Commits. Afterwards there is no transaction, whatever the outcome. The failed commit of an explicit block is final: what

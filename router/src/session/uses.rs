@@ -81,7 +81,12 @@ impl Session {
         if self.txn.deferred.is_pending() && self.txn.catalog_version < snapshot.version {
             uses = self.txn.uses.held();
         }
-        self.read_from(readable_since(&uses, snapshot), snapshot).await
+        self.read_from(readable_since(&uses, snapshot), snapshot).await?;
+        if self.txn.schema.has_changes() {
+            let altered = self.altered_since(&uses);
+            self.txn.reading.since.forward(altered);
+        }
+        Ok(())
     }
 
     pub(super) async fn enter(&mut self, uses: &[Use], snapshot: &CatalogSnapshot) -> SqlResult<()> {
@@ -105,6 +110,7 @@ impl Session {
         snapshot: &CatalogSnapshot,
     ) -> SqlResult<()> {
         self.txn.not_before.forward(since);
+        self.txn.reading.since = since;
         let txn = self.transaction();
         txn.set_catalog_version(snapshot.version);
         if txn.read_ts() < since {

@@ -40,7 +40,7 @@ impl Session {
         input: WriteInput<'_>,
     ) -> SqlResult<Finished> {
         let WriteInput { write, mut source, slots, eval } = input;
-        let (txn, row_ids) = (self.transaction(), self.services.row_ids.clone());
+        let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
         let cx = WriteContext { eval, params: bound.params.clone(), slots, txn, row_ids };
         let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
 

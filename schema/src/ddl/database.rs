@@ -54,6 +54,7 @@ pub async fn create(
         name: name.to_owned(),
         owner,
         grants: public_database(owner),
+        has_isolation_levels: edit.snapshot().cluster_version.allows(catalog::Feature::WeakIsolation),
         ..Default::default()
     };
     super::region::create(domiciles, &mut database, regions).await?;

@@ -21,6 +21,7 @@ mod lasting_draft;
 pub mod draft;
 mod keys;
 mod index;
+mod isolation;
 mod locality;
 pub use locality::check_by_row;
 mod policy;
@@ -55,7 +56,18 @@ pub async fn execute(
     ddl: &Ddl,
 ) -> SqlResult<()> {
     let tag = match ddl {
-        Ddl::CreateDatabase { name, if_not_exists, owner, encoding, template, regions, connection_limit } => {
+        Ddl::CreateDatabase {
+            name,
+            if_not_exists,
+            owner,
+            encoding,
+            template,
+            regions,
+            connection_limit,
+            isolation,
+        } => {
+            let level = isolation.as_deref().filter(|_| edit.snapshot().database(name).is_none());
+            let level = level.map(isolation::checked_level).transpose()?;
             let limit = connection_limit.filter(|_| edit.snapshot().database(name).is_none());
             let limit = limit.map(database::checked_limit).transpose()?.flatten();
             database::create(
@@ -72,7 +84,15 @@ pub async fn execute(
             if limit.is_some() {
                 database::limit_connections(edit, name, limit).await?;
             }
+            if level.is_some() {
+                isolation::set_of_database(edit, name, level).await?;
+            }
             "CREATE DATABASE"
+        }
+        Ddl::AlterDatabaseSet { database, variable, value } => {
+            let level = isolation::level_of("ALTER DATABASE", variable, value.as_ref())?;
+            isolation::set_of_database(edit, database, level).await?;
+            "ALTER DATABASE"
         }
         Ddl::LimitConnections { database, limit } => {
             database::limit_connections(edit, database, database::checked_limit(*limit)?).await?;
@@ -240,7 +260,14 @@ pub async fn execute(
             comment::comment(edit, on, text.as_deref()).await?;
             "COMMENT"
         }
-        Ddl::AlterRoleSet { .. } => return Err(SqlError::unsupported("ALTER ROLE ... SET is not supported")),
+        Ddl::AlterRoleSet { name: Some(name), variable, value } => {
+            let level = isolation::level_of("ALTER ROLE", variable, value.as_ref())?;
+            isolation::set_of_role(edit, name, level).await?;
+            "ALTER ROLE"
+        }
+        Ddl::AlterRoleSet { name: None, .. } => {
+            return Err(SqlError::unsupported("ALTER ROLE ALL ... SET is not supported"));
+        }
         Ddl::DropTemporary => {
             schema::drop_temporary(edit).await?;
             "DISCARD TEMP"

@@ -63,7 +63,7 @@ fn check_name(name: &str) -> SqlResult<()> {
     Ok(())
 }
 
-fn must_not_be_predefined(id: u32, name: &str) -> SqlResult<()> {
+pub(super) fn must_not_be_predefined(id: u32, name: &str) -> SqlResult<()> {
     if predefined::contains(id) {
         return Err(reserved_name(name).with_detail("Cannot alter reserved roles."));
     }

@@ -96,6 +96,8 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
                 grants: Vec::new(),
                 scripts: Vec::new(),
                 connection_limit: None,
+                has_isolation_levels: false,
+                default_isolation: String::new(),
                 ..d.clone()
             };
             bare(old) == bare(new)

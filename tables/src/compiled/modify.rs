@@ -323,6 +323,9 @@ impl Write {
             keys.push(mine);
         }
         let found = self.lock_arbiters(cx, &keys, conflict).await?;
+        if cx.txn.is_weak() {
+            cx.txn.require_seen(&found.keys().cloned().collect::<Vec<_>>()).await?;
+        }
         let settled: Vec<usize> = known_unique.iter().chain(&conflict.arbiters).copied().collect();
         let mut rekeyed = Rekeyed::default();
         for (n, full) in rows.iter().enumerate() {
@@ -394,6 +397,10 @@ impl Write {
         conflict: &Conflict,
     ) -> SqlResult<HashMap<Key, kv::Bytes>> {
         let own = conflict.arbiters.len();
+        if cx.txn.is_weak() {
+            let spread = keys.iter().filter(|row| row.len() > own).flatten();
+            cx.txn.lock_everywhere(spread.map(|(_, key)| key.clone()).collect()).await?;
+        }
         let there = locate_arbiters(&cx.txn, keys, own).await?;
         let mut wanted = Vec::with_capacity(keys.len() * own);
         for row in keys {
@@ -453,6 +460,7 @@ impl Write {
         index.codec.decode(key, value, &wanted, &mut full)?;
         let primary_key = self.codec.primary().encode_key(&full)?;
         let reply = read_to_update(&cx.txn, std::slice::from_ref(&primary_key)).await?.pop();
+        cx.txn.require_seen(std::slice::from_ref(&primary_key)).await?;
         let Some(row) = reply.and_then(|reply| reply.value) else { return Ok(None) };
         self.codec.primary().decode(&primary_key, &row, &all, &mut full)?;
         Ok(Some(full))

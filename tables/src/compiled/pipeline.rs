@@ -359,6 +359,10 @@ impl Cursor {
         }
         self.state = State::Reading(None);
         if let Source::Scan(op) = &pipeline.source {
+            if op.index == 0 && !op.index_join {
+                // The spans speak only of the key, and the filter is tested on the version that is locked.
+                self.txn.follow_rows();
+            }
             let index = &op.codec.indexes[op.index];
             let targets = span::targets(&index.codec, index.unique, &op.spans, env)?;
             let home = self.txn.gateway_region();

@@ -42,7 +42,7 @@ impl<'l> Children<'l> {
 
     /// The next children, perhaps none: the entry of each in the primary index, and the number of its key.
     async fn next(&mut self, scope: &Scope) -> SqlResult<Option<Vec<(Key, usize)>>> {
-        let Some(rows) = self.search.next(&scope.txn).await? else { return Ok(None) };
+        let Some(rows) = self.search.next(&scope.txn.for_search()).await? else { return Ok(None) };
         let number = |key: &KeyValues| self.numbers.get(&self.link.identity(Side::Child, key)).copied();
         Ok(Some(rows.into_iter().filter_map(|found| Some((found.row, number(&found.key)?))).collect()))
     }
@@ -92,6 +92,7 @@ pub async fn act_in(
     while let Some(page) = children.next(scope).await? {
         let (rows, numbers): (Vec<Key>, Vec<usize>) = page.into_iter().unzip();
         let locked = txn.lock_many(&rows, Values::All, strength, WaitPolicy::Block).await?;
+        txn.require_seen(&rows).await?;
         let mut rekeyed = Rekeyed::default();
 
         for ((row, number), stored) in rows.iter().zip(numbers).zip(locked) {

@@ -123,6 +123,7 @@ impl Deferred {
         }
 
         scope.txn.see_own_writes();
+        scope.txn.look_at_present().await?;
         verify(scope, &lists, Written::MayHaveGone, hold).await?;
 
         for at in due {

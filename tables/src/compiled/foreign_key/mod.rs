@@ -13,13 +13,14 @@
 //! regions     the same in all regions
 //! verify      decides whether suspect keys violate their constraint
 //! deferred    suspect keys that wait for COMMIT or SET CONSTRAINTS
+//! recheck     below SERIALIZABLE, looks at the commit for children of removed parents again
 //! statement   the end of a statement: actions breadth first, then checks
 //! serve       does the work of a task, in a cell
 //! ```
 //!
 //! Invariant: no committed child lacks its parent. The writer of a child reads that the parent is present, and the remover of a
 //! parent reads the span where children would lie. Each writes what the other has read, so serializability lets at most one of
-//! them commit. Locks only turn that failure into a wait.
+//! them commit. Locks only turn that failure into a wait. The weaker levels prove these two reads, too.
 
 mod keys;
 mod compare;
@@ -33,6 +34,7 @@ mod children;
 mod regions;
 mod verify;
 mod deferred;
+mod recheck;
 mod statement;
 mod serve;
 

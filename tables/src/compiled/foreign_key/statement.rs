@@ -8,6 +8,7 @@ use super::deferred::Deferred;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
 use super::parents::Batch;
+use super::recheck;
 use super::regions;
 use super::task::{self, Work};
 use super::verify::{Written, refuse_children, verify};
@@ -27,7 +28,7 @@ pub const REQUIRED_TAG_FIRST: u64 = 1 << 32;
 /// # Errors
 /// 23503, or what an action violates; as reads and writes of the transaction.
 pub async fn end_statement(scope: &Scope, changes: Changes, deferred: &mut Deferred) -> SqlResult<()> {
-    let (suspects, written) = run_actions(scope, changes).await?;
+    let (suspects, written) = run_actions(scope, changes, Commit::Later).await?;
     let (later, now): (Vec<_>, Vec<_>) =
         suspects.into_iter().partition(|s| deferred.is_deferred(&s.link.key));
 
@@ -44,7 +45,7 @@ pub async fn end_statement(scope: &Scope, changes: Changes, deferred: &mut Defer
 /// # Errors
 /// As `end_statement`.
 pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Required> {
-    let (suspects, written) = run_actions(scope, changes).await?;
+    let (suspects, written) = run_actions(scope, changes, Commit::Next).await?;
 
     let (mut required, mut rest) = (Required::default(), Vec::new());
     for list in suspects {
@@ -56,14 +57,26 @@ pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Requi
     Ok(required)
 }
 
+/// When the transaction of a statement commits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Commit {
+    /// If that fails, the statement runs again unseen.
+    Next,
+    Later,
+}
+
 /// Runs all actions that follow from the changes, and gives the keys that are left to check.
-async fn run_actions(scope: &Scope, changes: Changes) -> SqlResult<(Vec<Suspects>, Written)> {
+async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResult<(Vec<Suspects>, Written)> {
     let (mut suspects, removals) = changes.into_work();
     let mut queue = VecDeque::from(removals);
     let mut written = Written::StillThere;
 
     while let Some(removals) = queue.pop_front() {
+        if commit == Commit::Later && scope.txn.is_weak() {
+            recheck::prepare(scope, &removals).await?;
+        }
         wait_for_new_children(scope, &removals).await?;
+        scope.txn.look_at_present().await?;
         scope.txn.see_own_writes();
 
         match removals.event.action(&removals.link) {
