@@ -119,6 +119,12 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         used.extend((!database.extensions.is_empty()).then_some(Feature::Extensions));
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
     }
+    let names_isolation = match kind {
+        DescriptorKind::Database(database) => !database.default_isolation.is_empty(),
+        DescriptorKind::Role(role) => !role.default_isolation.is_empty(),
+        _ => false,
+    };
+    used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used
 }

@@ -47,12 +47,13 @@ const OF_NOTHING: [&str; 17] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 16] = [
+const OF_OUTLINE: [&str; 17] = [
     "pg_auth_members",
     "pg_authid",
     "pg_available_extension_versions",
     "pg_available_extensions",
     "pg_database",
+    "pg_db_role_setting",
     "pg_default_acl",
     "pg_enum",
     "pg_extension",

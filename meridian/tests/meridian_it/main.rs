@@ -20,6 +20,7 @@ mod extensions;
 mod foreign_key_regions;
 mod foreign_keys;
 mod indexes;
+mod isolation;
 mod joins;
 mod fragments;
 mod known_places;

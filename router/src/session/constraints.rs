@@ -37,7 +37,7 @@ impl Session {
     fn scope(&mut self, catalog: &SessionCatalog, eval: EvalContext) -> Scope {
         self.links.take_if(|links| !Arc::ptr_eq(&links.catalog, &catalog.snapshot));
         let links = self.links.get_or_insert_with(|| Links::new(catalog.snapshot.clone())).clone();
-        Scope { links, txn: self.transaction(), eval, role_id: catalog.user_id }
+        Scope { links, txn: self.transaction().for_checks(), eval, role_id: catalog.user_id }
     }
 
     /// Sees that the constraints of a statement's rows hold, and commits if the statement is a transaction by itself.
@@ -69,7 +69,7 @@ impl Session {
 
     /// Checks the deferrable unique constraints of a statement, or leaves them to the transaction.
     async fn settle(&mut self, lists: Vec<EntryList>, mode: Mode) -> SqlResult<()> {
-        let (txn, ctx) = (self.transaction(), self.eval_context());
+        let (txn, ctx) = (self.transaction().for_checks(), self.eval_context());
         if mode.autocommit {
             self.txn.deferred.set_all(ConstraintMode::Immediate);
         }
@@ -111,7 +111,7 @@ impl Session {
             // The catalog of the last write is pinned; a newer one would cost a refresh.
             Some(links) => Scope {
                 links,
-                txn: self.transaction(),
+                txn: self.transaction().for_checks(),
                 eval: self.eval_context(),
                 role_id: self.shared.catalog().user_id,
             },

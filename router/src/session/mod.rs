@@ -22,6 +22,7 @@
 //! create_schema  CREATE SCHEMA with elements
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
+//! isolation    the level of a transaction, and the snapshots of its statements
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! portal_view  what a cursor sees of its own transaction
 //! loading      the parts of the catalog that a statement lacks
@@ -59,6 +60,7 @@ mod distribute;
 mod held;
 pub mod identity;
 mod interrupt;
+mod isolation;
 mod loading;
 mod lock_counts;
 mod lock_table;

@@ -198,7 +198,7 @@ impl Session {
             eval,
             params,
             slots,
-            txn: self.transaction(),
+            txn: self.transaction().for_checks(),
             row_ids: self.services.row_ids.clone(),
         };
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;

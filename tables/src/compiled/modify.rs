@@ -347,6 +347,9 @@ impl Write {
         let keys = rows.iter().map(|row| self.arbiter_keys(conflict, row, known_unique));
         let keys = keys.collect::<SqlResult<Vec<_>>>()?;
         let found = self.lock_arbiters(cx, &keys, conflict).await?;
+        if cx.txn.is_weak() {
+            cx.txn.require_seen(&found.keys().cloned().collect::<Vec<_>>()).await?;
+        }
         let settled: Vec<usize> = known_unique.iter().chain(&conflict.arbiters).copied().collect();
         let mut rekeyed = Rekeyed::default();
         for (n, full) in rows.iter().enumerate() {
@@ -447,6 +450,10 @@ impl Write {
         keys: &[ArbiterKeys],
         conflict: &Conflict,
     ) -> SqlResult<HashMap<Key, kv::Bytes>> {
+        if cx.txn.is_weak() {
+            let spread = keys.iter().filter(|row| row.all.len() > row.own).flat_map(|row| &row.all);
+            cx.txn.lock_everywhere(spread.map(|(_, key)| key.clone()).collect()).await?;
+        }
         let there = locate_arbiters(&cx.txn, keys).await?;
         let mut wanted = Vec::with_capacity(keys.len() * conflict.arbiters.len());
         for ArbiterKeys { all: row, own } in keys {
@@ -506,6 +513,7 @@ impl Write {
         index.codec.decode(key, value, &wanted, &mut full)?;
         let primary_key = self.codec.primary().encode_key(&full)?;
         let reply = read_to_update(&cx.txn, std::slice::from_ref(&primary_key)).await?.pop();
+        cx.txn.require_seen(std::slice::from_ref(&primary_key)).await?;
         let Some(row) = reply.and_then(|reply| reply.value) else { return Ok(None) };
         self.codec.primary().decode(&primary_key, &row, &all, &mut full)?;
         Ok(Some(full))

@@ -166,6 +166,7 @@ impl Deferred {
         }
 
         scope.txn.see_own_writes();
+        scope.txn.look_at_present().await?;
         verify(scope, &lists, Written::MayHaveGone, hold).await?;
 
         // Only now, for a statement that fails is undone and may run again.
