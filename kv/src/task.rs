@@ -10,7 +10,7 @@ use crate::{Bytes, Span, Timestamp, error::ErrorReply};
 pub struct Task {
     #[prost(uint32, tag = "1")]
     pub domicile_id: u32,
-    #[prost(oneof = "TaskOrder", tags = "2,3,4,5")]
+    #[prost(oneof = "TaskOrder", tags = "2,3,4,5,300")]
     pub order: Option<TaskOrder>,
 }
 
@@ -27,6 +27,9 @@ pub enum TaskOrder {
     /// Runs a task that only reads: any cell of the region may run it again. An older cell refuses it as an order of an unknown kind.
     #[prost(message, tag = "5")]
     Read(RunTask),
+    /// Asks the one cell that has run a `Read` for findings that it has kept.
+    #[prost(message, tag = "300")]
+    Fetch(RunTask),
 }
 
 /// A task. One that may write is never sent twice: two runs would give one sequence number to different writes.
@@ -47,6 +50,9 @@ pub struct RunTask {
     /// Its reads see the writes of the transaction up to this one.
     #[prost(uint32, tag = "5")]
     pub read_sequence: u32,
+    /// The store that is asked first for a `Read`, and alone for a `Fetch`; 0: any.
+    #[prost(uint64, tag = "300")]
+    pub store_id: u64,
 }
 
 /// Proves that what some tasks have read is the same at the transaction's read timestamp.
@@ -93,4 +99,7 @@ pub struct TaskReply {
     /// The rows in the answer of a task that only reads.
     #[prost(uint64, tag = "8")]
     pub rows: u64,
+    /// The store that has run a task that only reads. Its sender fills it in.
+    #[prost(uint64, tag = "300")]
+    pub store_id: u64,
 }

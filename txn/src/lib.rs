@@ -89,6 +89,6 @@ pub use sender::{CellTransport, Sender};
 pub use sequence::Savepoint;
 pub use state::TxnOptions;
 pub use task::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};
-pub use task::{RemoteTask, TaskHost, TaskRunner, Ticket};
+pub use task::{RemoteTask, TaskCell, TaskCells, TaskHost, TaskRunner, Ticket};
 pub use transaction::Transaction;
 pub use write::EntryWrite;

@@ -98,7 +98,11 @@ impl CellTransport for RemoteCells {
 fn class_of(batch: &BatchRequest, bytes: usize) -> Class {
     let may_return_much = !(1..=SHORT_ROWS_MAX).contains(&batch.header.keys_max)
         && batch.iter().any(|request| {
-            matches!(request, Request::Scan(_) | Request::Task(Task { order: Some(TaskOrder::Read(_)), .. }))
+            matches!(
+                request,
+                Request::Scan(_)
+                    | Request::Task(Task { order: Some(TaskOrder::Read(_) | TaskOrder::Fetch(_)), .. })
+            )
         });
     if bytes > SHORT_BYTES_MAX || may_return_much { Class::Bulk } else { Class::Kv }
 }

@@ -2,7 +2,7 @@
 
 use crate::Cost;
 use async_trait::async_trait;
-use kv::{BatchReply, BatchRequest, CellDescriptor, KvError, RangeDescriptor, Span, StoreId};
+use kv::{BatchReply, BatchRequest, CellDescriptor, DomicileId, KvError, RangeDescriptor, Span, StoreId};
 use std::sync::Arc;
 
 /// Sends a batch to where its spans live. `route::Router` of this crate implements it over a `CellTransport`; the
@@ -31,6 +31,24 @@ pub trait Sender: Send + Sync {
     /// As `send`, of a look-up that took more than `timeout_ms` (0: the sender's own bound).
     async fn cut_by_ranges(&self, span: Span, _timeout_ms: u64) -> Result<Vec<Span>, KvError> {
         Ok(vec![span])
+    }
+
+    /// See `TaskCells::leaseholders`.
+    ///
+    /// # Errors
+    /// As `cut_by_ranges`.
+    async fn leaseholders(&self, span: &Span) -> Result<Vec<(Span, StoreId)>, KvError> {
+        Ok(vec![(span.clone(), StoreId(0))])
+    }
+
+    /// See `TaskCells::at_home`.
+    async fn task_cells(&self, _domicile: DomicileId) -> Vec<StoreId> {
+        Vec::new()
+    }
+
+    /// See `TaskCells::confine`.
+    async fn hides(&self, _domicile: DomicileId, _region: &str) -> bool {
+        true
     }
 
     /// See `Db::missing_regions`. A sender that knows no regions misses none.

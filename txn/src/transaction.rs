@@ -1,8 +1,8 @@
 //! The handle of a transaction: cheap to clone, usable from several tasks at once.
 
 use crate::{
-    CommitInfo, Findings, Hold, Measure, ReadingTask, RemoteTask, Savepoint, ScanOptions, ScanPage, Ticket,
-    TxnError, TxnErrorKind,
+    CommitInfo, Findings, Hold, Measure, ReadingTask, RemoteTask, Savepoint, ScanOptions, ScanPage,
+    TaskCells, Ticket, TxnError, TxnErrorKind,
     buffer::{Check, WriteKind},
     coordinator::Coordinator,
     read::Values,
@@ -10,7 +10,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use kv::{
-    Bytes, DomicileId, Key, KvError, Span, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength,
+    Bytes, DomicileId, Key, KvError, Span, StoreId, Timestamp, TxnId, error::TxnRetry, mvcc::LockStrength,
     reply::GetReply, request::WaitPolicy,
 };
 use std::sync::Arc;
@@ -356,8 +356,26 @@ impl Transaction {
     /// may be dropped, and must not be left unpolled: see `driven`.
     ///
     /// `None`: no cell has completed the task, or the transaction reads the past, which near replicas serve. The caller reads by itself.
-    pub fn read_by_task(&self, task: ReadingTask) -> BoxFuture<'_, Result<Option<Findings>, TxnError>> {
+    pub fn read_by_task(
+        &self,
+        task: ReadingTask,
+    ) -> BoxFuture<'_, Result<Option<(Findings, StoreId)>, TxnError>> {
         Box::pin(self.inner.read_by_task(task, self.view))
+    }
+
+    /// Whether this is the leaf of a reading task whose findings leave the region.
+    pub fn reads_for_other_region(&self) -> bool {
+        self.inner
+            .state
+            .lock()
+            .tasks
+            .destination
+            .as_ref()
+            .is_some_and(|region| region != self.gateway_region())
+    }
+
+    pub fn task_cells(&self) -> TaskCells {
+        TaskCells(self.inner.clone())
     }
 
     /// Keeps bytes in a domicile until the transaction ends or rolls back to before this call. It counts as a write.

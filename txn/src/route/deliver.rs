@@ -21,7 +21,7 @@ use super::{
 };
 use kv::{
     BatchReply, BatchRequest, CellDescriptor, DomicileDescriptor, DomicileId, Header, KvError, Lease,
-    RangeDescriptor, RangeId, Request, StoreId, WIRE_VERSION,
+    RangeDescriptor, RangeId, Reply, Request, StoreId, WIRE_VERSION,
     error::{ErrorKind, Message},
     task::{Task, TaskOrder},
 };
@@ -226,37 +226,66 @@ impl Distributor {
         domicile: DomicileId,
         task: &[Piece],
     ) -> Result<BatchReply, KvError> {
+        let order = match task {
+            [Piece { request: Request::Task(Task { order, .. }), .. }] => order.as_ref(),
+            _ => None,
+        };
+        if let Some(TaskOrder::Fetch(run)) = order {
+            return match self.attempt(call, StoreId(run.store_id), batch_of(header, 0, 0, task), task).await {
+                Next::Done(reply) => Ok(reply),
+                Next::Failed(e) | Next::Later(e) | Next::Elsewhere(e) => Err(e),
+            };
+        }
+
         let row = self.domicile(call, domicile).await?;
         let row = row.ok_or_else(|| KvError::unavailable(format!("domicile {domicile} is not known")))?;
-        if let [Piece { request: Request::Task(Task { order: Some(TaskOrder::Read(_)), .. }), .. }] = task {
-            return self.offer_task(call, &row, header, task).await;
+        if let Some(TaskOrder::Read(run)) = order {
+            return self.offer_task(call, &row, header, task, StoreId(run.store_id)).await;
         }
         self.send_to_gateway(call, &row, header, task).await
     }
 
-    /// Offers a reading task once to each cell at the home of a domicile, from a random one on. It waits for none that is busy or
-    /// down, because the sender can do the work itself.
+    /// The cells at the home of a domicile that seem to be up. Without a home, those of this region stand in, and `wanted`.
+    pub(super) fn cells_for_tasks(&self, domicile: &DomicileDescriptor, wanted: StoreId) -> Vec<StoreId> {
+        let has_home = !domicile.home_region.is_empty();
+        let region = if has_home { &domicile.home_region } else { &self.options.region };
+        let suits = |cell: &CellDescriptor| cell.region == *region || !has_home && cell.store_id == wanted.0;
+
+        let cells = self.transport.cells().into_iter().filter(suits);
+        let mut stores: Vec<StoreId> = cells.map(|cell| StoreId(cell.store_id)).collect();
+        stores.retain(|store| {
+            let is_avoided = self.avoided.lock().get(store).is_some_and(|until| Instant::now() < *until);
+            !is_avoided && self.outages.missing_region(*store).is_none()
+        });
+        stores
+    }
+
+    /// Offers a reading task once to each cell at the home of a domicile, from `wanted` or a random one on. It waits for none that is
+    /// busy or down, because the sender can do the work itself.
     async fn offer_task(
         &self,
         call: &Call,
         domicile: &DomicileDescriptor,
         header: &Header,
         task: &[Piece],
+        wanted: StoreId,
     ) -> Result<BatchReply, KvError> {
-        let at_home = self.transport.cells().into_iter().filter(|cell| cell.region == domicile.home_region);
-        let mut stores: Vec<StoreId> = at_home.map(|cell| StoreId(cell.store_id)).collect();
-        stores.retain(|store| {
-            let is_avoided = self.avoided.lock().get(store).is_some_and(|until| Instant::now() < *until);
-            !is_avoided && self.outages.missing_region(*store).is_none()
-        });
-        let first = self.entropy.below(stores.len().max(1) as u64);
-        stores.rotate_left(first as usize);
+        let mut stores = self.cells_for_tasks(domicile, wanted);
+        let first = stores.iter().position(|store| *store == wanted);
+        let first = first.unwrap_or_else(|| self.entropy.below(stores.len().max(1) as u64) as usize);
+        stores.rotate_left(first);
 
         let mut last =
             KvError::unavailable(format!("no cell at the home of domicile {} answers", domicile.id()));
         for store in stores {
             match self.attempt(call, store, batch_of(header, 0, 0, task), task).await {
-                Next::Done(reply) => return Ok(reply),
+                Next::Done(mut reply) => {
+                    if let Some(Reply::Task(found)) = reply.replies.first_mut().and_then(|r| r.reply.as_mut())
+                    {
+                        found.store_id = store.0;
+                    }
+                    return Ok(reply);
+                }
                 Next::Failed(e) => return Err(e),
                 Next::Later(e) => last = e,
                 Next::Elsewhere(e) if call.is_over() => return Err(e),

@@ -248,6 +248,21 @@ impl Sender for Distributor {
         Ok(self.parts(&span, timeout_ms).await?.into_iter().map(|(part, _)| part).collect())
     }
 
+    async fn leaseholders(&self, span: &Span) -> Result<Vec<(Span, StoreId)>, KvError> {
+        check_bounds(span)?;
+        self.parts(span, 0).await
+    }
+
+    async fn task_cells(&self, domicile: DomicileId) -> Vec<StoreId> {
+        let row = self.domicile(&Call::new(&Header::default()), domicile).await;
+        row.ok().flatten().map(|row| self.cells_for_tasks(&row, StoreId(0))).unwrap_or_default()
+    }
+
+    async fn hides(&self, domicile: DomicileId, region: &str) -> bool {
+        let row = self.domicile(&Call::new(&Header::default()), domicile).await;
+        row.ok().flatten().is_none_or(|row| row.is_hidden_from(region))
+    }
+
     async fn missing_regions(&self, among: &[String]) -> Vec<String> {
         self.outages.missing_among(among).await
     }

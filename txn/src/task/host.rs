@@ -99,18 +99,17 @@ impl TaskHost {
                 }
                 done
             }
-            Some(TaskOrder::Read(run)) => {
-                let host = self
-                    .reading
-                    .as_ref()
-                    .ok_or_else(|| KvError::invalid("this cell runs no reading tasks"))?;
-                (host.serve(id, txn, header, run).await?, txn.write_ts)
-            }
+            Some(TaskOrder::Read(run)) => (self.reading()?.serve(id, txn, header, run).await?, txn.write_ts),
+            Some(TaskOrder::Fetch(run)) => (self.reading()?.fetch(id, header, run).await, txn.write_ts),
             None => return Err(KvError::invalid("a task order of an unknown kind")),
         };
 
         let txn = Some(Txn { write_ts, ..txn.clone() });
         Ok(BatchReply { replies: vec![reply.into()], txn, now: clock.now(), ..Default::default() })
+    }
+
+    fn reading(&self) -> Result<&ReadingHost, KvError> {
+        self.reading.as_ref().ok_or_else(|| KvError::invalid("this cell runs no reading tasks"))
     }
 
     /// Returns the reply and the timestamp that the transaction must commit at or above.
@@ -203,6 +202,7 @@ fn finish(state: &mut State, id: u64, answer: Bytes) -> TaskReply {
             _ => None,
         },
         rows: 0,
+        store_id: 0,
     }
 }
 

@@ -14,9 +14,11 @@
 
 mod root;
 mod reading;
+mod cells;
 mod host;
 mod parked;
 
+pub use cells::{TaskCell, TaskCells};
 pub use host::{TaskHost, TaskRunner};
 pub use parked::Ticket;
 pub use reading::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};

@@ -3,10 +3,12 @@
 //! ```text
 //! coordinator                                      any cell at the home of the domicile
 //! flushes own writes in the spans    --- Read -->  runs the task in a leaf, from the read timestamp on
-//! moves up to the leaf's timestamp   <- answer --  tells the spans that the leaf has read, and keeps nothing
+//! moves up to the leaf's timestamp   <- answer --  tells the spans that the leaf has read, and forgets the leaf
 //! ```
 //! The coordinator takes the spans as reads of its own, so no refresh needs the cell again. A task that fails, is lost or is dropped
 //! has shown nothing and written nothing: the transaction goes on, and reads by itself.
+//!
+//! Findings that are too large for one answer stay with the cell's reader, from which `cells` fetches them.
 //!
 //! The leaf names the coordinator's region as its gateway. Leaseholders therefore ask residency policies about all that it reads,
 //! as if the rows travelled there.
@@ -21,7 +23,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use kv::{
-    Bytes, DomicileId, Header, KvError, Reply, Span, Timestamp, Txn, TxnId,
+    Bytes, DomicileId, Header, KvError, Reply, Span, StoreId, Timestamp, Txn, TxnId,
     error::{ErrorReply, Message},
     request::WaitPolicy,
     task::{RunTask, TaskOrder, TaskReads, TaskReply},
@@ -40,6 +42,8 @@ const LEAVES_MAX: usize = 3;
 #[derive(Clone, Debug)]
 pub struct ReadingTask {
     pub domicile: DomicileId,
+    /// The cell that is asked first; 0: any.
+    pub store: StoreId,
     /// For the cell's [`TaskReader`].
     pub work: Bytes,
     /// They cover all that it may read.
@@ -66,6 +70,11 @@ pub enum NoFindings {
 pub trait TaskReader: Send + Sync {
     /// The future may be dropped at any time, and must then stop its work.
     fn read(&self, txn: Transaction, work: Bytes) -> BoxFuture<'_, Result<Findings, NoFindings>>;
+
+    /// Gives a process in `region` findings that a task of the transaction has left here. `None`: there are none for it.
+    fn fetch<'a>(&'a self, _txn: TxnId, _region: &'a str, _work: Bytes) -> BoxFuture<'a, Option<Bytes>> {
+        Box::pin(std::future::ready(None))
+    }
 }
 
 impl Coordinator {
@@ -73,7 +82,7 @@ impl Coordinator {
         self: &Arc<Self>,
         task: ReadingTask,
         mut view: View,
-    ) -> Result<Option<Findings>, TxnError> {
+    ) -> Result<Option<(Findings, StoreId)>, TxnError> {
         if self.options.start.is_some() {
             return Ok(None);
         }
@@ -110,7 +119,7 @@ impl Coordinator {
         if has_intents {
             self.confirm_alive(|| task.spans.iter().map(|span| span.start.clone()).collect()).await?;
         }
-        Ok(Some(Findings { bytes: reply.answer, rows: reply.rows }))
+        Ok(Some((Findings { bytes: reply.answer, rows: reply.rows }, StoreId(reply.store_id))))
     }
 
     /// `None`: no cell has completed the task.
@@ -125,7 +134,8 @@ impl Coordinator {
             (Header { timeout_ms, ..header }, view.sequence(&state))
         };
 
-        let run = RunTask { work: task.work.clone(), read_sequence, ..Default::default() };
+        let run =
+            RunTask { work: task.work.clone(), read_sequence, store_id: task.store.0, ..Default::default() };
         let reply = match self.send(header, vec![request(task.domicile, TaskOrder::Read(run))]).await {
             Ok(mut reply) => reply.replies.pop().and_then(|union| union.reply),
             Err(error) => {
@@ -164,6 +174,12 @@ impl ReadingHost {
         let late = || Message::new(format!("a reading task has taken {timeout_ms} ms"));
         let reply = tokio::time::timeout(Duration::from_millis(timeout_ms), self.run(id, txn, header, run));
         reply.await.map(Reply::Task).map_err(|_| KvError::DeadlineExceeded(late()))
+    }
+
+    pub async fn fetch(&self, id: TxnId, header: &Header, run: RunTask) -> Reply {
+        let found = self.reader.fetch(id, &header.gateway_region, run.work).await;
+        let is_complete = found.is_some();
+        Reply::Task(TaskReply { answer: found.unwrap_or_default(), is_complete, ..Default::default() })
     }
 
     async fn run(&self, id: TxnId, txn: &Txn, header: &Header, run: RunTask) -> TaskReply {

@@ -201,6 +201,7 @@ impl Coordinator {
                 read_sequence,
                 sequence_max: state.sequences.last(),
                 written_domicile_ids,
+                store_id: 0,
             },
         ))
     }

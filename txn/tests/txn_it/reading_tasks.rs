@@ -154,8 +154,10 @@ impl Regions {
 
 async fn run(txn: &Transaction, work: &'static str) -> Result<Option<u64>, TxnError> {
     let spans = vec![key::table_span(DomicileId(FAR), 100)];
-    let found = txn.read_by_task(ReadingTask { domicile: DomicileId(FAR), work: work.into(), spans }).await?;
-    Ok(found.map(|found| found.rows))
+    let found = txn
+        .read_by_task(ReadingTask { domicile: DomicileId(FAR), store: StoreId(0), work: work.into(), spans })
+        .await?;
+    Ok(found.map(|(found, _)| found.rows))
 }
 
 async fn count(txn: &Transaction) -> Option<u64> {
