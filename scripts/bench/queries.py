@@ -14,6 +14,7 @@ from statistics import median
 
 import answers
 import bulk
+import joins
 import launch
 import short
 import tpch
@@ -24,7 +25,10 @@ CASES = {
     "mixed": "point reads alone, and while the queries run",
     "far": "the queries through a router of another region",
     "count": "the bytes of count(*) of a table in another region",
+    "joins": "two tables joined on their shard key, and on another column",
+    "shuffle": "a shuffle join of the same tables with 64 MB for the query",
 }
+JOIN_CASES = {"joins", "shuffle"}
 SUM_RATIO_MAX = 1.5
 QUERY_RATIO_MAX = 5
 SCAN_RATIO_MAX = 4
@@ -51,6 +55,7 @@ def parse_options():
     option("--rounds", type=int, default=3, help="how often each query runs (%(default)s)")
     option("--timeout", type=float, default=120, help="seconds for one query (%(default)s)")
     option("--seconds", type=int, default=30, help="of point reads in the case mixed (%(default)s)")
+    option("--join-rows", type=int, default=1_000_000, help="of each table in the cases joins and shuffle (%(default)s)")
     option("--wan-ms", type=int, default=50, help="the round trip between regions (%(default)s)")
     option("--explain", action="store_true", help="prints Meridian's EXPLAIN ANALYZE of each query")
     option("--keep", type=Path, metavar="DIR", help="keeps the loaded data there, and uses what an earlier run has kept")
@@ -132,6 +137,12 @@ class Bench:
             if is_new:
                 bulk.load_pgbench(self.peers.meridian, PGBENCH_SCALE)
                 self.meridian.await_rest()
+
+    def load_joins(self):
+        with self.first_time("joins") as is_new:
+            if is_new:
+                joins.load(self.peers.postgres, self.options.join_rows, is_sharded=False)
+                joins.load(self.peers.meridian, self.options.join_rows, is_sharded=True)
 
     def connect(self, server):
         client = server.connect()
@@ -260,9 +271,18 @@ class Bench:
         print(f"{sent} bytes for {ranges} ranges of the table and its index in {ours.seconds:.3f} s: {f'FAULT {fault}' if fault else 'equal'}")
         aim("bytes for each range", sent / ranges, RANGE_BYTES_MAX)
 
+    def joins(self):
+        self.faults += joins.Joins(self.options, self.peers).by_column()
+
+    def shuffle(self):
+        self.faults += joins.Joins(self.options, self.peers).in_little_memory()
+
     def run(self):
         cases = set(self.options.cases)
-        self.load_postgres()
+        if cases - JOIN_CASES:
+            self.load_postgres()
+        if cases & JOIN_CASES:
+            self.load_joins()
         if cases & {"tpch", "scan", "mixed"}:
             self.load_meridian(self.peers.meridian)
         if "mixed" in cases:
