@@ -58,7 +58,7 @@ impl Engine {
     }
 }
 
-fn scope(
+pub(crate) fn scope(
     plan: &Arc<Plan>,
     ctx: &ExecContext,
     slots: Arc<[Datum]>,

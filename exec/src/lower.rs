@@ -299,7 +299,7 @@ pub(crate) fn without_outer(rel: &Rel, scan: &Scan, scope: &Scope) -> Result<Sca
 }
 
 /// OFFSET, LIMIT and WITH TIES; reads no further than it must.
-fn limited(
+pub(crate) fn limited(
     scope: Scope,
     input: RowStream,
     skip: usize,

@@ -5,6 +5,7 @@ use async_trait::async_trait;
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
+use planner::distribute::Claim;
 use planner::explain::Profile;
 use planner::plan::{Scan, VirtualScan};
 use planner::program::{Order, Piece};
@@ -32,6 +33,14 @@ pub trait ScanSource: Send + Sync {
     /// `None`: the whole query runs here.
     fn fragments(&self) -> Option<Arc<dyn crate::FragmentSender>> {
         None
+    }
+    /// Where the rows of a common table expression wait, if a shuffle has made them.
+    fn received(&self, _cte: usize) -> Option<Vec<Claim>> {
+        None
+    }
+    /// The pages that a fragment has left in its cell. Only a source with fragments or shuffles is asked.
+    fn pages(&self, _claim: Claim) -> BoxStream<'static, Result<Vec<u8>, BoxError>> {
+        Box::pin(futures::stream::iter([Err("this source reaches no cells".into())]))
     }
     /// All rows of a virtual table with all its columns; filter and projection are done here.
     ///

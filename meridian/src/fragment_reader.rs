@@ -1,48 +1,121 @@
-//! Runs in a cell, on the threads of queries, the fragments that gateways of other regions send.
+//! Runs in a cell, on the threads of queries, the fragments that gateways send, and keeps their pages until these are fetched.
 
+use crate::fragment_sender::KEEP_EVERY;
 use crate::queries::Queries;
-use exec::{Engine, ExecContext, ExecError};
-use futures::TryStreamExt;
+use exec::{ExecError, Outbox};
 use futures::future::BoxFuture;
-use kv::Bytes;
-use planner::distribute::{Fragment, RESULT_BYTES_MAX};
-use planner::wire::fragment as wire;
+use kv::{Bytes, TxnId};
+use parking_lot::Mutex;
+use planner::distribute::Fragment;
+use planner::wire::fragment::{self as wire, Request};
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::SqlError;
+use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 use txn::{Findings, NoFindings, TaskReader, Transaction, TxnError};
 
-impl TaskReader for Queries {
+/// An outbox that nobody has asked about for so long has lost its gateway.
+const IDLE_MAX: Duration = KEEP_EVERY.saturating_mul(4);
+/// Outboxes of one cell. A fragment that would need another fails.
+const OUTBOXES_MAX: usize = 1_024;
+
+struct Kept {
+    outbox: Arc<Outbox>,
+    /// As in `Delivery`.
+    destination: String,
+    /// Renews its time.
+    asked: mpsc::Sender<()>,
+}
+
+pub struct FragmentReader {
+    queries: Queries,
+    outboxes: Arc<Mutex<HashMap<(TxnId, u64), Kept>>>,
+}
+
+impl FragmentReader {
+    pub fn new(queries: Queries) -> FragmentReader {
+        FragmentReader { queries, outboxes: Arc::default() }
+    }
+
+    /// Returns the outbox's id, which is random so that no claim from before a restart finds it.
+    fn keep(&self, txn: TxnId, outbox: Outbox, destination: String) -> Option<u64> {
+        let (id, (asked, mut renewals)) = (rand::random::<u64>() | 1, mpsc::channel(1));
+        let mut outboxes = self.outboxes.lock();
+        if outboxes.len() >= OUTBOXES_MAX {
+            return None;
+        }
+        outboxes.insert((txn, id), Kept { outbox: Arc::new(outbox), destination, asked });
+
+        let outboxes = self.outboxes.clone();
+        tokio::spawn(async move {
+            while let Ok(Some(())) = tokio::time::timeout(IDLE_MAX, renewals.recv()).await {}
+            let forgotten = outboxes.lock().remove(&(txn, id));
+            tokio::task::spawn_blocking(move || drop(forgotten));
+        });
+        Some(id)
+    }
+}
+
+impl TaskReader for FragmentReader {
     fn read(&self, txn: Transaction, work: Bytes) -> BoxFuture<'_, Result<Findings, NoFindings>> {
         Box::pin(async move {
-            let fragment = wire::decode(&work).filter(|fragment| fragment.region == txn.gateway_region());
-            let fragment = fragment.ok_or(NoFindings::Failed)?;
-            let context = self.context_of_fragment(&fragment, txn);
-
-            let _stop = context.cancel.clone().drop_guard();
             let threads = crate::queries::threads().map_err(|_| NoFindings::Failed)?;
-            AbortOnDropHandle::new(threads.spawn(run(fragment, context)))
-                .await
-                .unwrap_or(Err(NoFindings::Failed))
+            let decoded = threads.spawn(async move { wire::decode(&work) }).await;
+            let fragment = decoded.ok().flatten().ok_or(NoFindings::Failed)?;
+            if !may_run(&fragment, &txn).await {
+                return Err(NoFindings::Failed);
+            }
+
+            let (id, destination) = (txn.id(), fragment.delivery.destination.clone());
+            let context = self.queries.context_of_fragment(&fragment, txn);
+            let run =
+                AbortOnDropHandle::new(threads.spawn(async move { Outbox::fill(&fragment, context).await }));
+            let (outbox, mut answer, rows) =
+                run.await.map_err(|_| NoFindings::Failed)?.map_err(no_findings)?;
+
+            if !outbox.is_empty() {
+                answer.outbox = self.keep(id, outbox, destination).ok_or(NoFindings::Failed)?;
+            }
+            Ok(Findings { bytes: answer.encode().into(), rows })
+        })
+    }
+
+    fn fetch<'a>(&'a self, txn: TxnId, region: &'a str, work: Bytes) -> BoxFuture<'a, Option<Bytes>> {
+        Box::pin(async move {
+            let (id, request) = Request::decode(&work)?;
+            let (outbox, is_for_region) = {
+                let outboxes = self.outboxes.lock();
+                let kept = outboxes.get(&(txn, id))?;
+                kept.asked.try_send(()).ok(); // one renewal that waits is enough
+                (kept.outbox.clone(), kept.destination.is_empty() || kept.destination == region)
+            };
+            if request == Request::Release {
+                self.outboxes.lock().remove(&(txn, id));
+            }
+
+            // Files are read and removed there.
+            let page = tokio::task::spawn_blocking(move || match request {
+                Request::Page { partition, number } if is_for_region => outbox.page(partition, number),
+                Request::Page { .. } => None,
+                Request::Keep | Request::Release => Some(Vec::new()),
+            });
+            page.await.ok()?.map(Bytes::from)
         })
     }
 }
 
-async fn run(fragment: Fragment, context: ExecContext) -> Result<Findings, NoFindings> {
-    let plan = Arc::new(fragment.to_plan());
-    let mut batches = Engine::run(&plan, &fragment.rel, context).await.map_err(no_findings)?;
-
-    let (mut result, mut rows) = (Vec::new(), 0);
-    while let Some(batch) = batches.try_next().await.map_err(no_findings)? {
-        for row in batch {
-            wire::put_row(&mut result, &row);
-            if result.len() > RESULT_BYTES_MAX {
-                return Err(NoFindings::Failed);
-            }
-            rows += 1;
+/// Whether it is meant for this region, and sends no row where it must not go. The gateway may have gone by an older catalog.
+async fn may_run(fragment: &Fragment, leaf: &Transaction) -> bool {
+    let is_here = fragment.region.is_empty() || fragment.region == leaf.gateway_region();
+    let Some(exported) = fragment.exported().filter(|_| is_here) else { return false };
+    for domicile in exported {
+        if leaf.task_cells().confine(domicile, &fragment.delivery.destination).await {
+            return false;
         }
     }
-    Ok(Findings { bytes: result.into(), rows })
+    true
 }
 
 /// The error itself is not logged: it may show values of rows.

@@ -11,7 +11,8 @@ use exec::{
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use planner::distribute::Fragment;
+use planner::distribute::{Claim, Delivery, Fragment};
+use planner::explain::Profile;
 use planner::plan::{Scan, VirtualScan};
 use planner::program::{Order, Piece};
 use planner::{Plan, Rel};
@@ -31,8 +32,6 @@ use txn::Transaction;
 /// Memory of all queries of a process that has no bound of its own, and the least of one that has.
 const SHARED_BYTES_DEFAULT: usize = 2 << 30;
 const SHARED_BYTES_MIN: usize = 256 << 20;
-/// Memory of one fragment.
-const FRAGMENT_BYTES_MAX: usize = 256 << 20;
 
 /// More than there are cores, so that a few long computations do not hold up the other queries.
 const THREADS: usize = 16;
@@ -76,15 +75,16 @@ impl Queries {
         Queries { spill_directory, memory }
     }
 
-    /// For a fragment that this process runs in a leaf of another region's transaction.
+    /// For a fragment that this process runs in a leaf of a gateway's transaction.
     pub fn context_of_fragment(&self, fragment: &Fragment, leaf: Transaction) -> ExecContext {
+        let Delivery { memory_bytes, timing, received, .. } = &fragment.delivery;
         ExecContext {
             params: Arc::default(),
             eval: fragment.settings.clone(),
-            source: Arc::new(Rows { txn: leaf, client: None, fragments: None }),
-            memory_limit_bytes: FRAGMENT_BYTES_MAX,
+            source: Arc::new(Rows { txn: leaf, client: None, fragments: None, received: received.clone() }),
+            memory_limit_bytes: Delivery::default().memory_bytes.min(*memory_bytes),
             shared_memory: self.memory.clone(),
-            profile: None,
+            profile: timing.map(Profile::new),
             spill_directory: self.spill_directory.clone().filter(|_| fragment.may_spill),
             cancel: CancellationToken::new(),
         }
@@ -114,7 +114,8 @@ impl QueryRunner for Queries {
         let client =
             Client { plan: plan.clone(), rel: rel.clone(), query: ctx.clone(), may_spill: OnceLock::new() };
         let fragments = crate::fragment_sender::Sender::of(&ctx, txn);
-        let source = Arc::new(Rows { txn: txn.clone(), client: Some(client), fragments });
+        let source =
+            Arc::new(Rows { txn: txn.clone(), client: Some(client), fragments, received: Vec::new() });
         let context = ExecContext {
             params: ctx.params,
             eval: ctx.eval,
@@ -196,6 +197,8 @@ struct Rows {
     /// A fragment has none.
     client: Option<Client>,
     fragments: Option<Arc<dyn FragmentSender>>,
+    /// As in a fragment's `Delivery`.
+    received: Vec<Vec<Claim>>,
 }
 
 /// The query as its session has asked for it.
@@ -229,6 +232,16 @@ impl ScanSource for Rows {
     }
     fn fragments(&self) -> Option<Arc<dyn FragmentSender>> {
         self.fragments.clone()
+    }
+    fn received(&self, cte: usize) -> Option<Vec<Claim>> {
+        self.received.get(cte).cloned()
+    }
+    fn pages(&self, claim: Claim) -> BoxStream<'static, Result<Vec<u8>, BoxError>> {
+        // A fragment that starts again would miss the same page.
+        let is_gateway = self.client.is_some();
+        let failure =
+            move |error: SqlError| if is_gateway { BoxError::from(error) } else { "a page is lost".into() };
+        crate::fragment_sender::pages(&self.txn, claim).map_err(failure).boxed()
     }
     async fn virtual_scan(&self, scan: &VirtualScan) -> Result<Vec<Vec<Datum>>, BoxError> {
         let client =

@@ -2,6 +2,7 @@
 
 use crate::cluster_info::ClusterTables;
 use crate::domiciles::CatalogDomiciles;
+use crate::fragment_reader::FragmentReader;
 use crate::queries::Queries;
 use crate::traffic::Counted;
 use control::view::LocalCells;
@@ -55,7 +56,7 @@ pub fn router(parts: Parts, options: RouterOptions) -> (Router, impl Future<Outp
 
 /// Runs in a cell what routers of other regions leave to it. `db` is a client in the cell's region, and `store` its directory.
 pub fn task_host(db: Db, store: &Path, memory: Arc<exec::SharedMemory>) -> Arc<TaskHost> {
-    let fragments = Arc::new(Queries::new(Some(store.join("fragments")), memory));
+    let fragments = Arc::new(FragmentReader::new(Queries::new(Some(store.join("fragments")), memory)));
     TaskHost::with_reader(db.clone(), Arc::new(schema::CellTasks::new(db)), Some(fragments))
 }
 

@@ -11,7 +11,7 @@ pub use expression::show;
 pub use fragments::Fragments;
 pub use node::{Actual, Node, Value};
 pub use placement::place;
-pub use profile::{Counters, Profile, Timing};
+pub use profile::{Counters, Figures, Profile, Timing};
 
 use crate::eval::{Env, computed_regions};
 use crate::plan::*;

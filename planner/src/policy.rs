@@ -70,7 +70,7 @@ impl Plan {
     }
 }
 
-fn reads_by_residency_policy(rel: &Rel) -> bool {
+pub(crate) fn reads_by_residency_policy(rel: &Rel) -> bool {
     let RelKind::Scan(scan) = &rel.kind else {
         return rel.inputs().into_iter().any(reads_by_residency_policy);
     };

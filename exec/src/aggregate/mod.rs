@@ -56,6 +56,11 @@ pub(crate) fn lower_final(
     Ok(GroupExec::plan("FinalAggregate", definition, input, &types(rel), scope))
 }
 
+/// The values in a row of `Groups::into_states`.
+pub(crate) fn states_width(a: &AggregateRel) -> usize {
+    a.groups.len() + a.calls.iter().map(passes::state_width).sum::<usize>()
+}
+
 pub(crate) fn lower_distinct(rel: &Rel, input: &Rel, scope: &Scope) -> Result<Node, ExecError> {
     lower_over("Distinct", rel, input, distinction(&types(input)), scope)
 }

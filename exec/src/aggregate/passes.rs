@@ -195,7 +195,7 @@ impl Pass {
     }
 }
 
-fn state_width(call: &AggregateCall) -> usize {
+pub(super) fn state_width(call: &AggregateCall) -> usize {
     match call.function {
         AggregateFunction::Registered(function) => function.state.len(),
         AggregateFunction::Grouping(_) => 0,

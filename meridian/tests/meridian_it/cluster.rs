@@ -72,6 +72,13 @@ impl Cluster {
         self.kill();
         self.start();
     }
+    /// Kills the cell of a zone, such as `us-east-b`.
+    pub fn kill_cell(&mut self, name: &str) {
+        let cell = self.cells.iter_mut().find(|cell| cell.name == name);
+        let mut child = cell.and_then(|cell| cell.child.take()).expect("a cell that runs");
+        drop(child.kill());
+        drop(child.wait());
+    }
     fn kill(&mut self) {
         for child in self.cells.iter_mut().filter_map(|cell| cell.child.as_mut()) {
             drop(child.kill());

@@ -172,7 +172,7 @@ async fn the_gateway_takes_over(eu: &Client) {
     assert_eq!(planned_fragments(eu, &failing).await, 1);
     refused(eu, &failing, "22012", "division by zero").await;
 
-    // The join yields twenty copies of a mebibyte, and `random` keeps the sum at the gateway.
+    // The join yields twenty copies of a mebibyte, which come in pages, and `random` keeps the sum at the gateway.
     run(eu, r#"create table texts (id int primary key, body text) locality regional by table in "us-east""#)
         .await;
     run(eu, "insert into texts values (1, repeat('x', 1 << 20))").await;
@@ -217,5 +217,5 @@ async fn a_policy_is_obeyed(eu: &Client, us: &Client) {
     let join = "from people p join customers c using (id) where p.meridian_region = 'us-east'";
     assert_eq!(rows(eu, &format!("select max(land) {join}")).await, "US");
     refused(eu, &format!("select count(*) {join} and iban < name"), "42501", "iban").await;
-    assert_eq!(planned_fragments(eu, &format!("select count(*) {join}")).await, 0);
+    runs_in_fragments(eu, &format!("select count(*) {join}"), 1).await;
 }

@@ -418,3 +418,46 @@ async fn foreign_keys_take_nothing_out_of_a_restricted_region() {
     run(&abroad, "select author from posts").await;
     assert!(!place.outside(&markers).is_empty(), "a row that a client fetches is found");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fragments_and_their_exchanges_take_nothing_out_of_a_restricted_region() {
+    let place = Place::create().await;
+    let root = place.cluster.connect("eu-west", "app").await;
+    becomes_true(&root, "select count(*) = 9 from meridian_catalog.cells where state = 'live'").await;
+    run(&root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
+        .await;
+    let (eu, us) = (Markers::new("eu-west"), Markers::new("us-east"));
+    let client = place.connect("eu-west").await;
+    run(&client, "create table people (name text, mail text) locality regional by row").await;
+    fill(&client, &eu, "notes_eu").await;
+    fill(&place.connect("us-east").await, &us, "notes_us").await;
+
+    run(&client, "set meridian.exchanges = shuffle; set meridian.query_memory = '2MB'").await;
+    let shuffled = "select count(*) from notes_us a join notes_us b on a.body = b.body";
+    let colocated =
+        "select count(*) from people a join people b using (meridian_region, name) where a.mail <= b.mail";
+    for (sql, count, method) in [(shuffled, MARKERS / 2, "shuffle"), (colocated, MARKERS, "co-located")] {
+        assert_eq!(rows(&client, sql).await, count.to_string());
+        let plan = rows(&client, &format!("explain (analyze, distsql) {sql}")).await;
+        assert!(plan.contains(&format!("Distribution: {method}")) && !plan.contains("Taken Over"), "{plan}");
+    }
+    let found = place.outside(&us);
+    assert!(found.is_empty(), "rows of us-east are outside: {found:#?}");
+
+    // The files are gone with their query, and their folders tell where they were.
+    let has_spilled = |region: &str| {
+        let mut cells = std::fs::read_dir(place.dir.path().join("data").join(region)).expect("a directory");
+        cells.any(|cell| cell.expect("an entry").path().join("fragments").exists())
+    };
+    assert!(has_spilled("us-east") && !has_spilled("ap-south"));
+
+    // The client may fetch the rows of us-east, but its own go neither by broadcast nor by shuffle.
+    run(&client, "reset meridian.query_memory").await;
+    for exchanges in ["broadcast", "shuffle"] {
+        run(&client, &format!("set meridian.exchanges = {exchanges}")).await;
+        assert_eq!(rows(&client, "select count(*) from notes_eu join notes_us using (body)").await, "0");
+    }
+    let found = place.outside(&eu);
+    assert!(found.is_empty(), "rows of eu-west are outside: {found:#?}");
+    assert!(!place.outside(&us).is_empty(), "rows that a client fetches are found");
+}

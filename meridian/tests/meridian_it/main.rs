@@ -13,6 +13,7 @@ mod cut_off;
 mod definitions;
 mod demo;
 mod drivers;
+mod exchanges;
 mod foreign_key_regions;
 mod foreign_keys;
 mod joins;

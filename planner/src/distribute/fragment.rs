@@ -1,11 +1,20 @@
 //! A part of a plan as it travels to a cell.
 
+use super::survey::{domiciles_of, scans};
+use super::worth::RESULT_BYTES_MAX;
+use crate::explain::Timing;
 use crate::plan::{Cte, Lookups, Plan, PlanKind, Rel, Road};
+use crate::policy::reads_by_residency_policy;
+use crate::scalar::Scalar;
 use datum::EvalContext;
+use kv::{DomicileId, StoreId};
+
+/// Memory of one fragment.
+const MEMORY_BYTES_MAX: usize = 256 << 20;
 
 #[derive(Clone)]
 pub struct Fragment {
-    /// A cell of another region does not run it.
+    /// A cell of another region does not run it. Empty: any cell does.
     pub region: String,
     /// Whether the cell may write its rows to disk.
     pub may_spill: bool,
@@ -14,9 +23,70 @@ pub struct Fragment {
     pub rel: Rel,
     /// A cell gets the settings, without session and enums.
     pub settings: EvalContext,
+    pub delivery: Delivery,
+}
+
+/// Where the rows of a fragment come from and go to, and its bounds.
+#[derive(Clone)]
+pub struct Delivery {
+    pub output: Output,
+    /// The only region that may fetch its pages. Empty: any.
+    pub destination: String,
+    /// Of the page that goes with the answer, about.
+    pub first_page_bytes: usize,
+    pub memory_bytes: usize,
+    /// `None`: its operators are not counted.
+    pub timing: Option<Timing>,
+    /// The rows of its first common table expressions, which shuffles have left in cells.
+    pub received: Vec<Vec<Claim>>,
+}
+
+impl Default for Delivery {
+    fn default() -> Delivery {
+        Delivery {
+            output: Output::Rows,
+            destination: String::new(),
+            first_page_bytes: RESULT_BYTES_MAX,
+            memory_bytes: MEMORY_BYTES_MAX,
+            timing: None,
+            received: Vec::new(),
+        }
+    }
+}
+
+#[derive(Clone)]
+pub enum Output {
+    Rows,
+    /// Its top is an aggregate, of which it sends the states.
+    States,
+    /// Rows, divided by the hash of their keys.
+    Shuffle {
+        keys: Vec<Scalar>,
+        partitions: usize,
+    },
+}
+
+/// The pages of one partition that wait in a cell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Claim {
+    pub domicile: DomicileId,
+    pub store: StoreId,
+    pub outbox: u64,
+    pub partition: usize,
+    pub pages: usize,
 }
 
 impl Fragment {
+    /// The domiciles whose rows it shuffles to another region. `None`: it would send rows that no shuffle may take there.
+    pub fn exported(&self) -> Option<Vec<DomicileId>> {
+        if !matches!(self.delivery.output, Output::Shuffle { .. }) || self.delivery.destination == self.region
+        {
+            return Some(Vec::new());
+        }
+        let scans = scans(&self.rel).filter(|_| !reads_by_residency_policy(&self.rel))?;
+        Some(scans.into_iter().flat_map(domiciles_of).collect())
+    }
+
     /// The query that yields its rows. It asks for no rights: the gateway has checked them.
     pub fn to_plan(&self) -> Plan {
         Plan {

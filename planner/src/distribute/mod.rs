@@ -1,25 +1,29 @@
-//! Fragments: parts of a plan that run in a cell of the region that holds their rows, so that only their result crosses the border.
+//! Fragments: parts of a plan that run in cells near their rows, so that only their result crosses the border.
 //!
-//! A [`Site`] names such a part in a plan, for EXPLAIN and for the executor. Both search from the top, so they find the largest.
-//! A [`Fragment`] is the part for one execution: it has values in place of parameters and slots, and needs neither catalog nor session.
+//! A [`Part`] names such a subtree in a plan, for EXPLAIN and for the executor. Both search from the top, so they find the largest.
+//! It is a [`Site`], which one cell runs, or a [`Spread`], which runs as a fragment for each slice of its rows.
+//! A [`Fragment`] is for one execution: it has values in place of parameters and slots, and needs neither catalog nor session.
 //!
-//! A plan that reads a table with a residency policy has no fragments.
+//! Leaseholders ask residency policies about all that a fragment reads, as if it went to the gateway. Those rows go nowhere else.
 
+mod gateway;
 mod survey;
 mod worth;
 mod fragment;
 mod site;
+mod cut;
+mod stage;
+mod slicing;
+mod spread;
+mod part;
 
-pub use fragment::Fragment;
-pub use site::{Gateway, Site, sites};
+pub(crate) use cut::PARTITIONS_MAX;
+pub use cut::{Cut, Home, KeyCut, Share, Slice};
+pub use fragment::{Claim, Delivery, Fragment, Output};
+pub use gateway::{Exchanges, Gateway, is_wanted};
+pub use part::{Part, parts};
+pub use site::Site;
+pub use spread::{Finish, Spread};
+pub use stage::{Broadcasts, Input, Method, Stage, Way, operator};
 pub(crate) use survey::{DEPTH_MAX, repeats_second_input};
 pub use worth::RESULT_BYTES_MAX;
-
-/// Whether a session has left fragments on.
-pub fn is_wanted(settings: &datum::EvalContext) -> bool {
-    settings
-        .session
-        .as_ref()
-        .and_then(|session| session.setting("meridian.fragments"))
-        .is_some_and(|value| value == "on")
-}

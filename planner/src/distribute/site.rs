@@ -1,7 +1,8 @@
-//! Finds the operators of a plan that are the tops of fragments.
+//! A subtree whose tables all live in one other region, and which one cell there runs as a whole.
 
-use super::fragment::Fragment;
-use super::survey::{Survey, has_portable_scalars, repeats_second_input};
+use super::fragment::{Delivery, Fragment};
+use super::gateway::Gateway;
+use super::survey::{Survey, has_portable_scalars};
 use super::worth::is_worth_sending;
 use crate::eval::Env;
 use crate::plan::{Cte, Plan, Rel, RelKind, SlotKind};
@@ -11,13 +12,6 @@ use crate::scalar::Scalar;
 use catalog::DatabaseDescriptor;
 use datum::{Datum, TypeId};
 use kv::{DomicileId, Span};
-
-/// Where a plan runs.
-#[derive(Clone, Copy)]
-pub struct Gateway<'a> {
-    pub region: &'a str,
-    pub database: &'a DatabaseDescriptor,
-}
 
 /// Where a subtree runs instead.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,7 +30,7 @@ pub struct Site {
 
 impl Site {
     /// The site of `rel`, a part of `plan` that runs once, if it is worth sending.
-    pub fn of(plan: &Plan, rel: &Rel, gateway: Gateway<'_>) -> Option<Site> {
+    pub(super) fn of(plan: &Plan, rel: &Rel, gateway: Gateway<'_>) -> Option<Site> {
         // The gateway computes a select list row by row, and with the session's functions.
         if gateway.database.regions.is_empty() || matches!(rel.kind, RelKind::Project { .. }) {
             return None;
@@ -46,26 +40,12 @@ impl Site {
 
         // Two evaluations of a common table expression might differ.
         let readers: usize = trees(plan).map(|tree| count_readers(tree, &survey.ctes)).sum();
-        if readers != survey.cte_scans
-            || !is_worth_sending(plan, rel, gateway.database)
-            || plan.reads_by_residency_policy()
-        {
+        if readers != survey.cte_scans || !is_worth_sending(plan, rel, gateway.database) {
             return None;
         }
 
-        let mut reads_slots = false;
-        for tree in survey.ctes.iter().map(|cte| &plan.ctes[*cte].rel).chain([rel]) {
-            let mut tree = tree.clone();
-            if !has_portable_scalars(&mut tree, 0) {
-                return None;
-            }
-            for_each_scalar_mut(&mut tree, &mut |scalar| {
-                reads_slots |= scalar.any(&mut |part| matches!(part, Scalar::Slot { .. }))
-            });
-        }
-
-        // The value of a slot may come from a region whose rows no other disk may hold.
-        let may_spill = !(gateway.database.restricted && reads_slots);
+        let sent = survey.ctes.iter().map(|cte| &plan.ctes[*cte].rel).chain([rel]);
+        let may_spill = Values::of(plan, sent)?.may_spill(gateway.database);
         Some(Site {
             region: region.to_owned(),
             domicile,
@@ -96,42 +76,40 @@ impl Site {
             ctes: ctes.map(|cte| Cte { name: cte.name.clone(), rel: detached(&cte.rel) }).collect(),
             rel: if self.wants_one_row { first_row(detached(rel)) } else { detached(rel) },
             settings: env.ctx.clone(),
+            delivery: Delivery::default(),
         }
     }
 }
 
-/// The tops of all fragments of a plan.
-pub fn sites<'p>(plan: &'p Plan, gateway: Gateway<'_>) -> Vec<(&'p Rel, Site)> {
-    let mut pending: Vec<&Rel> = plan.slots.iter().map(|slot| &slot.rel).chain(plan.kind.source()).collect();
-    let (mut found, mut visited_ctes) = (Vec::new(), Vec::new());
+/// What the expressions of fragments bring along from the gateway.
+pub(super) struct Values {
+    reads_slots: bool,
+}
 
-    while let Some(rel) = pending.pop() {
-        if let Some(site) = Site::of(plan, rel, gateway) {
-            found.push((rel, site));
-            continue;
-        }
-
-        // What runs again and again stays here, but a common table expression that it reads is computed once.
-        let (mut inputs, mut ctes) = (rel.inputs(), Vec::new());
-        if let RelKind::CteScan { cte, .. } = rel.kind {
-            ctes.push(cte);
-        } else if repeats_second_input(rel) || matches!(rel.kind, RelKind::Recursive { .. }) {
-            inputs.pop().into_iter().for_each(|repeated| add_read_ctes(repeated, &mut ctes));
-        }
-
-        for cte in ctes {
-            if !visited_ctes.contains(&cte) {
-                visited_ctes.push(cte);
-                inputs.push(&plan.ctes[cte].rel);
+impl Values {
+    /// `None`: a cell cannot evaluate the trees, or a residency policy has not been asked about the way of a value.
+    pub fn of<'p>(plan: &Plan, trees: impl IntoIterator<Item = &'p Rel>) -> Option<Values> {
+        let mut reads_slots = false;
+        for tree in trees {
+            let mut tree = tree.clone();
+            if !has_portable_scalars(&mut tree, 0) {
+                return None;
             }
+            for_each_scalar_mut(&mut tree, &mut |scalar| {
+                reads_slots |= scalar.any(&mut |part| matches!(part, Scalar::Slot { .. }))
+            });
         }
-        pending.extend(inputs.into_iter().rev());
+        (!reads_slots || !plan.reads_by_residency_policy()).then_some(Values { reads_slots })
     }
-    found
+
+    /// The value of a slot may come from a region whose rows no other disk may hold.
+    pub fn may_spill(&self, database: &DatabaseDescriptor) -> bool {
+        !(database.restricted && self.reads_slots)
+    }
 }
 
 /// Whether `rel` is the body of an uncorrelated EXISTS, but for its select list.
-fn decides_exists(plan: &Plan, rel: &Rel) -> bool {
+pub(super) fn decides_exists(plan: &Plan, rel: &Rel) -> bool {
     plan.slots.iter().filter(|slot| slot.kind == SlotKind::Exists).any(|slot| {
         let mut body = &slot.rel;
         while let RelKind::Project { input, .. } = &body.kind {
@@ -141,13 +119,13 @@ fn decides_exists(plan: &Plan, rel: &Rel) -> bool {
     })
 }
 
-fn first_row(rel: Rel) -> Rel {
+pub(super) fn first_row(rel: Rel) -> Rel {
     let (columns, limit) = (rel.columns.clone(), Some(Scalar::constant(Datum::Int8(1), TypeId::INT8)));
     Rel::new(RelKind::Limit { input: Box::new(rel), limit, offset: None, ties: Vec::new() }, columns)
 }
 
 /// Adds the numbers of the common table expressions that a tree reads, once for each reader.
-fn add_read_ctes(rel: &Rel, out: &mut Vec<usize>) {
+pub(super) fn add_read_ctes(rel: &Rel, out: &mut Vec<usize>) {
     if let RelKind::CteScan { cte, .. } = rel.kind {
         out.push(cte);
     }
@@ -169,7 +147,7 @@ fn trees(plan: &Plan) -> impl Iterator<Item = &Rel> {
 }
 
 /// Replaces by its value what depends neither on a row nor on an outer row.
-fn fold(scalar: &mut Scalar, env: &Env<'_>) {
+pub(super) fn fold(scalar: &mut Scalar, env: &Env<'_>) {
     if scalar.any(&mut |part| matches!(part, Scalar::Outer { .. })) {
         scalar.for_each_child_mut(&mut |child| fold(child, env));
     } else {

@@ -35,17 +35,12 @@ impl<'p> Survey<'p> {
     }
 
     fn visit(&mut self, rel: &Rel, depth: usize) -> Option<()> {
-        if depth == DEPTH_MAX || rel.columns.iter().any(|column| needs_catalog(column.ty)) {
+        if !can_travel(rel, depth) {
             return None;
         }
         match &rel.kind {
             RelKind::Scan(scan) => self.visit_scan(scan),
             RelKind::CteScan { cte, .. } => self.visit_cte(*cte, depth),
-            RelKind::VirtualScan(_)
-            | RelKind::TableFunction { .. }
-            | RelKind::ProjectSet { .. }
-            | RelKind::Recursive { .. }
-            | RelKind::WorkingTable { .. } => None,
             _ => rel.inputs().into_iter().try_for_each(|input| self.visit(input, depth + 1)),
         }
     }
@@ -75,6 +70,35 @@ impl<'p> Survey<'p> {
         }
         Some(())
     }
+}
+
+/// The scans of a tree that reads only tables, without locks. `None`: an operator keeps it from running in slices.
+pub(super) fn scans(rel: &Rel) -> Option<Vec<&Scan>> {
+    let (mut pending, mut scans) = (vec![(rel, 0)], Vec::new());
+    while let Some((rel, depth)) = pending.pop() {
+        if !can_travel(rel, depth) {
+            return None;
+        }
+        match &rel.kind {
+            RelKind::CteScan { .. } => return None,
+            RelKind::Scan(scan) => scans.push(Some(&**scan).filter(|scan| scan.lock.is_none())?),
+            _ => pending.extend(rel.inputs().into_iter().map(|input| (input, depth + 1))),
+        }
+    }
+    Some(scans)
+}
+
+/// Of one operator, without its inputs and expressions.
+fn can_travel(rel: &Rel, depth: usize) -> bool {
+    let needs_gateway = matches!(
+        rel.kind,
+        RelKind::VirtualScan(_)
+            | RelKind::TableFunction { .. }
+            | RelKind::ProjectSet { .. }
+            | RelKind::Recursive { .. }
+            | RelKind::WorkingTable { .. }
+    );
+    depth < DEPTH_MAX && !needs_gateway && !rel.columns.iter().any(|column| needs_catalog(column.ty))
 }
 
 /// Whether a cell can evaluate all expressions of a tree, which this spoils. `outer_rows`: those that operators of the fragment provide.
@@ -132,6 +156,11 @@ pub(super) fn domicile_of(scan: &Scan) -> Option<DomicileId> {
     labels.dedup();
     let [label] = labels[..] else { return None };
     index.partitions.iter().find(|part| part.region == label).map(|part| DomicileId(part.domicile_id))
+}
+
+/// All domiciles in which a scan may read.
+pub(super) fn domiciles_of(scan: &Scan) -> Vec<DomicileId> {
+    domicile_of(scan).map_or_else(|| scan.table.descriptor.domiciles(), |domicile| vec![domicile])
 }
 
 /// An aggregate may print such values, and without a session they would print as numbers.

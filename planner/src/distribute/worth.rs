@@ -5,10 +5,10 @@ use crate::plan::{Plan, Rel, RelKind};
 use crate::program::Chain;
 use catalog::DatabaseDescriptor;
 
-/// Bytes of a fragment's result. A fragment that yields more is given up, and runs at the gateway.
+/// Bytes that the fragments of one subtree send unasked, all together. The rest of their results is fetched in pages.
 pub const RESULT_BYTES_MAX: usize = 16 << 20;
 /// How many times the bytes of its inputs a fragment may be expected to yield. It also saves round trips.
-const GROWTH_MAX: f64 = 2.0;
+pub(super) const GROWTH_MAX: f64 = 2.0;
 
 pub(super) fn is_worth_sending(plan: &Plan, rel: &Rel, database: &DatabaseDescriptor) -> bool {
     let result_bytes = bytes(rel);
@@ -18,7 +18,7 @@ pub(super) fn is_worth_sending(plan: &Plan, rel: &Rel, database: &DatabaseDescri
 }
 
 /// Whether it does more than to compute, order and cut off what programs yield.
-fn exceeds_programs(plan: &Plan, rel: &Rel) -> bool {
+pub(super) fn exceeds_programs(plan: &Plan, rel: &Rel) -> bool {
     match &rel.kind {
         _ if Chain::ending_in(rel).is_some() => false,
         RelKind::Scan(scan) => scan.index_join,
@@ -31,7 +31,7 @@ fn exceeds_programs(plan: &Plan, rel: &Rel) -> bool {
 }
 
 /// What crosses the border if the gateway runs the subtree.
-fn pulled_bytes(plan: &Plan, rel: &Rel, database: &DatabaseDescriptor) -> f64 {
+pub(super) fn pulled_bytes(plan: &Plan, rel: &Rel, database: &DatabaseDescriptor) -> f64 {
     let scan = match &rel.kind {
         RelKind::Scan(scan) => Some(&**scan),
         RelKind::CteScan { cte, .. } => return pulled_bytes(plan, &plan.ctes[*cte].rel, database),
@@ -50,6 +50,6 @@ fn pulled_bytes(plan: &Plan, rel: &Rel, database: &DatabaseDescriptor) -> f64 {
 }
 
 /// A row takes a byte for itself and one for each value at least.
-fn bytes(rel: &Rel) -> f64 {
+pub(super) fn bytes(rel: &Rel) -> f64 {
     rel.rows.max(1.0) * (1.0 + rel.cost.width_bytes.max(rel.columns.len() as f64))
 }

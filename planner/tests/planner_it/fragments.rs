@@ -3,7 +3,7 @@
 use crate::catalog_view::Small;
 use catalog::{DatabaseDescriptor, DatabaseRegion};
 use datum::{Datum, EvalContext};
-use planner::distribute::{Fragment, Gateway, sites};
+use planner::distribute::{Delivery, Exchanges, Fragment, Gateway, Part, parts};
 use planner::explain::{Costs, Fragments, place, tree};
 use planner::wire::fragment as wire;
 use planner::{CatalogView, Env, Plan, Rel, RelKind, Relation, Scalar, TableRef, bind, parse};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 const PRIMARY: u32 = 20;
 const EU: u32 = 21;
-const US: u32 = 22;
+pub const US: u32 = 22;
 const GLOBAL: u32 = 23;
 
 /// `t` lives in the primary region eu, `u` and `s` in us, and `h` is GLOBAL.
@@ -56,7 +56,7 @@ impl CatalogView for Placed {
     }
 }
 
-fn database() -> DatabaseDescriptor {
+pub fn database() -> DatabaseDescriptor {
     let region =
         |name: &str, domicile_id| DatabaseRegion { name: name.into(), domicile_id, ..Default::default() };
     DatabaseDescriptor {
@@ -68,7 +68,11 @@ fn database() -> DatabaseDescriptor {
     }
 }
 
-fn plan(sql: &str) -> Plan {
+pub fn gateway<'a>(region: &'a str, database: &'a DatabaseDescriptor) -> Gateway<'a> {
+    Gateway { region, database, exchanges: Exchanges::ByCost, memory_bytes: 256 << 20 }
+}
+
+pub fn plan(sql: &str) -> Plan {
     bind(&parse(sql).unwrap()[0], &Placed(Small::new()), &[]).unwrap_or_else(|error| panic!("{sql}: {error}"))
 }
 
@@ -76,8 +80,11 @@ fn plan(sql: &str) -> Plan {
 fn fragments(sql: &str, region: &str, database: &DatabaseDescriptor) -> Vec<Fragment> {
     let (plan, ctx, values) = (plan(sql), EvalContext::default(), [Datum::Int4(7), Datum::Int4(7)]);
     let env = Env { params: &values, slots: &values, outer: &[], ctx: &ctx };
-    let found = sites(&plan, Gateway { region, database });
-    found.into_iter().map(|(rel, site)| site.fragment(&plan, rel, &env)).collect()
+    let fragment = |(rel, part)| match part {
+        Part::Site(site) => site.fragment(&plan, rel, &env),
+        Part::Spread(_) => panic!("small tables are cut into slices: {sql}"),
+    };
+    parts(&plan, gateway(region, database)).into_iter().map(fragment).collect()
 }
 
 fn regions(sql: &str, gateway: &str) -> String {
@@ -216,7 +223,8 @@ fn nested(filters: usize) -> Fragment {
         Rel::new(RelKind::Filter { input: Box::new(input), predicate: Scalar::bool(true) }, Vec::new())
     };
     let rel = (0..filters).fold(Rel::one_row(), filter);
-    Fragment { region: "us".into(), may_spill: true, ctes: Vec::new(), rel, settings: EvalContext::default() }
+    let (settings, delivery) = (EvalContext::default(), Delivery::default());
+    Fragment { region: "us".into(), may_spill: true, ctes: Vec::new(), rel, settings, delivery }
 }
 
 #[test]
@@ -261,7 +269,7 @@ fn a_row_of_a_result_reads_back() {
 #[test]
 fn explain_names_the_region_and_what_crosses() {
     let (plan, database) = (plan(&format!("{JOIN} union all select count(c) from t")), database());
-    let fragments = Fragments::of(&plan, Gateway { region: "eu", database: &database });
+    let fragments = Fragments::of(&plan, gateway("eu", &database));
     let root = tree(&plan, Costs::Hidden, &mut |rel, node| {
         place(plan.road, rel, node);
         fragments.place(rel, node);

@@ -3,6 +3,7 @@
 mod catalog_view;
 mod costs;
 mod errors;
+mod exchanges;
 mod fragments;
 mod oracle;
 mod plans;

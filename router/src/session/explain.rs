@@ -4,7 +4,7 @@ use super::Session;
 use super::run::{Bound, Mode};
 use crate::wire::Wire;
 use datum::Datum;
-use planner::distribute::{Gateway, is_wanted};
+use planner::distribute::{Exchanges, Gateway, is_wanted};
 use planner::explain::{Costs, Fragments, Profile, Timing, Value};
 use planner::plan::Explain;
 use planner::{Plan, PlanKind, Road};
@@ -59,10 +59,11 @@ impl Session {
         Ok(lines.map(|line| vec![Datum::text(catalog.name_types(&line))]).collect())
     }
 
-    /// The parts of a plan that this session would send to other regions.
+    /// The parts of a plan that this session would send to cells.
     fn fragments<'p>(&self, plan: &'p Plan, catalog: &SessionCatalog) -> Option<Fragments<'p>> {
         let database = catalog.snapshot.database_by_id(catalog.database_id)?;
-        let gateway = Gateway { region: &self.services.options.region, database };
+        let (exchanges, memory_bytes) = (Exchanges::of(&self.eval_context()), self.query_memory_bytes());
+        let gateway = Gateway { region: &self.services.options.region, database, exchanges, memory_bytes };
         let are_sent =
             plan.road == Road::DataFusion && self.txn.as_of.is_none() && is_wanted(&self.eval_context());
         are_sent.then(|| Fragments::of(plan, gateway))

@@ -161,6 +161,7 @@ parameters! {
     "max_parallel_workers_per_gather" = "2", COUNT, false, "Accepted; of no effect.";
     "max_prepared_transactions" = "0", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
+    "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";
     "meridian.plain_dump" = "off", Kind::Bool, false, "Lets pg_dump write tables without their localities and policies.";
     "meridian.query_memory" = "256MB", Kind::Int { min: 1024, max: i32::MAX as i64, unit: Unit::Kib }, false, "Sets the memory that the sorts, joins and groups of one query may hold together.";

@@ -511,7 +511,7 @@ impl Session {
         }
     }
 
-    fn query_memory_bytes(&self) -> usize {
+    pub(super) fn query_memory_bytes(&self) -> usize {
         self.shared.settings.lock().derived().query_memory_bytes
     }
 

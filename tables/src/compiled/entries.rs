@@ -141,6 +141,11 @@ impl Entries {
             values,
         }
     }
+    /// A policy is asked about the columns that a fragment reads as if they went to its gateway, so it must name no others.
+    pub fn read_by(mut self, txn: &Transaction) -> Entries {
+        self.are_far |= self.lanes.iter().any(|lane| !lane.region.is_empty()) && txn.reads_for_other_region();
+        self
+    }
     /// Leaves other columns than these where they are.
     pub fn with_columns(mut self, columns: &ColumnIds) -> Entries {
         self.values = self.values_of(columns);

@@ -363,6 +363,7 @@ impl Cursor {
             let targets = span::targets(&index.codec, index.unique, &op.spans, env)?;
             let home = self.txn.gateway_region();
             let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
+                .read_by(&self.txn)
                 .with_columns(&op.entry_columns)
                 .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
             self.scan_left =

@@ -63,7 +63,7 @@ pub fn read(scan: &Scan, env: Env<'_>, order: Order, txn: &Transaction) -> SqlRe
     let spans: usize = targets.iter().map(|target| target.spans.len()).sum();
     let is_light = |code: &kv::Bytes| spans == 1 || spans * code.len() <= CODE_OF_SPANS_BYTES_MAX;
     let Some(code) = order.code.filter(|code| !has_keys && !needs_merge && is_light(code)) else {
-        let entries = Entries::new(&index.codec, targets, home, scan.reverse, scan.ordered);
+        let entries = Entries::new(&index.codec, targets, home, scan.reverse, scan.ordered).read_by(txn);
         return Ok(as_entries(
             entries.with_columns(&columns).guarded(guard),
             scan,

@@ -1,16 +1,19 @@
 //! A fragment as bytes, and its result.
 //!
 //! ```text
-//! fragment   version, region, may spill, settings, tables, common table expressions, the top operator
-//! operator   tag, estimates, columns, inputs, what else it has
-//! result     for each row: the byte 1, then its values
+//! fragment   version, region, may spill, settings, tables, common table expressions, the top operator, delivery
+//! operator   tag, number, estimates, columns, inputs, what else it has
+//! page       for each row: the byte 1, then its values
 //! ```
 //! Tables go as whole descriptors, so a cell reads by the gateway's catalog even if that is old or not committed. An expression is
 //! written over the outer rows, the outermost first, followed by its own row. A golden test pins the bytes.
 
 mod choices;
+mod delivery;
 mod put;
 mod take;
+
+pub use delivery::{Answer, Request};
 
 use super::bytes::{Reader, Writer};
 use super::{CODE_BYTES_MAX, put_settings, take_settings};
@@ -19,13 +22,14 @@ use crate::plan::{Cte, Rel, RelKind};
 use crate::view::TableRef;
 use catalog::TableDescriptor;
 use datum::{Datum, value_format};
+use delivery::{put_delivery, take_delivery};
 use prost::Message;
 use put::TreeWriter;
 use std::sync::Arc;
 use take::TreeReader;
 
 /// Of a fragment and of its result. A change to either, or to what an operator means, needs the next version.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 /// It gives a row without columns a size.
 const ROW: u8 = 1;
 
@@ -50,6 +54,7 @@ pub fn encode(fragment: &Fragment) -> Option<Vec<u8>> {
     out.number(fragment.ctes.len() as u64);
     let mut writer = TreeWriter { out, outer: Vec::new() };
     trees().try_for_each(|tree| writer.operator(tree))?;
+    put_delivery(&mut writer.out, &fragment.delivery)?;
     Some(writer.out.0).filter(|code| code.len() <= CODE_BYTES_MAX)
 }
 
@@ -73,7 +78,15 @@ pub fn decode(code: &[u8]) -> Option<Fragment> {
         reader.ctes.push(Cte { name: "".into(), rel });
     }
     let rel = reader.operator()?;
-    reader.input.is_empty().then_some(Fragment { region, may_spill, ctes: reader.ctes, rel, settings })
+    let delivery = take_delivery(&mut reader.input, rel.columns.len())?;
+    reader.input.is_empty().then_some(Fragment {
+        region,
+        may_spill,
+        ctes: reader.ctes,
+        rel,
+        settings,
+        delivery,
+    })
 }
 
 /// Appends a row to a result.

@@ -17,6 +17,7 @@ pub(super) struct TreeWriter {
 impl TreeWriter {
     pub fn operator(&mut self, rel: &Rel) -> Option<()> {
         self.out.choice(&TAGS, tag(&rel.kind)?)?;
+        self.out.number(rel.number.into());
         self.out.number(rel.rows.ceil() as u64);
         self.out.number(rel.cost.width_bytes.ceil() as u64);
         self.list(&rel.columns, |writer, column| {

@@ -24,7 +24,7 @@ impl TreeReader<'_> {
         if self.depth == DEPTH_MAX {
             return None;
         }
-        let tag = self.input.choice(&TAGS)?;
+        let (tag, number) = (self.input.choice(&TAGS)?, self.input.number()?);
         let (rows, width_bytes) = (self.input.number::<u64>()? as f64, self.input.number::<u64>()? as f64);
         let columns: Vec<Column> = self.input.list(|input| {
             Some(Column { id: input.number()?, ty: input.ty()?, name: "".into(), source: None })
@@ -39,7 +39,7 @@ impl TreeReader<'_> {
         self.depth -= 1;
 
         let cost = Cost { width_bytes, ..Cost::default() };
-        yields(&kind, columns.len()).then(|| Rel { rows, cost, ..Rel::new(kind, columns) })
+        yields(&kind, columns.len()).then_some(Rel { kind, columns, rows, cost, number })
     }
 
     fn leaf(&mut self, tag: Tag) -> Option<RelKind> {

@@ -113,7 +113,8 @@ impl Lookup {
         let (targets, numbers) = self.distinct_targets(probes)?;
         let is_asked =
             |part: usize| targets.iter().any(|of| !of[part].keys.is_empty() || !of[part].spans.is_empty());
-        let are_far = (0..self.index().parts().len()).any(|part| self.is_far(part) && is_asked(part));
+        let are_far = (0..self.index().parts().len()).any(|part| self.is_far(part) && is_asked(part))
+            || self.guard.is_some() && self.txn.reads_for_other_region();
         let block = Block { lookup: self, targets, are_far, key_rows_max, bytes_max };
 
         let mut found: Vec<Found> = block.targets.iter().map(|_| Found::default()).collect();

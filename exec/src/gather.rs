@@ -1,0 +1,158 @@
+//! Reads the pages of complete fragments as rows, and finishes the operator that they have computed in slices.
+
+use crate::lower::{limited, row_count, types};
+use crate::rows::{BATCH_ROWS, RowStream, execute};
+use crate::scope::{Row, Scope};
+use crate::{BoxError, ExecError, ScanSource, aggregate, key};
+use datum::TypeId;
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt, TryStreamExt};
+use planner::distribute::{Claim, Finish};
+use planner::plan::{Rel, RelKind, SortKey};
+use planner::wire::fragment::{self as wire, Answer};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use tokio_util::sync::DropGuard;
+
+/// A fragment that a cell has completed.
+pub struct Sent {
+    pub answer: Answer,
+    /// The cell as EXPLAIN names it.
+    pub cell: String,
+    /// Its outbox, without partition and pages.
+    pub outbox: Claim,
+    /// The cell keeps the pages until this is dropped.
+    pub kept: DropGuard,
+}
+
+impl Sent {
+    pub(crate) fn claim(&self, partition: usize) -> Claim {
+        Claim { partition, pages: self.answer.pages.get(partition).copied().unwrap_or(0), ..self.outbox }
+    }
+
+    fn into_rows(self, source: &Arc<dyn ScanSource>, width: usize) -> RowStream {
+        let (further, Sent { answer, kept, .. }) = (source.pages(self.claim(0)), self);
+        let further = further.inspect(move |_| {
+            let _until_the_last_page = &kept;
+        });
+        rows(stream::iter([Ok(answer.first_page)]).chain(further).boxed(), width)
+    }
+}
+
+/// The rows that a shuffle has left for one fragment.
+pub(crate) fn claimed(source: &Arc<dyn ScanSource>, claims: &[Claim], width: usize) -> RowStream {
+    let pages: Vec<_> = claims.iter().map(|claim| source.pages(*claim)).collect();
+    rows(stream::iter(pages).flatten().boxed(), width)
+}
+
+/// The rows of `rel`, which is the top of the fragments.
+pub(crate) fn finish(
+    rel: &Rel,
+    finish: Finish,
+    sent: Vec<Sent>,
+    scope: &Scope,
+) -> Result<RowStream, ExecError> {
+    let width = match &rel.kind {
+        RelKind::Aggregate(a) if finish == Finish::Aggregate => aggregate::states_width(a),
+        _ => rel.columns.len(),
+    };
+    let slices: Vec<RowStream> =
+        sent.into_iter().map(|sent| sent.into_rows(&scope.run.ctx.source, width)).collect();
+    if let (Finish::Merge, RelKind::Sort { keys, .. }) = (finish, &rel.kind) {
+        return Ok(Merge::of(slices, keys, scope));
+    }
+
+    let all = stream::iter(slices).flatten().boxed();
+    match (finish, &rel.kind) {
+        (Finish::Distinct, _) => Ok(aggregate::distinct(scope.clone(), all, &types(rel))),
+        (Finish::Limit, RelKind::Limit { limit, offset, .. }) => {
+            let left = row_count(scope, limit.as_ref(), ExecError::NegativeLimit)?;
+            let skip = row_count(scope, offset.as_ref(), ExecError::NegativeOffset)?.unwrap_or(0);
+            Ok(limited(scope.clone(), all, skip, left, Vec::new()))
+        }
+        (Finish::Aggregate, RelKind::Aggregate(a)) => {
+            let states = Mutex::new(Some(all));
+            let open = move || states.lock().ok().and_then(|mut states| states.take()).expect("it runs once");
+            let merged = aggregate::lower_final(rel, a, scope, open)?;
+            execute(&merged, &types(rel), &scope.run.task, scope.run.ctx.memory_limit_bytes)
+        }
+        _ => Ok(all),
+    }
+}
+
+fn rows(pages: BoxStream<'static, Result<Vec<u8>, BoxError>>, width: usize) -> RowStream {
+    let pages = pages.map_err(|error| ExecError::Source(error.into()));
+    pages.map_ok(move |page| batches(page, width)).try_flatten().boxed()
+}
+
+fn batches(page: Vec<u8>, width: usize) -> RowStream {
+    let batches = stream::try_unfold((page, 0), move |(page, at)| async move {
+        let (mut rest, mut rows) = (&page[at..], Vec::new());
+        while !rest.is_empty() && rows.len() < BATCH_ROWS {
+            let row = wire::take_row(&mut rest, width);
+            rows.push(
+                row.ok_or_else(|| ExecError::Internal("the result of a fragment is malformed".into()))?,
+            );
+        }
+
+        let at = page.len() - rest.len();
+        Ok((!rows.is_empty()).then_some((rows, (page, at))))
+    });
+    batches.boxed()
+}
+
+/// Merges sorted streams. It holds one batch of each.
+struct Merge {
+    /// Each with the rows at hand, behind their sort keys.
+    inputs: Vec<(RowStream, VecDeque<(Row, Row)>)>,
+    keys: Vec<SortKey>,
+    order: Vec<(TypeId, bool, bool)>,
+    scope: Scope,
+}
+
+impl Merge {
+    fn of(inputs: Vec<RowStream>, keys: &[SortKey], scope: &Scope) -> RowStream {
+        let merge = Merge {
+            inputs: inputs.into_iter().map(|input| (input, VecDeque::new())).collect(),
+            keys: keys.to_vec(),
+            order: keys.iter().map(|key| (key.expr.ty().id, key.descending, key.nulls_first)).collect(),
+            scope: scope.clone(),
+        };
+        let merged = stream::try_unfold(merge, |mut merge| async move {
+            merge.refill().await?;
+            Ok(Some(merge.take()).filter(|rows| !rows.is_empty()).map(|rows| (rows, merge)))
+        });
+        merged.boxed()
+    }
+
+    /// Gives every input rows, and drops those that have ended.
+    async fn refill(&mut self) -> Result<(), ExecError> {
+        for (input, rows) in &mut self.inputs {
+            if !rows.is_empty() {
+                continue;
+            }
+            for row in input.try_next().await?.unwrap_or_default() {
+                let keys = self.keys.iter().map(|key| self.scope.eval(&key.expr, &row));
+                rows.push_back((keys.collect::<Result<_, _>>()?, row));
+            }
+        }
+        self.inputs.retain(|(_, rows)| !rows.is_empty());
+        Ok(())
+    }
+
+    /// Rows in order, until an input has none at hand.
+    fn take(&mut self) -> Vec<Row> {
+        let mut merged = Vec::new();
+        while merged.len() < BATCH_ROWS {
+            let at_hand = self.inputs.iter_mut().map(|(_, rows)| rows);
+            let Some(rows) = at_hand.min_by(|a, b| key::compare(&self.order, &a[0].0, &b[0].0)) else {
+                break;
+            };
+            merged.extend(rows.pop_front().map(|(_, row)| row));
+            if rows.is_empty() {
+                break;
+            }
+        }
+        merged
+    }
+}
