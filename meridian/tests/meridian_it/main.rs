@@ -16,6 +16,7 @@ mod definitions;
 mod demo;
 mod drawing;
 mod drivers;
+mod exchanges;
 mod extensions;
 mod foreign_key_regions;
 mod foreign_keys;

@@ -386,6 +386,7 @@ impl Cursor {
             let entries = Entries::new(&index.codec, targets, home, op.reverse, op.ordered)
                 .searching(op.postings(env)?)
                 .across_buckets(&index.codec)
+                .read_by(&self.txn)
                 .with_columns(&op.entry_columns)
                 .guarded(op.travel.clone().map(|travel| travel.guard(home, &ctx)));
             self.scan_left =
