@@ -288,7 +288,8 @@ impl IndexCodec {
             }
             values.push(value);
         }
-        let place = |column: &KeyColumn| self.key_columns.iter().position(|key| key.position == column.position);
+        let place =
+            |column: &KeyColumn| self.key_columns.iter().position(|key| key.position == column.position);
         self.declared.iter().map(|column| Some(values[place(column)?].clone())).collect()
     }
 

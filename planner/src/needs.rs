@@ -9,8 +9,8 @@ use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
 };
-use crate::parse::extension::AlterExtension;
 use crate::parse::distribute::{Colocation, Distribution};
+use crate::parse::extension::AlterExtension;
 use crate::parse::view::ViewStatement;
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;

@@ -102,7 +102,10 @@ impl<'a> Clauses<'a> {
         if index.buckets.is_none() {
             return plain.to_owned();
         }
-        let old = format!(" USING btree ({})", print::key_columns(self.catalog, self.table, index, Style::Plain).join(", "));
+        let old = format!(
+            " USING btree ({})",
+            print::key_columns(self.catalog, self.table, index, Style::Plain).join(", ")
+        );
         let hashed = plain.replacen(&old, &format!(" USING btree {list}"), 1);
         match hashed.rfind(" WHERE ").filter(|_| index.predicate.is_some()) {
             Some(at) => format!("{}{split}{}", &hashed[..at], &hashed[at..]),

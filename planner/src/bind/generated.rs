@@ -43,7 +43,9 @@ impl Binder<'_> {
             ..c.into()
         };
         match self.view.relation(like.source.schema.as_deref(), &like.source.name) {
-            Some(Relation::Table(table)) => table.descriptor.visible_columns().map(copy).collect(),
+            Some(Relation::Table(table) | Relation::View(table)) => {
+                table.descriptor.visible_columns().map(copy).collect()
+            }
             Some(Relation::Virtual(table)) => {
                 let named = |(name, ty): &(Arc<str>, SqlType)| NamedColumn {
                     name: name.to_string(),

@@ -2,10 +2,10 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 use super::ast::{Expr, Statement, TypeName};
-use super::extension::{AlterExtension, CreateExtension};
-use super::like::Like;
 use super::distribute::{CitusCall, Distribution, Split};
+use super::extension::{AlterExtension, CreateExtension};
 use super::layout::{KeyLayout, TableLayout};
+use super::like::Like;
 use catalog::foreign_key::{Action, Timing};
 use catalog::index::Method;
 use catalog::locks::LockMode;

@@ -237,7 +237,8 @@ impl Session {
                 *source = Source::Rows(None);
                 break;
             };
-            let has_drawn = self.shared.sequences.lock().has_drawn() || self.shared.locks.lock().counts.has_called();
+            let has_drawn =
+                self.shared.sequences.lock().has_drawn() || self.shared.locks.lock().counts.has_called();
             if rows.is_empty() && !has_drawn && !self.keeps_rows_back(0) {
                 return Ok(batch);
             }

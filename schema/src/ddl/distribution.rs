@@ -4,7 +4,7 @@
 //! Its other indexes stay as they are. A reference table is GLOBAL where the database has regions.
 
 use super::alter::position;
-use super::{index, locality};
+use super::{index, index_keys, locality};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
 use catalog::together::{BUCKETS_MAX, Buckets, DEFAULT_GROUP, Role, SHARDS_DEFAULT, Together};
 use catalog::{ColumnDescriptor, Feature, IndexDescriptor, LocalityKind, TableDescriptor};
@@ -111,7 +111,8 @@ fn distribution_column<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<
         return Err(SqlError::unsupported(format!("cannot distribute relation: {}", table.name))
             .with_detail("Distribution column must not use GENERATED ALWAYS AS (...) STORED."));
     }
-    index::must_have_order(column).map(|()| column)
+    let key = catalog::IndexColumn { column_id: column.id, ..Default::default() };
+    index_keys::check_type(table, &key, catalog::index::Method::Hash).map(|()| column)
 }
 
 /// The buckets and the group of a table. Only a number of shards that somebody has named costs ranges at once.

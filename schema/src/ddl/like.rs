@@ -30,7 +30,7 @@ fn source(edit: &Editor<'_>, like: &Like) -> SqlResult<Arc<TableDescriptor>> {
     let name = &like.source;
     edit.catalog.find_relation(name)?;
     match edit.catalog.relation(name.schema.as_deref(), &name.name) {
-        Some(Relation::Table(table)) => Ok(table.descriptor),
+        Some(Relation::Table(table) | Relation::View(table)) => Ok(table.descriptor),
         Some(Relation::Virtual(table)) => {
             let columns = table.columns.iter().zip(1..).map(|((name, ty), id)| ColumnDescriptor {
                 id,

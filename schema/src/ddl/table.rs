@@ -2,7 +2,9 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{distribution, foreign_key, index, interleave, key_layout, like, locality, policy_column, sequence, views};
+use super::{
+    distribution, foreign_key, index, interleave, key_layout, like, locality, policy_column, sequence, views,
+};
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::Timing;
 use catalog::rights::Dependents;

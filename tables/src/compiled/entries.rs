@@ -10,8 +10,8 @@
 //! ```
 //! The second rests on keys being unique over the regions: only complete keys of unique indexes come as keys.
 
-use super::postings::Postings;
 use super::buckets;
+use super::postings::Postings;
 use super::skip_locked::SEARCH;
 use super::span::Target;
 use crate::error::SqlResult;

@@ -7,7 +7,7 @@ use planner::parse::ast::{Insert, SetExpr, StatementKind};
 use planner::parse::ddl::CopySource;
 
 /// Foreign keys are not among these: they word their DETAIL by the role's rights.
-const SHOWING_VALUES: [SqlState; 4] = [
+const SHOWING_VALUES: [SqlState; 5] = [
     SqlState::NOT_NULL_VIOLATION,
     SqlState::CHECK_VIOLATION,
     SqlState::UNIQUE_VIOLATION,

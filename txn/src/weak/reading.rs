@@ -230,7 +230,7 @@ impl Coordinator {
         task: ReadingTask,
         view: View,
         snapshot: SnapshotView,
-    ) -> Result<Option<Findings>, TxnError> {
+    ) -> Result<Option<(Findings, kv::StoreId)>, TxnError> {
         self.catch_up(snapshot).await?;
         let Some(reply) = self.send_reading(&task, view).await? else { return Ok(None) };
 
@@ -261,7 +261,7 @@ impl Coordinator {
         if has_intents {
             self.confirm_alive(|| task.spans.iter().map(|span| span.start.clone()).collect()).await?;
         }
-        Ok(Some(Findings { bytes: reply.answer, rows: reply.rows }))
+        Ok(Some((Findings { bytes: reply.answer, rows: reply.rows }, kv::StoreId(reply.store_id))))
     }
 }
 

@@ -294,8 +294,13 @@ impl Binder<'_> {
             *name = target.column(name, *at, "insert into")?;
         }
 
-        if let Some(ConflictTarget::Columns(keys)) = insert.on_conflict.as_mut().map(|c| &mut c.target) {
-            for key in keys {
+        if let Some(ConflictTarget::Keys(keys, condition)) =
+            insert.on_conflict.as_mut().map(|c| &mut c.target)
+        {
+            if let Some(condition) = condition {
+                return Err(PlanError::not_supported("a condition on the arbiter of a view").at(condition.at));
+            }
+            for (key, _) in keys {
                 let ExprKind::Column(parts) = &mut key.kind else {
                     return Err(PlanError::not_supported("an expression as arbiter of a view").at(key.at));
                 };
