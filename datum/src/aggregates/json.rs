@@ -22,12 +22,23 @@ fn key<'a>(ctx: &EvalContext, args: &'a [Datum]) -> Result<Cow<'a, str>, DatumEr
 struct JsonAgg {
     kind: Kind,
     body: String,
+    /// The first element is a row or an array, so it begins a new line if a merge puts it after others.
+    first_is_structured: bool,
 }
 
 impl JsonAgg {
     fn separate(&mut self) {
         if !self.body.is_empty() {
             self.body.push_str(", ");
+        }
+    }
+
+    /// A row or an array begins a new line, unless it is the first element.
+    fn begin_element(&mut self, is_structured: bool) {
+        if self.body.is_empty() {
+            self.first_is_structured = is_structured;
+        } else if is_structured {
+            self.body.push_str("\n ");
         }
     }
 }
@@ -40,20 +51,19 @@ impl Accumulator for JsonAgg {
         }
 
         let value: &Datum = get(args, 0)?;
-        if !self.body.is_empty() && matches!(value, Datum::Array(_) | Datum::Record(_)) {
-            self.body.push_str("\n ");
-        }
+        self.begin_element(matches!(value, Datum::Array(_) | Datum::Record(_)));
         write_json(ctx, &mut self.body, value, ",")
     }
 
     fn state(&self) -> Vec<Datum> {
-        vec![Datum::text(&self.body)]
+        vec![Datum::text(&self.body), Datum::Bool(self.first_is_structured)]
     }
 
     fn merge(&mut self, _: &EvalContext, state: &[Datum]) -> Result<(), DatumError> {
         let other: &str = get(state, 0)?;
         if !other.is_empty() {
             self.separate();
+            self.begin_element(get::<&Datum>(state, 1)?.as_bool() == Some(true));
             self.body.push_str(other);
         }
         check_size(self.body.len())
@@ -122,7 +132,7 @@ impl Accumulator for JsonbAgg {
 }
 
 fn json(kind: Kind) -> Box<dyn Accumulator> {
-    Box::new(JsonAgg { kind, body: String::new() })
+    Box::new(JsonAgg { kind, body: String::new(), first_is_structured: false })
 }
 
 fn jsonb(kind: Kind) -> Box<dyn Accumulator> {
@@ -130,8 +140,10 @@ fn jsonb(kind: Kind) -> Box<dyn Accumulator> {
 }
 
 pub static AGGREGATES: &[Aggregate] = &[
-    sees_null(aggregate(3175, "json_agg", &[T::ANYELEMENT], T::JSON, &[T::TEXT], |_| json(Kind::Array))),
-    sees_null(aggregate(3197, "json_object_agg", &[T::ANY, T::ANY], T::JSON, &[T::TEXT], |_| {
+    sees_null(aggregate(3175, "json_agg", &[T::ANYELEMENT], T::JSON, &[T::TEXT, T::BOOL], |_| {
+        json(Kind::Array)
+    })),
+    sees_null(aggregate(3197, "json_object_agg", &[T::ANY, T::ANY], T::JSON, &[T::TEXT, T::BOOL], |_| {
         json(Kind::Object)
     })),
     sees_null(aggregate(3267, "jsonb_agg", &[T::ANYELEMENT], T::JSONB, &[T::JSONB_ARRAY], |_| {
@@ -141,3 +153,28 @@ pub static AGGREGATES: &[Aggregate] = &[
         jsonb(Kind::Object)
     })),
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_states_give_the_same_text_wherever_the_rows_are_split() {
+        let ctx = EvalContext::default();
+        let row = Datum::Record(vec![Datum::Int4(1)].into());
+        let rows = [row.clone(), Datum::Null, row.clone(), row];
+        for border in 0..=rows.len() {
+            let mut merged = json(Kind::Array);
+            for part in [&rows[..border], &rows[border..]] {
+                let mut partial = json(Kind::Array);
+                for value in part {
+                    partial.add(&ctx, std::slice::from_ref(value)).unwrap();
+                }
+                merged.merge(&ctx, &partial.state()).unwrap();
+            }
+
+            let Datum::Json(text) = merged.result(&ctx).unwrap() else { panic!("no json") };
+            assert_eq!(&*text, "[{\"f1\":1}, null, \n {\"f1\":1}, \n {\"f1\":1}]");
+        }
+    }
+}

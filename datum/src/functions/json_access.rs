@@ -45,8 +45,8 @@ const DESCENDANT: EvalFn = |_, args| Ok(descendant(args)?.into_datum());
 const DESCENDANT_TEXT: EvalFn = |_, args| descendant(args)?.map_or(Ok(Datum::Null), Part::text_datum);
 
 const TYPE_OF: EvalFn = pure!(|part: Part<'_>| part.kind().name());
-const CONTAINS: EvalFn = pure!(|a: Node<'_>, b: Node<'_>| contains(a, b));
-const CONTAINED: EvalFn = pure!(|a: Node<'_>, b: Node<'_>| contains(b, a));
+const CONTAINS: EvalFn = eval!(|a: Node<'_>, b: Node<'_>| contains(a, b));
+const CONTAINED: EvalFn = eval!(|a: Node<'_>, b: Node<'_>| contains(b, a));
 const EXISTS: EvalFn = pure!(|document: Node<'_>, text: &str| exists(document, text));
 const EXISTS_ANY: EvalFn = pure!(|document: Node<'_>, texts: &Array| existing(document, texts).any(|is| is));
 const EXISTS_ALL: EvalFn = pure!(|document: Node<'_>, texts: &Array| existing(document, texts).all(|is| is));

@@ -1,9 +1,9 @@
 //! Writes values in the layout that `node` describes.
 
 use super::Jsonb;
+use super::cost::Cost;
 use super::node::{ARRAY, FALSE, Node, OBJECT, STRING, TRUE, key_order};
-use crate::json::DEPTH_MAX;
-use crate::json::error::{check_size, too_deep};
+use crate::json::error::check_size;
 use crate::{Datum, DatumError, Numeric, value_format};
 
 pub(crate) fn null() -> Jsonb {
@@ -26,23 +26,38 @@ pub(crate) fn number(number: Numeric) -> Jsonb {
 }
 
 pub(crate) fn array<'a>(elements: impl IntoIterator<Item = Node<'a>>) -> Result<Jsonb, DatumError> {
-    let elements: Vec<&[u8]> = elements.into_iter().map(|element| element.0).collect();
-    let mut out = Vec::new();
-    write_array(&mut out, &elements)?;
-    finish(out)
+    finish(unmeasured_array(elements)?)
 }
 
 /// Of members with the same key, the last one stays.
 pub(crate) fn object<'a>(
     members: impl IntoIterator<Item = (&'a str, Node<'a>)>,
 ) -> Result<Jsonb, DatumError> {
-    let mut out = Vec::new();
-    write_object(&mut out, members.into_iter().map(|(key, value)| (key.as_bytes(), value.0)).collect())?;
-    finish(out)
+    finish(unmeasured_object(members)?)
 }
 
-fn finish(value: Vec<u8>) -> Result<Jsonb, DatumError> {
-    if Node(&value).nests_within(DEPTH_MAX) { Ok(Jsonb(value.into())) } else { Err(too_deep()) }
+/// As `array`, for a caller that builds level by level. It calls `finish` on the whole, unless that cannot have grown.
+pub(crate) fn unmeasured_array<'a>(
+    elements: impl IntoIterator<Item = Node<'a>>,
+) -> Result<Jsonb, DatumError> {
+    let elements: Vec<&[u8]> = elements.into_iter().map(|element| element.0).collect();
+    let mut out = Vec::new();
+    write_array(&mut out, &elements)?;
+    Ok(Jsonb(out.into()))
+}
+
+/// As `object`, on the terms of `unmeasured_array`.
+pub(crate) fn unmeasured_object<'a>(
+    members: impl IntoIterator<Item = (&'a str, Node<'a>)>,
+) -> Result<Jsonb, DatumError> {
+    let mut out = Vec::new();
+    write_object(&mut out, members.into_iter().map(|(key, value)| (key.as_bytes(), value.0)).collect())?;
+    Ok(Jsonb(out.into()))
+}
+
+pub(super) fn finish(document: Jsonb) -> Result<Jsonb, DatumError> {
+    Cost::check(document.root())?;
+    Ok(document)
 }
 
 pub(super) fn write_number(out: &mut Vec<u8>, number: Numeric) {

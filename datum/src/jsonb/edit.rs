@@ -1,5 +1,6 @@
 //! Changed copies of a document: joined, with something removed, or with a value set at a path.
 
+use super::cost::Cost;
 use super::{Jsonb, Node, build};
 use crate::json::error::{Condition, invalid, too_deep};
 use crate::json::part::{parse_index, position};
@@ -25,10 +26,10 @@ pub(crate) fn concat(a: Node<'_>, b: Node<'_>) -> Result<Jsonb, DatumError> {
 pub(crate) fn delete_keys(document: Node<'_>, keys: &[Datum]) -> Result<Jsonb, DatumError> {
     let is_named = |text: &str| keys.iter().any(|key| key.as_str() == Some(text));
     match document.kind() {
-        Kind::Object => build::object(document.members().filter(|(key, _)| !is_named(key))),
-        Kind::Array => {
-            build::array(document.elements().filter(|element| !element.as_str().is_some_and(is_named)))
-        }
+        Kind::Object => build::unmeasured_object(document.members().filter(|(key, _)| !is_named(key))),
+        Kind::Array => build::unmeasured_array(
+            document.elements().filter(|element| !element.as_str().is_some_and(is_named)),
+        ),
         _ => invalid("cannot delete from scalar"),
     }
 }
@@ -38,7 +39,7 @@ pub(crate) fn delete_element(document: Node<'_>, index: i32) -> Result<Jsonb, Da
         Kind::Array => {
             let deleted = position(index, document.count());
             let kept = document.elements().enumerate().filter(|(at, _)| Some(*at) != deleted);
-            build::array(kept.map(|(_, element)| element))
+            build::unmeasured_array(kept.map(|(_, element)| element))
         }
         Kind::Object => invalid("cannot delete from object using integer index"),
         _ => invalid("cannot delete from scalar"),
@@ -50,14 +51,14 @@ pub(crate) fn strip_nulls(value: Node<'_>) -> Result<Jsonb, DatumError> {
     match value.kind() {
         Kind::Array => {
             let elements = value.elements().map(strip_nulls).collect::<Result<Vec<_>, _>>()?;
-            build::array(elements.iter().map(Jsonb::root))
+            build::unmeasured_array(elements.iter().map(Jsonb::root))
         }
         Kind::Object => {
             let mut members = Vec::new();
             for (key, member) in value.members().filter(|(_, member)| member.kind() != Kind::Null) {
                 members.push((key, strip_nulls(member)?));
             }
-            build::object(members.iter().map(|(key, member)| (*key, member.root())))
+            build::unmeasured_object(members.iter().map(|(key, member)| (*key, member.root())))
         }
         _ => Ok(value.into()),
     }
@@ -89,11 +90,11 @@ impl Edit<'_> {
         let only_changes = matches!(self.action, Action::Delete | Action::Replace);
         match self.action {
             Action::Assign if self.path.len() > DEPTH_MAX => Err(too_deep()),
-            Action::Assign => self.within(document, 0),
+            Action::Assign => build::finish(self.within(document, 0)?),
             Action::Delete if document.kind().is_scalar() => invalid("cannot delete path in scalar"),
             _ if document.kind().is_scalar() => invalid("cannot set path in scalar"),
             _ if self.path.is_empty() || only_changes && document.count() == 0 => Ok(document.into()),
-            _ => self.within(document, 0),
+            _ => build::finish(self.within(document, 0)?),
         }
     }
 
@@ -115,6 +116,7 @@ impl Edit<'_> {
     /// What takes the place of `node`, to which the first `level` steps have led.
     fn within(&self, node: Node<'_>, level: usize) -> Result<Jsonb, DatumError> {
         if level == self.path.len() {
+            Cost::default().add_bytes(self.value.size(), level)?;
             return Ok(self.value.into());
         }
         let step = self.step(level)?;
@@ -143,7 +145,7 @@ impl Edit<'_> {
             (None, _) if self.adds(level) => self.created(level + 1)?,
             (None, _) => return Ok(object.into()),
         };
-        build::object(object.members().chain([(key, new.root())]))
+        build::unmeasured_object(object.members().chain([(key, new.root())]))
     }
 
     fn within_array(&self, array: Node<'_>, step: &str, level: usize) -> Result<Jsonb, DatumError> {
@@ -164,7 +166,7 @@ impl Edit<'_> {
             Action::InsertAfter if is_last => elements.insert(at + 1, new.root()),
             _ => elements[at] = new.root(),
         }
-        build::array(elements)
+        build::unmeasured_array(elements)
     }
 
     /// An index before the first element or after the last.
@@ -175,23 +177,27 @@ impl Edit<'_> {
         let new = self.created(level + 1)?;
         match (usize::try_from(index), self.action) {
             (Ok(at), Action::Assign) => {
-                build::array(array.elements().chain(gap(at - array.count())?).chain([new.root()]))
+                build::unmeasured_array(array.elements().chain(gap(at - array.count())?).chain([new.root()]))
             }
-            (Ok(_), _) => build::array(array.elements().chain([new.root()])),
+            (Ok(_), _) => build::unmeasured_array(array.elements().chain([new.root()])),
             (Err(_), Action::Assign) => {
                 invalid(format!("path element at position {} is out of range: {index}", level + 1))
             }
-            (Err(_), _) => build::array([new.root()].into_iter().chain(array.elements())),
+            (Err(_), _) => build::unmeasured_array([new.root()].into_iter().chain(array.elements())),
         }
     }
 
     /// The value within a new container for each step from `level` on: an array for an index, else an object.
     fn created(&self, level: usize) -> Result<Jsonb, DatumError> {
         (level..self.path.len()).rev().try_fold(Jsonb::from(self.value), |inner, level| {
+            // Refuses what is too large before each container around it copies it.
+            Cost::default().add_bytes(inner.size(), level + 1)?;
             let step = self.step(level)?;
             match parse_index(step) {
-                Some(index) => build::array(gap(usize::try_from(index).unwrap_or(0))?.chain([inner.root()])),
-                None => build::object([(step, inner.root())]),
+                Some(index) => {
+                    build::unmeasured_array(gap(usize::try_from(index).unwrap_or(0))?.chain([inner.root()]))
+                }
+                None => build::unmeasured_object([(step, inner.root())]),
             }
         })
     }

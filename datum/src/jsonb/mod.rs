@@ -1,9 +1,10 @@
 //! The type `jsonb`: a document in a binary form, in which a field is found without reading the others.
 //!
-//! `node` has the layout and reads it; `build` and `parse` write it. `compare` orders documents and tests containment,
-//! `edit` makes changed copies, and `gin` gives the keys of an inverted index.
+//! `node` has the layout and reads it; `build` and `parse` write it within the bounds of `cost`. `compare` orders documents
+//! and tests containment, `edit` makes changed copies, and `gin` gives the keys of an inverted index.
 
 mod node;
+mod cost;
 pub(crate) mod build;
 mod parse;
 mod print;
@@ -22,7 +23,7 @@ const STORED_VERSION: u8 = 1;
 /// The first byte of the binary wire format, which text follows.
 const WIRE_VERSION: u8 = 1;
 
-/// A document within `json::DEPTH_MAX`. Cheap to clone.
+/// A document within `json::DEPTH_MAX` and the bounds of `cost`. Cheap to clone.
 #[derive(Clone)]
 pub struct Jsonb(Arc<[u8]>);
 

@@ -181,12 +181,4 @@ impl<'a> Node<'a> {
             }),
         }
     }
-
-    /// Whether at most `depth` containers lie within each other.
-    pub(super) fn nests_within(self, depth: usize) -> bool {
-        // Each level takes at least two bytes, so most values need no look.
-        self.0.len() <= 2 * depth
-            || self.kind().is_scalar()
-            || depth > 0 && self.values().all(|value| value.nests_within(depth - 1))
-    }
 }

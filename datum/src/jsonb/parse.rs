@@ -2,7 +2,8 @@
 
 use super::Jsonb;
 use super::build::{write_array, write_number, write_object};
-use super::node::{FALSE, NULL, STRING, TRUE};
+use super::cost::Cost;
+use super::node::{FALSE, NULL, Node, STRING, TRUE};
 use crate::DatumError;
 use crate::json::error::check_size;
 use crate::json::grammar::{self, Role, Sink};
@@ -12,8 +13,12 @@ impl Jsonb {
     /// # Errors
     /// For the client: the text is malformed, too large or nested too deeply.
     pub fn parse(text: &str) -> Result<Jsonb, DatumError> {
-        let mut builder =
-            Builder { bytes: Vec::with_capacity(text.len()), starts: Vec::new(), open: Vec::new() };
+        let mut builder = Builder {
+            bytes: Vec::with_capacity(text.len()),
+            starts: Vec::new(),
+            open: Vec::new(),
+            cost: Cost::default(),
+        };
         grammar::parse(text, Escapes::Decoded, &mut builder)?;
         Ok(Jsonb(builder.bytes.into()))
     }
@@ -26,6 +31,7 @@ struct Builder {
     starts: Vec<usize>,
     /// The places of the open containers in `starts`.
     open: Vec<usize>,
+    cost: Cost,
 }
 
 impl Sink for Builder {
@@ -34,18 +40,23 @@ impl Sink for Builder {
             return self.close(lexer.token);
         }
 
-        self.starts.push(self.bytes.len());
+        let (start, level) = (self.bytes.len(), self.open.len());
+        self.starts.push(start);
         match lexer.token {
             Token::String => {
                 self.bytes.extend((role == Role::Scalar).then_some(STRING));
                 self.bytes.extend_from_slice(lexer.string.as_bytes());
             }
-            Token::Number => write_number(&mut self.bytes, lexer.written().parse()?),
+            Token::Number => {
+                write_number(&mut self.bytes, lexer.written().parse()?);
+                self.cost.add_digits(Node(&self.bytes[start..]))?;
+            }
             Token::True => self.bytes.push(TRUE),
             Token::False => self.bytes.push(FALSE),
             Token::Null => self.bytes.push(NULL),
             _ => self.open.push(self.starts.len() - 1),
         }
+        self.cost.add_bytes(self.bytes.len() - start, level)?;
         check_size(self.bytes.len())
     }
 }

@@ -5,6 +5,7 @@ use crate::json::lexer::{code_point, is_high_surrogate};
 use crate::{DatumError, Numeric};
 
 /// Tokens of one path. Evaluation recurses once for each step and operator, so this bounds its depth too.
+/// Stored paths are parsed again when they are read, so this may never shrink.
 const TOKENS_MAX: usize = 10_000;
 
 /// Longer ones stand before their beginnings.

@@ -40,7 +40,8 @@ impl JsonPath {
         Ok(JsonPath(Arc::new(Parsed { source: text.into(), mode, expr })))
     }
 
-    /// The text as it was written, which is also the stored form.
+    /// The text as it was written, which is also the stored form. Reading parses it again, so the parser and the
+    /// compiler of regular expressions must go on accepting all that they have ever accepted.
     pub fn source(&self) -> &str {
         &self.0.source
     }

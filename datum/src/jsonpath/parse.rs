@@ -11,6 +11,7 @@ use crate::jsonb::build;
 use crate::pattern::regex::{self, Flags};
 
 /// How deep parentheses, subscripts and signs may nest.
+/// Stored paths are parsed again when they are read, so this may never shrink.
 const NESTING_MAX: usize = 100;
 /// The flags of `like_regex`, in the order in which they print.
 const FLAG_LETTERS: &str = "ismxq";

@@ -83,9 +83,9 @@ fn read_value(r: &mut Reader<'_, '_>, depth: usize) -> Result<Jsonb, DatumError>
 
             let values = values.iter().map(Jsonb::root);
             if tag == ARRAY {
-                build::array(values)
+                build::unmeasured_array(values)
             } else {
-                build::object(keys.iter().map(String::as_str).zip(values))
+                build::unmeasured_object(keys.iter().map(String::as_str).zip(values))
             }
         }
         _ => Err(corrupt("unknown tag in jsonb")),

@@ -121,6 +121,43 @@ fn functions_cannot_nest_a_document_beyond_the_bound() {
     assert_eq!(call("jsonb_build_array", &[deepest]).unwrap_err().to_string(), "stack depth limit exceeded");
 }
 
+fn exceeds_limit<T>(result: Result<T, DatumError>) -> bool {
+    matches!(result, Err(DatumError::ProgramLimitExceeded(_)))
+}
+
+#[test]
+fn the_digits_that_a_document_prints_are_bounded() {
+    let numbers = |number: &str, count: usize| format!("[{}0]", format!("{number},").repeat(count));
+    for (number, count) in [("1e-16383", 2_000), ("1e131071", 4_000), ("1e-1000", 270_000)] {
+        assert!(Jsonb::parse(number).is_ok());
+        assert!(exceeds_limit(Jsonb::parse(&numbers(number, count))), "{number}");
+    }
+
+    let half = jsonb(&numbers("1e-16383", 200));
+    assert!(exceeds_limit(call("jsonb_concat", &[half.clone(), half])));
+}
+
+#[test]
+fn size_times_depth_is_bounded() {
+    let nested = |inner: &str| format!("{}{inner}{}", "[".repeat(1_000), "]".repeat(1_000));
+    let large = format!("\"{}\"", "x".repeat(5_000_000));
+    assert!(exceeds_limit(Jsonb::parse(&nested(&large))));
+
+    let set = |value: &str| {
+        let steps = Datum::array(TypeId::TEXT, vec![Datum::text("0"); 1_000]);
+        call("jsonb_set", &[jsonb(&nested("0")), steps, jsonb(value), Datum::Bool(true)])
+    };
+    // An unoptimised build needs more than the stack of a test for so many levels.
+    std::thread::scope(|scope| {
+        let checks = || {
+            assert!(set("1").is_ok());
+            assert!(exceeds_limit(set(&large)));
+            assert_eq!(set("[]").unwrap_err().to_string(), "stack depth limit exceeded");
+        };
+        std::thread::Builder::new().stack_size(64 << 20).spawn_scoped(scope, checks).unwrap().join().unwrap();
+    });
+}
+
 #[test]
 fn the_size_and_the_work_of_a_path_are_bounded() {
     for text in ["(".repeat(101) + "1" + &")".repeat(101), "$".to_owned() + &".a".repeat(5_000)] {
