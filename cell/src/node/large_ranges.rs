@@ -3,13 +3,21 @@
 
 use super::{Inner, Slot};
 use kv::{Key, KvError, key::prefix_end, split::SplitPolicy};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long a split waits for the catalog to name a place.
+const PLACE_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl Inner {
     /// Cuts a range at its middle, or near it. A catalog that does not answer does not keep it from being cut.
     pub(super) async fn split_near(&self, slot: &Slot, middle: Key) -> Result<(), KvError> {
         let Some(policy) = &self.config.splits else { return self.split(slot, middle).await };
         let range = slot.replica.range_id();
-        let place = between_prefixes(&**policy, slot, &middle).await.unwrap_or_else(|error| {
+        let answer = timeout(PLACE_WAIT_MAX, between_prefixes(&**policy, slot, &middle)).await;
+        let answer =
+            answer.unwrap_or_else(|_| Err(KvError::unavailable("the catalog does not answer in time")));
+        let place = answer.unwrap_or_else(|error| {
             tracing::info!(%range, %error, "the range is cut without regard to its table");
             None
         });

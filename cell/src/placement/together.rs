@@ -8,6 +8,9 @@ use kv::{RangeDescriptor, RangeId, Span, StoreId, outline};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A round takes no further set once it has so many moves.
+const TRANSFERS_MAX: usize = 256;
+
 /// Where a range begins within its table.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Start<'a> {
@@ -83,7 +86,14 @@ pub fn advise_leases_together(
         None => vec![step],
     };
     let others = advise_leases(&units, cpu_percent).into_iter().map(with_followers);
-    meetings.into_iter().filter(|moves| !moves.is_empty()).chain(others).take(MOVES_MAX).flatten().collect()
+    let mut all = Vec::new();
+    for moves in meetings.into_iter().filter(|moves| !moves.is_empty()).chain(others).take(MOVES_MAX) {
+        if all.len() >= TRANSFERS_MAX {
+            break;
+        }
+        all.extend(moves);
+    }
+    all
 }
 
 fn pin(lease: &HeldLease) -> Option<StoreId> {
@@ -103,10 +113,49 @@ fn meeting_place(held: &[&HeldLease]) -> Option<StoreId> {
     })
 }
 
-/// One lease that stands for several in `cell`. It stays there until all of them have come.
+/// One lease that stands for several in `cell`. While one of them is pinned or has yet to come, it counts as pinned there, so it
+/// draws no other lease of its domicile.
 fn as_one(met: &[HeldLease], cell: StoreId) -> HeldLease {
-    let is_free = met.iter().all(|lease| lease.holder == cell && pin(lease).is_none());
-    let takes_all = |to: &StoreId| is_free && met.iter().all(|lease| lease.candidates.contains(to));
+    if met.iter().any(|lease| lease.holder != cell || pin(lease).is_some()) {
+        return HeldLease { holder: cell, candidates: vec![cell], pinned_to: Some(cell), ..met[0].clone() };
+    }
+    let takes_all = |to: &StoreId| met.iter().all(|lease| lease.candidates.contains(to));
     let candidates = met[0].candidates.iter().copied().filter(takes_all).collect();
     HeldLease { holder: cell, candidates, pinned_to: None, ..met[0].clone() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn in_first_cell(count: u64) -> Vec<HeldLease> {
+        let lease = |range| HeldLease {
+            range: RangeId(range),
+            domicile: kv::DomicileId(16),
+            holder: StoreId(1),
+            candidates: (1..=3).map(StoreId).collect(),
+            pinned_to: None,
+        };
+        (0..count).map(lease).collect()
+    }
+
+    #[test]
+    fn a_pin_moves_its_set_and_no_other_lease() {
+        let mut leases = in_first_cell(4);
+        leases[0].pinned_to = Some(StoreId(3));
+        let moves = advise_leases_together(&leases, &[vec![RangeId(0), RangeId(1)]], BTreeMap::new());
+        let moved: Vec<_> = moves.iter().map(|step| (step.range.0, step.to.0)).collect();
+        assert_eq!(moved, [(0, 3), (1, 3)]);
+    }
+
+    #[test]
+    fn a_round_takes_whole_sets_until_it_has_enough_moves() {
+        let mut leases = in_first_cell(600);
+        for lease in leases.iter_mut().step_by(200) {
+            lease.pinned_to = Some(StoreId(3));
+        }
+        let sets: Vec<Vec<RangeId>> =
+            leases.chunks(200).map(|set| set.iter().map(|lease| lease.range).collect()).collect();
+        assert_eq!(advise_leases_together(&leases, &sets, BTreeMap::new()).len(), 400);
+    }
 }
