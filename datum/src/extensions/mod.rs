@@ -27,6 +27,8 @@ pub enum Home {
     Catalog,
     /// In `pg_catalog` of every database from the start, with this OID. It cannot be changed or dropped.
     BuiltIn(u32),
+    /// What it brings is always there. CREATE EXTENSION records nothing, so no dump names it and no tool takes it for installed.
+    Nowhere,
 }
 
 const fn extension(
@@ -39,6 +41,7 @@ const fn extension(
 }
 
 pub static EXTENSIONS: &[Extension] = &[
+    extension("citus", "12.1", Home::Nowhere, "distributed and reference tables, which need no extension"),
     extension(
         "pg_stat_statements",
         "1.10",

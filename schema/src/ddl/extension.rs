@@ -33,6 +33,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateExtension) -> SqlResul
     if matches!(extension.home, Home::BuiltIn(_)) {
         return Ok(());
     }
+    if extension.home == Home::Nowhere {
+        edit.notice(format!("extension \"{name}\" is not needed, skipping"));
+        return Ok(());
+    }
     if edit.database()?.extension(name).is_some() {
         let text = format!("extension \"{name}\" already exists");
         if !create.if_not_exists {
@@ -65,8 +69,10 @@ fn check_version(extension: &Extension, wanted: Option<&str>) -> SqlResult<()> {
 fn schema_for(edit: &Editor<'_>, extension: &Extension, named: Option<&str>) -> SqlResult<u32> {
     let name = extension.name;
     match (extension.home, named) {
-        (_, Some("pg_catalog")) | (Home::Catalog | Home::BuiltIn(_), None) => Ok(PG_CATALOG_OID),
-        (Home::Catalog | Home::BuiltIn(_), Some(_)) => Err(SqlError::unsupported(format!(
+        (_, Some("pg_catalog")) | (Home::Catalog | Home::BuiltIn(_) | Home::Nowhere, None) => {
+            Ok(PG_CATALOG_OID)
+        }
+        (Home::Catalog | Home::BuiltIn(_) | Home::Nowhere, Some(_)) => Err(SqlError::unsupported(format!(
             "extension \"{name}\" must be installed in schema \"pg_catalog\""
         ))),
         (Home::AnySchema, _) => {
@@ -119,7 +125,9 @@ pub async fn alter(edit: &mut Editor<'_>, name: &str, action: &AlterExtension) -
 
 pub async fn comment(edit: &mut Editor<'_>, name: &str, text: Option<&str>) -> SqlResult<()> {
     // A dump of PostgreSQL comments on each extension that it creates.
-    if extensions::by_name(name).is_some_and(|extension| matches!(extension.home, Home::BuiltIn(_))) {
+    if extensions::by_name(name)
+        .is_some_and(|extension| matches!(extension.home, Home::BuiltIn(_) | Home::Nowhere))
+    {
         edit.notice(format!("the built-in extension \"{name}\" keeps its comment"));
         return Ok(());
     }

@@ -125,8 +125,8 @@ impl<'a> Asking<'a> {
     }
 
     fn create_extension(&self, name: &str) -> SqlResult<()> {
-        let is_stored =
-            extensions::by_name(name).is_some_and(|found| !matches!(found.home, Home::BuiltIn(_)));
+        let is_stored = extensions::by_name(name)
+            .is_some_and(|found| !matches!(found.home, Home::BuiltIn(_) | Home::Nowhere));
         if !is_stored || self.catalog.extension(name).is_some() {
             return Ok(());
         }
