@@ -131,6 +131,7 @@ pub trait CatalogStore: Send + Sync {
     ) -> BoxFuture<'a, SqlResult<()>>;
     /// After a change has been committed and announced: waits until its jobs are done, and
     /// until rows have no copies where they must not have any now. Dropping the future leaves the jobs running.
+    /// Returns a warning if not all ranges were cut, which only costs time.
     ///
     /// # Errors
     /// A job failed or was cancelled: its error. 55000: such copies are still there.
@@ -138,7 +139,7 @@ pub trait CatalogStore: Send + Sync {
         &'a self,
         schema: &'a SchemaTransaction,
         waiter: &'a Waiter,
-    ) -> BoxFuture<'a, SqlResult<()>>;
+    ) -> BoxFuture<'a, SqlResult<Option<SqlError>>>;
     /// The role of that name, read as newly as a log-in needs.
     ///
     /// # Errors

@@ -145,7 +145,7 @@ impl CatalogStore for KvCatalogStore {
         &'a self,
         schema: &'a SchemaTransaction,
         waiter: &'a Waiter,
-    ) -> BoxFuture<'a, SqlResult<()>> {
+    ) -> BoxFuture<'a, SqlResult<Option<SqlError>>> {
         Box::pin(async move {
             let is_temporary =
                 |schema_id| self.current().is_some_and(|catalog| catalog.is_temporary(schema_id));
@@ -157,8 +157,11 @@ impl CatalogStore for KvCatalogStore {
                     ddl::come_home(&*self.domiciles, database).await?;
                 }
             }
-            finished.and(cut)?;
-            cuts.align(&self.db, &self.cache).await
+            finished?;
+            Ok(match cut {
+                Ok(()) => cuts.align(&self.db, &self.cache).await.err(),
+                Err(warning) => Some(warning),
+            })
         })
     }
 

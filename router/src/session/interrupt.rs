@@ -161,13 +161,13 @@ impl Session {
 
         // Most changes wait for nothing. Without a task, the client hears of them before the other routers do.
         if let Some(done) = change.as_mut().now_or_never() {
-            return done.map_err(|e| e.with_retry(Retry::Never));
+            return self.report_change(done);
         }
         let cause = tokio::select! {
             biased;
             done = tokio::spawn(change) => {
                 let done = done.map_err(|e| SqlError::internal(format!("the wait for a schema change ended: {e}")))?;
-                return done.map_err(|e| e.with_retry(Retry::Never));
+                return self.report_change(done);
             }
             cause = self.shield.interrupted() => cause,
         };
@@ -190,5 +190,12 @@ impl Session {
         )
         .with_detail(detail)
         .with_hint("SHOW JOBS tells how it ends, and CANCEL JOB takes the change back."))
+    }
+
+    fn report_change(&mut self, done: SqlResult<Option<SqlError>>) -> SqlResult<()> {
+        if let Some(warning) = done.map_err(|e| e.with_retry(Retry::Never))? {
+            self.notice(warning);
+        }
+        Ok(())
     }
 }

@@ -286,8 +286,8 @@ impl CatalogStore for Fixed {
         &'a self,
         _: &'a schema::SchemaTransaction,
         _: &'a schema::Waiter,
-    ) -> BoxFuture<'a, SqlResult<()>> {
-        Box::pin(async move { Ok(()) })
+    ) -> BoxFuture<'a, SqlResult<Option<SqlError>>> {
+        Box::pin(async move { Ok(None) })
     }
     fn role_for_login<'a>(
         &'a self,

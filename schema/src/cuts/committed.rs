@@ -34,12 +34,9 @@ fn between_buckets(prefix: &[u8], index: &IndexDescriptor) -> Vec<Key> {
 }
 
 fn after_commit(error: SqlError) -> SqlError {
-    SqlError::new(
-        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-        "the change is committed, but not all of its ranges were cut",
-    )
-    .with_detail(error.to_string())
-    .with_hint("The tables can be used. ALTER TABLE ... SPLIT AT cuts them, and so does their growth.")
+    SqlError::warning(SqlState::WARNING, "the change is committed, but not all of its ranges were cut")
+        .with_detail(error.to_string())
+        .with_hint("The tables can be used. ALTER TABLE ... SPLIT AT cuts them, and so does their growth.")
 }
 
 impl NewCuts {
@@ -77,7 +74,7 @@ impl NewCuts {
     }
 
     /// # Errors
-    /// 55000: a range does not answer.
+    /// A warning for the client: a range does not answer.
     pub async fn split(&self, db: &Db) -> SqlResult<()> {
         split(db, &self.keys).await.map_err(after_commit)
     }
