@@ -16,8 +16,6 @@ pub const BUCKETS_MAX: u32 = 2_048;
 pub const FIRST_RANGES_MAX: u32 = 256;
 /// The buckets of a distributed table that does not say how many it has, as in Citus.
 pub const SHARDS_DEFAULT: u32 = 32;
-/// The group of distributed tables that name none. Only those with one type and one number of buckets are cut alike.
-pub const DEFAULT_GROUP: u32 = 0;
 
 /// A hash of the first key columns stands in front of each key. The row codec computes it, and no column holds it.
 #[derive(Clone, Copy, PartialEq, Eq, Message)]
@@ -55,7 +53,8 @@ pub enum Role {
 pub struct Together {
     #[prost(enumeration = "Role", tag = "1")]
     pub role: i32,
-    /// A number from the counter of descriptor ids, or [`DEFAULT_GROUP`].
+    /// A number from the counter of descriptor ids. A distributed table that names no group has the id of its owner at that time,
+    /// since whoever is in a group can cut all its tables.
     #[prost(uint32, tag = "2")]
     pub group: u32,
     /// How many of `IndexDescriptor::key_columns` are in the shared prefix.

@@ -6,7 +6,7 @@ use super::definition::{Rows, row};
 use super::print::{self, column_name};
 use catalog::foreign_key::Action;
 use catalog::group::{Group, cut_alike};
-use catalog::together::{DEFAULT_GROUP, Role, SHARDS_DEFAULT};
+use catalog::together::{Role, SHARDS_DEFAULT};
 use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_literal;
 use planner::bind::Style;
@@ -153,7 +153,7 @@ impl<'a> Clauses<'a> {
         let is_counted = buckets.ranges > 1 || buckets.count != SHARDS_DEFAULT;
         let count = if is_counted { format!(", shard_count => {}", buckets.count) } else { String::new() };
         let options = match first.filter(|first| *first != qualified(catalog, table)) {
-            _ if together.group == DEFAULT_GROUP => count,
+            _ if together.group == table.owner => count,
             Some(first) => format!(", colocate_with => {}", quote_literal(&first)),
             None => format!(", colocate_with => 'none'{count}"),
         };

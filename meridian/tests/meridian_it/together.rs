@@ -98,9 +98,12 @@ async fn a_restricted_database_is_split_in_each_region_and_keeps_its_values_ther
     has_ranges(&client, "r_pkey", 7).await;
     run(&client, "alter table far split at select k from far").await;
     has_ranges(&client, "far_pkey", 2).await;
-    for sql in
-        ["r split at select k from r", "r split at select k from far", "far split at select min(k) from r"]
-    {
+    for sql in [
+        "r split at select k from r",
+        "r split at select k from far",
+        "far split at select min(k) from r",
+        "far split at select histogram_bounds::text from pg_stats",
+    ] {
         refused(&client, &format!("alter table {sql}"), "42501", "PLACEMENT RESTRICTED").await;
     }
 
@@ -115,6 +118,52 @@ async fn a_restricted_database_is_split_in_each_region_and_keeps_its_values_ther
     run(&client, "select * from undistribute_table('far')").await;
     assert_eq!(rows(&client, locality).await, "REGIONAL BY TABLE IN PRIMARY REGION");
     assert_eq!(rows(&client, "select * from far").await, "f");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_takes_in_no_stranger_copy_view_or_temporary_table() {
+    let (_demo, client) = start(&[]).await;
+    for sql in [
+        "create extension citus",
+        "create role guest",
+        "create table mine (id int8 primary key); create table theirs (id int8 primary key); create table loose (a text)",
+        "alter table theirs owner to guest",
+        "select create_distributed_table(t, 'id') from unnest(array['mine', 'theirs']) t",
+        "select create_distributed_table('loose', 'a')",
+        "create table child (id int8 primary key) interleave in mine",
+        "create table copied (like mine including all); create table orphan (like child including indexes)",
+        "create view seen as select id from mine",
+        "create materialized view kept as select id from mine",
+        "create temp table brief (id int8 primary key)",
+    ] {
+        run(&client, sql).await;
+    }
+    assert_eq!(rows(&client, "select count(*) from pg_extension where extname = 'citus'").await, "0");
+    assert_eq!(
+        rows(&client, "select count(*), count(distinct colocation_id) from citus_tables").await,
+        "3|3"
+    );
+    for name in ["copied", "orphan"] {
+        let shown = rows(&client, &format!("show create table {name}")).await;
+        assert!(["HASH", "INTERLEAVE", "distributed"].iter().all(|word| !shown.contains(word)), "{shown}");
+    }
+
+    for (sql, code, text) in [
+        ("select create_distributed_table('brief', 'id')", "0A000", "temporary"),
+        ("alter table brief split at values (1)", "0A000", "temporary"),
+        ("create temp table bad (id int8 primary key) split at values ((1))", "0A000", "temporary"),
+        ("create temp table bad (id int8 primary key) interleave in mine", "0A000", "temporary"),
+        ("create table bad (id int8 primary key) interleave in brief", "0A000", "temporary"),
+        ("select create_distributed_table('seen', 'id')", "42809", "seen"),
+        ("select create_distributed_table('kept', 'id')", "42809", "kept"),
+        ("alter table seen split at values (1)", "42809", "seen"),
+        ("alter table kept split at values (1)", "42809", "kept"),
+        ("create table bad (id int8 primary key) interleave in seen", "42809", "seen"),
+        ("create table bad (id int8 primary key) interleave in kept", "42809", "kept"),
+        ("alter table loose alter a type json using a::json", "42704", "operator class"),
+    ] {
+        refused(&client, sql, code, text).await;
+    }
 }
 
 const TENANTS: &str = "

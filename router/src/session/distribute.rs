@@ -43,6 +43,8 @@ impl Session {
             return Err(read_only("SPLIT AT"));
         }
         let (id, table, index) = target(catalog, split)?;
+        cuts::must_last(&catalog.snapshot, &table, "SPLIT AT")?;
+
         let mut found: Vec<Cut> = Vec::new();
         if let Some(query) = &split.query {
             let (compiled, rows) = self.first_of(query, bound, types, CUTS_MAX).await?;
@@ -217,6 +219,13 @@ fn check_residency(catalog: &SessionCatalog, plan: &Plan, index: &IndexDescripto
     if !catalog.snapshot.database_by_id(catalog.database_id).is_some_and(|database| database.restricted) {
         return Ok(());
     }
+    if plan.lookups.views.iter().any(|(_, name)| name == "pg_stats") {
+        let text =
+            "SPLIT AT could take values of pg_stats to another region, which PLACEMENT RESTRICTED forbids";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text)
+            .with_hint("Name the places by VALUES, or select them from the table itself."));
+    }
+
     for access in &plan.access {
         let AccessObject::Table(id) = access.object else { continue };
         let Some(source) = catalog.snapshot.table(id).map(|table| table.descriptor) else { continue };

@@ -1,6 +1,7 @@
 //! Cuts ranges where a statement or a group of tables wants them cut.
 //!
 //! ```text
+//! lasting     which relations may be cut
 //! keys        values to boundaries
 //! send        asks the ranges
 //! align       gives the tables of a group each other's boundaries
@@ -10,6 +11,7 @@
 //! A cut cannot be taken back, since ranges never merge. A boundary is row data, so no descriptor holds one. It always ends with a
 //! whole column: a boundary that continued the key of a row could part the versions of that row.
 
+mod lasting;
 mod keys;
 mod send;
 mod align;
@@ -20,4 +22,5 @@ pub use align::{Member, align, members};
 pub use by_size::GroupSplits;
 pub(crate) use committed::NewCuts;
 pub use keys::{CUTS_MAX, Cut, cuts_at, too_many_cuts};
+pub use lasting::must_last;
 pub use send::split;

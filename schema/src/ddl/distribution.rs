@@ -5,8 +5,9 @@
 
 use super::alter::position;
 use super::{index, index_keys, locality};
+use crate::cuts::must_last;
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
-use catalog::together::{BUCKETS_MAX, Buckets, DEFAULT_GROUP, Role, SHARDS_DEFAULT, Together};
+use catalog::together::{BUCKETS_MAX, Buckets, Role, SHARDS_DEFAULT, Together};
 use catalog::{ColumnDescriptor, Feature, IndexDescriptor, LocalityKind, TableDescriptor};
 use planner::parse::ddl::{LocalityClause, ObjectName};
 use planner::parse::distribute::{Colocation, Distribution};
@@ -89,6 +90,8 @@ async fn move_and_mark(
 }
 
 fn must_be_plain(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
+    must_last(edit.snapshot(), table, "distribution")?;
+
     let members =
         || edit.snapshot().tables(table.database_id).filter(|(_, other)| other.group() == table.group());
     let (name, primary) = (&table.name, &table.primary);
@@ -133,7 +136,7 @@ async fn join_group(
         }
     };
     match colocation {
-        Colocation::Default => Ok((buckets, DEFAULT_GROUP)),
+        Colocation::Default => Ok((buckets, own.0.owner)),
         Colocation::None => Ok((buckets, edit.new_id().await?)),
         Colocation::With(_) if shard_count.is_some() => Err(SqlError::new(
             SqlState::INVALID_PARAMETER_VALUE,

@@ -104,6 +104,11 @@ pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult
     }
     table.indexes = indexes;
 
+    // The distribution column is in the keys even if no index declares it.
+    if let Some(column_id) = table.distribution_column() {
+        check_type(table, &IndexColumn { column_id, ..Default::default() }, Method::Hash)?;
+    }
+
     // An index without a name has been dropped.
     let mut named = table.all_indexes().filter(|index| index.is_named());
     named

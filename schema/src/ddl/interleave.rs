@@ -3,6 +3,7 @@
 //! The rows of the two tables do not alternate on disk. They are cut at the same keys of the root, the topmost parent.
 
 use super::{foreign_key, index};
+use crate::cuts::must_last;
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::{Action, Timing};
 use catalog::together::{Role, Together};
@@ -37,6 +38,8 @@ pub async fn join(edit: &mut Editor<'_>, id: u32, clause: &Interleave) -> SqlRes
     edit.covered(parent_id)?;
     edit.let_jobs_end(parent_id)?;
     let (mut parent, mut table) = (edit.table_to_edit(parent_id)?, edit.table_to_edit(id)?);
+    must_last(edit.snapshot(), &parent, "INTERLEAVE")?;
+    must_last(edit.snapshot(), &table, "INTERLEAVE")?;
     index::must_rest(&parent)?;
     let columns = parent_key(&table, &parent, clause).map_err(|why| {
         let text = format!("table \"{}\" cannot be interleaved in \"{}\": {why}", table.name, parent.name);

@@ -1,6 +1,6 @@
 //! Gives a new index its buckets and directions, and notes where it is to be cut.
 
-use crate::cuts::{CUTS_MAX, cuts_at, too_many_cuts};
+use crate::cuts::{CUTS_MAX, cuts_at, must_last, too_many_cuts};
 use crate::editor::Editor;
 use catalog::row::IndexCodec;
 use catalog::{IndexDescriptor, TableDescriptor};
@@ -54,6 +54,7 @@ pub fn note_cuts(
     if rows.is_empty() {
         return Ok(());
     }
+    must_last(edit.snapshot(), table, "SPLIT AT")?;
 
     let (codec, ctx) = (IndexCodec::new(id, table, index)?, &edit.session.eval);
     for row in rows {

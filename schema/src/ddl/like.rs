@@ -189,6 +189,9 @@ impl Copied<'_> {
         let names = index_keys::names(&self.source, &mut old.columns.clone(), &stored.collect::<Vec<_>>());
         let columns = if suffix == "pkey" { String::new() } else { names.join("_") };
 
+        // The copy is in no group, so it keeps only buckets that the key itself has asked for.
+        let has_own_buckets =
+            old.shard_column_id == 0 && old.together.is_none_or(|group| group.parent_id == 0);
         let mut index = IndexDescriptor {
             id: table.next_index_id,
             oid: edit.new_id().await?,
@@ -200,6 +203,8 @@ impl Copied<'_> {
             shard_column_id: 0,
             shard_buckets: 0,
             shard_key_bytes: 0,
+            buckets: old.buckets.filter(|_| has_own_buckets),
+            together: None,
             ..old.clone()
         };
         table.next_index_id += 1;

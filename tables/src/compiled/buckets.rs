@@ -6,8 +6,8 @@ use kv::{Key, Span};
 use planner::plan::IndexSpan;
 use std::collections::{BTreeMap, VecDeque};
 
-/// Spans of one scan at most, over all buckets.
-const SPANS_MAX: usize = 1_000_000;
+/// Spans of one scan at most, over all buckets. With 16 buckets, that allows all lists that a plain index takes.
+const SPANS_MAX: usize = 1_600_000;
 
 /// Puts what one span of a plan has come to into buckets. The span of a whole index stays as it is.
 ///
