@@ -183,6 +183,8 @@ pub struct IndexSpan {
     pub region: Option<ColumnConstraint>,
     /// `region` follows from conditions that stay in the filter (`eval::computed_regions`).
     pub is_computed: bool,
+    /// Only these buckets of an index that has some. A fragment's slice sets the same for all spans of a scan.
+    pub buckets: Option<std::ops::Range<u16>>,
 }
 
 impl IndexSpan {

@@ -276,6 +276,31 @@ async fn a_database_without_regions(app: &Client) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn distributed_tables_are_joined_bucket_by_bucket() {
+    let demo = Demo::start();
+    let app = connect(&demo.url).await.unwrap();
+    run(&app, &TABLES.replace(r#" locality regional by table in "us-east""#, "")).await;
+    run(&app, "create table c (id int primary key); insert into c select id from a where id % 3 = 0").await;
+    for (table, shards) in [("a", 4), ("b", 4), ("c", 3)] {
+        run(&app, &format!("select create_distributed_table('{table}', 'id', shard_count => {shards})"))
+            .await;
+    }
+    await_ranges(&app, &["a", "b"]).await;
+
+    run(&app, "set enable_nestloop = off").await;
+    for (method, from) in [
+        ("co-located", "a full join b using (id)"),
+        ("co-located", "a join b using (id) where id between 120 and 300"),
+        ("co-located", "a left join b using (id) where id in (1, 102, 104, 106, 108)"),
+        ("shuffle", "a full join c using (id)"),
+    ] {
+        let sql = format!("select count(*), sum(id) from {from}");
+        let plan = agrees(&app, "shuffle", &format!("Distribution: {method}"), &sql).await;
+        assert!(!plan.lines().find(|line| line.contains("Scan")).unwrap().contains("loops=1)"), "{plan}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_cell_that_dies_is_not_noticed_until_rows_have_left() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let mut cluster = Cluster::create(dir.path(), &SPLIT_BYTES).await;

@@ -6,6 +6,7 @@ use crate::eval::{Env, computed_regions, eval_in};
 use crate::plan::{ColumnConstraint, IndexSpan, Scan};
 use crate::policy;
 use crate::scalar::Scalar;
+use catalog::row::bucket::bucket_at;
 use datum::{Datum, TypeId};
 use kv::{DomicileId, Span, StoreId, key};
 
@@ -36,7 +37,7 @@ pub enum Cut {
     Whole(Home),
     /// By the region column of REGIONAL BY ROW tables.
     Regions(Vec<Home>),
-    /// By the first column of primary keys.
+    /// By what primary keys begin with: their bucket, shard key or first column.
     Keys(Home, KeyCut),
     /// By the hash of the keys of a shuffle.
     Hash(Home),
@@ -50,6 +51,8 @@ pub struct KeyCut {
     ty: TypeId,
     /// The module that makes a shard key, and the types that it is asked about.
     shard: Option<(u32, Vec<u32>)>,
+    /// How many buckets there are, and the types that are hashed. Borders are then numbers of buckets.
+    buckets: Option<(u16, Vec<u32>)>,
 }
 
 /// What one fragment runs over, and where.
@@ -99,7 +102,8 @@ impl Cut {
             (Cut::Regions(_), Cut::Regions(_)) => true,
             (Cut::Whole(a), Cut::Whole(b)) | (Cut::Hash(a), Cut::Hash(b)) => a.region == b.region,
             (Cut::Keys(a, of_a), Cut::Keys(b, of_b)) => {
-                a.region == b.region && of_a.ty == of_b.ty && of_a.shard == of_b.shard
+                a.region == b.region
+                    && (of_a.ty, &of_a.shard, &of_a.buckets) == (of_b.ty, &of_b.shard, &of_b.buckets)
             }
             _ => false,
         }
@@ -130,6 +134,18 @@ impl KeyCut {
     /// With the ids of the columns that decide the slice of a row. `None`: the scan cannot be narrowed.
     pub(super) fn of(scan: &Scan, domicile: DomicileId) -> Option<(KeyCut, Vec<u32>)> {
         let table = &scan.table.descriptor;
+        let span = key::index_span(domicile, scan.table.id, scan.index_id);
+        if let Some(buckets) = table.primary.buckets.filter(|_| scan.index_id == table.primary.id) {
+            let hashed = table.primary.key_columns().take(buckets.columns as usize);
+            let hashed: Vec<u32> = hashed.map(|key| key.column_id).collect();
+            let types = hashed.iter().map(|id| Some(table.column(*id)?.type_oid)).collect::<Option<_>>()?;
+            let buckets = Some((u16::try_from(buckets.count).ok()?, types));
+            return Some((
+                KeyCut { table: table.name.clone(), span, ty: TypeId::INT4, shard: None, buckets },
+                hashed,
+            ));
+        }
+
         let first = table.primary.key_columns().next().filter(|first| !first.descending)?;
         let column = table.column(first.column_id)?;
         let ty = TypeId(column.type_oid);
@@ -152,8 +168,7 @@ impl KeyCut {
             shard = Some((used.module, sources.iter().map(|source| source.type_oid).collect()));
             deciding = sources.iter().map(|source| source.id).collect();
         }
-        let span = key::index_span(domicile, scan.table.id, scan.index_id);
-        Some((KeyCut { table: table.name.clone(), span, ty, shard }, deciding))
+        Some((KeyCut { table: table.name.clone(), span, ty, shard, buckets: None }, deciding))
     }
 
     fn slices(&self, home: &Home, ranges: &[(Span, StoreId)]) -> Vec<Slice> {
@@ -162,8 +177,7 @@ impl KeyCut {
         let mut store = ranges.first().map_or(StoreId(0), |(_, store)| *store);
 
         for (range, holder) in ranges.iter().step_by(ranges.len().div_ceil(KEY_SLICES_MAX).max(1)).skip(1) {
-            let mut columns = range.start.get(key::INDEX_PREFIX_LEN..).unwrap_or_default();
-            let Ok(border) = datum::key::decode(self.ty, &mut columns) else { continue };
+            let Some(border) = self.border(&range.start) else { continue };
 
             // The rows of one value may fill several ranges.
             if !border.is_null() && low.as_ref().is_none_or(|low| self.is_below(low, &border)) {
@@ -173,6 +187,13 @@ impl KeyCut {
         }
         slices.push(slice(store, low, None));
         slices
+    }
+
+    fn border(&self, start: &[u8]) -> Option<Datum> {
+        match self.buckets {
+            Some(_) => bucket_at(start).map(|bucket| Datum::Int4(bucket.into())),
+            None => datum::key::decode(self.ty, &mut start.get(key::INDEX_PREFIX_LEN..)?).ok(),
+        }
     }
 
     fn is_below(&self, a: &Datum, b: &Datum) -> bool {
@@ -191,6 +212,12 @@ impl KeyCut {
         low: Option<&Datum>,
         high: Option<&Datum>,
     ) -> Option<()> {
+        if let Some((count, _)) = self.buckets {
+            let bucket = |border: &Datum| u16::try_from(border.as_i64()?).ok();
+            span.buckets = Some(low.map_or(Some(0), bucket)?..high.map_or(Some(count), bucket)?);
+            return Some(());
+        }
+
         if span.columns.is_empty() {
             span.columns.push(ColumnConstraint::Range { low: None, high: None });
         }

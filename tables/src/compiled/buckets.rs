@@ -5,6 +5,7 @@ use catalog::row::bucket::{Bucketing, bucket_at, key_in_bucket, span_in_bucket};
 use kv::{Key, Span};
 use planner::plan::IndexSpan;
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 /// Spans of one scan at most, over all buckets.
 const SPANS_MAX: usize = 1_000_000;
@@ -43,6 +44,18 @@ pub fn place(
     let in_each = (0..buckets).flat_map(|bucket| spans.iter().map(move |span| span_in_bucket(span, bucket)));
     *spans = in_each.collect();
     Ok(())
+}
+
+/// Leaves of placed keys and spans what lies in some of the buckets.
+pub fn keep(wanted: &Range<u16>, keys: &mut Vec<Key>, spans: &mut Vec<Span>) {
+    keys.retain(|key| bucket_at(key).is_some_and(|bucket| wanted.contains(&bucket)));
+    for span in std::mem::take(spans) {
+        match bucket_at(&span.start) {
+            Some(bucket) if wanted.contains(&bucket) => spans.push(span),
+            Some(_) => {}
+            None => spans.extend(wanted.clone().map(|bucket| span_in_bucket(&span, bucket))),
+        }
+    }
 }
 
 /// Whether the order of their keys is not that of their columns.

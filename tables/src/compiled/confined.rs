@@ -67,7 +67,7 @@ fn reaches_hidden_rows(scan: &Scan, query: &QueryContext, region: &str) -> SqlRe
     let widened = scan.spans.iter().map(|span| IndexSpan {
         columns: span.columns.iter().take_while(is_known).cloned().collect(),
         region: span.region.as_ref().filter(is_known).cloned(),
-        is_computed: span.is_computed,
+        ..span.clone()
     });
 
     let codec = IndexCodec::new(scan.table.id, table, index)?;

@@ -45,6 +45,9 @@ pub fn targets(
                 }
             }
         }
+        if let Some(wanted) = spans.first().and_then(|span| span.buckets.as_ref()) {
+            buckets::keep(wanted, &mut target.keys, &mut target.spans);
+        }
         out.push(tidy(target));
     }
     Ok(out)

@@ -87,7 +87,9 @@ impl TreeWriter {
             writer.list(&span.columns, Self::constraint)?;
             writer.optional(&span.region, Self::constraint)?;
             writer.out.flag(span.is_computed);
-            Some(())
+            writer.optional(&span.buckets, |writer, buckets| {
+                writer.variant(buckets.start.into()).bare_variant(buckets.end.into())
+            })
         })?;
         self.optional(&scan.filter, Self::scalar)?;
         self.positions(&scan.output);

@@ -114,7 +114,9 @@ impl TreeReader<'_> {
 
         let spans = self.list(|reader| {
             let (columns, region) = (reader.list(Self::constraint)?, reader.optional(Self::constraint)?);
-            Some(IndexSpan { columns, region, is_computed: reader.input.flag()? })
+            let is_computed = reader.input.flag()?;
+            let buckets = reader.optional(|reader| Some(reader.input.number()?..reader.input.number()?))?;
+            Some(IndexSpan { columns, region, is_computed, buckets })
         })?;
         let (filter, output) = (self.optional_scalar(fetch.len())?, self.positions(fetch.len())?);
         let limit = self.optional_scalar(0)?;
