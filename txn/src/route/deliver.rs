@@ -10,6 +10,7 @@
 //! write without transaction no    -> Ambiguous
 //! remote task               no    -> Ambiguous
 //! reading task              yes   to each cell of its region once
+//! fetch of its findings     yes   to the cell that has them, until the deadline
 //! ```
 
 use super::{
@@ -231,10 +232,14 @@ impl Distributor {
             _ => None,
         };
         if let Some(TaskOrder::Fetch(run)) = order {
-            return match self.attempt(call, StoreId(run.store_id), batch_of(header, 0, 0, task), task).await {
-                Next::Done(reply) => Ok(reply),
-                Next::Failed(e) | Next::Later(e) | Next::Elsewhere(e) => Err(e),
-            };
+            // Only this cell has the findings, and they can be read any number of times.
+            loop {
+                match self.attempt(call, StoreId(run.store_id), batch_of(header, 0, 0, task), task).await {
+                    Next::Done(reply) => return Ok(reply),
+                    Next::Failed(e) => return Err(e),
+                    Next::Later(e) | Next::Elsewhere(e) => call.backoff(&*self.entropy, &e).await?,
+                }
+            }
         }
 
         let row = self.domicile(call, domicile).await?;

@@ -10,7 +10,7 @@ use kv::{
 };
 use std::sync::Arc;
 
-/// Longest wait for one answer of [`TaskCell::fetch`].
+/// How long [`TaskCell::fetch`] asks a cell that is busy or does not answer.
 const FETCH_TIMEOUT_MS: u64 = 10_000;
 
 /// The cells that can run the reading tasks of one transaction.
@@ -78,7 +78,7 @@ impl TaskCell {
     /// What the cell's `TaskReader::fetch` answers.
     ///
     /// # Errors
-    /// `Restart`: the cell is down, or has the findings no more.
+    /// `Restart`: the cell stays down, or has the findings no more.
     pub fn fetch(&self, work: Bytes) -> BoxFuture<'_, Result<Bytes, TxnError>> {
         Box::pin(async move {
             let order = TaskOrder::Fetch(RunTask { work, store_id: self.store.0, ..Default::default() });

@@ -105,7 +105,11 @@ impl Coordinator {
         let at = reply.reads.read_ts;
         if at > self.state.lock().read_ts {
             drop(gate);
-            self.refresh_to(at, retry(at, "a read in another region has met a newer value")).await?;
+            let cause = retry(at, "a read in another region has met a newer value");
+            if let Err(error) = self.refresh_to(at, cause).await {
+                let limit = self.state.lock().uncertainty_limit;
+                return Err(self.restart_beyond(limit, error).await);
+            }
             gate = self.read_gate.read().await;
         }
 
@@ -125,6 +129,16 @@ impl Coordinator {
             self.confirm_alive(|| task.spans.iter().map(|span| span.start.clone()).collect()).await?;
         }
         Ok(Some((Findings { bytes: reply.answer, rows: reply.rows }, StoreId(reply.store_id))))
+    }
+
+    /// Puts a restart off until the uncertainty `limit`. Below it, tasks that run side by side would again end at different
+    /// timestamps, and beside busy writers the earlier one could again not be refreshed.
+    pub async fn restart_beyond(&self, limit: Timestamp, mut error: TxnError) -> TxnError {
+        if let TxnError::Restart { retry_at, .. } = &mut error {
+            self.services.clock.reach(limit).await;
+            retry_at.forward(self.services.clock.now().to_timestamp().min(limit));
+        }
+        error
     }
 
     /// `None`: no cell has completed the task.

@@ -243,8 +243,12 @@ impl Coordinator {
         if must_move {
             let cause = KvError::UncertainRead(UncertainRead { value_ts: at, local_limit: at });
             match self.move_snapshot(snapshot, at, cause).await {
+                Ok(()) => {}
                 Err(TxnError::SnapshotTooOld { .. }) => return Ok(None),
-                moved => moved?,
+                Err(error) => {
+                    let limit = self.state.lock().snapshot(snapshot).uncertainty_limit;
+                    return Err(self.restart_beyond(limit, error).await);
+                }
             }
         }
 

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use futures::future::BoxFuture;
 use kv::{
     BatchReply, BatchRequest, Bytes, CellDescriptor, DomicileDescriptor, DomicileId, KvError,
-    RangeDescriptor, Request, Span, StoreId, key,
+    RangeDescriptor, Request, Span, StoreId, TxnId, key,
     travel::{Answer, Journey, TravelPolicy},
 };
 use parking_lot::Mutex;
@@ -51,6 +51,10 @@ impl TaskReader for Counter {
             }
             if work == "fail" { Err(NoFindings::Failed) } else { Ok(Findings { bytes: work, rows }) }
         })
+    }
+
+    fn fetch<'a>(&'a self, _: TxnId, _: &'a str, work: Bytes) -> BoxFuture<'a, Option<Bytes>> {
+        Box::pin(std::future::ready((work != "lost").then_some(work)))
     }
 }
 
@@ -231,6 +235,35 @@ async fn uncertain_values_move_the_transaction_if_its_earlier_reads_hold() {
         let counted = run(&txn, "count").await.map_err(|error| error.kind());
         assert_eq!(counted, if has_changed { Err(TxnErrorKind::Restart) } else { Ok(Some(3)) });
         assert_eq!(txn.read_ts() > before, !has_changed);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_after_a_task_leaves_the_uncertainty_behind() {
+    let max_offset = Duration::from_millis(200);
+    let regions = Regions::start(max_offset).await;
+    let txn = regions.begin();
+    assert_eq!(count(&txn).await, Some(1));
+    let limit_ns = txn.start_ts().wall_ns + max_offset.as_nanos() as u64;
+    regions.home.put(row(FAR, 2), bytes(0)).await.unwrap();
+
+    let Err(TxnError::Restart { retry_at, .. }) = run(&txn, "count").await else { panic!("no restart") };
+    assert!(retry_at.wall_ns >= limit_ns, "{retry_at:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetch_fails_only_if_the_findings_are_lost_or_their_cell_stays_down() {
+    use Fault::*;
+    for (faults, work, is_found) in
+        [(vec![Down, AnswerLost], "page", true), (vec![], "lost", false), (vec![Down; 1_000], "page", false)]
+    {
+        let regions = Regions::start(Duration::ZERO).await;
+        let (txn, store) = (regions.begin(), StoreId(regions.border.cells()[0].store_id));
+        *regions.border.faults.lock() = faults;
+
+        let cell = txn.task_cells().cell(DomicileId(FAR), store);
+        let fetched = cell.fetch(work.into()).await.map_err(|error| error.kind());
+        assert_eq!(fetched, if is_found { Ok(Bytes::from(work)) } else { Err(TxnErrorKind::Restart) });
     }
 }
 
