@@ -1,13 +1,13 @@
 //! A cell's half of a fragment: runs it to its end, and keeps in pages what does not go with the answer.
 //!
 //! Pages can be read any number of times, so a fragment that reads them may run again in another cell. They are charged to the
-//! fragment's memory, and beyond a share of it they lie in a file, which is made as every other file of a query.
+//! fragment's memory, and beyond a share of it, or of the process's, they lie in a file, which is made as every other file of a query.
 
 use crate::aggregate::Groups;
 use crate::engine::scope;
 use crate::lower::{lower, types};
 use crate::meter::Meter;
-use crate::resources::task;
+use crate::resources::{PageShare, task};
 use crate::rows::RowStream;
 use crate::scope::{Row, Scope};
 use crate::{ExecContext, ExecError};
@@ -45,6 +45,7 @@ pub struct Outbox {
     partitions: Vec<Vec<Page>>,
     file: Option<Arc<dyn SpillFile>>,
     reservation: MemoryReservation,
+    share: PageShare,
 }
 
 impl Outbox {
@@ -90,6 +91,11 @@ impl Outbox {
         self.partitions.iter().all(Vec::is_empty)
     }
 
+    fn charge(&mut self, bytes: usize) -> DfResult<()> {
+        self.reservation.try_grow(bytes)?;
+        self.share.try_grow(bytes).inspect_err(|_| self.reservation.shrink(bytes))
+    }
+
     /// Blocks the thread. `None`: there is no such page, or the disk refuses.
     pub fn page(&self, partition: usize, number: usize) -> Option<Vec<u8>> {
         match self.partitions.get(partition)?.get(number)? {
@@ -130,6 +136,7 @@ impl Packer {
                 partitions: (0..partitions).map(|_| Vec::new()).collect(),
                 file: None,
                 reservation,
+                share: PageShare::new(scope.run.ctx.shared_memory.clone()),
             },
             answer: Answer::default(),
             first_page_bytes,
@@ -164,7 +171,7 @@ impl Packer {
     fn keep(&mut self, mut page: Vec<u8>) -> DfResult<Page> {
         let disk = self.task.runtime_env().disk_manager.clone();
         if !disk.tmp_files_enabled() || self.outbox.reservation.size() + page.len() <= self.held_bytes_max {
-            match self.outbox.reservation.try_grow(page.len()) {
+            match self.outbox.charge(page.len()) {
                 Ok(()) => {
                     page.shrink_to_fit();
                     return Ok(Page::Held(page));
