@@ -18,6 +18,11 @@ pub enum Part {
 impl Part {
     /// How cells run `rel`, a part of `plan` that runs once, if that is worth it.
     pub fn of(plan: &Plan, rel: &Rel, gateway: Gateway<'_>) -> Option<Part> {
+        // Nothing says where the rows come from that steps leave to one another.
+        if !plan.steps.is_empty() {
+            return None;
+        }
+
         let site = Site::of(plan, rel, gateway);
         let rival = if site.is_some() { Rival::Site } else { Rival::Gateway };
         match Spread::of(plan, rel, gateway, rival) {

@@ -35,10 +35,6 @@ impl Site {
         if gateway.database.regions.is_empty() || matches!(rel.kind, RelKind::Project { .. }) {
             return None;
         }
-        // Nothing says where the rows come from that steps leave to one another.
-        if !plan.steps.is_empty() {
-            return None;
-        }
         let survey = Survey::of(plan, rel, gateway.database)?;
         let (region, domicile) = survey.home.filter(|(region, _)| *region != gateway.region)?;
 

@@ -6,7 +6,7 @@ use super::site::{Values, decides_exists, first_row};
 use super::slicing::{Slicing, grouping, has_order};
 use super::stage::{Method, Stage, Way, operator};
 use super::survey::{domiciles_of, repeats_second_input, scans};
-use super::worth::{GROWTH_MAX, bytes, exceeds_programs, pulled_bytes};
+use super::worth::{GROWTH_MAX, RESULT_BYTES_MAX, bytes, exceeds_programs, pulled_bytes};
 use crate::plan::{Plan, Rel, RelKind};
 use crate::scalar::Scalar;
 use datum::{Datum, TypeId};
@@ -90,6 +90,11 @@ impl Spread {
         // The gateway would have to spill.
         if let Cut::Hash(_) = cut {
             return bytes(rel) <= GROWTH_MAX * pulled_bytes;
+        }
+
+        // Slices run to their end even if the reader stops early, and pages that wait in a cell are lost with it.
+        if self.finish != Finish::Aggregate && bytes(rel) > RESULT_BYTES_MAX as f64 {
+            return false;
         }
 
         let broadcasts = inputs.iter().filter(|input| matches!(input.way, Way::Broadcast));

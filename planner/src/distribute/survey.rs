@@ -98,7 +98,10 @@ fn can_travel(rel: &Rel, depth: usize) -> bool {
             | RelKind::Recursive { .. }
             | RelKind::WorkingTable { .. }
     );
-    depth < DEPTH_MAX && !needs_gateway && !rel.columns.iter().any(|column| needs_catalog(column.ty))
+    // The search of an inverted index has no form on the wire.
+    let is_search = matches!(&rel.kind, RelKind::Scan(scan) if scan.is_inverted());
+    let prints_names = rel.columns.iter().any(|column| needs_catalog(column.ty));
+    depth < DEPTH_MAX && !needs_gateway && !is_search && !prints_names
 }
 
 /// Whether a cell can evaluate all expressions of a tree, which this spoils. `outer_rows`: those that operators of the fragment provide.

@@ -1,7 +1,7 @@
 //! What EXPLAIN (DISTSQL) says of fragments: where they run, how rows come together, and what crosses which border.
 
 use super::node::Node;
-use super::placement::{COMPUTED_BY, columns};
+use super::placement::{COMPUTED_BY, columns, looked_up};
 use crate::distribute::{Cut, Finish, Gateway, Method, Part, Spread, Stage, Way, operator, parts};
 use crate::plan::{Plan, Rel, RelKind};
 
@@ -117,12 +117,19 @@ impl<'p> Fragments<'p> {
         self.operators.iter().find(|(known, _)| std::ptr::eq(*known, rel)).map(|(_, who)| who.as_str())
     }
 
-    /// A hook for `tree` over the same plan. It runs after `place`, and corrects it.
-    pub fn place(&self, rel: &Rel, node: &mut Node) {
+    fn replace_gateway(&self, rel: &Rel, node: &mut Node) {
         if let Some(fragment) = self.who(rel) {
             for (_, who) in node.properties.iter_mut().filter(|(name, _)| name == COMPUTED_BY) {
                 *who = who.to_string().replace("gateway", fragment).into();
             }
+        }
+    }
+
+    /// A hook for `tree` over the same plan. It runs after `place`, and corrects it.
+    pub fn place(&self, rel: &Rel, node: &mut Node) {
+        self.replace_gateway(rel, node);
+        if let Some((scan, inner)) = looked_up(rel, node) {
+            self.replace_gateway(scan, inner);
         }
         for (_, name, value) in self.properties.iter().filter(|(known, ..)| std::ptr::eq(*known, rel)) {
             node.add(name, value.as_str());

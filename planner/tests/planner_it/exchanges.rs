@@ -6,7 +6,7 @@ use datum::{Datum, EvalContext, TypeId};
 use kv::{DomicileId, Span, StoreId, key};
 use planner::distribute::{Claim, Delivery, Exchanges, Fragment, Gateway, Output, Part, parts};
 use planner::explain::{Costs, Figures, Fragments, Timing, place, tree};
-use planner::plan::ColumnConstraint;
+use planner::plan::{ColumnConstraint, PlanKind};
 use planner::wire::fragment::{self as wire, Answer, Request};
 use planner::{Env, RelKind, Scalar};
 
@@ -67,6 +67,26 @@ fn a_column_that_an_outer_join_fills_with_null_decides_no_slice() {
 fn one_fragment_does_not_swallow_a_join_whose_groups_it_would_only_sort() {
     let sql = "select x.a, count(*) from u x full join u y on x.id = y.id group by 1 order by 2";
     assert_eq!(methods(sql, Exchanges::Broadcast, &database()), "co-located");
+}
+
+#[test]
+fn a_large_result_streams_through_the_gateway() {
+    for (rows, spreads) in [(1e5, 1), (1e8, 0)] {
+        let mut plan = plan("select x.id, random() from r x full join r y on x.region = y.region");
+        let PlanKind::Query(top) = &mut plan.kind else { panic!("no query") };
+        planner::rules::for_each_rel_mut(top, &mut |rel| rel.rows = rows);
+        assert_eq!(parts(&plan, gateway("eu", &database())).len(), spreads, "{rows} rows");
+    }
+}
+
+#[test]
+fn a_statement_with_steps_stays_at_the_gateway() {
+    let query = "select count(*) from u x full join u y on x.id = y.id";
+    for (with, expected) in [("", 1), ("with gone as (delete from t)", 0)] {
+        let (plan, database) = (plan(&format!("{with} {query}")), database());
+        let forced = Gateway { exchanges: Exchanges::Broadcast, ..gateway("eu", &database) };
+        assert_eq!(parts(&plan, forced).len(), expected, "{with}");
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::catalog_view::Small;
 use datum::{Datum, EvalContext};
 use planner::explain::{Costs, place, show, tree};
 use planner::program::{Chain, KeyFilter, Program, with_values};
-use planner::{Env, Plan, PlanKind, Rel, bind, parse, wire};
+use planner::{Env, Plan, PlanKind, Rel, Road, bind, parse, wire};
 use std::sync::Arc;
 
 fn plan(sql: &str) -> Plan {
@@ -125,6 +125,14 @@ fn a_constant_that_fails_is_left_for_the_row_that_reaches_it() {
         program("select id from u where case when v > 0 then 1 / ($1::int - 7) = a else true end").unwrap();
     assert!(wire::encode(&sent).is_some());
     assert!(texts(sent)[0].contains("(1 / 0)"));
+}
+
+#[test]
+fn explain_says_that_look_ups_carry_no_program() {
+    let plan = plan("select u.v from t join u on u.id = t.a where t.b = 'x'");
+    let root = tree(&plan, Costs::Hidden, &mut |rel, node| place(Road::DataFusion, rel, node));
+    let text = root.text().join("\n");
+    assert!(text.contains("Lookup Join") && text.ends_with("Sent by Cells: stored rows"), "{text}");
 }
 
 #[test]
