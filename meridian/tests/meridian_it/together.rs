@@ -228,7 +228,7 @@ async fn interleaved_tables_refer_to_their_parent_and_split_with_it() {
 
     // Only the songs grow, and they split while they are in use. A singer's name takes six bytes of a key, and no boundary is longer.
     let alike = "select count(*) = 4 and min(ranges) >= 3 and min(ranges) = max(ranges) and bool_and(are_whole)
-        and (select count(*) > 0 from songs) from (
+        and (select count(*) < 2000 from songs) from (
         select count(*) ranges, bool_and(start_key ~ '\\((0|6) bytes\\)') are_whole from meridian_catalog.table_ranges
         where database = 'plain' group by table_name) t";
     becomes(&client, alike, "t").await;

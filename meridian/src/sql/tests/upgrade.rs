@@ -12,8 +12,10 @@ use txn::Db;
 
 /// The first database. Its schema `public` has the next id.
 const APP: u32 = reserved::FIRST_USER_ID;
-const GATED: [&str; 4] = [
+const GATED: [&str; 6] = [
     "create table children (parent int references parents)",
+    "create table spread (id int primary key using hash with (bucket_count = 2))",
+    "create table inside (id int primary key) interleave in parents",
     "alter table parents alter column size type bigint",
     "create table peers (address text check (family(address::inet) = 4))",
     "alter table parents add column code int; create index on parents (code)",
