@@ -45,6 +45,20 @@ pub struct ViewDefinition {
     /// Of a materialised view: it holds the rows of its query, and may be read.
     #[prost(bool, tag = "7")]
     pub is_populated: bool,
+    #[prost(message, repeated, tag = "8")]
+    pub literals: Vec<Literal>,
+}
+
+/// A date or time in the query whose meaning depends on settings or on the clock.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Literal {
+    #[prost(uint32, tag = "1")]
+    pub type_oid: u32,
+    #[prost(string, tag = "2")]
+    pub written: String,
+    /// What it meant when the view was defined, in ISO style and UTC.
+    #[prost(string, tag = "3")]
+    pub meant: String,
 }
 
 /// An absent option is off, and is not shown in `pg_class.reloptions`.
@@ -168,11 +182,12 @@ mod tests {
             },
             rule_oid: 5,
             is_populated: true,
+            literals: vec![Literal { type_oid: 3, written: "w".into(), meant: "m".into() }],
         };
 
         let stored: &[u8] = b"\x0a\x01x\x12\x1a\x08\x07\x12\x01q\x1a\x01t\x22\x01s\x28\x01\
             \x32\x09\x08\x02\x12\x01a\x18\x01\x20\x01\x38\x01\x1a\x08\x08\x09\x12\x01q\x1a\x01e\
-            \x20\x01\x2a\x06\x08\x01\x10\x00\x18\x02\x30\x05\x38\x01";
+            \x20\x01\x2a\x06\x08\x01\x10\x00\x18\x02\x30\x05\x38\x01\x42\x08\x08\x03\x12\x01w\x1a\x01m";
         assert_eq!(definition.encode_to_vec(), stored);
     }
 }

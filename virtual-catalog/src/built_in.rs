@@ -7,7 +7,7 @@ use catalog::reserved::{MERIDIAN_CATALOG_OID, PG_CATALOG_OID, ROOT_ROLE_ID};
 use tables::SessionCatalog;
 
 const PG_CLASS: u32 = 1259;
-const PG_NAMESPACE: u32 = 2615;
+pub const PG_NAMESPACE: u32 = 2615;
 const PG_EXTENSION: u32 = 3079;
 /// Below the first OID of users' objects, which is what makes an extension built-in.
 const EXTENSION_OID: u32 = 13_002;

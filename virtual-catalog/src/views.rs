@@ -1,5 +1,6 @@
 //! Views and materialised views: their rules, what these depend on, and their queries as text.
 
+use super::built_in::PG_NAMESPACE;
 use super::definition::{Rows, attnum, row, texts};
 use super::information_schema::{is_seen, yes};
 use super::names;
@@ -166,7 +167,12 @@ fn used_columns(view: &ViewDefinition) -> BTreeSet<(u32, u32)> {
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, _, view) in all(catalog) {
+    for (id, table, view) in all(catalog) {
+        // pg_dump starts from this row when it orders the refreshes of materialised views.
+        row!(rows, {
+            classid: PG_CLASS, objid: id, refclassid: PG_NAMESPACE, refobjid: table.schema_id, deptype: b'n',
+        });
+
         let mut depend = |class: u32, object: u32, column: u32, kind: u8| {
             row!(rows, {
                 classid: PG_REWRITE, objid: view.rule_oid, refclassid: class, refobjid: object,
@@ -174,6 +180,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             });
         };
         depend(PG_CLASS, id, 0, b'i');
+        depend(PG_CLASS, id, 0, b'n');
         used_columns(view)
             .into_iter()
             .for_each(|(relation, column)| depend(PG_CLASS, relation, column, b'n'));

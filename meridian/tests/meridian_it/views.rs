@@ -39,6 +39,9 @@ async fn views_hold_beside_other_sessions() {
     a_view_reads_with_the_rights_of_its_owner(Scene::new(&demo, "rights").await).await;
     a_temporary_view_is_its_sessions_own(Scene::new(&demo, "temporaries").await).await;
     a_refresh_keeps_out_only_another_refresh(Scene::new(&demo, "refreshes").await).await;
+    a_refresh_runs_as_the_owner(Scene::new(&demo, "owners").await).await;
+    a_literal_keeps_its_first_meaning(Scene::new(&demo, "literals").await).await;
+    a_new_view_disturbs_no_reader(Scene::new(&demo, "readers").await).await;
     a_restart_repeats_no_step(Scene::new(&demo, "steps").await).await;
     printed_definitions_make_equal_views(Scene::new(&demo, "printed").await).await;
     a_materialized_view_copies_no_restricted_row(&demo).await;
@@ -132,6 +135,41 @@ async fn a_refresh_keeps_out_only_another_refresh(s: Scene) {
     assert_eq!(rows(&s.watcher, "select count(*), count(distinct id) from m").await, "3|3");
 }
 
+async fn a_refresh_runs_as_the_owner(s: Scene) {
+    let objects = "create role keeper; create view invoked with (security_invoker) as select id from t;
+        create materialized view copied as select * from invoked with no data;
+        create materialized view who as select current_user::text as name, set_config('a.b', 'c', false) with no data;
+        create materialized view back as select set_config('role', 'none', true) with no data;
+        alter table copied owner to keeper; alter table who owner to keeper; alter table back owner to keeper";
+    run(&s.one, objects).await;
+    refused(&s.one, "refresh materialized view copied", "42501", "permission denied for table t").await;
+    refused(&s.one, "refresh materialized view back", "42501", "security-restricted").await;
+    run(&s.one, "begin; refresh materialized view who").await;
+    let after = "select name, current_user = session_user, current_setting('a.b', true) is null from who";
+    assert_eq!(
+        rows(&s.one, &format!("select concat_ws(' ', a, b, c) from ({after}) q (a, b, c)")).await,
+        "keeper t t"
+    );
+    refused(&s.one, "select * from who for update", "42809", "cannot lock rows").await;
+}
+
+async fn a_literal_keeps_its_first_meaning(s: Scene) {
+    run(&s.one, "set time zone 2; set datestyle = 'iso, dmy'").await;
+    run(&s.one, "create view v as select '02/03/2030'::timestamptz as at, '02/03/2030'::date as day").await;
+    assert_eq!(rows(&s.two, "select at::text, day::text from v").await, "2030-03-01 22:00:00+00|2030-03-02");
+    let printed = rows(&s.two, "select pg_get_viewdef('v')").await;
+    assert!(printed.contains("'2030-03-01 22:00:00+00'") && printed.contains("'2030-03-02'"), "{printed}");
+}
+
+async fn a_new_view_disturbs_no_reader(s: Scene) {
+    run(&s.one, "create table other (n int); insert into other values (1)").await;
+    run(&s.two, "select * from t, other").await;
+    run(&s.two, "begin; select * from other").await;
+    run(&s.one, "update other set n = 2").await;
+    run(&s.one, "create view v as select * from t").await;
+    run(&s.two, "select * from t; commit").await;
+}
+
 async fn a_restart_repeats_no_step(s: Scene) {
     const LOGGED: &str = "with logged as (insert into log (n) values ($1) returning n)
         update t set v = v + (select n from logged) where id = 1 returning v";
@@ -154,13 +192,19 @@ async fn a_restart_repeats_no_step(s: Scene) {
         "2|0\n7|0\n8|0"
     );
 
+    let drawn =
+        "with recursive r (n, x) as (select 1, random() union all select n + 1, random() from r where n < 3),
+        kept as (insert into log (n) select x * 1e9 from r returning n)
+        select count(*) from kept join r on kept.n = (x * 1e9)::int";
+    assert_eq!(rows(&s.one, drawn).await, "3");
+
     let reading = "with gone as (delete from t returning id) select * from gone";
     refused(&s.one, &format!("begin read only; {reading}"), "25006", "read-only").await;
     refused(&s.two, &format!("begin; declare c cursor for {reading}"), "0A000", "data-modifying").await;
 }
 
 async fn printed_definitions_make_equal_views(s: Scene) {
-    const QUERIES: [&str; 10] = [
+    const QUERIES: [&str; 11] = [
         "select * from t a full join u using (id) where a.v - (u.w - 1) > -1 or not a.secret is null",
         "select j.x, j.id from (t join u using (id)) j (id, x) natural join (select 1 as id) one",
         "select * from (select 1 as a, 2 as b) s (x), lateral (select x + 1 as y) l, unnest(array[x]) with ordinality",
@@ -171,6 +215,7 @@ async fn printed_definitions_make_equal_views(s: Scene) {
         "select t.id, (select count(*) from t where v > 10 and exists (select from u where u.id = t.id)) from t",
         "select substring(secret from 2 for 2), trim(secret), position('d' in secret), (v, id) > (10, 1) as r from t",
         "with u as (select v from t) select u.v, case v when 10 then 'a' end, x.w from u, public.u x",
+        "select id from t where id = any ((select array[1, 3])::int[])",
     ];
     run(&s.one, "create table u (id bigint, w int); insert into u values (1, 5), (3, 6)").await;
     let mut expected = Vec::new();
@@ -215,4 +260,15 @@ async fn a_materialized_view_copies_no_restricted_row(demo: &Demo) {
     run(&eu, "create materialized view m as select * from near").await;
     forbidden("create or replace view near as select id from everybody").await;
     forbidden(r#"alter table local set locality regional by table in "us-east""#).await;
+
+    // A refresh that has not committed holds the tables below its view where they are.
+    let (other, pid) = session(demo, 1, "shop").await;
+    let (watcher, _) = session(demo, 2, "shop").await;
+    run(&eu, "refresh materialized view m with no data").await;
+    run(&eu, "begin; refresh materialized view m").await;
+    let moved = r#"alter table local set locality regional by table in "us-east""#;
+    tokio::join!(refused(&other, moved, "42P16", "forbids"), async {
+        until(&watcher, &format!("select cardinality(pg_blocking_pids({pid}))"), "1").await;
+        run(&eu, "commit").await;
+    });
 }

@@ -45,7 +45,7 @@ impl Binder<'_> {
                 return error(PlanErrorKind::DuplicateColumn(what), c.at);
             }
             let recursive = with.recursive && query_names(&c.query, &c.name);
-            let rel = if recursive { self.recursive(c)? } else { self.common_table(with, c)? };
+            let rel = self.common_table(with, c, recursive)?;
             if c.columns.len() > rel.columns.len() {
                 let what = format!(
                     "WITH query \"{}\" has {} columns available but {} columns specified",
@@ -645,7 +645,7 @@ impl Binder<'_> {
             let lock = RowLock { strength, wait };
             let names: Vec<&str> = c.of.iter().map(|n| n.name.as_str()).collect();
             let mut found = Vec::new();
-            self.lock_scans(rel, lock, &names, &mut found);
+            self.lock_scans(rel, lock, &names, &mut found)?;
             for n in &c.of {
                 if !found.contains(&n.name) {
                     let what = format!(
@@ -659,11 +659,22 @@ impl Binder<'_> {
         }
         Ok(())
     }
-    fn lock_scans(&mut self, rel: &mut Rel, lock: RowLock, of: &[&str], found: &mut Vec<String>) {
+    fn lock_scans(
+        &mut self,
+        rel: &mut Rel,
+        lock: RowLock,
+        of: &[&str],
+        found: &mut Vec<String>,
+    ) -> Result<()> {
         match &mut rel.kind {
             RelKind::Scan(s) => {
                 let name = self.locked_name(s);
                 if of.is_empty() || of.contains(&&*name) {
+                    if s.table.descriptor.view.is_some() {
+                        let what =
+                            format!("cannot lock rows in materialized view \"{}\"", s.table.descriptor.name);
+                        return Err(PlanErrorKind::WrongObjectType(what).into());
+                    }
                     found.push(name.to_string());
                     s.lock = Some(s.lock.map_or(lock, |other| other.and(lock)));
                     self.need_to_lock(s);
@@ -675,10 +686,11 @@ impl Binder<'_> {
             | RelKind::Recursive { .. } => {}
             _ => {
                 for input in rel.inputs_mut() {
-                    self.lock_scans(input, lock, of, found);
+                    self.lock_scans(input, lock, of, found)?;
                 }
             }
         }
+        Ok(())
     }
 }
 

@@ -440,10 +440,12 @@ impl Binder<'_> {
                         ty: to,
                     });
                 }
-                if to.id == TypeId::INTERVAL || input_is_immutable(to.id, &text) {
+                let meant = self.views.literal(to.id, &text);
+                if meant.is_some() || to.id == TypeId::INTERVAL || input_is_immutable(to.id, &text) {
                     let ty = if to.id == TypeId::INTERVAL { to } else { input_ty };
                     let ctx = EvalContext { enums: self.view.enums(), ..EvalContext::default() };
-                    let value = datum::text_format::input(ty, &text, &ctx).map_err(|e| match e {
+                    let text = meant.unwrap_or(&text);
+                    let value = datum::text_format::input(ty, text, &ctx).map_err(|e| match e {
                         // The length is looked at after the input function, which alone knows the place.
                         DatumError::StringDataRightTruncation(_) => PlanError::from(e),
                         DatumError::InvalidEnumLabel { .. } if self.is_region(to) => {
@@ -456,6 +458,7 @@ impl Binder<'_> {
                     })?;
                     return Ok(typmod(Scalar::Const { value, ty }));
                 }
+                self.views.note_literal(to.id, &text);
                 let arg = Box::new(Scalar::Const { value: Datum::Text(text), ty });
                 Ok(typmod(Scalar::CastViaText { arg, ty: input_ty }))
             }

@@ -43,6 +43,11 @@ fn outermost_with(query: &Query) -> Option<&With> {
     }
 }
 
+pub(super) fn has_writes(query: &Query) -> bool {
+    outermost_with(query)
+        .is_some_and(|with| with.ctes.iter().any(|cte| matches!(cte.query.body, SetExpr::Write(_))))
+}
+
 /// Holds the place of rows that a step will yield.
 pub(crate) fn placeholder(columns: Vec<Column>) -> Rel {
     Rel::new(RelKind::Values(Vec::new()), columns)
@@ -63,11 +68,11 @@ fn returning(write: &PlanKind) -> Option<&Returning> {
 }
 
 impl Binder<'_> {
-    /// Binds the body of a common table expression that does not read itself. Its entry must be the next one in `ctes`.
-    pub(super) fn common_table(&mut self, with: &With, cte: &CommonTable) -> Result<Rel> {
+    /// Binds the body of a common table expression. Its entry must be the next one in `ctes`.
+    pub(super) fn common_table(&mut self, with: &With, cte: &CommonTable, reads_itself: bool) -> Result<Rel> {
         let is_top = self.declared.top_at == Some(with.at) && !self.views.is_inside();
-        let SetExpr::Write(write) = &cte.query.body else {
-            let rel = self.query(&cte.query)?;
+        let (SetExpr::Write(write), false) = (&cte.query.body, reads_itself) else {
+            let rel = if reads_itself { self.recursive(cte)? } else { self.query(&cte.query)? };
             self.declared.parts.extend(is_top.then_some(Part::Query(self.ctes.len())));
             return Ok(rel);
         };

@@ -3,7 +3,8 @@
 //! The identity is part of the settings, so SET LOCAL, savepoints and rollback treat it like any other value. Beside the names that
 //! SHOW prints, the settings hold the roles' ids: a role may be renamed, and another one may take its name.
 
-use super::settings::Settings;
+use super::settings::{Saved, Settings};
+use super::shared::SessionShared;
 use catalog::rights::Need;
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -18,12 +19,35 @@ const NO_ROLE: &str = "none";
 const LOG_IN_ID: &str = "id of the log-in role";
 const SESSION_USER_ID: &str = "id of the session user";
 const CURRENT_USER_ID: &str = "id of the current user";
+const IS_LENT: &str = "acts as an owner";
 
 /// The settings that make up the identity. RESET ALL leaves them alone.
 pub const KEYS: [&str; 5] = [SESSION_AUTHORIZATION, ROLE, IS_SUPERUSER, SESSION_USER_ID, CURRENT_USER_ID];
 
 /// New values of settings, by their keys.
 type Values = Vec<(&'static str, String)>;
+
+/// While this lives, the session runs what another role has written, with the rights of that role. No setting outlasts it.
+pub(super) struct AsOwner {
+    shared: Arc<SessionShared>,
+    before: Saved,
+}
+
+impl AsOwner {
+    pub fn begin(shared: &Arc<SessionShared>, owner: u32) -> AsOwner {
+        let mut settings = shared.settings.lock();
+        let before = settings.save();
+        settings.set_checked(CURRENT_USER_ID, Some(owner.to_string()), true);
+        settings.set_checked(IS_LENT, Some("on".into()), true);
+        AsOwner { shared: shared.clone(), before }
+    }
+}
+
+impl Drop for AsOwner {
+    fn drop(&mut self) {
+        self.shared.settings.lock().restore(&self.before);
+    }
+}
 
 /// Whether setting this parameter changes the identity.
 pub fn is_parameter(name: &str) -> bool {
@@ -58,6 +82,10 @@ pub fn resolve(
     parameter: &str,
     values: Option<&[String]>,
 ) -> SqlResult<Values> {
+    if settings.get(IS_LENT).is_some() {
+        let text = format!("cannot set parameter \"{parameter}\" within security-restricted operation");
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, text));
+    }
     let name = match values {
         None => None,
         Some([name]) => Some(name.as_str()),

@@ -2,6 +2,7 @@
 //!
 //! A refresh deletes the rows and inserts them anew. Others read the old ones until it commits.
 
+use super::identity::AsOwner;
 use super::prepared::Prepared;
 use super::run::{Bound, Mode};
 use super::{Session, planning};
@@ -83,8 +84,10 @@ impl Session {
             return Ok(tag);
         }
 
-        let (_, id) = self.look_up(None, |catalog| view_id(catalog, statement)).await?;
-        let id = id?.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
+        let (catalog, id) = self.look_up(None, |catalog| view_id(catalog, statement)).await?;
+        let view = id?.and_then(|id| catalog.snapshot.table(id));
+        let view = view.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
+        let (id, _as_owner) = (view.id, AsOwner::begin(&self.shared, view.descriptor.owner));
         let ViewStatement::Refresh { with_data, .. } = statement else {
             let inserted = self.refill(wire, bound, id, Refill::Load).await?;
             return Ok(format!("SELECT {}", inserted.rsplit(' ').next().unwrap_or("0")));

@@ -55,6 +55,12 @@ pub struct Settings {
     version: u64,
 }
 
+/// The values at one moment of a statement.
+pub struct Saved {
+    session: Layer,
+    local: Layer,
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Settings::new()
@@ -223,6 +229,14 @@ impl Settings {
             (self.session, self.local) = (session, local);
             self.refresh_all();
         }
+    }
+    /// What `restore` goes back to.
+    pub fn save(&self) -> Saved {
+        Saved { session: self.session.clone(), local: self.local.clone() }
+    }
+    pub fn restore(&mut self, saved: &Saved) {
+        (self.session, self.local) = (saved.session.clone(), saved.local.clone());
+        self.refresh_all();
     }
     /// Reported parameters that changed, with their values; forgets them.
     pub fn take_changed(&mut self) -> Vec<(&'static str, String)> {

@@ -16,7 +16,7 @@ use planner::steps::Step;
 use std::sync::Arc;
 use tables::compiled::changed_rows::ChangedRows;
 use tables::compiled::foreign_key::{Changes, Scope};
-use tables::compiled::modify::{Progress, Write, WriteContext};
+use tables::compiled::modify::{Progress, Write};
 use tables::compiled::{Compiled, CompiledKind};
 use tables::error::{Retry, SqlError, SqlResult};
 use tables::query::{QueryContext, QueryError, RowBatch};
@@ -194,13 +194,7 @@ impl Session {
         slots: Arc<[Datum]>,
     ) -> SqlResult<Outcome> {
         let (eval, params) = (attempt.query.eval.clone(), attempt.query.params.clone());
-        let cx = WriteContext {
-            eval,
-            params,
-            slots,
-            txn: self.transaction(),
-            row_ids: self.services.row_ids.clone(),
-        };
+        let cx = self.write_context(eval, params, slots);
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);
         progress.changed = Some(std::mem::take(&mut attempt.changed));

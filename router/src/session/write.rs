@@ -27,6 +27,16 @@ pub(super) struct WriteInput<'a> {
 }
 
 impl Session {
+    pub(super) fn write_context(
+        &mut self,
+        eval: EvalContext,
+        params: Arc<[Datum]>,
+        slots: Arc<[Datum]>,
+    ) -> WriteContext {
+        let (txn, row_ids) = (self.transaction(), self.services.row_ids.clone());
+        WriteContext { eval, params, slots, txn, row_ids }
+    }
+
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.
     ///
     /// # Errors
@@ -40,8 +50,7 @@ impl Session {
         input: WriteInput<'_>,
     ) -> SqlResult<Finished> {
         let WriteInput { write, mut source, slots, eval } = input;
-        let (txn, row_ids) = (self.transaction(), self.services.row_ids.clone());
-        let cx = WriteContext { eval, params: bound.params.clone(), slots, txn, row_ids };
+        let cx = self.write_context(eval, bound.params.clone(), slots);
         let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
 
         if let Source::Cursor(cursor) = &mut source {

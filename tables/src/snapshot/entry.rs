@@ -59,6 +59,17 @@ impl Entry {
         Some(Entry { id: descriptor.id, version: descriptor.version, since, object, is_used: Arc::default() })
     }
 
+    /// Whether this is its next version, and differs only in the views that name it. A refresh does not show in a descriptor.
+    pub(super) fn only_gains_views(&self, next: &Descriptor) -> bool {
+        let (Object::Table(old), Some(DescriptorKind::Table(new))) = (&self.object, &next.kind) else {
+            return false;
+        };
+        next.version == self.version + 1
+            && old.used_by_views != new.used_by_views
+            && (old.view.is_none() || old.is_plain_view())
+            && **old == TableDescriptor { used_by_views: old.used_by_views.clone(), ..new.clone() }
+    }
+
     pub fn is_relation(&self) -> bool {
         matches!(self.object, Object::Table(_) | Object::Sequence(_))
     }

@@ -77,6 +77,9 @@ impl CatalogSnapshot {
     }
 
     fn put_since(&mut self, descriptor: Descriptor, since: Timestamp) {
+        // A new view is no reason to move the readers of its tables.
+        let old = self.by_id.get(&descriptor.id).filter(|old| old.only_gains_views(&descriptor));
+        let since = old.map_or(since, |old| old.since);
         match descriptor.kind {
             Some(DescriptorKind::Cluster(cluster)) => self.cluster_version = cluster.into(),
             _ => self.replace(descriptor.id, Entry::new(descriptor, since)),

@@ -34,6 +34,7 @@ SELECT table_name, table_type, is_insertable_into FROM information_schema.tables
 SELECT table_name, check_option, is_updatable FROM information_schema.views WHERE table_name LIKE 'vw\_%'
 SELECT table_name, column_name FROM information_schema.view_column_usage WHERE view_name IN ('vw_natural', 'vw_above')
 SELECT d.refobjid::regclass::text, d.refobjsubid, d.deptype FROM pg_rewrite r JOIN pg_depend d ON d.objid = r.oid AND d.classid = 'pg_rewrite'::regclass WHERE r.ev_class = 'vw_above'::regclass
+SELECT refclassid::regclass::text, deptype FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = 'vw_above'::regclass
 
 CREATE VIEW vw_all AS SELECT 1
 CREATE VIEW vw_bad (a, b) AS SELECT 1

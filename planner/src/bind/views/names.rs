@@ -22,6 +22,7 @@ pub(super) struct Notes {
     /// The positions of a source and of its column, by the column's identity.
     columns: HashMap<usize, (usize, usize)>,
     types: RefCell<Vec<NamedType>>,
+    literals: Vec<(TypeId, String)>,
 }
 
 /// The query of a new view.
@@ -29,6 +30,8 @@ pub struct Described {
     pub columns: Vec<Column>,
     pub sources: Vec<Source>,
     pub types: Vec<NamedType>,
+    /// The dates and times that the session must give their meaning.
+    pub literals: Vec<(TypeId, String)>,
 }
 
 /// Binds the query of a new view, and notes what its names mean.
@@ -39,8 +42,8 @@ pub fn describe_view(query: &Query, catalog: &dyn CatalogView) -> Result<Describ
     let mut binder = Binder::new(catalog, Vec::new());
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
     let columns = binder.query(query)?.columns;
-    let Notes { sources, types, .. } = binder.views.notes.unwrap_or_default();
-    Ok(Described { columns, sources, types: types.into_inner() })
+    let Notes { sources, types, literals, .. } = binder.views.notes.unwrap_or_default();
+    Ok(Described { columns, sources, types: types.into_inner(), literals })
 }
 
 /// Binds the stored query of a view.
@@ -96,6 +99,24 @@ impl Views {
             (NamedType { oid: id.0, qualifier, name: name.name.clone() }, notes.types.borrow_mut());
         if !types.contains(&named) {
             types.push(named);
+        }
+    }
+
+    /// What a literal meant when the view at hand was defined.
+    pub fn literal(&self, ty: TypeId, written: &str) -> Option<&str> {
+        let mut literals = self.definition()?.literals.iter();
+        literals
+            .find(|literal| literal.type_oid == ty.0 && literal.written == written)
+            .map(|literal| &*literal.meant)
+    }
+
+    pub fn note_literal(&mut self, ty: TypeId, written: &str) {
+        let Some(notes) = self.notes.as_mut().filter(|_| ty.element().unwrap_or(ty).category() == 'D') else {
+            return;
+        };
+        let literal = (ty, written.to_owned());
+        if !notes.literals.contains(&literal) {
+            notes.literals.push(literal);
         }
     }
 

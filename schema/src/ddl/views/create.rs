@@ -5,9 +5,9 @@ use super::dependents::views_of;
 use crate::ddl::{schema, table};
 use crate::editor::Editor;
 use catalog::rights::{Need, Object};
-use catalog::view::{Source, ViewDefinition, ViewKind};
+use catalog::view::{Literal, Source, ViewDefinition, ViewKind};
 use catalog::{ColumnDescriptor, Feature, IndexDescriptor, TableDescriptor};
-use datum::TypeId;
+use datum::{EvalContext, TypeId, text_format};
 use planner::bind::views::{Described, describe_view};
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
 use planner::parse::stored::rename_relations;
@@ -19,7 +19,7 @@ use tables::snapshot::Entry;
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::Views)?;
-    let Described { columns, mut sources, types } = describe_view(&create.query, &edit.catalog)?;
+    let Described { columns, mut sources, types, literals } = describe_view(&create.query, &edit.catalog)?;
     let columns = columns_of(create, &columns)?;
     let sql = with_oids(edit, &create.sql, &mut sources)?;
     let definition = ViewDefinition {
@@ -30,6 +30,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
         options: create.options,
         rule_oid: edit.new_id().await?,
         is_populated: create.with_data,
+        literals: literals
+            .into_iter()
+            .map(|(ty, written)| settle(edit, ty, written))
+            .collect::<SqlResult<_>>()?,
     };
     let named: BTreeSet<u32> = definition.relation_ids().collect();
 
@@ -87,6 +91,11 @@ fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDesc
         columns.push(ColumnDescriptor { id, name, type_oid, typmod, ..Default::default() });
     }
     Ok(columns)
+}
+
+fn settle(edit: &Editor<'_>, ty: TypeId, written: String) -> SqlResult<Literal> {
+    let value = text_format::input(ty.plain(), &written, &edit.session.eval)?;
+    Ok(Literal { type_oid: ty.0, written, meant: text_format::output(&value, ty, &EvalContext::default()) })
 }
 
 /// Puts OIDs into the `regclass` literals, and adds their relations to the sources.

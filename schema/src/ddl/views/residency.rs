@@ -4,6 +4,7 @@
 
 use super::dependents::views_of;
 use crate::editor::Editor;
+use crate::rows::locks::{Fact, Lock};
 use catalog::{DatabaseDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use std::collections::BTreeSet;
@@ -15,7 +16,7 @@ use tables::snapshot::{CatalogSnapshot, Object};
 ///
 /// # Errors
 /// 42P16: one of them would take rows out of their region.
-pub fn check_copies(edit: &Editor<'_>) -> SqlResult<()> {
+pub fn check_copies(edit: &mut Editor<'_>) -> SqlResult<()> {
     let catalog = edit.snapshot();
     let with_regions = |id| catalog.database_by_id(id).filter(|database| database.regions.len() > 1);
     let mut pending = Vec::new();
@@ -29,7 +30,7 @@ pub fn check_copies(edit: &Editor<'_>) -> SqlResult<()> {
         }
     }
 
-    let mut seen = BTreeSet::new();
+    let (mut seen, mut locks) = (BTreeSet::new(), Vec::new());
     while let Some(id) = pending.pop() {
         let Some(table) = catalog.table(id).filter(|_| seen.insert(id)).map(|table| table.descriptor) else {
             continue;
@@ -38,17 +39,21 @@ pub fn check_copies(edit: &Editor<'_>) -> SqlResult<()> {
         if let Some(database) = with_regions(table.database_id)
             && table.view.as_ref().is_some_and(|view| view.is_populated)
         {
-            check_view(catalog, database, &table)?;
+            locks.extend(check_view(catalog, database, &table)?.into_iter().map(Lock::Change));
+            locks.push(Lock::Rely(Fact::Object(table.database_id)));
         }
     }
+    // What was judged must not change before the commit.
+    locks.into_iter().for_each(|lock| edit.require(lock));
     Ok(())
 }
 
+/// Gives the relations that the view reads, however indirectly.
 fn check_view(
     catalog: &CatalogSnapshot,
     database: &DatabaseDescriptor,
     view: &TableDescriptor,
-) -> SqlResult<()> {
+) -> SqlResult<BTreeSet<u32>> {
     let read_by = |view: &TableDescriptor| -> Vec<u32> {
         let sources = view.view.iter().flat_map(|view| &view.sources);
         sources
@@ -72,7 +77,7 @@ fn check_view(
             return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint(hint));
         }
     }
-    Ok(())
+    Ok(seen)
 }
 
 fn why_confined(database: &DatabaseDescriptor, table: &TableDescriptor) -> Option<&'static str> {

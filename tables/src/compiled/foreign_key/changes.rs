@@ -171,8 +171,9 @@ impl Changes {
 
     /// Adds what another step of the same statement has done. No further row may be noted afterwards.
     pub fn absorb(&mut self, other: Changes) {
-        self.written.extend(other.written);
-        self.removed.extend(other.removed);
+        let Changes { written, removed } = other;
+        self.written.extend(written);
+        self.removed.extend(removed);
     }
 
     /// Whether no key has changed.

@@ -19,6 +19,13 @@ fn negation(negated: bool) -> &'static str {
     if negated { "NOT " } else { "" }
 }
 
+fn is_subquery(e: &Expr) -> bool {
+    match &e.kind {
+        ExprKind::Cast { expr, .. } => is_subquery(expr),
+        kind => matches!(kind, ExprKind::ScalarQuery(_)),
+    }
+}
+
 impl Printer<'_> {
     /// An expression, as a value of the type that its place gives it.
     pub(super) fn typed(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<Text> {
@@ -91,8 +98,12 @@ impl Printer<'_> {
             ExprKind::InList { expr, list, negated } => self.in_list(e, expr, list, *negated),
             ExprKind::Quantified { expr, op, all, array } => {
                 let [left, right] = self.operand_types(e)?;
-                let (left, right) =
+                let (left, mut right) =
                     (self.typed(expr, left)?.operand(), self.literal_or_expr(array, right)?.sql);
+                if is_subquery(array) {
+                    // Without a cast it would be read as ANY over the subquery's rows.
+                    right = format!("({right})::{}", self.binder.expr(array)?.ty());
+                }
                 let quantifier = if *all { "ALL" } else { "ANY" };
                 Ok(parentheses
                     .around(format!("{left} {} {quantifier} ({right})", op.name), Shape::Quantified))
