@@ -10,11 +10,11 @@ use super::table::{IndexEntry, TableCodec};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::IndexDescriptor;
 use datum::{Datum, EvalContext};
-use kv::{Bytes, Key, Span};
+use kv::{Key, Span};
 use planner::TableRef;
 use txn::{Transaction, TxnError};
 
-/// Bytes of the keys that one statement leaves to a check.
+/// Bytes of the keys of a transaction that wait for a check.
 const KEY_BYTES_MAX: usize = 256 << 20;
 /// Entries that are read together.
 const SETTLED_TOGETHER: usize = 512;
@@ -26,11 +26,13 @@ pub struct Unsettled {
     bytes: usize,
 }
 
+#[derive(Clone)]
 pub struct EntryList {
     pub table: TableRef,
     pub index: IndexDescriptor,
-    /// Distinct keys, each with the length of its unique key. The entry may have gone since.
+    /// Distinct keys, each with the length of its unique key. The entry may have gone since, and a key may come twice.
     keys: Vec<(Key, usize)>,
+    bytes: usize,
 }
 
 impl Unsettled {
@@ -38,41 +40,131 @@ impl Unsettled {
         std::mem::take(self).lists
     }
 
-    /// Writes a new entry at its distinct key, if its index defers the check; says whether it did.
-    pub(super) async fn put(
+    /// Adds later entries, to the list of their index if there is one.
+    pub fn absorb(&mut self, lists: Vec<EntryList>) {
+        for later in lists {
+            self.bytes += later.bytes;
+            match self.lists.iter_mut().find(|list| list.is_of(&later.table, later.index.id)) {
+                Some(list) => {
+                    list.keys.extend(later.keys);
+                    list.bytes += later.bytes;
+                    (list.table, list.index) = (later.table, later.index);
+                }
+                None => self.lists.push(later),
+            }
+        }
+    }
+
+    /// Notes a new entry, and gives the distinct key at which the caller must write it. `None`: its check cannot wait.
+    pub(super) fn note(
         &mut self,
-        txn: &Transaction,
         table: &TableRef,
         index: &IndexEntry,
-        (key, value): (&[u8], &[u8]),
+        key: &[u8],
         row: &[Datum],
-    ) -> SqlResult<bool> {
+    ) -> SqlResult<Option<Key>> {
         // An index that is being built or dropped is kept right row by row.
         let descriptor = table.descriptor.index(index.id).filter(|index| index.is_public());
         let Some((descriptor, distinct)) = descriptor.zip(index.codec.distinct_key(key, row)) else {
-            return Ok(false);
+            return Ok(None);
         };
 
-        self.bytes += size_of::<(Key, usize)>() + distinct.len();
-        if self.bytes > KEY_BYTES_MAX {
-            let text = format!(
-                "keys that wait for constraint \"{}\" take more than {KEY_BYTES_MAX} bytes",
-                index.name
-            );
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
-                .with_hint("Change fewer rows in one statement."));
-        }
+        let bytes = size_of::<(Key, usize)>() + distinct.len();
+        self.bytes += bytes;
+        check_bytes(self.bytes, &index.name)?;
+
         let noted = (distinct.clone(), key.len());
-        match self.lists.iter_mut().find(|list| (list.table.id, list.index.id) == (table.id, index.id)) {
-            Some(list) => list.keys.push(noted),
+        match self.lists.iter_mut().find(|list| list.is_of(table, index.id)) {
+            Some(list) => {
+                list.keys.push(noted);
+                list.bytes += bytes;
+            }
             None => self.lists.push(EntryList {
                 table: table.clone(),
                 index: descriptor.clone(),
                 keys: vec![noted],
+                bytes,
             }),
         }
-        txn.put(distinct, Bytes::copy_from_slice(value)).await?;
-        Ok(true)
+        Ok(Some(distinct))
+    }
+}
+
+fn check_bytes(bytes: usize, constraint: &str) -> SqlResult<()> {
+    if bytes <= KEY_BYTES_MAX {
+        return Ok(());
+    }
+    let text = format!("keys that wait for constraint \"{constraint}\" take more than {KEY_BYTES_MAX} bytes");
+    Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text).with_hint(
+        "Change fewer rows in one statement, and run SET CONSTRAINTS ALL IMMEDIATE between statements.",
+    ))
+}
+
+/// The deferred entries of a transaction. There is one list for each index and each stretch between two savepoints.
+#[derive(Default)]
+pub(super) struct Waiting {
+    /// Each with the number of the check that has settled it. A settled list stays while a rollback can bring it back.
+    lists: Vec<(EntryList, Option<u64>)>,
+    checks: u64,
+    /// Of the lists that are not settled.
+    bytes: usize,
+}
+
+/// The state of `Waiting` at a savepoint. The default is that of a new transaction.
+#[derive(Clone, Copy, Default)]
+pub(super) struct WaitingMark {
+    lists: usize,
+    checks: u64,
+}
+
+impl Waiting {
+    /// The lists that are not settled.
+    pub fn lists(&self) -> impl Iterator<Item = &EntryList> {
+        self.lists.iter().filter(|(_, check)| check.is_none()).map(|(list, _)| list)
+    }
+
+    /// `latest`: of the latest savepoint, here and below.
+    ///
+    /// # Errors
+    /// 54000: too many keys wait.
+    pub fn add(&mut self, list: EntryList, latest: WaitingMark) -> SqlResult<()> {
+        check_bytes(self.bytes + list.bytes, &list.index.name)?;
+        self.bytes += list.bytes;
+        self.lists.push((list, None));
+        self.join_since(latest);
+        Ok(())
+    }
+
+    /// Notes that a check has settled the lists that `is_due` names.
+    pub fn note_settled(&mut self, is_due: impl Fn(&EntryList) -> bool, latest: WaitingMark) {
+        self.checks += 1;
+        for (list, check) in &mut self.lists {
+            if check.is_none() && is_due(list) {
+                *check = Some(self.checks);
+                self.bytes -= list.bytes;
+            }
+        }
+        self.join_since(latest);
+    }
+
+    /// Joins the lists that no rollback can part, and forgets the settled ones among them.
+    pub fn join_since(&mut self, latest: WaitingMark) {
+        let recent = self.lists.drain(latest.lists..).filter(|(_, check)| check.is_none());
+        let mut joined = Unsettled::default();
+        joined.absorb(recent.map(|(list, _)| list).collect());
+        self.lists.extend(joined.lists.into_iter().map(|list| (list, None)));
+    }
+
+    pub fn mark(&self) -> WaitingMark {
+        WaitingMark { lists: self.lists.len(), checks: self.checks }
+    }
+
+    pub fn roll_back(&mut self, mark: WaitingMark) {
+        self.lists.truncate(mark.lists);
+        for (_, check) in &mut self.lists {
+            *check = check.filter(|number| *number <= mark.checks);
+        }
+        self.bytes = self.lists().map(|list| list.bytes).sum();
     }
 }
 
@@ -91,9 +183,17 @@ pub(super) async fn find(
 }
 
 impl EntryList {
+    fn is_of(&self, table: &TableRef, index_id: u32) -> bool {
+        (self.table.id, self.index.id) == (table.id, index_id)
+    }
+
     /// # Errors
     /// 23505; as reads and writes of the transaction.
-    pub async fn settle(&self, txn: &Transaction, ctx: &EvalContext) -> SqlResult<()> {
+    pub async fn settle(mut self, txn: &Transaction, ctx: &EvalContext) -> SqlResult<()> {
+        // An entry that is moved twice would conflict with itself.
+        self.keys.sort_unstable();
+        self.keys.dedup();
+
         let codec = TableCodec::new(&self.table)?;
         let tag = codec.indexes.iter().position(|index| index.id == self.index.id);
         let tag = tag.ok_or_else(|| SqlError::internal(format!("index \"{}\" is gone", self.index.name)))?;

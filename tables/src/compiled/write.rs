@@ -105,8 +105,9 @@ impl TableCodec {
             index.encode(row, Parts::Whole, &mut entries)?;
             for (key, value) in entries.iter() {
                 if let Some(unsettled) = unsettled.as_deref_mut().filter(|_| index.is_deferrable)
-                    && Box::pin(unsettled.put(txn, &self.table, index, (key, value), row)).await?
+                    && let Some(distinct) = unsettled.note(&self.table, index, key, row)?
                 {
+                    Box::pin(txn.put(distinct, Bytes::copy_from_slice(value))).await?;
                     continue;
                 }
                 let write = if tag == 0 && made_for_it {
@@ -257,8 +258,11 @@ impl TableCodec {
                     self.take_out(txn, index, gone, old).await?;
                 }
                 if let Some(unsettled) = unsettled.as_deref_mut().filter(|_| index.is_deferrable)
-                    && Box::pin(unsettled.put(txn, &self.table, index, (key, value), new)).await?
+                    && let Some(distinct) = unsettled.note(&self.table, index, key, new)?
                 {
+                    // It waits like any other: a later row may still have this primary key, and so this distinct key.
+                    let value = Bytes::copy_from_slice(value);
+                    moved.push(MovedEntry { key: distinct, value, unique_tag: None, elsewhere: Vec::new() });
                     continue;
                 }
                 moved.push(self.moved_entry(tag, key, value, &before));

@@ -174,8 +174,10 @@ impl Changes {
 
     /// Adds what another step of the same statement has done. No further row may be noted afterwards.
     pub fn absorb(&mut self, other: Changes) {
-        self.written.extend(other.written);
-        self.removed.extend(other.removed);
+        let Changes { written, removed, mut unsettled } = other;
+        self.written.extend(written);
+        self.removed.extend(removed);
+        self.unsettled.absorb(unsettled.take());
     }
 
     /// Whether no key has changed.

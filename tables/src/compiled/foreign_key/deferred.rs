@@ -6,7 +6,7 @@
 use super::changes::Suspects;
 use super::link::Scope;
 use super::verify::{Written, verify};
-use crate::compiled::unsettled::EntryList;
+use crate::compiled::unsettled::{EntryList, Unsettled, Waiting, WaitingMark};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::ForeignKey;
 use catalog::foreign_key::Timing;
@@ -20,8 +20,8 @@ pub struct Deferred {
     modes: Modes,
     /// In the order in which they got their first key.
     queues: Vec<Queue>,
-    /// Of deferrable unique constraints, each with whether it still waits. A settled one stays while there are savepoints.
-    entries: Vec<(EntryList, bool)>,
+    /// Of deferrable unique constraints.
+    entries: Waiting,
     savepoints: Vec<Mark>,
 }
 
@@ -42,8 +42,22 @@ struct Mark {
     modes: Modes,
     /// Of each queue: `checked`, and the end of its keys.
     positions: Vec<(usize, usize)>,
-    /// Of each list of entries: whether it waited.
-    waiting: Vec<bool>,
+    entries: WaitingMark,
+}
+
+impl Modes {
+    fn defers(&self, oid: u32, timing: Timing) -> bool {
+        let said = self.by_oid.get(&oid).copied().or(self.all);
+        match (timing, said) {
+            (Timing::NotDeferrable, _) => false,
+            (_, Some(mode)) => mode == ConstraintMode::Deferred,
+            (timing, None) => timing == Timing::InitiallyDeferred,
+        }
+    }
+
+    fn is_due(&self, list: &EntryList) -> bool {
+        !self.defers(list.index.oid, list.index.timing())
+    }
 }
 
 impl Queue {
@@ -64,16 +78,11 @@ fn are_alike(a: &Suspects, b: &Suspects) -> bool {
 
 impl Deferred {
     pub fn is_deferred(&self, key: &ForeignKey) -> bool {
-        self.defers(key.oid, key.timing())
+        self.modes.defers(key.oid, key.timing())
     }
 
-    fn defers(&self, oid: u32, timing: Timing) -> bool {
-        let said = self.modes.by_oid.get(&oid).copied().or(self.modes.all);
-        match (timing, said) {
-            (Timing::NotDeferrable, _) => false,
-            (_, Some(mode)) => mode == ConstraintMode::Deferred,
-            (timing, None) => timing == Timing::InitiallyDeferred,
-        }
+    fn latest_mark(&self) -> WaitingMark {
+        self.savepoints.last().map(|mark| mark.entries).unwrap_or_default()
     }
 
     /// The tables that its checks may read.
@@ -91,45 +100,44 @@ impl Deferred {
     }
 
     pub fn is_pending(&self) -> bool {
-        self.queues.iter().any(Queue::is_pending) || self.entries.iter().any(|(_, waits)| *waits)
+        self.queues.iter().any(Queue::is_pending) || self.entries.lists().next().is_some()
     }
 
     /// Whether changes of this table's rows wait for a check.
     pub fn is_pending_on(&self, table_id: u32) -> bool {
         let table = |suspects: &Suspects| suspects.link.end(suspects.side).codec.table.id;
         self.queues.iter().any(|queue| queue.is_pending() && table(&queue.suspects) == table_id)
-            || self.entries.iter().any(|(list, waits)| *waits && list.table.id == table_id)
+            || self.entries.lists().any(|list| list.table.id == table_id)
     }
 
     /// Ends a statement's part in deferrable unique constraints: settles its entries, or keeps them if they are deferred.
     ///
     /// # Errors
-    /// As `EntryList::settle`.
+    /// 54000: too many keys wait; as `EntryList::settle`.
     pub async fn take_entries(
         &mut self,
         lists: Vec<EntryList>,
         txn: &Transaction,
         ctx: &EvalContext,
     ) -> SqlResult<()> {
+        let latest = self.latest_mark();
         for list in lists {
-            match self.defers(list.index.oid, list.index.timing()) {
-                true => self.entries.push((list, true)),
-                false => list.settle(txn, ctx).await?,
+            match self.modes.is_due(&list) {
+                true => list.settle(txn, ctx).await?,
+                false => self.entries.add(list, latest)?,
             }
         }
         Ok(())
     }
 
-    /// Settles the entries that are not deferred any more, and gives the numbers of their lists.
-    async fn settle_due(&self, scope: &Scope) -> SqlResult<Vec<usize>> {
-        let mut settled = Vec::new();
-        for (at, (list, waits)) in self.entries.iter().enumerate() {
-            if *waits && !self.defers(list.index.oid, list.index.timing()) {
-                list.settle(&scope.txn, &scope.eval).await?;
-                settled.push(at);
-            }
+    /// Settles the entries that are not deferred any more, those of one index together.
+    async fn settle_due(&self, scope: &Scope) -> SqlResult<()> {
+        let mut due = Unsettled::default();
+        due.absorb(self.entries.lists().filter(|list| self.modes.is_due(list)).cloned().collect());
+        for list in due.take() {
+            list.settle(&scope.txn, &scope.eval).await?;
         }
-        Ok(settled)
+        Ok(())
     }
 
     pub(super) fn add(&mut self, suspects: Suspects) -> SqlResult<()> {
@@ -145,7 +153,7 @@ impl Deferred {
     /// # Errors
     /// 23503, 23505; 40001 if another transaction has changed a key's type; as reads of the transaction.
     pub async fn check_due(&mut self, scope: &Scope, hold: Hold) -> SqlResult<()> {
-        let settled = self.settle_due(scope).await?;
+        self.settle_due(scope).await?;
 
         let (mut due, mut lists) = (Vec::new(), Vec::new());
         for (at, queue) in self.queues.iter().enumerate().filter(|(_, queue)| queue.is_pending()) {
@@ -170,10 +178,8 @@ impl Deferred {
         verify(scope, &lists, Written::MayHaveGone, hold).await?;
 
         // Only now, for a statement that fails is undone and may run again.
-        settled.into_iter().for_each(|at| self.entries[at].1 = false);
-        if self.savepoints.is_empty() {
-            self.entries.retain(|(_, waits)| *waits);
-        }
+        let latest = self.latest_mark();
+        self.entries.note_settled(|list| self.modes.is_due(list), latest);
         for at in due {
             let kept =
                 self.savepoints.last().and_then(|mark| mark.positions.get(at)).map_or(0, |(_, end)| *end);
@@ -185,13 +191,14 @@ impl Deferred {
 
     pub fn push_savepoint(&mut self) {
         let positions = self.queues.iter().map(|queue| (queue.checked, queue.suspects.keys.end())).collect();
-        let waiting = self.entries.iter().map(|(_, waits)| *waits).collect();
-        self.savepoints.push(Mark { modes: self.modes.clone(), positions, waiting });
+        self.savepoints.push(Mark { modes: self.modes.clone(), positions, entries: self.entries.mark() });
     }
 
     /// Forgets the savepoint with this number, and those after it.
     pub fn release_savepoints(&mut self, from: usize) {
         self.savepoints.truncate(from);
+        let latest = self.latest_mark();
+        self.entries.join_since(latest);
     }
 
     /// Goes back to the savepoint with this number, which stays.
@@ -199,8 +206,7 @@ impl Deferred {
         self.savepoints.truncate(at + 1);
         let mark = &self.savepoints[at];
         self.modes = mark.modes.clone();
-        self.entries.truncate(mark.waiting.len());
-        self.entries.iter_mut().zip(&mark.waiting).for_each(|((_, waits), waited)| *waits = *waited);
+        self.entries.roll_back(mark.entries);
         self.queues.truncate(mark.positions.len());
         for (queue, (checked, end)) in self.queues.iter_mut().zip(&mark.positions) {
             queue.checked = *checked;
