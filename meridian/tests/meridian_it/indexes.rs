@@ -223,3 +223,62 @@ async fn deferred_keys_hold_between_transactions_and_regions() {
     assert_eq!(rows(&here, "select id, k from t order by k").await, "2|1\n1|2\n4|7");
     assert_checks_clean(&here).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_keys_outlast_shifts_steps_and_savepoints() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.expect("a connection");
+    run(&client, "create table t (id int primary key, k text unique deferrable initially deferred)").await;
+
+    let twins = "insert into t values (1, 'k'), (2, 'k')";
+    for statements in [
+        format!("{twins}; update t set id = id + 1"),
+        "with a as (insert into t values (1, 'k')) insert into t values (2, 'k')".to_owned(),
+        "merge into t using (values (1), (2)) v (n) on id = n when not matched then insert values (n, 'k')"
+            .to_owned(),
+        format!("savepoint a; {twins}; release a"),
+        format!(
+            "{twins}; savepoint a; delete from t where id = 1; set constraints all immediate; rollback to a"
+        ),
+    ] {
+        run(&client, &format!("begin; {statements}")).await;
+        refused(&client, "commit", "23505", "t_k_key").await;
+    }
+
+    run(&client, &format!("begin; {twins}; update t set id = id + 1; delete from t where id = 3; commit"))
+        .await;
+    assert_eq!(rows(&client, "select id from t where k = 'k'").await, "2");
+
+    // One distinct key is noted twice.
+    let insert = "insert into t values (5, 'm')";
+    run(&client, &format!("begin; {insert}; delete from t where id = 5; savepoint a; {insert}; commit"))
+        .await;
+    run(&client, "with a as (insert into t values (6, 'n')) update t set k = 'o' where id = 2").await;
+    assert_eq!(rows(&client, "select id from t where k in ('m', 'n', 'o') order by id").await, "2\n5\n6");
+    assert_checks_clean(&client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_distributed_table_takes_computed_and_deferrable_indexes() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.expect("a connection");
+    run(&client, "create table t (id int, name text, tags int[])").await;
+    run(&client, "select create_distributed_table('t', 'id')").await;
+    run(&client, "alter table t add primary key (name, id) deferrable").await;
+    run(&client, "create index by_name on t (lower(name)) where id > 1").await;
+    run(&client, "create index by_tags on t using gin ((tags || 9))").await;
+    run(&client, "insert into t values (1, 'A', '{1}'), (2, 'A', '{2}'); update t set id = id + 1").await;
+
+    refused(&client, "insert into t values (2, 'A')", "23505", "t_pkey").await;
+    refused(&client, "create unique index on t (lower(name))", "0A000", "cannot create constraint").await;
+    assert_eq!(
+        rows(&client, "select id from t where lower(name) = 'a' and id > 1 order by id").await,
+        "2\n3"
+    );
+
+    let search = "select id from t where (tags || 9) @> '{2}'";
+    let plan = rows(&client, &format!("explain {search}")).await;
+    assert!(plan.contains("using by_tags"), "{plan}");
+    assert_eq!(rows(&client, search).await, "3");
+    assert_checks_clean(&client).await;
+}

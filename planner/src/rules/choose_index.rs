@@ -283,7 +283,8 @@ impl Rules<'_, '_> {
             used.extend(found.used);
             span.region = Some(found.constraint);
         }
-        // Such a scan may turn to the primary index when it runs, with the same filter.
+        // Such a scan may turn to the primary index when it runs, with the same filter. Others need not test what is proven, even on
+        // a locked row: only a scan of the primary index follows a row to a newer version.
         if !matches!(
             span.columns.first(),
             Some(ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. })
@@ -450,7 +451,7 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
         // Of rows that say their region every index has the region's part: that the key names it, too, proves nothing more.
         _ if !index.partitions.is_empty() && key.column_id == index.region_column_id => 0,
         // Neither does a shard key, which follows from the others.
-        _ if key.column_id == index.policy_column_id() => 0,
+        _ if key.expression.is_none() && key.column_id == index.policy_column_id() => 0,
         ColumnConstraint::Equal(_) => 100,
         ColumnConstraint::In(_) | ColumnConstraint::InArray(_) => 90,
         ColumnConstraint::Search { .. } => 70,

@@ -176,7 +176,15 @@ pub async fn add_deferrable_primary_key(
     timing: Timing,
 ) -> SqlResult<()> {
     let index = primary_key(edit, table, name, columns, include).await?;
-    table.indexes.push(IndexDescriptor { timing: timing as i32, stands_for_primary: true, ..index });
+    table.indexes.push(IndexDescriptor {
+        timing: timing as i32,
+        stands_for_primary: true,
+        // The distribution stays with the hidden primary index, which holds the rows.
+        shard_column_id: 0,
+        buckets: None,
+        together: None,
+        ..index
+    });
     Ok(())
 }
 

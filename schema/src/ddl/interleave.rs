@@ -79,8 +79,10 @@ fn parent_key(
     clause: &Interleave,
 ) -> Result<Vec<String>, String> {
     let (own, theirs) = (&table.primary, &parent.primary);
+    let is_deferrable = |table: &TableDescriptor| table.primary_key().is_some_and(|key| key.is_deferrable());
     let obstacles = [
         (own.oid == theirs.oid && own.constraint, "it is the same table"),
+        (is_deferrable(table) || is_deferrable(parent), "a deferrable primary key does not order the rows"),
         (!own.constraint || !theirs.constraint, "both need a primary key"),
         (own.buckets.is_some() || own.shard_column_id != 0, "it takes its hash from its parent"),
         (parent.role() == Some(Role::Reference), "that is a reference table"),

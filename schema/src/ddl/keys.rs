@@ -129,7 +129,11 @@ pub async fn unique_using(
     index: &str,
     timing: Timing,
 ) -> SqlResult<()> {
-    let index_id = adoptable(&table, index)?.id;
+    let adopted = adoptable(&table, index)?;
+    let index_id = adopted.id;
+    if timing != Timing::NotDeferrable {
+        key_layout::refuse(&KeyLayout::with_buckets(adopted.buckets), "a deferrable key")?;
+    }
     let needs_it =
         |key: &ForeignKey| table.key_indexes(&key.parent_column_ids).any(|index| index.id == index_id);
     if timing != Timing::NotDeferrable
