@@ -10,7 +10,7 @@ use crate::{
     state::Phase,
 };
 use kv::{
-    BatchRequest, DomicileId, Key, KvError, Reply, Request,
+    BatchReply, BatchRequest, DomicileId, Key, KvError, Reply, Request,
     mvcc::LockStrength,
     request::{Get, HeartbeatTxn, Presence, PresenceKind, WaitPolicy},
     transaction::{HEARTBEAT_EXPIRY_MS, HEARTBEAT_INTERVAL_MS, LOCK_AGAIN_INTERVAL_MS},
@@ -90,8 +90,8 @@ impl Coordinator {
         tokio::spawn(async move { tokio::join!(beats, locks) });
     }
     /// Sends for the unreplicated locks once more; says whether there may be a next time.
-    fn lock_again(&self) -> bool {
-        let (header, requests, under_way) = {
+    fn lock_again(self: &Arc<Self>) -> bool {
+        let (header, requests, watched, under_way) = {
             let state = self.state.lock();
             if matches!(state.phase, Phase::Aborted(_) | Phase::Ended) {
                 return false;
@@ -107,22 +107,48 @@ impl Coordinator {
             header.locks_again = true;
             header.timeout_ms = LOCK_AGAIN_TIMEOUT_MS;
 
+            // A snapshot locks versions above the read timestamp, and a request below them would be refused.
+            let mut watched = Vec::new();
+            if let (Some(weak), Some(txn)) = (&state.weak, &mut header.txn) {
+                txn.read_ts.forward(weak.locked_at);
+                txn.write_ts.forward(weak.locked_at);
+                txn.uncertainty_limit.forward(weak.locked_at);
+                watched.extend(state.footprint.unreplicated().keys().cloned());
+            }
+
             let layers = state.footprint.layers.as_ref();
             let Ok(under_way) = layers.map(|layers| layers.relocking.clone().try_read_owned()).transpose()
             else {
                 return true;
             };
-            (header, requests, under_way)
+            (header, requests, watched, under_way)
         };
-        let (services, txn) = (self.services.clone(), self.id);
+        let (services, txn, coordinator) = (self.services.clone(), self.id, Arc::downgrade(self));
         tokio::spawn(async move {
-            if let Err(error) = services.sender.send(BatchRequest::new(header, requests)).await {
-                tracing::debug!(%txn, %error, "locks were not taken again");
+            match services.sender.send(BatchRequest::new(header, requests)).await {
+                Ok(reply) => {
+                    if let Some(coordinator) = coordinator.upgrade() {
+                        coordinator.note_lost_locks(&watched, &reply);
+                    }
+                }
+                Err(error) => tracing::debug!(%txn, %error, "locks were not taken again"),
             }
             drop(under_way);
         });
         true
     }
+
+    /// Notes the keys that `lock_again` has found with another holder. That one may never write them, so no proof would fail.
+    fn note_lost_locks(&self, keys: &[Key], reply: &BatchReply) {
+        let mut state = self.state.lock();
+        let Some(weak) = &mut state.weak else { return };
+        for (key, answer) in keys.iter().zip(&reply.replies) {
+            if matches!(&answer.reply, Some(Reply::Get(got)) if got.skipped) {
+                weak.note_lost_lock(key);
+            }
+        }
+    }
+
     /// One heartbeat at every record; says whether there should be more.
     pub async fn beat(&self) -> bool {
         let _under_way = self.heartbeat_gate.lock().await;

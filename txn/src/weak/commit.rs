@@ -79,6 +79,12 @@ impl Coordinator {
             let Some(weak) = &mut state.weak else { return Ok(()) };
             weak.looked.clear();
             weak.is_committing = true;
+            if weak.proofs.has_lost_lock() {
+                return Err(failure(
+                    state.read_ts,
+                    "another transaction has taken a lock that this one had lost",
+                ));
+            }
             if weak.proofs.is_empty() && !state.tasks.have_read() {
                 return Ok(());
             }

@@ -8,7 +8,8 @@
 //! Snapshot          a timestamp of its own      the keys that it has locked
 //! ```
 //! A handle reads as `Serial` unless its user asks for less. Without such reads the read timestamp moves for free, so every way to
-//! commit works as it does under SERIALIZABLE. Locks make the proofs succeed; a lost lock can fail a commit, and never corrupts.
+//! commit works as it does under SERIALIZABLE. Locks make the proofs succeed; a lost lock can fail a commit, and breaks no
+//! constraint. But a proof sees only writes: a rival that takes a lost lock and writes other rows is noticed only while it holds it.
 //!
 //! Source: Berenson et al., "A Critique of ANSI SQL Isolation Levels", SIGMOD 1995. See also docs/adr.
 
@@ -54,7 +55,7 @@ pub(crate) struct WeakState {
     snapshots: Snapshots,
     proofs: Proofs,
     /// No later snapshot lies below a version that was locked, even if that lies ahead of the clock.
-    locked_at: kv::Timestamp,
+    pub locked_at: kv::Timestamp,
     /// What the running check has read without a lock. It keeps the check at one timestamp, and is forgotten afterwards.
     pub looked: SpanSet,
     /// Before the commit, the reads of remote tasks do not hold the read timestamp back.
@@ -81,6 +82,10 @@ impl WeakState {
 
     pub fn note_write(&mut self, key: &[u8], sequence: u32) {
         self.proofs.note_write(key, sequence);
+    }
+
+    pub fn note_lost_lock(&mut self, key: &[u8]) {
+        self.proofs.note_lost_lock(key);
     }
 
     /// See `Transaction::forget_reads`.

@@ -71,6 +71,8 @@ pub(super) struct Proofs {
     rechecks: Vec<(u64, Arc<dyn Recheck>)>,
     rechecks_bytes: usize,
     newest_statement: u64,
+    /// The first statement that has locked a key which another transaction has locked since.
+    lost_lock_of: Option<u64>,
     /// All of it is known to hold up to here.
     pub proved_at: Timestamp,
 }
@@ -94,6 +96,17 @@ impl Proofs {
         if let Some(locked) = self.values.get_mut(key) {
             locked.written = sequence;
         }
+    }
+
+    pub fn note_lost_lock(&mut self, key: &[u8]) {
+        if let Some(locked) = self.values.get(key) {
+            let statement = locked.origin.statement;
+            self.lost_lock_of = Some(self.lost_lock_of.map_or(statement, |first| first.min(statement)));
+        }
+    }
+
+    pub fn has_lost_lock(&self) -> bool {
+        self.lost_lock_of.is_some()
     }
 
     /// The sorted keys whose write is not among `ignored`, by their domicile and the timestamp of their read.
@@ -163,6 +176,7 @@ impl Proofs {
     }
 
     pub fn forget_statements(&mut self, first: u64) {
+        self.lost_lock_of = self.lost_lock_of.filter(|statement| *statement < first);
         if self.newest_statement < first {
             return;
         }

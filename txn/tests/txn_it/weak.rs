@@ -11,6 +11,7 @@ use kv::{
     Request, Span, Timestamp,
     mvcc::LockStrength,
     request::{AdminTransferLease, WaitPolicy},
+    transaction::LOCK_AGAIN_INTERVAL_MS,
 };
 use txn::{Db, Hold, Isolation, ScanOptions, Transaction, TxnError};
 
@@ -64,6 +65,41 @@ async fn a_lock_survives_a_change_of_leaseholder() {
     assert!(begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
     statement(&txn).put(parent(), bytes(1)).await.unwrap();
     txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lock_of_a_row_that_is_newer_than_its_statement_survives_too() {
+    let (_cells, db) = with_parent().await;
+    let txn = begin(&db).with_isolation(Isolation::ReadCommitted);
+    let query = statement(&txn);
+    tokio::time::advance(std::time::Duration::from_millis(1)).await;
+    db.put(parent(), bytes(5)).await.unwrap();
+    assert_eq!(query.get_for_update(parent(), WaitPolicy::Block).await.unwrap().value, Some(bytes(5)));
+    move_lease(&db).await;
+
+    assert!(begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
+    txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rival_that_holds_a_lost_lock_fails_the_commit_without_a_write() {
+    let (cells, db) = with_parent().await;
+    let faults = Faults::new(cells.transport(), 1, 0, 0);
+    let txn = begin(&cells.db_over(faults.clone())).with_isolation(Isolation::ReadCommitted);
+    statement(&txn).get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(_))));
+    move_lease(&db).await;
+    let rival = begin(&db);
+    rival.get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    *faults.filter.lock() = None;
+    tokio::time::sleep(std::time::Duration::from_millis(4 * LOCK_AGAIN_INTERVAL_MS)).await;
+    rival.commit().await.unwrap();
+
+    let ended = txn.commit().await;
+    assert!(matches!(ended, Err(TxnError::Restart { .. })), "{ended:?}");
+    assert_eq!(db.get(row(17, 1)).await.unwrap(), None);
 }
 
 #[tokio::test(start_paused = true)]
