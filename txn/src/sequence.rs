@@ -11,6 +11,8 @@ pub struct Savepoint {
     pub(crate) layer: Option<u64>,
     /// The number of the statement in which it was set.
     pub(crate) statement: u64,
+    /// How many remote tasks had read by then.
+    pub(crate) tasks: usize,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,7 +57,7 @@ impl Sequences {
         self.read_at = Some(self.last);
     }
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint { sequence: self.last, layer: None, statement: 0 }
+        Savepoint { sequence: self.last, layer: None, statement: 0, tasks: 0 }
     }
     /// All writes since the savepoint count as never written.
     pub fn rollback_to(&mut self, savepoint: Savepoint) {

@@ -137,7 +137,7 @@ impl State {
             weak: None,
             scan_parts: 0,
             has_weak_locks: false,
-            statement_start: Savepoint { sequence: 0, layer: None, statement: 0 },
+            statement_start: Savepoint { sequence: 0, layer: None, statement: 0, tasks: 0 },
             statement: 0,
             footprint: Footprint::default(),
             heartbeats: false,

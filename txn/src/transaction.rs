@@ -510,7 +510,8 @@ impl Transaction {
     /// A cheaper savepoint for work that is tried again, and wants the same rows then.
     pub fn savepoint_keeping_locks(&self) -> Savepoint {
         let mut state = self.inner.state.lock();
-        let savepoint = Savepoint { statement: state.statement, ..state.sequences.savepoint() };
+        let (statement, tasks) = (state.statement, state.tasks.count());
+        let savepoint = Savepoint { statement, tasks, ..state.sequences.savepoint() };
         state.buffer.mark_savepoint(savepoint.sequence);
         savepoint
     }
@@ -523,6 +524,9 @@ impl Transaction {
         state.rollback_to(savepoint);
         if let Some(weak) = &mut state.weak {
             weak.forget_statements(savepoint.statement + 1);
+        }
+        if state.weak.is_some() && savepoint.statement < state.statement {
+            state.tasks.keep_first(savepoint.tasks);
         }
         state.usable()?;
         if let Some(layer) = savepoint.layer {

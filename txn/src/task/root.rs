@@ -63,6 +63,17 @@ impl Tasks {
         self.reads.truncate(self.earlier);
     }
 
+    /// How many tasks have their reads tracked.
+    pub fn count(&self) -> usize {
+        self.reads.len()
+    }
+
+    /// Forgets the reads of all tasks but the first `count`.
+    pub fn keep_first(&mut self, count: usize) {
+        self.reads.truncate(count);
+        self.earlier = self.earlier.min(count);
+    }
+
     /// # Errors
     /// This is a leaf, and the sequence number is not reserved for it.
     pub fn check_sequence(&self, sequence: u32) -> Result<(), TxnError> {

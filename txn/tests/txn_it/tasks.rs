@@ -226,6 +226,22 @@ async fn a_refresh_covers_what_a_task_has_read_or_its_index_if_that_is_forgotten
 }
 
 #[tokio::test(start_paused = true)]
+async fn read_committed_does_not_prove_a_task_that_was_rolled_back() {
+    let regions = Regions::start(1).await;
+    let txn = regions.begin().with_isolation(txn::Isolation::ReadCommitted);
+    let before = txn.savepoint();
+    txn.begin_statement();
+    assert_eq!(delete_children(&txn, 1).await.unwrap(), "1");
+    txn.rollback_to(before).unwrap();
+    regions.home.put(child(1, 9), bytes(0)).await.unwrap();
+
+    // A read pushes the next write, and with it the commit, above that of the other client.
+    regions.home.get(row(OPEN, 1)).await.unwrap();
+    txn.put(row(OPEN, 1), bytes(1)).await.unwrap();
+    txn.commit().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deadlock_through_a_task_aborts_the_younger_transaction() {
     let regions = Regions::start(1).await;
     let older = regions.begin();
