@@ -178,6 +178,47 @@ async fn read_committed_fails_nobody_and_loses_nothing() {
     assert!(problems.iter().all(|row| row[4] == "0"), "{problems:?}");
 }
 
+/// Runs `waiting` until it waits for the open transaction of `holder`, and then commits that.
+async fn after_commit<T>(
+    holder: &Client,
+    watcher: &Client,
+    pid: &str,
+    waiting: impl Future<Output = T>,
+) -> T {
+    let commit = async {
+        until(watcher, &format!("select cardinality(pg_blocking_pids({pid}))"), "1").await;
+        run(holder, "commit").await;
+    };
+    tokio::join!(waiting, commit).0
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_committed_goes_on_from_what_it_has_waited_for() {
+    let demo = Demo::start();
+    let (holder, waiter, watcher) =
+        (connect(&demo.url).await, connect(&demo.url).await, connect(&demo.url).await);
+    let pid = answer(&waiter, "select pg_backend_pid()").await;
+    run(&holder, "create table jobs (id int primary key, queue int, state text)").await;
+    run(&holder, "create index fresh on jobs (queue) where state = 'new'").await;
+    run(&holder, "insert into jobs select i, i, 'new' from generate_series(1, 1000) i").await;
+    run(&waiter, "begin isolation level read committed; select 1").await;
+
+    // The scan of a partial index does not test its condition, which the row no longer meets.
+    let take = "update jobs set state = 'done' where queue = 1 and state = 'new' returning id";
+    let plan = crate::sql::rows(&watcher, &format!("explain {take}")).await;
+    assert!(plan.contains("using fresh"), "{plan}");
+    run(&holder, &format!("begin; {take}")).await;
+    assert_eq!(after_commit(&holder, &watcher, &pid, answer(&waiter, take)).await, "");
+    run(&waiter, "commit").await;
+
+    // A query has its snapshot from Bind on, and waits for the table at Execute.
+    run(&waiter, "begin isolation level read committed; select 1").await;
+    run(&holder, "begin; lock table jobs; update jobs set queue = 0 where id = 2").await;
+    let read = waiter.query_one("select queue from jobs where id = 2", &[]);
+    assert_eq!(after_commit(&holder, &watcher, &pid, read).await.unwrap().get::<_, i32>(0), 0);
+    run(&waiter, "commit").await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_stay_unique_and_parents_stay_over_regions() {
     let demo = Demo::start();

@@ -288,6 +288,7 @@ impl Rules<'_, '_> {
             span.columns.first(),
             Some(ColumnConstraint::Prefix(_) | ColumnConstraint::Search { .. })
         ) {
+            // Nothing tests these on a locked row: READ COMMITTED starts over when a secondary index leads to a newer version.
             used.extend(&candidate.proven);
         }
         let primary = index.id == table.primary.id;

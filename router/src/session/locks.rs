@@ -182,8 +182,10 @@ impl Session {
     }
 
     /// Lets the transaction see what the last holder of a lock has written, unless that has changed what it has read before.
+    /// READ COMMITTED sees it anyway in later statements, but the running one may have had its snapshot since Bind.
     pub(super) async fn read_present(&self) {
         if let Some(txn) = self.txn.txn.as_ref().filter(|_| !self.is_long_read()) {
+            txn.renew_unread_snapshot();
             // If this fails the transaction keeps its snapshot, and is as serializable as before.
             let _ = Box::pin(txn.refresh("another transaction has held the lock")).await;
         }

@@ -70,6 +70,24 @@ impl Transaction {
         }
     }
 
+    /// Under READ COMMITTED, moves the open snapshot to the present if nothing was read of it. For a statement that has got its
+    /// snapshot before it waited for a lock.
+    pub fn renew_unread_snapshot(&self) {
+        if self.isolation != Isolation::ReadCommitted {
+            return;
+        }
+
+        let clock = &self.inner.services.clock;
+        let now = clock.now();
+        let mut state = self.inner.state.lock();
+        if let Some(snapshot) = state.weak.as_mut().and_then(|weak| weak.snapshots.open())
+            && snapshot.reads.is_empty()
+        {
+            snapshot.at.forward(now.to_timestamp());
+            snapshot.uncertainty_limit.forward(clock.uncertainty_limit(now));
+        }
+    }
+
     /// Whether a snapshot may still move, so that its statement may have to restart.
     pub fn has_open_snapshot(&self) -> bool {
         self.is_weak()
