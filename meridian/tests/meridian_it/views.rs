@@ -140,6 +140,7 @@ async fn a_refresh_runs_as_the_owner(s: Scene) {
         create materialized view copied as select * from invoked with no data;
         create materialized view who as select current_user::text as name, set_config('a.b', 'c', false) with no data;
         create materialized view back as select set_config('role', 'none', true) with no data;
+        grant select on invoked to keeper;
         alter table copied owner to keeper; alter table who owner to keeper; alter table back owner to keeper";
     run(&s.one, objects).await;
     refused(&s.one, "refresh materialized view copied", "42501", "permission denied for table t").await;
