@@ -102,7 +102,7 @@ impl Printer<'_> {
                     (self.typed(expr, left)?.operand(), self.literal_or_expr(array, right)?.sql);
                 if is_subquery(array) {
                     // Without a cast it would be read as ANY over the subquery's rows.
-                    right = format!("({right})::{}", self.binder.expr(array)?.ty());
+                    right = format!("{right}::{}", self.binder.expr(array)?.ty());
                 }
                 let quantifier = if *all { "ALL" } else { "ANY" };
                 Ok(parentheses
