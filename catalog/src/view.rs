@@ -47,6 +47,9 @@ pub struct ViewDefinition {
     pub is_populated: bool,
     #[prost(message, repeated, tag = "8")]
     pub literals: Vec<Literal>,
+    /// The extensions whose functions the query calls.
+    #[prost(string, repeated, tag = "9")]
+    pub extensions: Vec<String>,
 }
 
 /// A date or time in the query whose meaning depends on settings or on the clock.
@@ -183,11 +186,13 @@ mod tests {
             rule_oid: 5,
             is_populated: true,
             literals: vec![Literal { type_oid: 3, written: "w".into(), meant: "m".into() }],
+            extensions: vec!["p".into()],
         };
 
         let stored: &[u8] = b"\x0a\x01x\x12\x1a\x08\x07\x12\x01q\x1a\x01t\x22\x01s\x28\x01\
             \x32\x09\x08\x02\x12\x01a\x18\x01\x20\x01\x38\x01\x1a\x08\x08\x09\x12\x01q\x1a\x01e\
-            \x20\x01\x2a\x06\x08\x01\x10\x00\x18\x02\x30\x05\x38\x01\x42\x08\x08\x03\x12\x01w\x1a\x01m";
+            \x20\x01\x2a\x06\x08\x01\x10\x00\x18\x02\x30\x05\x38\x01\x42\x08\x08\x03\x12\x01w\x1a\x01m\
+            \x4a\x01p";
         assert_eq!(definition.encode_to_vec(), stored);
     }
 }

@@ -44,7 +44,69 @@ async fn views_hold_beside_other_sessions() {
     a_new_view_disturbs_no_reader(Scene::new(&demo, "readers").await).await;
     a_restart_repeats_no_step(Scene::new(&demo, "steps").await).await;
     printed_definitions_make_equal_views(Scene::new(&demo, "printed").await).await;
+    a_view_keeps_the_functions_of_an_extension(Scene::new(&demo, "extensions").await).await;
+    a_lock_reaches_the_tables_below_a_view(Scene::new(&demo, "locks").await).await;
+    a_whole_row_gains_the_new_columns_of_its_table(Scene::new(&demo, "whole_rows").await).await;
+    a_schema_is_made_with_its_views(Scene::new(&demo, "elements").await).await;
+    a_materialized_view_takes_computed_indexes(Scene::new(&demo, "indexes").await).await;
     a_materialized_view_copies_no_restricted_row(&demo).await;
+}
+
+async fn a_view_keeps_the_functions_of_an_extension(s: Scene) {
+    run(&s.one, "create schema vault; create extension pgcrypto").await;
+    let query =
+        "select length(digest(secret, 'md5')) as a, length(public.digest(secret, 'sha1')) as b from t";
+    run(&s.one, &format!("create view v as {query}")).await;
+    run(&s.one, "alter extension pgcrypto set schema vault").await;
+    assert_eq!(rows(&s.one, "select distinct * from v").await, "16|20");
+    assert_eq!(rows(&s.one, "select pg_get_viewdef('v')").await.matches("vault.digest(").count(), 2);
+
+    refused(&s.one, "drop extension pgcrypto", "2BP01", "extension pgcrypto").await;
+    run(&s.one, "drop extension pgcrypto cascade").await;
+    refused(&s.one, "table v", "42P01", "does not exist").await;
+}
+
+async fn a_lock_reaches_the_tables_below_a_view(s: Scene) {
+    run(&s.one, "create view v as select id from t; create view w as select * from v").await;
+    run(&s.one, "create table child (id int references t); create role view_locker").await;
+    run(&s.one, "grant update on w to view_locker").await;
+    let holders = [
+        "set local role view_locker; lock w in share mode",
+        "with added as (insert into child values (null)) select 1",
+    ];
+    for held in holders {
+        run(&s.one, &format!("begin; {held}")).await;
+        refused(&s.two, "begin; lock t in exclusive mode nowait", "55P03", "could not obtain").await;
+        tokio::join!(run(&s.one, "rollback"), run(&s.two, "rollback"));
+    }
+
+    run(&s.one, "alter view v set (security_invoker = true)").await;
+    refused(&s.one, "begin; set local role view_locker; lock w", "42501", "table t").await;
+    run(&s.one, "rollback").await;
+}
+
+async fn a_whole_row_gains_the_new_columns_of_its_table(s: Scene) {
+    run(&s.one, "create view v as select row_to_json(t)::text as j from t where id = 1").await;
+    run(&s.one, "alter table t add w int").await;
+    assert_eq!(rows(&s.one, "table v").await, r#"{"id":1,"v":10,"secret":"1","w":null}"#);
+
+    let typed = "create view w as select * from jsonb_populate_record(null::t, '{}')";
+    refused(&s.one, typed, "0A000", "row type").await;
+}
+
+async fn a_schema_is_made_with_its_views(s: Scene) {
+    run(&s.one, "create schema s create view v as select count(*) from t create table t (id int)").await;
+    assert_eq!(rows(&s.one, "table s.v").await, "0");
+}
+
+async fn a_materialized_view_takes_computed_indexes(s: Scene) {
+    run(&s.one, "create materialized view m as select id, v from t").await;
+    run(&s.one, "create unique index on m ((v + 1))").await;
+    run(&s.one, "create unique index on m (id) where v > 10").await;
+    refused(&s.one, "refresh materialized view concurrently m", "55000", "concurrently").await;
+
+    run(&s.one, "update t set v = 10").await;
+    refused(&s.one, "refresh materialized view m", "23505", "unique").await;
 }
 
 async fn a_new_view_and_a_drop_take_turns(s: Scene) {
@@ -204,7 +266,7 @@ async fn a_restart_repeats_no_step(s: Scene) {
 }
 
 async fn printed_definitions_make_equal_views(s: Scene) {
-    const QUERIES: [&str; 11] = [
+    const QUERIES: [&str; 16] = [
         "select * from t a full join u using (id) where a.v - (u.w - 1) > -1 or not a.secret is null",
         "select j.x, j.id from (t join u using (id)) j (id, x) natural join (select 1 as id) one",
         "select * from (select 1 as a, 2 as b) s (x), lateral (select x + 1 as y) l, unnest(array[x]) with ordinality",
@@ -216,6 +278,11 @@ async fn printed_definitions_make_equal_views(s: Scene) {
         "select substring(secret from 2 for 2), trim(secret), position('d' in secret), (v, id) > (10, 1) as r from t",
         "with u as (select v from t) select u.v, case v when 10 then 'a' end, x.w from u, public.u x",
         "select id from t where id = any ((select array[1, 3])::int[])",
+        "select g, g + 1 as h from generate_series(1, 2) g",
+        r#"select * from jsonb_to_record('{"a": 1}') as r (a int, b text)"#,
+        r#"select * from rows from (json_to_recordset('[{"a": 1}]') as (a int)) with ordinality r (x)"#,
+        "select (jsonb_each(jsonb_build_object('a', v))).* from t",
+        r#"select j['a'][0] as x, j #> '{a}' as y, j ? 'a' as z from (select '{"a": [1]}'::jsonb as j) s where j @? '$.a'"#,
     ];
     run(&s.one, "create table u (id bigint, w int); insert into u values (1, 5), (3, 6)").await;
     let mut expected = Vec::new();

@@ -1,7 +1,8 @@
 //! The functions of extensions, which a call finds by their schema as it would find a table.
 //!
 //! A stored expression names them without a schema, and finds them whatever the search path is. So its text outlives a new name of
-//! the schema, and another schema for the extension.
+//! the schema, and another schema for the extension. The query of a view keeps the schema that was written, which counts only when the
+//! view is made.
 
 use super::Binder;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -14,11 +15,15 @@ impl Binder<'_> {
     /// # Errors
     /// `UndefinedFunction`: only an extension has such a function, and it is not there.
     pub(super) fn names_extension(&self, schema: Option<&str>, name: &str, at: usize) -> Result<bool> {
+        if self.views.is_inside() {
+            return Ok(extensions::of_function(name).is_some() || extensions::of_alias(name).is_some());
+        }
         let Some(extension) = extensions::of_function(name) else {
             let of_alias = extensions::of_alias(name).filter(|_| schema.is_some());
             return of_alias.map_or(Ok(false), |extension| self.finds(extension, schema, at));
         };
         if (self.is_stored && schema.is_none()) || self.finds(extension, schema, at)? {
+            self.views.note_extension(extension.name);
             return Ok(true);
         }
         if let Some(schema) = schema.filter(|schema| !self.view.schema_exists(schema)) {
@@ -40,6 +45,12 @@ impl Binder<'_> {
             Some(schema) => schema == home,
             None => self.view.search_path().contains(&home),
         }))
+    }
+
+    /// The schema of an extension's function, unless the search path finds the function.
+    pub(super) fn qualifier_of_function(&self, name: &str) -> Option<String> {
+        let home = self.view.extension_schema(extensions::of_function(name)?.name)?;
+        (!self.view.search_path().contains(&home)).then_some(home)
     }
 
     /// The text to store for an expression that a statement has written.

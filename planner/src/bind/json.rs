@@ -268,6 +268,12 @@ impl Binder<'_> {
         let Some(Relation::Table(table)) = self.view.relation(name.schema.as_deref(), &name.name) else {
             return Ok(None);
         };
+        // A view would find the table by its reader's search path, and change its columns with the table's.
+        if self.views.binds_definition() {
+            let what = format!("the row type of table \"{}\" in a view", name.name);
+            let hint = "Call jsonb_to_record or jsonb_to_recordset with a column definition list.";
+            return Err(PlanError::not_supported(what).with_hint(hint).at(name.at));
+        }
         self.uses(table.id, table.version);
 
         let columns =

@@ -148,7 +148,12 @@ impl Binder<'_> {
                     }
                     // A name that fails here is looked up again in the newest catalog.
                     Session::LockTable { tables, .. } => {
-                        tables.iter().try_for_each(|name| self.relation(name).map(drop))?;
+                        for name in tables {
+                            if let crate::view::Relation::View(view) = self.relation(name)? {
+                                // Asking loads them. They are no uses of the plan, which would wait in spite of NOWAIT.
+                                super::views::locked_below(&view, self.view);
+                            }
+                        }
                     }
                     Session::DeclareCursor { query, .. } => self.parameters_of(query)?,
                     Session::Split(split) => {

@@ -38,6 +38,11 @@ pub(super) fn stand_for_value(table: &mut ScopeTable) {
     table.columns.push(ScopeColumn { column, hidden: true, expr: None });
 }
 
+/// Whether `stand_for_value` has made the column. One that a table has gained since a view was made is hidden and nameless too.
+pub(super) fn stands_for_value(column: &ScopeColumn) -> bool {
+    column.hidden && column.column.name.is_empty() && column.column.source.is_none()
+}
+
 impl Binder<'_> {
     /// Gives witnesses to the tables on a side that an outer join may pad.
     pub(super) fn nullable_side(&mut self, (rel, mut scope): (Rel, Scope)) -> (Rel, Scope) {
@@ -69,7 +74,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn whole_row(&mut self, table: &ScopeTable) -> Scalar {
-        if let Some(value) = table.columns.iter().find(|c| c.hidden && c.column.name.is_empty()) {
+        if let Some(value) = table.columns.iter().find(|c| stands_for_value(c)) {
             return value.scalar();
         }
 

@@ -3,6 +3,7 @@
 use super::ast::{Statement, StatementKind};
 use super::ddl::Ddl;
 use super::parser::Parser;
+use super::view::ViewStatement;
 use crate::error::{PlanError, PlanErrorKind, Result};
 
 /// The words that may follow CREATE there.
@@ -24,6 +25,7 @@ impl Parser<'_> {
             let (rank, name) = match ddl.as_ref() {
                 Ddl::CreateSequence { name, .. } => (0, Some(name)),
                 Ddl::CreateTable(table) => (1, Some(&table.name)),
+                Ddl::View(ViewStatement::Create(view)) => (2, Some(&view.name)),
                 Ddl::CreateIndex(index) => (3, Some(&index.table)),
                 Ddl::Grant { .. } => (4, None),
                 _ => return Err(self.unexpected_at(first)),

@@ -4,6 +4,7 @@ use super::{Session, held};
 use catalog::Feature;
 use catalog::locks::{LockMode, LockTag};
 use datum::functions::advisory::{Patience, Scope};
+use planner::bind::views::locked_below;
 use planner::parse::ddl::ObjectName;
 use planner::{CatalogView, Relation};
 use schema::Use;
@@ -35,18 +36,27 @@ impl Session {
         version.require(Feature::TableLocks)?;
 
         for name in names {
-            match catalog.relation(name.schema.as_deref(), &name.name) {
-                Some(Relation::Table(table)) => {
-                    if !self.lock_table(catalog, table.id, mode, patience).await? {
-                        let text = format!("could not obtain lock on relation \"{name}\"");
-                        return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, text));
-                    }
+            let (named, below) = match catalog.relation(name.schema.as_deref(), &name.name) {
+                Some(Relation::Table(table)) => (table, Vec::new()),
+                Some(Relation::View(view)) => {
+                    let below = locked_below(&view, catalog);
+                    catalog.snapshot.check_answered()?;
+                    (view, below)
                 }
-                Some(Relation::Virtual(_)) if mode == LockMode::AccessShare => {}
+                Some(Relation::Virtual(_)) if mode == LockMode::AccessShare => continue,
                 _ => {
                     let text =
                         format!("{} on \"{name}\" is not supported: it is not a stored table", mode.name());
                     return Err(SqlError::unsupported(text));
+                }
+            };
+
+            let mut wanted = vec![(named.id, name.to_string())];
+            wanted.extend(below.into_iter().map(|(_, table)| (table.id, table.descriptor.name.clone())));
+            for (id, shown) in wanted {
+                if !self.lock_table(catalog, id, mode, patience).await? {
+                    let text = format!("could not obtain lock on relation \"{shown}\"");
+                    return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, text));
                 }
             }
         }

@@ -149,12 +149,12 @@ pub(super) fn named_by(plan: &Plan, snapshot: &CatalogSnapshot) -> Vec<Use> {
 
 /// The tables of FOR UPDATE and its weaker forms, and the parents of new rows.
 fn row_locked(plan: &Plan) -> impl Iterator<Item = u32> {
-    let child = match &plan.kind {
+    let children = plan.parts().filter_map(|part| match part {
         PlanKind::Insert(insert) => Some(&insert.table.descriptor),
         PlanKind::CopyFrom(copy) => Some(&copy.table.descriptor),
         _ => None,
-    };
-    let parents = child.into_iter().flat_map(|child| child.enforced_foreign_keys()).map(|key| key.parent_id);
+    });
+    let parents = children.flat_map(|child| child.enforced_foreign_keys()).map(|key| key.parent_id);
     parents.chain(plan.access.iter().filter_map(|access| match access.object {
         AccessObject::Table(id) if access.privileges & catalog::descriptor::privilege::UPDATE != 0 => {
             Some(id)

@@ -1,5 +1,6 @@
 //! Extensions. The database's descriptor lists them; their functions come with the program.
 
+use super::views::{self, Going};
 use crate::editor::Editor;
 use catalog::extension::InstalledExtension;
 use catalog::reserved::PG_CATALOG_OID;
@@ -201,9 +202,11 @@ fn is_needed(what: &str, detail: String) -> SqlError {
 }
 
 async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> SqlResult<()> {
+    views::release(edit, Going::Extension(name), dependents).await?;
+
     let database_id = edit.session.database_id;
     let tables: Vec<(u32, Arc<TableDescriptor>)> =
-        edit.snapshot().tables(database_id).map(|(id, table)| (id, table.clone())).collect();
+        edit.snapshot().tables_and_views(database_id).map(|(id, table)| (id, table.clone())).collect();
     for (id, old) in tables {
         let mut table = (*old).clone();
         let dropped = drop_calls(&mut table, name);

@@ -10,6 +10,7 @@ use catalog::descriptor::privilege::{
 use catalog::locks::LockMode;
 use catalog::rights::{Acl, Dependents, Need, Object};
 use datum::extensions::{self, Home};
+use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
 use planner::plan::AccessObject;
@@ -142,8 +143,18 @@ impl<'a> Asking<'a> {
             LockMode::RowExclusive => INSERT | UPDATE | DELETE | TRUNCATE,
             _ => UPDATE | DELETE | TRUNCATE,
         };
-        let table = self.catalog.find_relation(name)?.and_then(|(_, id)| self.catalog.snapshot.guarded(id));
-        Ok(table.map_or(Ok(()), |table| self.catalog.may(Need::Any(table, privileges)))?)
+        let (catalog, snapshot) = (self.catalog, &self.catalog.snapshot);
+        let Some((_, named)) = catalog.find_relation(name)? else { return Ok(()) };
+        let view = snapshot.table(named).filter(|table| table.descriptor.is_plain_view());
+        let below = view.map(|view| locked_below(&view, catalog)).unwrap_or_default();
+
+        let below = below.iter().map(|(role, table)| (*role, table.id));
+        for (role, id) in [(None, named)].into_iter().chain(below) {
+            if let Some(object) = snapshot.guarded(id) {
+                snapshot.may(role.unwrap_or(catalog.user_id), Need::Any(object, privileges))?;
+            }
+        }
+        Ok(())
     }
 
     fn truncate(&mut self, name: &ObjectName, children: Dependents) -> SqlResult<()> {

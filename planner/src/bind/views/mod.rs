@@ -5,6 +5,7 @@
 //! read       a view in FROM becomes its query
 //! write      a write to a view becomes one to its table
 //! refresh    the statements that fill a materialised view
+//! lock       what LOCK TABLE of a view locks
 //! print      a view's query as SQL, with the names of today
 //! ```
 
@@ -12,8 +13,10 @@ mod names;
 mod read;
 mod write;
 mod refresh;
+mod lock;
 mod print;
 
+pub use lock::locked_below;
 pub use names::{Described, check_view, describe_view};
 pub use print::{Parentheses, print_view};
 pub(super) use write::WriteTarget;

@@ -14,7 +14,7 @@ use crate::view::{CatalogView, Relation, TableRef};
 use catalog::view::{NamedType, Source, SourceColumn};
 use datum::TypeId;
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 #[derive(Default)]
 pub(super) struct Notes {
@@ -23,6 +23,7 @@ pub(super) struct Notes {
     columns: HashMap<usize, (usize, usize)>,
     types: RefCell<Vec<NamedType>>,
     literals: Vec<(TypeId, String)>,
+    extensions: RefCell<BTreeSet<String>>,
 }
 
 /// The query of a new view.
@@ -32,6 +33,7 @@ pub struct Described {
     pub types: Vec<NamedType>,
     /// The dates and times that the session must give their meaning.
     pub literals: Vec<(TypeId, String)>,
+    pub extensions: Vec<String>,
 }
 
 /// Binds the query of a new view, and notes what its names mean.
@@ -42,8 +44,9 @@ pub fn describe_view(query: &Query, catalog: &dyn CatalogView) -> Result<Describ
     let mut binder = Binder::new(catalog, Vec::new());
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
     let columns = binder.query(query)?.columns;
-    let Notes { sources, types, literals, .. } = binder.views.notes.unwrap_or_default();
-    Ok(Described { columns, sources, types: types.into_inner(), literals })
+    let Notes { sources, types, literals, extensions, .. } = binder.views.notes.unwrap_or_default();
+    let extensions = extensions.into_inner().into_iter().collect();
+    Ok(Described { columns, sources, types: types.into_inner(), literals, extensions })
 }
 
 /// Binds the stored query of a view.
@@ -99,6 +102,12 @@ impl Views {
             (NamedType { oid: id.0, qualifier, name: name.name.clone() }, notes.types.borrow_mut());
         if !types.contains(&named) {
             types.push(named);
+        }
+    }
+
+    pub fn note_extension(&self, name: &str) {
+        if let Some(notes) = &self.notes {
+            notes.extensions.borrow_mut().insert(name.to_owned());
         }
     }
 

@@ -87,7 +87,8 @@ pub fn check_concurrent_refresh(edit: &Editor<'_>, view: &TableDescriptor, with_
         let text = "CONCURRENTLY and WITH NO DATA options cannot be used together";
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, text));
     }
-    if view.indexes.iter().any(|index| index.unique && index.is_public()) {
+    let mut whole = view.indexes.iter().filter(|index| index.is_public() && index.predicate.is_none());
+    if whole.any(|index| index.unique && index.columns.iter().all(|key| key.expression.is_none())) {
         return Ok(());
     }
     let schema = edit.snapshot().schema_name(view.schema_id).unwrap_or_default();

@@ -19,7 +19,8 @@ use tables::snapshot::Entry;
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::Views)?;
-    let Described { columns, mut sources, types, literals } = describe_view(&create.query, &edit.catalog)?;
+    let Described { columns, mut sources, types, literals, extensions } =
+        describe_view(&create.query, &edit.catalog)?;
     let columns = columns_of(create, &columns)?;
     let sql = with_oids(edit, &create.sql, &mut sources)?;
     let definition = ViewDefinition {
@@ -34,6 +35,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
             .into_iter()
             .map(|(ty, written)| settle(edit, ty, written))
             .collect::<SqlResult<_>>()?,
+        extensions,
     };
     let named: BTreeSet<u32> = definition.relation_ids().collect();
 

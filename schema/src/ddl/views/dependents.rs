@@ -23,6 +23,7 @@ pub enum Going<'a> {
     PrimaryKey {
         table: u32,
     },
+    Extension(&'a str),
 }
 
 /// A view, and the object that it needs as messages name it.
@@ -110,6 +111,14 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
                 described(edit, table)
             );
             let found = those(table, &what, &|view| view.needs_primary_key_of(table));
+            (Some(what), found)
+        }
+        Going::Extension(name) => {
+            let what = format!("extension {name}");
+            let views = edit.snapshot().views(edit.session.database_id);
+            let callers =
+                views.filter(|(_, view)| holds(view, |view| view.extensions.iter().any(|e| e == name)));
+            let found: Vec<Dependent> = callers.map(|(id, _)| (id, what.clone())).collect();
             (Some(what), found)
         }
     })

@@ -2,6 +2,7 @@
 
 use super::Printer;
 use super::text::Text;
+use crate::bind::json::makes_rows;
 use crate::error::Result;
 use crate::parse::ast::{Bound, Call, Expr, ExprKind, OrderItem, Over, WindowSpec};
 use crate::plan::{FrameExclude, FrameUnits};
@@ -47,7 +48,11 @@ impl Printer<'_> {
             let name = written.name.as_ref().map(|name| format!("{} => ", quote_ident(name)));
             list.push(format!("{variadic}{}{}", name.unwrap_or_default(), arg.sql));
         }
-        let schema = if call.name[0] == "information_schema" { "information_schema." } else { "" };
+        let schema = match self.binder.qualifier_of_function(name) {
+            Some(home) => quote_ident(&home) + ".",
+            None if call.name[0] == "information_schema" => "information_schema.".to_owned(),
+            None => String::new(),
+        };
         let distinct = if call.distinct { "DISTINCT " } else { "" };
         let list = if call.star { "*".to_owned() } else { list.join(", ") };
         let order = self.order(" ORDER BY ", &call.order_by)?;
@@ -70,6 +75,11 @@ impl Printer<'_> {
 
     /// Empty where the binder's arguments are not those that were written.
     fn argument_types(&mut self, e: &Expr, call: &Call) -> Result<Vec<TypeId>> {
+        // Such a call may not bind without its column definition list.
+        if call.name.last().is_some_and(|name| makes_rows(name)) {
+            return Ok(Vec::new());
+        }
+
         let bound = self.binder.expr(e)?;
         let args = match &bound {
             Scalar::Call { function, args, spread: false, .. }

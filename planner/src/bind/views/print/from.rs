@@ -8,6 +8,7 @@ use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
 use crate::bind::from::rename;
 use crate::bind::scope::{Scope, ScopeColumn, ScopeTable};
+use crate::bind::whole_row::stands_for_value;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{Expr, ExprKind, FunctionItem, JoinConstraint, JoinType, TableExpr};
 use crate::parse::ddl::ObjectName;
@@ -46,6 +47,14 @@ fn oid(relation: &Relation) -> u32 {
 /// Whether it has a descriptor, which says what its columns are called now.
 fn is_stored(table: &ScopeTable) -> bool {
     table.columns.iter().any(|column| column.column.source.is_some_and(|(id, _)| id == table.oid))
+}
+
+/// Whether it is one function whose column definition list can stand in the alias. Any other list needs ROWS FROM.
+fn defines_in_alias(item: &TableExpr) -> bool {
+    let TableExpr::Function { calls, ordinality: false, alias, .. } = item else { return false };
+    let [only] = &calls[..] else { return false };
+    let renamed = alias.iter().flat_map(|alias| &alias.columns);
+    !only.column_types.is_empty() && renamed.zip(&only.column_types).all(|(new, (own, _))| new == own)
 }
 
 impl Printer<'_> {
@@ -131,7 +140,7 @@ impl Printer<'_> {
             TableExpr::Function { calls, ordinality, lateral, alias, .. } => {
                 let (lateral, ordinality) =
                     (lateral.then_some("LATERAL "), ordinality.then_some(" WITH ORDINALITY"));
-                let calls = self.functions(calls, left)?;
+                let calls = self.functions(item, calls, left)?;
                 (
                     format!("{}{calls}{}", lateral.unwrap_or_default(), ordinality.unwrap_or_default()),
                     None,
@@ -146,7 +155,7 @@ impl Printer<'_> {
         let (columns, is_renamed) = self.label_columns(&scope.tables[0], &label);
         let is_aliased = alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
         let list = match item {
-            TableExpr::Function { calls, .. } if calls.len() == 1 && !calls[0].column_types.is_empty() => {
+            TableExpr::Function { calls, .. } if defines_in_alias(item) => {
                 self.column_definitions(&calls[0])?
             }
             TableExpr::Function { .. } => format!("({})", names(&columns)),
@@ -162,7 +171,9 @@ impl Printer<'_> {
     fn label_columns(&mut self, table: &ScopeTable, label: &str) -> (Vec<String>, bool) {
         let stored = is_stored(table).then(|| self.binder.view.table_by_id(table.oid)).flatten();
         let (mut columns, mut is_renamed) = (Vec::new(), false);
-        for ScopeColumn { column, .. } in table.columns.iter().filter(|column| column.expr.is_none()) {
+        for ScopeColumn { column, .. } in
+            table.columns.iter().filter(|c| c.expr.is_none() && !stands_for_value(c))
+        {
             let own =
                 stored.as_ref().zip(column.source).and_then(|(table, (_, id))| table.descriptor.column(id));
             let wanted = own.map_or(&*column.name, |own| own.name.as_str());
@@ -174,7 +185,8 @@ impl Printer<'_> {
         (columns, is_renamed)
     }
 
-    fn functions(&mut self, calls: &[FunctionItem], left: &Scope) -> Result<String> {
+    fn functions(&mut self, item: &TableExpr, calls: &[FunctionItem], left: &Scope) -> Result<String> {
+        let is_bare = defines_in_alias(item) || matches!(calls, [only] if only.column_types.is_empty());
         self.binder.scopes.push(left.clone());
         self.binder
             .selects
@@ -191,14 +203,14 @@ impl Printer<'_> {
                 }
                 _ => self.expr(&call.expr)?.sql,
             };
-            if calls.len() > 1 && !call.column_types.is_empty() {
+            if !is_bare && !call.column_types.is_empty() {
                 sql += &format!(" AS {}", self.column_definitions(call)?);
             }
             printed.push(sql);
         }
         self.binder.selects.pop();
         self.binder.scopes.pop();
-        Ok(if printed.len() == 1 { printed.remove(0) } else { format!("ROWS FROM({})", printed.join(", ")) })
+        Ok(if is_bare { printed.remove(0) } else { format!("ROWS FROM({})", printed.join(", ")) })
     }
 
     fn column_definitions(&self, call: &FunctionItem) -> Result<String> {

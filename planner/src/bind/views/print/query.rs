@@ -7,7 +7,9 @@ use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
 use crate::bind::query::{Target, named_target, output_scope};
 use crate::error::{PlanError, Result};
-use crate::parse::ast::{Distinct, Expr, ExprKind, GroupItem, Query, Select, SetExpr, SetOperator, With};
+use crate::parse::ast::{
+    Distinct, Expr, ExprKind, GroupItem, Query, Select, SelectItem, SetExpr, SetOperator, With,
+};
 use crate::scalar::Scalar;
 use datum::functions::string_any::quote_ident;
 use datum::{SqlType, TypeId};
@@ -200,8 +202,9 @@ impl Printer<'_> {
         let (named_windows, scope) = (select.windows.clone(), self.binder.scopes.len() - 1);
         self.binder.selects.push(SelectState { named_windows, scope, ..SelectState::default() });
 
+        let listed = self.with_fields(&select.items)?;
         let mut targets = Targets::default();
-        for item in &select.items {
+        for item in &listed {
             targets.bound.extend(self.binder.targets(std::slice::from_ref(item), false)?);
             let written = Some(&item.expr).filter(|e| !matches!(e.kind, ExprKind::Star(_)));
             targets.written.resize(targets.bound.len(), written);
@@ -225,6 +228,29 @@ impl Printer<'_> {
         self.binder.selects.pop();
         self.binder.scopes.pop();
         Ok(sql)
+    }
+
+    /// A select list with an item for each field of `(record).*`.
+    fn with_fields(&mut self, items: &[SelectItem]) -> Result<Vec<SelectItem>> {
+        let mut listed = Vec::new();
+        for item in items {
+            let at = item.expr.at;
+            let (record, fields) = match (&item.expr.kind, self.binder.expanded(&item.expr)?) {
+                (ExprKind::Field { expr, .. }, Some(fields)) => (expr.clone(), fields),
+                (ExprKind::Star(parts), Some(fields)) => {
+                    (Box::new(Expr::new(at, ExprKind::Column(parts.clone()))), fields)
+                }
+                _ => {
+                    listed.push(item.clone());
+                    continue;
+                }
+            };
+            for (name, _) in fields {
+                let field = ExprKind::Field { expr: record.clone(), name: name.clone() };
+                listed.push(SelectItem { expr: Expr::new(at, field), alias: Some(name) });
+            }
+        }
+        Ok(listed)
     }
 
     fn select_list(&mut self, targets: &Targets<'_>, output: Output<'_>) -> Result<String> {
