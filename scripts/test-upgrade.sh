@@ -109,10 +109,27 @@ gated=()
   "comment on index parents_pkey is 'by number'"
   "grant reader to keeper with admin option"
 )
+gated+=(
+  "create table spread (id int primary key using hash with (bucket_count = 2))"
+  "create table inside (id int primary key) interleave in parents"
+  "select create_distributed_table('tenants', 'id')"
+  "create table notes (doc jsonb)"
+  "create table drafts (doc json check (doc ->> 'title' <> ''))"
+  "create index on parents (lower(name))"
+  "create index on parents (size) where size > 0"
+  "create table seats (place int unique deferrable)"
+  "create view names as select name from parents"
+  "select pg_advisory_xact_lock(1)"
+  "begin; lock table parents in share mode; commit"
+  "create extension pgcrypto"
+  "alter default privileges grant select on tables to reader"
+  "alter role keeper set default_transaction_isolation = 'read committed'"
+)
 
 start "$old"
 on router "create role reader; create role keeper; create table parents (id int primary key, name text, size int);
-  create table accounts (id int primary key, balance int); create table transfers (id bigserial primary key)"
+  create table accounts (id int primary key, balance int); create table transfers (id bigserial primary key);
+  create table tenants (id int primary key)"
 on router "insert into parents values (1, 'one', 1); insert into accounts select generate_series(0, 19), 100"
 "$new" workload ledger --url "$(url cell2)" --clients 2 --seconds 3600 >"$work/ledger.log" 2>&1 &
 ledger=$!
