@@ -63,10 +63,13 @@ pub fn uses(table: &TableDescriptor) -> impl Iterator<Item = (&ColumnDescriptor,
     table.columns.iter().filter_map(|c| Some((c, used_by(c)?)))
 }
 impl Plan {
-    /// Whether a policy says where the rows of one of its scans may go.
+    /// Whether a policy says where the rows of one of its scans or steps may go.
     pub fn reads_by_residency_policy(&self) -> bool {
         let held = self.slots.iter().map(|slot| &slot.rel).chain(self.ctes.iter().map(|cte| &cte.rel));
+        // ON CONFLICT DO UPDATE returns stored rows without a scan.
+        let mut written = self.steps.kinds().filter_map(|kind| kind.written_table());
         held.chain(self.parts().filter_map(|kind| kind.source())).any(reads_by_residency_policy)
+            || written.any(|table| has_residency_policy(&table.descriptor))
     }
 }
 
@@ -74,7 +77,10 @@ pub(crate) fn reads_by_residency_policy(rel: &Rel) -> bool {
     let RelKind::Scan(scan) = &rel.kind else {
         return rel.inputs().into_iter().any(reads_by_residency_policy);
     };
-    let table = &scan.table.descriptor;
+    has_residency_policy(&scan.table.descriptor)
+}
+
+fn has_residency_policy(table: &TableDescriptor) -> bool {
     module_ids(table).next().is_some() && uses(table).any(|(_, used)| used.purpose == Purpose::Region)
 }
 

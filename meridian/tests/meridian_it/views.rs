@@ -37,6 +37,8 @@ async fn views_hold_beside_other_sessions() {
     a_new_view_and_a_drop_take_turns(Scene::new(&demo, "races").await).await;
     savepoints_and_plans_follow_a_replaced_view(Scene::new(&demo, "plans").await).await;
     a_view_reads_with_the_rights_of_its_owner(Scene::new(&demo, "rights").await).await;
+    the_past_shows_no_wider_view(Scene::new(&demo, "narrowed").await).await;
+    a_merge_without_actions_locks_no_row(Scene::new(&demo, "idle_merges").await).await;
     a_temporary_view_is_its_sessions_own(Scene::new(&demo, "temporaries").await).await;
     a_refresh_keeps_out_only_another_refresh(Scene::new(&demo, "refreshes").await).await;
     a_refresh_runs_as_the_owner(Scene::new(&demo, "owners").await).await;
@@ -176,6 +178,30 @@ async fn a_view_reads_with_the_rights_of_its_owner(s: Scene) {
     refused(&s.two, "update own set secret = secret", "42501", "permission denied for view own").await;
     run(&s.one, "revoke select on t from maker").await;
     refused(&s.two, "select * from safe", "42501", "permission denied for table t").await;
+}
+
+async fn the_past_shows_no_wider_view(s: Scene) {
+    run(
+        &s.one,
+        "create role latecomer; create view v as select * from t; create view same as select id from t",
+    )
+    .await;
+    let before = rows(&s.one, "select clock_timestamp()").await;
+    run(&s.one, "create or replace view v as select * from t where id = 1").await;
+    run(&s.one, "grant select on v, same to latecomer").await;
+
+    let count = |view: &str| format!("select count(*) from {view} as of system time '{before}'");
+    assert_eq!(rows(&s.one, &count("v")).await, "2");
+    run(&s.one, "set role latecomer").await;
+    assert_eq!(rows(&s.one, &count("same")).await, "2");
+    refused(&s.one, &count("v"), "42501", "permission denied for view v").await;
+}
+
+async fn a_merge_without_actions_locks_no_row(s: Scene) {
+    run(&s.one, "begin").await;
+    run(&s.one, "merge into t using (values (1)) s (id) on t.id = s.id when matched then do nothing").await;
+    assert_eq!(rows(&s.two, "select id from t order by id for update nowait").await, "1\n2");
+    run(&s.one, "commit").await;
 }
 
 async fn a_temporary_view_is_its_sessions_own(s: Scene) {

@@ -61,7 +61,7 @@ impl Binder<'_> {
 
         let last = match actions.pop() {
             Some(last) => last,
-            // No pair has this number, but the join still runs and locks its rows.
+            // No pair has this number, but the join still runs.
             None => {
                 self.need(AccessObject::Table(matches.table.id), privilege::SELECT);
                 delete(self.pairs_of(cte, s.clauses.len())?, &matches)
@@ -89,7 +89,13 @@ impl Binder<'_> {
         let kind = if inserts { JoinKind::Left } else { JoinKind::Inner };
 
         let alias = s.alias.as_ref().unwrap_or(&s.table.name);
-        let (target, mut both) = self.target_scan(&table, alias, &columns, strength);
+        let (mut target, mut both) = self.target_scan(&table, alias, &columns, strength);
+        // Without an action the statement needs only SELECT, which is no right to lock rows.
+        if let RelKind::Scan(scan) = &mut target.kind
+            && !has(|action| !matches!(action, MergeAction::Nothing))
+        {
+            scan.lock = None;
+        }
         let (rows, source) = self.table_list(std::slice::from_ref(&s.source))?;
         both.check_aliases(&source, s.at)?;
         both.merge(source.clone());

@@ -1,7 +1,8 @@
 //! The rights by which the past is read: those of the present.
 
-use crate::snapshot::{CatalogSnapshot, Object};
+use crate::snapshot::{CatalogSnapshot, Entry, Object};
 use catalog::rights::Acl;
+use catalog::view::ViewDefinition;
 use catalog::{Descriptor, DescriptorKind};
 
 impl CatalogSnapshot {
@@ -29,8 +30,12 @@ impl CatalogSnapshot {
     }
 
     /// Leaves tables and sequences that are gone to their owners. The catalog does not keep what was revoked before the drop.
+    ///
+    /// A view that has been redefined counts as gone: its present grants were given for its present query and options.
     pub fn close_dropped(&mut self, present: &CatalogSnapshot) {
-        let gone = self.all_loaded().filter(|e| e.schema_id().is_some() && present.entry(e.id).is_none());
+        let is_gone =
+            |old: &Entry| present.entry(old.id).is_none_or(|now| plain_view(now) != plain_view(old));
+        let gone = self.all_loaded().filter(|e| e.schema_id().is_some() && is_gone(e));
         let owners: Vec<_> = gone.filter_map(|e| Some((e.id, self.guarded(e.id)?.owner))).collect();
         for (id, owner) in owners {
             self.set_acl(id, Acl::initial(owner, 0));
@@ -41,5 +46,12 @@ impl CatalogSnapshot {
         if let Some((version, kind)) = self.entry(id).and_then(|e| Some((e.version, e.with_acl(acl)?))) {
             self.put(Descriptor { version, ..Descriptor::new(id, kind) });
         }
+    }
+}
+
+fn plain_view(entry: &Entry) -> Option<&ViewDefinition> {
+    match &entry.object {
+        Object::Table(table) if table.is_plain_view() => table.view.as_deref(),
+        _ => None,
     }
 }
