@@ -63,7 +63,7 @@ impl Operator {
 
         Ok(Operator {
             title: title(members),
-            details: listed.map(|(name, value)| detail(name, value)).collect(),
+            details: listed.flat_map(|(name, value)| details(name, value)).collect(),
             figures: figures(members),
             computed_by: members.get("Computed By").map(text).unwrap_or_default(),
             crosses: members.get("Crosses").map(text),
@@ -80,10 +80,13 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// The JSON has no units.
-fn detail(name: &str, value: &Value) -> String {
+/// One text for a property, but one for each cell. The JSON has no units.
+fn details(name: &str, value: &Value) -> Vec<String> {
+    if let Some(cells) = value.as_array().filter(|_| name == "In Cells") {
+        return cells.iter().map(text).collect();
+    }
     let unit = if value.is_number() && name.ends_with(" Usage") { " kB" } else { "" };
-    format!("{name}: {}{unit}", text(value))
+    vec![format!("{name}: {}{unit}", text(value))]
 }
 
 fn title(members: &Map<String, Value>) -> String {
@@ -124,6 +127,12 @@ mod tests {
 
     fn refusal(text: &str) -> String {
         Operator::of_document(text).err().expect("a refusal").to_string()
+    }
+
+    #[test]
+    fn each_cell_has_a_text_of_its_own_and_sizes_have_a_unit() {
+        let plan = r#"[{"Plan": {"Node Type": "Sort", "Disk Usage": 8, "In Cells": ["a", "b"]}}]"#;
+        assert_eq!(Operator::of_document(plan).unwrap().details, ["Disk Usage: 8 kB", "a", "b"]);
     }
 
     #[test]
