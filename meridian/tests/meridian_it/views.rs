@@ -51,6 +51,7 @@ async fn views_hold_beside_other_sessions() {
     a_whole_row_gains_the_new_columns_of_its_table(Scene::new(&demo, "whole_rows").await).await;
     a_schema_is_made_with_its_views(Scene::new(&demo, "elements").await).await;
     a_materialized_view_takes_computed_indexes(Scene::new(&demo, "indexes").await).await;
+    a_block_refreshes_a_view_that_it_has_altered(Scene::new(&demo, "altered_refresh").await).await;
     a_materialized_view_copies_no_restricted_row(&demo).await;
 }
 
@@ -109,6 +110,19 @@ async fn a_materialized_view_takes_computed_indexes(s: Scene) {
 
     run(&s.one, "update t set v = 10").await;
     refused(&s.one, "refresh materialized view m", "23505", "unique").await;
+}
+
+async fn a_block_refreshes_a_view_that_it_has_altered(s: Scene) {
+    run(&s.one, "create materialized view m as select id, v from t").await;
+    run(&s.one, "insert into t values (3, 30)").await;
+    run(&s.one, "begin; create unique index on m (id)").await;
+    run(&s.one, "refresh materialized view concurrently m").await;
+    run(&s.one, "commit").await;
+    assert_eq!(rows(&s.two, "select v from m where id = 3").await, "30");
+
+    run(&s.one, "begin; alter materialized view m rename column v to w").await;
+    run(&s.one, "refresh materialized view m with no data").await;
+    run(&s.one, "commit").await;
 }
 
 async fn a_new_view_and_a_drop_take_turns(s: Scene) {

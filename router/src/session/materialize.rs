@@ -12,6 +12,7 @@ use planner::parse::Statement;
 use planner::parse::ast::{Refill, StatementKind};
 use planner::parse::ddl::Ddl;
 use planner::parse::view::ViewStatement;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult};
@@ -50,19 +51,28 @@ impl Session {
         statement: &ViewStatement,
         bound: &Bound,
     ) -> SqlResult<String> {
-        // As for CREATE TABLE AS, altered tables are held first.
+        let refreshed = match statement {
+            ViewStatement::Refresh { name, .. } => catalog.find_relation(name)?.map(|(_, id)| id),
+            _ => None,
+        };
         let reading = match statement {
             ViewStatement::Create(view) => Some(StatementKind::Query(Box::new(view.query.clone()))),
-            ViewStatement::Refresh { name, with_data: true, .. } => {
-                catalog.find_relation(name)?.map(|(_, id)| StatementKind::Refill(id, Refill::Load))
+            ViewStatement::Refresh { with_data: true, .. } => {
+                refreshed.map(|id| StatementKind::Refill(id, Refill::Load))
             }
             _ => None,
         };
-        // The statement itself says what is wrong with it.
-        if let Some(reading) = reading.filter(|_| self.txn.schema.has_changes())
-            && let Ok(plan) = planning::plan(&inner(bound, reading), &[], &**catalog)
-        {
-            Box::pin(self.hold_altered(&plan, &catalog.snapshot)).await?;
+
+        // As for CREATE TABLE AS, altered tables are held first. A refresh also reads the view's own rows, to delete them.
+        if self.txn.schema.has_changes() {
+            let mut read: BTreeSet<u32> = refreshed.into_iter().collect();
+            // The statement itself says what is wrong with it.
+            if let Some(reading) = reading
+                && let Ok(plan) = planning::plan(&inner(bound, reading), &[], &**catalog)
+            {
+                read.extend(plan.versions.iter().map(|(id, _)| *id));
+            }
+            Box::pin(self.hold_altered_among(read.into_iter().collect(), &catalog.snapshot)).await?;
         }
 
         let before = self.mark_steps();
