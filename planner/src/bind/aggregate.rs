@@ -4,7 +4,7 @@
 use super::call::no_function;
 use super::resolve::{Overload, choose_overload};
 use super::same::{same, same_window};
-use super::{Binder, error, json};
+use super::{Binder, error, json, reg_names};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Bound, Call, Expr, ExprKind, OrderItem, Over, WindowSpec};
 use crate::plan::{
@@ -202,7 +202,7 @@ impl Binder<'_> {
             .zip(&exprs)
             .map(|((a, ty), e)| self.coerce(a, ty.plain(), CastContext::Implicit, e.at))
             .collect::<Result<Vec<_>>>()?;
-        json::spell_names(name, &mut args);
+        reg_names::for_function(name, &mut args);
         Ok((all[i], args, s.result.plain()))
     }
     pub(super) fn grouping(&mut self, args: &[Expr], at: usize) -> Result<Scalar> {

@@ -125,7 +125,7 @@ impl Binder<'_> {
                     .enumerate()
                     .map(|(i, (a, ty))| self.coerce(a, ty.plain(), CastContext::Implicit, arg_at(i)))
                     .collect::<Result<Vec<_>>>()?;
-                super::json::spell_names(name, &mut args);
+                super::reg_names::for_function(name, &mut args);
                 let ty = signature.result.plain();
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);

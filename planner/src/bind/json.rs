@@ -32,26 +32,6 @@ fn written_arguments(name: &str) -> usize {
     1 + usize::from(name.contains("populate"))
 }
 
-/// Lets a function that makes JSON see the names of reg* values: by itself such a value is only a number.
-pub(super) fn spell_names(function: &str, args: &mut [Scalar]) {
-    fn spell(value: &mut Scalar) {
-        let ty = value.ty().id;
-        let text = match value {
-            Scalar::Row(fields) | Scalar::WholeRow { fields, .. } => {
-                return fields.iter_mut().for_each(spell);
-            }
-            _ if ty.is_reg() => TypeId::TEXT,
-            _ if ty.element().is_some_and(TypeId::is_reg) => TypeId::TEXT_ARRAY,
-            _ => return,
-        };
-        *value = Scalar::CastViaText { arg: Box::new(value.clone()), ty: text.plain() };
-    }
-
-    if function.contains("json") && !makes_rows(function) {
-        args.iter_mut().for_each(spell);
-    }
-}
-
 pub(super) fn no_slices(at: usize) -> PlanError {
     PlanError::new(PlanErrorKind::DatatypeMismatch("jsonb subscript does not support slices".into())).at(at)
 }

@@ -18,6 +18,7 @@ mod group;
 mod hypothetical;
 pub mod index;
 mod json;
+mod reg_names;
 mod merge;
 mod query;
 mod recursive;

@@ -636,6 +636,7 @@ impl Binder<'_> {
         for ((arg, ty), at) in left.into_iter().chain([right]).zip(&signature.args).zip(ats) {
             args.push(self.coerce(arg, ty.plain(), CastContext::Implicit, at)?);
         }
+        super::reg_names::for_operator(operator, &mut args);
         Ok(Scalar::Operator { operator, args, ty: signature.result.plain() })
     }
     /// The operator `name` of one type with itself, and the type its operands must be cast to (varchar compares as text).

@@ -11,4 +11,5 @@ SELECT attname, seq FROM (SELECT attname, attnum, (information_schema._pg_expand
 SELECT (information_schema._pg_expandarray(ARRAY[1])).missing;
 SELECT catcode, barelabel, catdesc, baredesc, count(*), min(word) FROM pg_get_keywords() GROUP BY 1, 2, 3, 4;
 DELETE FROM public.orm WHERE public.orm.id = 1 RETURNING public.orm.id;
+SELECT 'a' || 'orm'::regclass || 'b', concat('orm'::regclass, 23::regtype), format('%s', 'orm'::regclass), quote_literal('orm'::regclass), array_to_string(ARRAY[23::regtype] || 25::regtype, ',');
 DROP TABLE orm;
