@@ -282,3 +282,16 @@ async fn a_distributed_table_takes_computed_and_deferrable_indexes() {
     assert_eq!(rows(&client, search).await, "3");
     assert_checks_clean(&client).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_predicate_prints_as_postgresql_would_print_it_after_a_restore() {
+    let demo = Demo::start();
+    let client = connect(&demo.url).await.expect("a connection");
+    run(&client, TABLE).await;
+    run(&client, "create index nested on t (id) where ((live and n = 1) and id = 2) and (n = 3 and live)")
+        .await;
+
+    let printed =
+        rows(&client, "select pg_get_expr(indpred, indrelid) from pg_index where indpred is not null").await;
+    assert_eq!(printed, "(live AND (n = 1) AND (id = 2) AND ((n = 3) AND live))");
+}

@@ -53,8 +53,15 @@ impl Printer<'_> {
 
     fn bare(&self, expr: &Scalar) -> Option<String> {
         let operand = |arg: &Scalar| self.operand(arg, expr);
-        let joined =
-            |args: &[Scalar], word| Some(args.iter().map(operand).collect::<Option<Vec<_>>>()?.join(word));
+        // As in PostgreSQL, `(a AND b) AND c` is one list.
+        let joined = |args: &[Scalar], word| {
+            let (first, others) = args.split_first()?;
+            let is_alike = std::mem::discriminant(first) == std::mem::discriminant(expr);
+            let first = if is_alike { self.bare(first) } else { operand(first) };
+            Some(
+                [first].into_iter().chain(others.iter().map(operand)).collect::<Option<Vec<_>>>()?.join(word),
+            )
+        };
         let not = |negated: &bool| if *negated { "NOT " } else { "" };
         let quantifier = |all: &bool| if *all { "ALL" } else { "ANY" };
 
