@@ -46,7 +46,7 @@ test-upgrade: bin/meridian ## rolls three cells and a router from each earlier r
 	@scripts/test-upgrade.sh 3df7efb
 	@scripts/test-upgrade.sh 0e34cb8
 
-test-apps: bin/meridian ## five real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
+test-apps: bin/meridian ## eight real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)
 
 e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 7" for some of them
