@@ -3,7 +3,8 @@ set search_path = '';
 \pset null '(null)'
 \set schemas '(select oid from pg_namespace where nspname !~ ''^(pg_|information_schema$|meridian_catalog$)'')'
 
-select 'schema', nspname, nspowner::regrole, nspacl from pg_namespace where oid in :schemas;
+-- A schema `public` that was made anew has no list of privileges, and its restored copy has the default one spelled out.
+select 'schema', nspname, nspowner::regrole, coalesce(nspacl, acldefault('n', nspowner)) from pg_namespace where oid in :schemas;
 
 select 'relation', oid::regclass, relkind, relowner::regrole, relacl, obj_description(oid, 'pg_class')
 from pg_class where relnamespace in :schemas;
