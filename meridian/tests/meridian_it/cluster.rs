@@ -135,9 +135,10 @@ impl Cluster {
                 }
             }
         };
-        tokio::time::timeout(START, connected)
-            .await
-            .unwrap_or_else(|_| panic!("{region} does not serve {database}"))
+        tokio::time::timeout(START, connected).await.unwrap_or_else(|_| {
+            let log = std::fs::read_to_string(self.dir.join("logs").join(&cell.name)).unwrap_or_default();
+            panic!("{region} does not serve {database}; the log of {}:\n{log}", cell.name)
+        })
     }
     /// Where each cell shows its metrics.
     pub fn http(&self) -> impl Iterator<Item = String> {
