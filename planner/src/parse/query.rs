@@ -48,16 +48,7 @@ impl Parser<'_> {
     }
     pub fn query_after_with(&mut self, with: Option<With>, at: usize) -> Result<Query> {
         let body = self.set_expr(0)?;
-        let mut q = Query {
-            with,
-            body,
-            order_by: vec![],
-            limit: None,
-            offset: None,
-            with_ties: false,
-            locks: vec![],
-            at,
-        };
+        let mut q = Query { with, ..Query::of(body, at) };
         if self.eat_all(&["order", "by"]) {
             q.order_by = self.order_items()?;
         }

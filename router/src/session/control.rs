@@ -210,26 +210,14 @@ impl Session {
                 if mode.autocommit {
                     self.commit().await?;
                 }
-                Ok(Some(self.rows(
-                    wire,
-                    &compiled.fields,
-                    bound,
-                    mode,
-                    &rows,
-                    &format!("SELECT {}", rows.len()),
-                )))
+                let tag = format!("SELECT {}", rows.len());
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)))
             }
             Command::Citus(call) => {
                 let rows =
                     Box::pin(self.call_citus(wire, call, (bound, &compiled.plan.parameters), mode)).await?;
-                Ok(Some(self.rows(
-                    wire,
-                    &compiled.fields,
-                    bound,
-                    mode,
-                    &rows,
-                    &format!("SELECT {}", rows.len()),
-                )))
+                let tag = format!("SELECT {}", rows.len());
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)))
             }
             Command::Prepare { name, types, statement, .. } => {
                 if self.prepared.contains_key(name) {
