@@ -66,6 +66,22 @@ pub enum Feature {
     Extensions,
     DefaultPrivileges,
 
+    CompositeTypes,
+
+    RangeTypes,
+
+    TimeAndBitTypes,
+
+    Collations,
+
+    RowSecurity,
+
+    Partitions,
+
+    PreparedTransactions,
+
+    ReplicatedLocks,
+
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
 }
@@ -103,6 +119,14 @@ impl Feature {
             Feature::TableLocks => (ClusterVersion::V0_6, "this mode of LOCK TABLE"),
             Feature::Extensions => (ClusterVersion::V0_6, "this extension"),
             Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
+            Feature::CompositeTypes => (ClusterVersion::V0_6, "domains and composite types"),
+            Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
+            Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type"),
+            Feature::Collations => (ClusterVersion::V0_6, "collations"),
+            Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
+            Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
+            Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
+            Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
         }
     }
