@@ -3,6 +3,7 @@
 //! The expected answers are PostgreSQL's own (`tests/sql/generate.py` wrote them); what still differs stands in
 //! `tests/sql/differences.md`, not here. Files without a source beside them are about what PostgreSQL does not have, and written by
 //! hand. There `connection shop@us-east` speaks with the database shop by the router in us-east, until another one is named.
+//! `SLT=joins,views` runs only these files.
 
 mod advisory_locks;
 mod applications;
@@ -132,6 +133,9 @@ async fn statements_answer_as_written_down() {
         .map(|entry| entry.expect("an entry").path())
         .filter(|path| path.extension().is_some_and(|e| e == "slt"))
         .collect();
+    if let Ok(only) = std::env::var("SLT") {
+        files.retain(|path| only.split(',').any(|name| path.ends_with(format!("{name}.slt"))));
+    }
     files.sort();
     assert!(!files.is_empty(), "no .slt file was found");
     let prefix = std::fs::read(policies::PREFIX).expect("the module in C");

@@ -5,6 +5,7 @@ Usage: generate.py PSQL_ARGUMENT...   (for example -h SOCKET_DIRECTORY -U postgr
 
 A source file holds one statement a line. A query whose text has no ORDER BY is compared with its rows sorted.
 Lines named in differences.md (`- file: statement`) are left out, until the difference is gone.
+SLT=joins,views writes only these files.
 """
 import os, pathlib, re, subprocess, sys
 
@@ -27,6 +28,8 @@ def run(database, sql):
 
 
 for source in sorted((here / "source").glob("*.sql")):
+    if source.stem not in os.environ.get("SLT", source.stem).split(","):
+        continue
     database = "slt_" + source.stem
     run("postgres", f"DROP DATABASE IF EXISTS {database}")
     run("postgres", f"CREATE DATABASE {database}")
