@@ -12,6 +12,7 @@ pub mod extension;
 pub mod scaffold;
 pub mod rewrite;
 pub mod index;
+mod range_types;
 pub mod group;
 mod legacy;
 pub mod names;

@@ -178,6 +178,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     {
         used.push(Feature::Jsonb);
     }
+    if crate::range_types::are_used_by(table) {
+        used.push(Feature::RangeTypes);
+    }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
     }

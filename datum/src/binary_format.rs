@@ -26,6 +26,7 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
         Datum::Text(s) | Datum::Json(s) => out.extend_from_slice(s.as_bytes()),
         Datum::Jsonb(document) => document.send_into(out),
         Datum::JsonPath(path) => path.send_into(out),
+        Datum::Range(value) => crate::range_types::wire::send(out, value),
         Datum::Enum(v) => out.extend_from_slice(v.label().as_bytes()),
         Datum::Bytea(b) => out.extend_from_slice(b),
         Datum::Interval(i) => {
@@ -170,9 +171,9 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         _ => match id.element() {
             Some(element) => receive_array(id, SqlType::new(element, ty.typmod), body, ctx)?,
             None => {
-                return Err(DatumError::FeatureNotSupported(format!(
-                    "no binary input function available for type {id}"
-                )));
+                let lacking = || format!("no binary input function available for type {id}");
+                let kind = id.range_type().ok_or_else(|| DatumError::FeatureNotSupported(lacking()))?;
+                crate::range_types::wire::receive(kind, id, body, ctx)?
             }
         },
     })

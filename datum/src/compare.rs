@@ -36,6 +36,7 @@ pub fn compare(ty: TypeId, a: &Datum, b: &Datum) -> Ordering {
         (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
         (Datum::Jsonb(a), Datum::Jsonb(b)) => crate::jsonb::compare::compare(a.root(), b.root()),
         (Datum::JsonPath(a), Datum::JsonPath(b)) => a.source().cmp(b.source()),
+        (Datum::Range(a), Datum::Range(b)) => a.compare(b),
         (Datum::Oid(a), Datum::Oid(b)) => a.cmp(b),
         (Datum::Array(a), Datum::Array(b)) => compare_arrays(a, b),
         (Datum::Record(a), Datum::Record(b)) => {
@@ -114,6 +115,7 @@ fn kind(d: &Datum) -> u8 {
         Datum::Void => 15,
         Datum::Null => 16,
         Datum::Json(_) => 17,
+        Datum::Range(_) => 41,
         Datum::Jsonb(_) => 22,
         Datum::JsonPath(_) => 23,
         Datum::Enum(_) => 18,

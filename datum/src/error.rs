@@ -19,6 +19,15 @@ pub enum DatumError {
     /// 22P02
     #[error("invalid cidr value: \"{0}\"")]
     CidrWithHostBits(String),
+    /// 22P02; `what` is "range" or "multirange".
+    #[error("malformed {what} literal: \"{text}\"")]
+    MalformedRangeText { what: &'static str, text: String, detail: &'static str },
+    /// 22000: there is no such range value.
+    #[error("{0}")]
+    InvalidRangeValue(&'static str),
+    /// 42601
+    #[error("invalid range bound flags")]
+    InvalidRangeFlags,
     /// About JSON or a path into it; the error names its condition.
     #[error("{0}")]
     Json(Box<crate::json::error::JsonError>),
@@ -193,6 +202,7 @@ impl DatumError {
                 ))
             }
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
+            DatumError::MalformedRangeText { detail, .. } => Some((*detail).to_owned()),
             DatumError::Json(error) => error.detail.clone(),
             _ => None,
         }

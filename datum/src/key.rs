@@ -14,6 +14,7 @@
 //! inet, cidr     network, length of the mask, address (both addresses: 4 or 16, then so many bytes)
 //! macaddr(8)     6 or 8 bytes
 //! jsonb          see `jsonb`
+//! range types    see `range_value`
 //! enum           the member's place, 0x00
 //! array          elements as columns, 0x00, lower bound        record  fields as columns, 0x00
 //! ```
@@ -21,6 +22,9 @@
 //! pins them.
 
 mod jsonb;
+mod range_value;
+
+pub use range_value::encode_lower_bound;
 
 use crate::numeric::Small;
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
@@ -59,7 +63,7 @@ pub fn type_is_lossy(ty: TypeId) -> bool {
         | TypeId::JSONB
         | TypeId::RECORD
         | TypeId::ANYARRAY => true,
-        _ => ty.element().is_some_and(type_is_lossy),
+        _ => ty.element().or_else(|| ty.range_type().map(|kind| kind.subtype)).is_some_and(type_is_lossy),
     }
 }
 
@@ -68,6 +72,9 @@ pub fn datum_is_lossy(ty: TypeId, datum: &Datum) -> bool {
     match datum {
         Datum::Numeric(n) => n.scale() != n.min_scale(),
         Datum::Interval(i) => interval_from_key(i.comparison_value()) != (i.months, i.days, i.micros),
+        Datum::Range(range) => {
+            range.cuts().filter_map(|cut| cut.value()).any(|v| datum_is_lossy(range.kind().subtype, v))
+        }
         Datum::Float4(v) => *v == 0.0 && v.is_sign_negative(),
         Datum::Float8(v) => *v == 0.0 && v.is_sign_negative(),
         Datum::Text(s) => ty == TypeId::BPCHAR && s.ends_with(' '),
@@ -170,6 +177,7 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
         Datum::Json(s) => put_bytes(out, s.as_bytes()),
         Datum::JsonPath(path) => put_bytes(out, path.source().as_bytes()),
         Datum::Jsonb(document) => jsonb::put(out, document),
+        Datum::Range(value) => range_value::put(out, value),
         Datum::Char(c) => out.push(*c),
         Datum::Interval(i) => {
             let v = i.comparison_value() ^ (1 << 79);
@@ -385,7 +393,7 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
                 let lower_bound = i32_(r.array()?);
                 Datum::Array(Arc::new(Array { element, lower_bound, values }))
             }
-            None => return Err(corrupt("type has no key")),
+            None => range_value::read(ty.range_type().ok_or_else(|| corrupt("type has no key"))?, ty, r)?,
         },
     })
 }

@@ -43,6 +43,8 @@ pub static CLASSES: &[OperatorClass] = &[
     default(3125, "numeric_ops", 1988, T::NUMERIC),
     default(1981, "oid_ops", 1989, T::OID),
     default(10_032, "oidvector_ops", 1991, T::OIDVECTOR),
+    default(10_076, "range_ops", 3901, T::ANYRANGE),
+    default(10_080, "multirange_ops", 4199, T::ANYMULTIRANGE),
     default(3126, "text_ops", 1994, T::TEXT),
     default(3127, "timestamptz_ops", 434, T::TIMESTAMPTZ),
     default(3128, "timestamp_ops", 434, T::TIMESTAMP),
@@ -87,7 +89,9 @@ pub static FAMILIES: &[(u32, &str)] = &[
     (2994, "record_ops"),
     (3371, "macaddr8_ops"),
     (3522, "enum_ops"),
+    (3901, "range_ops"),
     (4033, "jsonb_ops"),
+    (4199, "multirange_ops"),
 ];
 
 /// The type whose operators compare values of `ty`.
@@ -95,6 +99,8 @@ fn input_type(ty: T) -> T {
     match ty {
         T::VARCHAR => T::TEXT,
         T::CIDR => T::INET,
+        _ if ty.is_range() => T::ANYRANGE,
+        _ if ty.is_multirange() => T::ANYMULTIRANGE,
         _ if ty.is_reg() => T::OID,
         _ if ty.is_enum() => T::ANYENUM,
         _ if ty.element().is_some() && ty != T::OIDVECTOR => T::ANYARRAY,

@@ -8,6 +8,7 @@ use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;
 use crate::functions::args::{Timestamp, Timestamptz, get, session};
 use crate::functions::pattern::{regexp_matches, regexp_split};
+use crate::functions::range_values::members;
 use crate::functions::text::split;
 use crate::{Array, Datum, DatumError, EvalContext, Interval, Numeric, TypeId as T};
 use std::collections::HashMap;
@@ -290,6 +291,7 @@ static FUNCTIONS: &[TableFunction] = &[
     )),
     t(1191, "generate_subscripts", &[T::ANYARRAY, T::INT4, T::BOOL], T::INT4, |_, a| subscripts(a)),
     t(1192, "generate_subscripts", &[T::ANYARRAY, T::INT4], T::INT4, |_, a| subscripts(a)),
+    t(1293, "unnest", &[T::ANYMULTIRANGE], T::ANYRANGE, |_, a| values(members(get(a, 0)?))),
     t(2331, "unnest", &[T::ANYARRAY], T::ANYELEMENT, |_, a| values(get::<&Array>(a, 0)?.values.clone())),
     t(2763, "regexp_matches", &[T::TEXT, T::TEXT], T::TEXT_ARRAY, |_, a| values(regexp_matches(a)?)),
     t(2764, "regexp_matches", &[T::TEXT, T::TEXT, T::TEXT], T::TEXT_ARRAY, |_, a| values(regexp_matches(a)?)),

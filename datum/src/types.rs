@@ -73,6 +73,18 @@ types! {
     JSON 114 "json" "json" -1 'U' false 199 0;
     JSONB 3802 "jsonb" "jsonb" -1 'U' false 3807 0;
     JSONPATH 4072 "jsonpath" "jsonpath" -1 'U' false 4073 0;
+    INT4RANGE 3904 "int4range" "int4range" -1 'R' false 3905 0;
+    NUMRANGE 3906 "numrange" "numrange" -1 'R' false 3907 0;
+    TSRANGE 3908 "tsrange" "tsrange" -1 'R' false 3909 0;
+    TSTZRANGE 3910 "tstzrange" "tstzrange" -1 'R' false 3911 0;
+    DATERANGE 3912 "daterange" "daterange" -1 'R' false 3913 0;
+    INT8RANGE 3926 "int8range" "int8range" -1 'R' false 3927 0;
+    INT4MULTIRANGE 4451 "int4multirange" "int4multirange" -1 'R' false 6150 0;
+    NUMMULTIRANGE 4532 "nummultirange" "nummultirange" -1 'R' false 6151 0;
+    TSMULTIRANGE 4533 "tsmultirange" "tsmultirange" -1 'R' false 6152 0;
+    TSTZMULTIRANGE 4534 "tstzmultirange" "tstzmultirange" -1 'R' false 6153 0;
+    DATEMULTIRANGE 4535 "datemultirange" "datemultirange" -1 'R' false 6155 0;
+    INT8MULTIRANGE 4536 "int8multirange" "int8multirange" -1 'R' false 6157 0;
     FLOAT4 700 "float4" "real" 4 'N' false 1021 0;
     FLOAT8 701 "float8" "double precision" 8 'N' true 1022 0;
     UNKNOWN 705 "unknown" "unknown" -2 'X' false 0 0;
@@ -98,6 +110,18 @@ types! {
     JSON_ARRAY 199 "_json" "json[]" -1 'A' false 0 114;
     JSONB_ARRAY 3807 "_jsonb" "jsonb[]" -1 'A' false 0 3802;
     JSONPATH_ARRAY 4073 "_jsonpath" "jsonpath[]" -1 'A' false 0 4072;
+    INT4RANGE_ARRAY 3905 "_int4range" "int4range[]" -1 'A' false 0 3904;
+    NUMRANGE_ARRAY 3907 "_numrange" "numrange[]" -1 'A' false 0 3906;
+    TSRANGE_ARRAY 3909 "_tsrange" "tsrange[]" -1 'A' false 0 3908;
+    TSTZRANGE_ARRAY 3911 "_tstzrange" "tstzrange[]" -1 'A' false 0 3910;
+    DATERANGE_ARRAY 3913 "_daterange" "daterange[]" -1 'A' false 0 3912;
+    INT8RANGE_ARRAY 3927 "_int8range" "int8range[]" -1 'A' false 0 3926;
+    INT4MULTIRANGE_ARRAY 6150 "_int4multirange" "int4multirange[]" -1 'A' false 0 4451;
+    NUMMULTIRANGE_ARRAY 6151 "_nummultirange" "nummultirange[]" -1 'A' false 0 4532;
+    TSMULTIRANGE_ARRAY 6152 "_tsmultirange" "tsmultirange[]" -1 'A' false 0 4533;
+    TSTZMULTIRANGE_ARRAY 6153 "_tstzmultirange" "tstzmultirange[]" -1 'A' false 0 4534;
+    DATEMULTIRANGE_ARRAY 6155 "_datemultirange" "datemultirange[]" -1 'A' false 0 4535;
+    INT8MULTIRANGE_ARRAY 6157 "_int8multirange" "int8multirange[]" -1 'A' false 0 4536;
     BOOL_ARRAY 1000 "_bool" "boolean[]" -1 'A' false 0 16;
     BYTEA_ARRAY 1001 "_bytea" "bytea[]" -1 'A' false 0 17;
     CHAR_ARRAY 1002 "_char" "\"char\"[]" -1 'A' false 0 18;
@@ -131,6 +155,8 @@ types! {
     ANYELEMENT 2283 "anyelement" "anyelement" 4 'P' false 0 0;
     ANYNONARRAY 2776 "anynonarray" "anynonarray" 4 'P' false 0 0;
     ANYENUM 3500 "anyenum" "anyenum" 4 'P' false 0 0;
+    ANYRANGE 3831 "anyrange" "anyrange" -1 'P' false 0 0;
+    ANYMULTIRANGE 4537 "anymultirange" "anymultirange" -1 'P' false 0 0;
     ANYCOMPATIBLE 5077 "anycompatible" "anycompatible" 4 'P' false 0 0;
     ANYCOMPATIBLEARRAY 5078 "anycompatiblearray" "anycompatiblearray" -1 'P' false 0 0;
 }

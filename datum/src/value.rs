@@ -35,6 +35,8 @@ pub enum Datum {
     Json(Arc<str>),
     Jsonb(Jsonb),
     JsonPath(JsonPath),
+    /// A value of a range type or of a multirange type.
+    Range(Arc<crate::RangeValue>),
     /// oid and the reg* types.
     Oid(u32),
     Array(Arc<Array>),
@@ -72,6 +74,7 @@ impl Datum {
             Datum::Json(_) => TypeId::JSON,
             Datum::Jsonb(_) => TypeId::JSONB,
             Datum::JsonPath(_) => TypeId::JSONPATH,
+            Datum::Range(value) => value.ty(),
             Datum::Oid(_) => TypeId::OID,
             Datum::Array(a) => a.element.array().unwrap_or(TypeId::ANYARRAY),
             Datum::Enum(v) => v.ty,
@@ -117,6 +120,7 @@ impl Datum {
             Datum::Bytea(bytes) => bytes.len(),
             Datum::Jsonb(document) => document.size(),
             Datum::JsonPath(path) => path.source().len(),
+            Datum::Range(value) => value.size(),
             _ => 0,
         }
     }

@@ -7,12 +7,14 @@
 //!                interval              months, days, microseconds as zigzag varints
 //!                inet, cidr            length of the mask, 4 or 16, so many bytes;   macaddr(8)   6 or 8 bytes
 //!                jsonb                 length varint, version, value (`jsonb::node`);   jsonpath   as text, as it was written
+//!                range types           see `range_value`
 //!                array                 element oid, lower bound, count, values;   record   count, values
 //!                enum                  length varint, the member's place; in memory: type, length varint, place NUL label
 //! ```
 //! A form never changes under its tag: a new form gets a new tag. The bytes are on disk: a golden test pins them.
 
 pub mod peek;
+mod range_value;
 
 use crate::numeric::{SMALL_SCALE_MAX, Small};
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, JsonPath, Jsonb, Numeric, TypeId};
@@ -56,6 +58,7 @@ const MACADDR8: u8 = 0x1F;
 /// Never stored.
 const RECORD_NAMED: u8 = 0x20;
 const JSONB: u8 = 0x21;
+const RANGE_VALUE: u8 = 0x41;
 const JSONPATH: u8 = 0x22;
 
 /// How deep records and arrays may nest in stored bytes.
@@ -152,6 +155,10 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
         Datum::Jsonb(document) => {
             out.push(JSONB);
             document.store(out);
+        }
+        Datum::Range(value) => {
+            out.push(RANGE_VALUE);
+            range_value::write(out, value, named);
         }
         Datum::JsonPath(path) => {
             out.push(JSONPATH);
@@ -338,6 +345,7 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         TEXT => Datum::Text(Arc::from(take_text(input)?)),
         JSON => Datum::Json(Arc::from(take_text(input)?)),
         JSONB => Datum::Jsonb(Jsonb::from_stored(take_bytes(input)?)?),
+        RANGE_VALUE => range_value::read(input, depth)?,
         JSONPATH => {
             Datum::JsonPath(JsonPath::parse(take_text(input)?).map_err(|_| corrupt("malformed jsonpath"))?)
         }
@@ -408,6 +416,7 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
         TEXT | BYTEA | JSON | JSONB | JSONPATH | ENUM => {
             take_bytes(input)?;
         }
+        RANGE_VALUE => range_value::skip(input, depth)?,
         ENUM_NAMED => {
             take_varint(input)?;
             take_bytes(input)?;

@@ -35,6 +35,7 @@ states! {
     PROTOCOL_VIOLATION "08P01";
     FEATURE_NOT_SUPPORTED "0A000";
     CARDINALITY_VIOLATION "21000";
+    DATA_EXCEPTION "22000";
     STRING_DATA_RIGHT_TRUNCATION "22001";
     NUMERIC_VALUE_OUT_OF_RANGE "22003";
     NULL_VALUE_NOT_ALLOWED "22004";
@@ -435,6 +436,9 @@ impl From<DatumError> for SqlError {
             DatumError::NumericFieldOverflow { .. } | DatumError::MacaddrOutOfRange => {
                 SqlState::NUMERIC_VALUE_OUT_OF_RANGE
             }
+            DatumError::MalformedRangeText { .. } => SqlState::INVALID_TEXT_REPRESENTATION,
+            DatumError::InvalidRangeValue(_) => SqlState::DATA_EXCEPTION,
+            DatumError::InvalidRangeFlags => SqlState::SYNTAX_ERROR,
             DatumError::IntervalFieldOverflow(_) => SqlState::INTERVAL_FIELD_OVERFLOW,
             DatumError::InvalidTimeZoneDisplacement(_) => SqlState::INVALID_TIME_ZONE_DISPLACEMENT,
             DatumError::InvalidUseOfEscapeCharacter(_) => SqlState::INVALID_USE_OF_ESCAPE_CHARACTER,
@@ -454,6 +458,9 @@ impl From<DatumError> for SqlError {
         match e {
             DatumError::MacaddrOutOfRange => {
                 error.with_hint("Only an address of the form xx:xx:xx:ff:fe:xx:xx:xx has a macaddr.")
+            }
+            DatumError::InvalidRangeFlags => {
+                error.with_hint(r#"Valid values are "[]", "[)", "(]", and "()"."#)
             }
             DatumError::Json(json) => {
                 (error.0.hint, error.0.context) = (json.hint, json.context);

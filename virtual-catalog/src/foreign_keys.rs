@@ -113,6 +113,8 @@ fn letter(action: Action) -> u8 {
 fn equalities(left: &[TypeId], right: &[TypeId]) -> Datum {
     let operand = |ty: TypeId| match ty {
         TypeId::VARCHAR => TypeId::TEXT,
+        _ if ty.is_range() => TypeId::ANYRANGE,
+        _ if ty.is_multirange() => TypeId::ANYMULTIRANGE,
         _ if ty.element().is_some() => TypeId::ANYARRAY,
         _ if ty.is_enum() => TypeId::ANYENUM,
         _ => ty,

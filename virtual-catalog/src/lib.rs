@@ -50,6 +50,7 @@ pub mod plain_dump;
 mod print;
 mod policies;
 mod privileges;
+mod range_types;
 mod regions;
 mod relations;
 mod roles;
@@ -221,6 +222,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_aggregate" => types::pg_aggregate(rows),
         "pg_am" => types::pg_am(rows),
         "pg_collation" => types::pg_collation(rows),
+        "pg_range" => range_types::pg_range(rows),
         "pg_opclass" => types::pg_opclass(rows),
         "pg_opfamily" => types::pg_opfamily(rows),
         "pg_language" => types::pg_language(rows),

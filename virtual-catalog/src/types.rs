@@ -121,7 +121,12 @@ fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)>
 }
 pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for t in TYPES {
-        let kind = if matches!(t.category, 'P' | 'X') { b'p' } else { b'b' };
+        let kind = match t.category {
+            'P' | 'X' => b'p',
+            'R' if t.id.is_range() => b'r',
+            'R' => b'm',
+            _ => b'b',
+        };
         let named = Named { name: t.name, schema: PG_CATALOG_OID, owner: ROOT_ROLE_ID, kind };
         type_row(rows, t.id, &named);
         if listed_array(t).0 != 0 && t.id.array().is_none() {

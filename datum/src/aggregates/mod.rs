@@ -4,6 +4,7 @@ pub mod collect;
 pub mod float;
 pub mod json;
 pub mod numeric;
+pub mod range_values;
 pub mod simple;
 
 use crate::TypeId;
@@ -23,8 +24,14 @@ pub(crate) const fn aggregate(
     Aggregate { oid, name, args, result, state, skips_null: true, direct_args: None, create }
 }
 
-static CHAPTERS: &[&[Aggregate]] =
-    &[simple::AGGREGATES, numeric::AGGREGATES, float::AGGREGATES, collect::AGGREGATES, json::AGGREGATES];
+static CHAPTERS: &[&[Aggregate]] = &[
+    simple::AGGREGATES,
+    numeric::AGGREGATES,
+    float::AGGREGATES,
+    collect::AGGREGATES,
+    json::AGGREGATES,
+    range_values::AGGREGATES,
+];
 
 /// All aggregates, for `pg_proc`.
 pub fn all() -> impl Iterator<Item = &'static Aggregate> {

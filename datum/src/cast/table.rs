@@ -4,6 +4,7 @@ use super::convert::*;
 use super::json::*;
 use crate::function::CastContext::{Assignment, Explicit, Implicit};
 use crate::function::Volatility::{Immutable, Stable};
+use crate::functions::range_values::TO_MULTIRANGE;
 use crate::{Cast, TypeId as T};
 
 macro_rules! casts {
@@ -89,6 +90,12 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT8 REGPROCEDURE Implicit Immutable to_oid;
     INT8 REGROLE Implicit Immutable to_oid;
     INT8 REGTYPE Implicit Immutable to_oid;
+    INT4RANGE INT4MULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    NUMRANGE NUMMULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    TSRANGE TSMULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    TSTZRANGE TSTZMULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    DATERANGE DATEMULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    INT8RANGE INT8MULTIRANGE Explicit Immutable TO_MULTIRANGE;
     JSON JSONB Assignment Immutable JSON_TO_JSONB;
     JSONB BOOL Explicit Immutable JSONB_TO_BOOL;
     JSONB FLOAT4 Explicit Immutable JSONB_TO_FLOAT4;

@@ -21,6 +21,7 @@ pub mod math_numeric;
 pub mod network;
 pub(crate) mod output;
 pub mod pattern;
+pub mod range_values;
 pub mod send;
 pub mod session;
 pub mod string;
@@ -91,6 +92,8 @@ static CHAPTERS: &[&[Function]] = &[
     uuid::FUNCTIONS,
     enums::FUNCTIONS,
     array::FUNCTIONS,
+    range_values::FUNCTIONS,
+    crate::operators::range_values::FUNCTIONS,
     json::FUNCTIONS,
     json_access::FUNCTIONS,
     json_path::FUNCTIONS,

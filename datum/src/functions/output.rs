@@ -29,6 +29,7 @@ pub(crate) fn type_of(datum: &Datum) -> T {
         Datum::Json(_) => T::JSON,
         Datum::Jsonb(_) => T::JSONB,
         Datum::JsonPath(_) => T::JSONPATH,
+        Datum::Range(value) => value.ty(),
         Datum::Oid(_) => T::OID,
         Datum::Array(array) => array.element.array().unwrap_or(T::TEXT_ARRAY),
         Datum::Enum(value) => value.ty,

@@ -26,6 +26,8 @@ pub static FUNCTIONS: &[Function] = &[
     f(2409, "int8send", &[T::INT8], T::BYTEA, send),
     f(2479, "interval_send", &[T::INTERVAL], T::BYTEA, send),
     f(324, "json_send", &[T::JSON], T::BYTEA, send),
+    f(3837, "range_send", &[T::ANYRANGE], T::BYTEA, send),
+    f(4234, "multirange_send", &[T::ANYMULTIRANGE], T::BYTEA, send),
     f(3803, "jsonb_send", &[T::JSONB], T::BYTEA, send),
     f(4004, "jsonpath_send", &[T::JSONPATH], T::BYTEA, send),
     f(2495, "macaddr_send", &[T::MACADDR], T::BYTEA, send),

@@ -7,6 +7,7 @@ pub mod arithmetic;
 pub mod comparison;
 pub mod datetime;
 pub mod numeric;
+pub mod range_values;
 pub mod text;
 
 use crate::TypeId;
@@ -44,6 +45,7 @@ static CHAPTERS: &[&[Operator]] = &[
     comparison::OPERATORS,
     arithmetic::OPERATORS,
     numeric::OPERATORS,
+    range_values::OPERATORS,
     text::OPERATORS,
     datetime::OPERATORS,
     crate::functions::array::OPERATORS,

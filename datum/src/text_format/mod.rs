@@ -67,10 +67,9 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         _ => match ty.id.element() {
             Some(element) => array::parse(SqlType::new(element, ty.typmod), text, ctx)?,
             None => {
-                return Err(DatumError::FeatureNotSupported(format!(
-                    "cannot accept a value of type {}",
-                    ty.id
-                )));
+                let lacking = || format!("cannot accept a value of type {}", ty.id);
+                let kind = ty.id.range_type().ok_or_else(|| DatumError::FeatureNotSupported(lacking()))?;
+                crate::range_types::text::parse(kind, ty.id, text, ctx)?
             }
         },
     })
@@ -97,6 +96,7 @@ pub fn output_into(out: &mut String, datum: &Datum, ty: TypeId, ctx: &EvalContex
         Datum::Text(s) | Datum::Json(s) => out.push_str(s),
         Datum::Jsonb(document) => document.root().write_into(out),
         Datum::JsonPath(path) => path.write_into(out),
+        Datum::Range(value) => crate::range_types::text::write(out, value, ctx),
         Datum::Enum(v) => out.push_str(v.label()),
         Datum::Bytea(b) => bytes::write(out, b, ctx.bytea_escape),
         Datum::Char(c) => scalar::write_char(out, *c),

@@ -4,3 +4,4 @@ mod oracle;
 mod json;
 mod network;
 mod patterns;
+mod range_values;

@@ -329,6 +329,10 @@ fn every_accumulator_with_a_bounded_state_merges_in_any_order() {
                     (*ty, ["2001-01-01", "1990-01-01", "2020-01-01", "2005-01-01"])
                 }
                 TypeId::INET => (*ty, ["10.0.0.2", "10.0.0.1", "10.0.0.9", "10.0.0.4"]),
+                TypeId::ANYRANGE => (TypeId::INT4RANGE, ["[1,9)", "[3,20)", "[2,7)", "(,8)"]),
+                TypeId::ANYMULTIRANGE => {
+                    (TypeId::INT4MULTIRANGE, ["{[1,9)}", "{[2,4),[6,20)}", "{[0,7)}", "{[3,8),[30,)}"])
+                }
                 TypeId::ANYARRAY => (TypeId::INT4_ARRAY, ["{2}", "{1}", "{9,1}", "{4}"]),
                 TypeId::ANY | TypeId::ANYENUM => (TypeId::TEXT, ["b", "a", "z", "c"]),
                 _ => (*ty, [["3", "1", "11", "7"], ["2", "5", "6", "9"]][at]),

@@ -157,7 +157,7 @@ pub fn check(
 /// Whether it casts by the text of a type whose text depends on settings or on the catalog, as the label of an enum does.
 fn goes_by_changing_text(expr: &Scalar) -> bool {
     let changes = |ty: TypeId| {
-        let ty = ty.element().unwrap_or(ty);
+        let ty = ty.innermost();
         ty.is_enum() || ty.is_reg() || ty == TypeId::RECORD || matches!(ty.category(), 'D' | 'T')
     };
     matches!(expr, Scalar::CastViaText { arg, ty } if changes(arg.ty().id) || changes(ty.id))

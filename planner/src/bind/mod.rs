@@ -21,6 +21,7 @@ mod json;
 mod reg_names;
 mod merge;
 mod query;
+mod range_types;
 mod recursive;
 mod residency;
 pub mod resolve;

@@ -23,6 +23,8 @@ pub fn is_polymorphic(ty: TypeId) -> bool {
             | TypeId::ANYARRAY
             | TypeId::ANYNONARRAY
             | TypeId::ANYENUM
+            | TypeId::ANYRANGE
+            | TypeId::ANYMULTIRANGE
             | TypeId::ANYCOMPATIBLE
             | TypeId::ANYCOMPATIBLEARRAY
             | TypeId::ANY
@@ -86,6 +88,8 @@ pub fn can_coerce(from: TypeId, to: TypeId, context: CastContext) -> bool {
         TypeId::ANY | TypeId::ANYELEMENT | TypeId::ANYCOMPATIBLE => true,
         TypeId::ANYNONARRAY => !is_array_like(from),
         TypeId::ANYENUM => from.is_enum(),
+        TypeId::ANYRANGE => from.is_range(),
+        TypeId::ANYMULTIRANGE => from.is_multirange(),
         TypeId::ANYARRAY | TypeId::ANYCOMPATIBLEARRAY => is_array_like(from),
         _ => find_path(from, to, context).is_some(),
     }
@@ -259,7 +263,8 @@ pub fn choose_overload(
 
 /// Gives polymorphic types of a signature the types that the actual arguments imply. `None`: they contradict each other.
 fn make_concrete(declared: &[TypeId], result: TypeId, actual: &[TypeId]) -> Option<Signature> {
-    let mut element: Option<TypeId> = None;
+    let range = super::range_types::implied(declared, actual).ok()?;
+    let mut element: Option<TypeId> = range.map(|kind| kind.subtype);
     let mut compatible: Vec<TypeId> = Vec::new();
     for (d, a) in declared.iter().zip(actual) {
         if *a == UNKNOWN {
@@ -294,6 +299,8 @@ fn make_concrete(declared: &[TypeId], result: TypeId, actual: &[TypeId]) -> Opti
     let concrete = |ty: TypeId| match ty {
         TypeId::ANYELEMENT | TypeId::ANYNONARRAY | TypeId::ANYENUM => element,
         TypeId::ANYARRAY => element.and_then(TypeId::array),
+        TypeId::ANYRANGE => range.map(|kind| kind.range),
+        TypeId::ANYMULTIRANGE => range.map(|kind| kind.multirange),
         TypeId::ANYCOMPATIBLE => compatible,
         TypeId::ANYCOMPATIBLEARRAY => compatible.and_then(TypeId::array),
         other => Some(other),
@@ -364,7 +371,10 @@ fn input_is_immutable(ty: TypeId, text: &str) -> bool {
         TypeId::DATE | TypeId::TIMESTAMP => iso(text),
         TypeId::TIMESTAMPTZ => iso(text.trim_end_matches("+00")) && text.ends_with("+00"),
         _ if ty.is_reg() => text.bytes().all(|b| b.is_ascii_digit()) && !text.is_empty(),
-        _ => ty.element().is_none_or(|e| !e.is_reg() && category(e) != 'D'),
+        _ if ty.range_type().is_some() && category(ty.innermost()) == 'D' => {
+            super::range_types::written_bounds(text).all(|bound| input_is_immutable(ty.innermost(), bound))
+        }
+        _ => !ty.innermost().is_reg() && category(ty.innermost()) != 'D',
     }
 }
 
@@ -373,7 +383,7 @@ fn depends_on_interval_style(ty: SqlType, text: &str) -> bool {
     let read = |interval_style| {
         datum::text_format::input(ty, text, &EvalContext { interval_style, ..EvalContext::default() }).ok()
     };
-    ty.id.element().unwrap_or(ty.id) == TypeId::INTERVAL
+    ty.id.innermost() == TypeId::INTERVAL
         && text.contains('-')
         && read(IntervalStyle::Postgres)
             .zip(read(IntervalStyle::SqlStandard))

@@ -27,7 +27,7 @@ pub(super) fn is_unknown_to_0_5(kind: &ExprKind) -> bool {
 }
 
 fn is_new_type(ty: TypeId) -> bool {
-    NEW_TYPES.contains(&ty.element().unwrap_or(ty))
+    ty.holds_range_values() || NEW_TYPES.contains(&ty.element().unwrap_or(ty))
 }
 
 fn is_new_call(call: &Call) -> bool {

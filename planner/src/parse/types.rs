@@ -109,8 +109,7 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
         None => {
             return Err(match name.name.as_str() {
                 "xml" | "money" | "time" | "timetz" | "bit" | "varbit" | "point" | "line" | "lseg"
-                | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery" | "int4range"
-                | "int8range" | "numrange" | "tsrange" | "tstzrange" | "daterange" | "hstore" | "pg_lsn" => {
+                | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery" | "hstore" | "pg_lsn" => {
                     PlanError::not_supported(format!("type {}", name.name))
                 }
                 _ => undefined(),
