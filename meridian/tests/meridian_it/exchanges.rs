@@ -229,13 +229,14 @@ async fn a_cancelled_shuffle_frees_its_places(eu: &Client, us: &Client) {
     run(eu, "set meridian.exchanges = shuffle").await;
     assert!(rows(eu, &format!("explain (distsql) {endless}")).await.contains("Distribution: shuffle"));
     let pid = rows(eu, "select pg_backend_pid()").await;
-    let cancel = format!(
-        "select pg_cancel_backend(pid) from pg_stat_activity
-         where pid = {pid} and state = 'active' and query_start < now() - interval '1 s'"
-    );
 
     // Each would take a place in every cell for good.
-    for _ in 0..txn::READING_TASKS_MAX {
+    for round in 0..txn::READING_TASKS_MAX {
+        let endless = &format!("{endless} and x.id <> -{round}");
+        let cancel = format!(
+            "select pg_cancel_backend(pid) from pg_stat_activity
+             where pid = {pid} and query like '%<> -{round}' and query_start < now() - interval '1 s'"
+        );
         tokio::join!(refused(eu, endless, "57014", "user request"), becomes_true(us, &cancel));
     }
     agrees(eu, "shuffle", "Distribution: shuffle", SHUFFLED).await;

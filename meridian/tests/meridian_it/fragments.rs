@@ -191,12 +191,14 @@ async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
     let endless = "select count(*) from orders a, orders b, orders c where a.id + b.id <> c.id * a.id";
     assert_eq!(planned_fragments(eu, endless).await, 1);
     let pid = rows(eu, "select pg_backend_pid()").await;
-    let cancel = format!(
-        "select pg_cancel_backend(pid) from pg_stat_activity
-         where pid = {pid} and state = 'active' and query_start < now() - interval '200 ms'"
-    );
 
-    for _ in 0..CANCELLED {
+    for round in 0..CANCELLED {
+        // A cancel that goes by the look of the round before could come between two statements.
+        let endless = &format!("{endless} and a.id <> -{round}");
+        let cancel = format!(
+            "select pg_cancel_backend(pid) from pg_stat_activity
+             where pid = {pid} and query like '%<> -{round}' and query_start < now() - interval '200 ms'"
+        );
         let cancel_once_sent = tokio::time::timeout(WAIT_MAX, async {
             while rows(us, &cancel).await != "t" {
                 tokio::time::sleep(ASK_AGAIN).await;

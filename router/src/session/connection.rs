@@ -134,9 +134,8 @@ impl Session {
         }
     }
 
-    /// Shows that the session waits for its client, and says until when it may.
+    /// Says until when the session may wait for its client.
     fn rest(&self, wire: &mut Wire, state: TxnState) -> Option<Instant> {
-        self.shared.activity.lock().rest(state, self.now_micros());
         if state == TxnState::Idle {
             self.shared.others.lock().forget();
         }
@@ -172,6 +171,9 @@ impl Session {
         for (name, value) in self.shared.settings.lock().take_changed() {
             backend::parameter_status(&mut wire.out, name, &value);
         }
+
+        // Before the client hears of it, so that nobody whom the client tells still sees the statement running.
+        self.shared.activity.lock().rest(self.txn.state(), self.now_micros());
         backend::ready(&mut wire.out, self.txn.state());
     }
 
