@@ -68,11 +68,23 @@ pub struct Methods {
     pub nested_loop: bool,
     pub seq_scan: bool,
     pub index_scan: bool,
+    /// Parts of a plan may run in the region of their rows.
+    pub fragments: bool,
+    /// What the cost counts for a request to another region.
+    pub region_round_trip_ms: u32,
 }
 
 impl Default for Methods {
     fn default() -> Methods {
-        Methods { hash_join: true, merge_join: true, nested_loop: true, seq_scan: true, index_scan: true }
+        Methods {
+            hash_join: true,
+            merge_join: true,
+            nested_loop: true,
+            seq_scan: true,
+            index_scan: true,
+            fragments: true,
+            region_round_trip_ms: 50,
+        }
     }
 }
 

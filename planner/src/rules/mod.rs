@@ -274,6 +274,8 @@ pub(crate) struct Rules<'b, 'a> {
     /// Columns of the tree at hand that somebody asks for: an index need not hold the others.
     pub needed: HashSet<usize>,
     methods: Methods,
+    /// The round trip to a table in another region; `None`: the joins run there.
+    far_ns: Option<f64>,
     tables: estimate::cost::Tables,
     /// The columns and rows of common table expressions, by number.
     cte_profiles: HashMap<usize, (Vec<Scalar>, estimate::Profile)>,
@@ -380,8 +382,12 @@ fn run_view_checks(r: &mut Rules<'_, '_>, checks: &mut Option<Vec<Check>>) -> Re
 /// # Errors
 /// `FeatureNotSupported`: a correlation that no operator runs; `Internal`.
 pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlType>) -> Result<Plan> {
+    let methods = b.view.methods();
+    let ctes = b.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut());
+    let is_near = methods.fragments && estimate::joins_run_near_rows(&mut kind, ctes, b.view);
     let mut r = Rules {
-        methods: b.view.methods(),
+        methods,
+        far_ns: (!is_near).then_some(f64::from(methods.region_round_trip_ms) * 1e6),
         binder: &mut b,
         slots: vec![],
         inlined: HashMap::new(),

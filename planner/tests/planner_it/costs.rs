@@ -161,6 +161,19 @@ fn many_look_ups_in_another_region_give_way_to_a_scan() {
     view.remote = "orders";
     assert_has(&view, sql, "Hash Join");
     assert_has(&view, &sql.replace("30000", "300"), "Lookup Join");
+    view.methods.region_round_trip_ms = 1;
+    assert_has(&view, sql, "Lookup Join");
+}
+
+#[test]
+fn a_join_that_runs_in_the_region_of_its_rows_is_planned_as_there() {
+    let sql = "select count(*) from orders a join orders b on b.o_orderkey = a.o_custkey where a.o_orderkey % 2 = 0 and a.o_orderkey < 120000";
+    let mut view = Warehouse::new();
+    view.remote = "orders";
+    view.methods.region_round_trip_ms = 10_000;
+    assert_has(&view, sql, "Lookup Join");
+    view.methods.fragments = false;
+    assert_lacks(&view, sql, "Lookup Join");
 }
 
 #[test]

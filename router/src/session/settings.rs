@@ -28,6 +28,7 @@ pub struct Derived {
     pub connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
     pub query_memory_bytes: usize,
+    pub region_round_trip_ms: u32,
     pub time_zone: Arc<str>,
     pub date_style: DateStyle,
     pub date_order: DateOrder,
@@ -148,6 +149,8 @@ impl Settings {
             nested_loop: is_on("enable_nestloop"),
             seq_scan: is_on("enable_seqscan"),
             index_scan: is_on("enable_indexscan"),
+            fragments: is_on("meridian.fragments"),
+            region_round_trip_ms: self.derived.region_round_trip_ms,
         }
     }
     pub fn search_path(&self) -> Vec<String> {
@@ -324,6 +327,7 @@ impl Settings {
                 user_timeout: timeout("tcp_user_timeout"),
             },
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
+            region_round_trip_ms: count("meridian.region_round_trip") as u32,
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,

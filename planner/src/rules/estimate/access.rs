@@ -22,7 +22,8 @@ pub struct Access {
     /// Each entry leads to a look-up in the primary index.
     pub index_join: bool,
     pub is_whole: bool,
-    pub is_remote: bool,
+    /// As in `TableFacts`.
+    pub far_ns: Option<f64>,
     pub is_locking: bool,
     /// `rows` follows from constants and statistics, and not from a guess.
     pub is_known: bool,
@@ -45,8 +46,8 @@ impl Access {
         facts: &TableFacts,
     ) -> Access {
         let is_whole = span.columns.iter().all(ColumnConstraint::is_not_null) && index.is_total();
-        let is_remote = facts.is_remote && span.region.is_none();
-        let mut access = Access { seeks: 1.0, is_whole, is_remote, is_known: true, ..Access::default() };
+        let far_ns = facts.far_ns.filter(|_| span.region.is_none());
+        let mut access = Access { seeks: 1.0, is_whole, far_ns, is_known: true, ..Access::default() };
         if is_whole {
             return Access { rows: facts.rows.max(SCANNED_ROWS_MIN), ..access };
         }

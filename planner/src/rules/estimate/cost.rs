@@ -18,7 +18,6 @@ const BATCH_KEYS: f64 = 1000.0;
 const LOCKING_KEYS: f64 = 16.0;
 const PAGE_ROWS: f64 = 10_000.0;
 const NEAR_ROUND_TRIP_NS: f64 = 200_000.0;
-const FAR_ROUND_TRIP_NS: f64 = 50_000_000.0;
 const FAR_BYTE_NS: f64 = 10.0;
 
 const BUILD_ROW_NS: f64 = 60.0;
@@ -53,12 +52,12 @@ fn time(startup_ns: f64, total_ns: f64) -> Cost {
 }
 
 fn round_trip_ns(access: &Access) -> f64 {
-    if access.is_remote { FAR_ROUND_TRIP_NS } else { NEAR_ROUND_TRIP_NS }
+    access.far_ns.unwrap_or(NEAR_ROUND_TRIP_NS)
 }
 
 fn returned_row_ns(access: &Access, width_bytes: f64) -> f64 {
-    let far_ns = if access.is_remote { width_bytes * FAR_BYTE_NS } else { 0.0 };
-    RETURNED_ROW_NS + far_ns + round_trip_ns(access) / PAGE_ROWS
+    let crossing_ns = access.far_ns.map_or(0.0, |_| width_bytes * FAR_BYTE_NS);
+    RETURNED_ROW_NS + crossing_ns + round_trip_ns(access) / PAGE_ROWS
 }
 
 /// What an entry costs after it has been read.

@@ -8,7 +8,9 @@ mod selectivity;
 mod operators;
 mod access;
 pub mod cost;
+mod distance;
 
 pub use access::Access;
+pub use distance::joins_run_near_rows;
 pub use profile::{Profile, TableFacts, bounded};
 pub use selectivity::selectivity;

@@ -26,7 +26,8 @@ pub struct TableFacts {
     /// Absent also for a table that was empty, which says nothing about what it holds now.
     pub statistics: Option<Arc<TableStatistics>>,
     pub rows: f64,
-    pub is_remote: bool,
+    /// The round trip to its rows, if they lie in another region than the operator that reads them.
+    pub far_ns: Option<f64>,
     computed_indexes: Vec<Arc<ComputedIndex>>,
 }
 
@@ -36,7 +37,7 @@ pub struct ComputedIndex {
 }
 
 impl TableFacts {
-    pub fn of(table: &TableRef, view: &dyn CatalogView) -> TableFacts {
+    pub fn of(table: &TableRef, view: &dyn CatalogView, far_ns: Option<f64>) -> TableFacts {
         let statistics = view.statistics(table.id).filter(|known| known.rows >= 1.0);
         let rows = statistics.as_ref().map_or(TABLE_ROWS, |known| known.rows);
 
@@ -50,7 +51,7 @@ impl TableFacts {
         TableFacts {
             statistics,
             rows,
-            is_remote: view.is_remote(table),
+            far_ns: far_ns.filter(|_| view.is_remote(table)),
             computed_indexes: computed_indexes.collect(),
         }
     }

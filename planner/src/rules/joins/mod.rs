@@ -87,7 +87,10 @@ impl Rules<'_, '_> {
     }
 
     pub(super) fn facts(&mut self, table: &TableRef) -> TableFacts {
-        self.tables.entry(table.id).or_insert_with(|| TableFacts::of(table, self.binder.view)).clone()
+        self.tables
+            .entry(table.id)
+            .or_insert_with(|| TableFacts::of(table, self.binder.view, self.far_ns))
+            .clone()
     }
 
     fn cte_rows(&mut self, cte: usize, fetch: &[usize], columns: &[Column]) -> Option<Profile> {
