@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.request import urlopen
@@ -40,6 +41,12 @@ def counter(ports, name, counts=lambda labels: True):
             for labels, value in re.findall(rf"^{name}(?:{{(.*)}})? (\S+)$", page.read().decode(), re.M):
                 total += float(value) * counts(dict(re.findall(r'(\w+)="([^"]*)"', labels)))
     return int(total)
+
+
+def is_ready(http_port):
+    with suppress(OSError), urlopen(f"http://127.0.0.1:{http_port}/readyz"):
+        return True
+    return False
 
 
 class Peers:
@@ -97,6 +104,26 @@ class Peers:
         """Starts those that do not run."""
         urls = re.findall(r"^cell. (postgresql.*)", self.script("three-cells.sh", "start", "three"), re.M)
         self.meridian = Server("meridian", urls, list(map(str, self.running().values())))
+
+    @contextmanager
+    def far_router(self, wan_ms):
+        """The cells behind a router of another region, and the port of that router's metrics."""
+        sql, http, three = self.base_port + 20, self.base_port + 10, self.work / "three"
+        cells = ",".join(f"127.0.0.1:{self.base_port + 1 + at}" for at in range(len(self.cells)))
+        arguments = f"--region far --wan-ms {wan_ms} --join {cells} --listen-sql 127.0.0.1:{sql} --listen-http 127.0.0.1:{http}".split()
+        folders = ["--certs", three / "certs/router", "--spill-dir", three / "router-spill", "--policy-cache", three / "router-policies"]
+        with open(three / "router.log", "a") as log:
+            process = subprocess.Popen([self.binary, "router", *arguments, *folders], stdout=log, stderr=log)
+        try:
+            while not is_ready(http):
+                if process.poll() is not None:
+                    sys.exit(f"the far router does not come up: see {log.name}")
+                time.sleep(0.2)
+            url = re.sub(r":\d+/", f":{sql}/", self.meridian.urls[0])
+            yield Server("far", [url] * 3, [*self.meridian.pids, str(process.pid)]), http
+        finally:
+            process.kill()
+            process.wait()
 
     def stop(self):
         """What is committed is durable, so nothing needs a gentle end."""

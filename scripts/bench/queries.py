@@ -25,6 +25,7 @@ CASES = {
     "mixed": "point reads alone, and while the queries run",
     "far": "the queries through a router of another region",
     "count": "the bytes of count(*) of a table in another region",
+    "cancel": "how long the fragments of a cancelled query go on",
     "joins": "two tables joined on their shard key, and on another column",
     "shuffle": "a shuffle join of the same tables with 64 MB for the query",
 }
@@ -36,8 +37,14 @@ P99_RATIO_MAX = 2
 RANGE_BYTES_MAX = 2048
 SCAN = "select sum(l_extendedprice) from lineitem where l_quantity < 24"
 PGBENCH_SCALE = 10
-# The rows lie in the demo's first region, and the client asks the router of its second.
-FAR_DATABASE = 'primary region "eu-west" regions "eu-west", "us-east"'
+CANCEL_S_MAX = 1
+CANCEL_LOOK_S = 0.25
+ENDLESS = {
+    "nested loop": "select count(*) from customer a, customer b, part where a.c_custkey + b.c_custkey = -p_partkey * a.c_custkey",
+    "hash join": "select sum(a.o_totalprice - b.o_totalprice) from orders a join orders b using (o_orderstatus)",
+    "sort and window": "select sum(r) from (select rank() over (order by l_comment, n_name) r from lineitem, nation) x",
+    "groups": "select count(*) from (select distinct l_comment, n_name from lineitem, nation) x",
+}
 # For a machine whose disk is fast and whose memory holds the data. Compiling a query costs more than it saves at these scales.
 POSTGRES_SETTINGS = {"work_mem": "64MB", "random_page_cost": "1.1", "effective_cache_size": "4GB", "jit": "off"}
 
@@ -119,18 +126,13 @@ class Bench:
                     client.execute("vacuum (freeze, analyze)")
                     client.execute("checkpoint")
 
-    def load_meridian(self, server, clauses=""):
+    def load_meridian(self, server):
         with self.first_time(server.name) as is_new:
             if is_new:
-                tpch.load(server, self.rows, clauses)
+                tpch.load(server, self.rows, 'primary region "local"')
             if is_new or self.options.analyze:
                 self.analyze(server.in_database("tpch"))
                 server.await_rest()
-
-    def load_demo(self):
-        if self.options.analyze or not (self.work / "demo.done").exists():
-            with launch.demo(self.options.binary, self.work / "demo", 0) as demo:
-                self.load_meridian(demo, FAR_DATABASE)
 
     def load_pgbench(self):
         with self.first_time("pgbench") as is_new:
@@ -241,16 +243,13 @@ class Bench:
 
     @contextmanager
     def far_router(self):
-        """The router of a region without the rows, and a function that counts the bytes of statements between regions."""
+        """A router in a region without the rows, and a function that counts the bytes of statements between regions."""
 
         def crosses(labels):
             return labels["class"] == "statements" and labels["from_region"] != labels["to_region"]
 
-        with launch.demo(self.options.binary, self.work / "demo", self.options.wan_ms) as demo:
-            far = demo.in_database("tpch")
-            far.urls = far.urls[1:]
-            far.await_rest()
-            yield far, lambda: launch.counter(demo.http_ports, "meridian_traffic_bytes_total", crosses)
+        with self.peers.far_router(self.options.wan_ms) as (server, http_port):
+            yield server.in_database("tpch"), lambda: launch.counter([http_port], "meridian_traffic_bytes_total", crosses)
 
     def far(self):
         with self.far_router() as (server, crossed):
@@ -271,6 +270,24 @@ class Bench:
         print(f"{sent} bytes for {ranges} ranges of the table and its index in {ours.seconds:.3f} s: {f'FAULT {fault}' if fault else 'equal'}")
         aim("bytes for each range", sent / ranges, RANGE_BYTES_MAX)
 
+    def cancel(self):
+        """From the end of each query by its timeout until the cells take less than a tenth of a core."""
+        longest_s = 0
+        with self.far_router() as (server, _), self.connect(server) as client:
+            client.execute("set statement_timeout = '2s'")
+            for name, query in ENDLESS.items():
+                server.await_rest()
+                error, ended = answers.ask(client, query).error, time.monotonic()
+                self.faults += not error or error.sqlstate != "57014"
+                while True:
+                    busy_until, before = time.monotonic(), server.cpu_s()
+                    time.sleep(CANCEL_LOOK_S)
+                    if server.cpu_s() - before < CANCEL_LOOK_S / 10:
+                        break
+                print(f"{name:20} {busy_until - ended:6.2f} s")
+                longest_s = max(longest_s, busy_until - ended)
+        aim("seconds of work after the cancellation", longest_s, CANCEL_S_MAX)
+
     def joins(self):
         self.faults += joins.Joins(self.options, self.peers).by_column()
 
@@ -283,12 +300,10 @@ class Bench:
             self.load_postgres()
         if cases & JOIN_CASES:
             self.load_joins()
-        if cases & {"tpch", "scan", "mixed"}:
+        if cases - JOIN_CASES:
             self.load_meridian(self.peers.meridian)
         if "mixed" in cases:
             self.load_pgbench()
-        if cases & {"far", "count"}:
-            self.load_demo()
         shutil.rmtree(self.work / "rows", ignore_errors=True)
         if self.options.load_only:
             return
