@@ -225,7 +225,8 @@ async fn a_counter_stays_right_when_its_holder_is_paused_or_killed_with_its_cell
         count_more().await;
         cluster.signal("ap-south-a", "CONT");
     });
-    assert!(late.is_err() && paused.batch_execute("select").await.is_err());
+    late.expect_err("the lock is lost");
+    paused.batch_execute("select").await.expect_err("the session has ended");
 
     let killed = cluster.connect(REGIONS[2], "app").await;
     run(&killed, "select pg_advisory_lock(1)").await;

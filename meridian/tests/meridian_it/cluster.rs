@@ -4,7 +4,7 @@ use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio_postgres::Client;
 
 pub const REGIONS: [&str; 3] = ["eu-west", "us-east", "ap-south"];
@@ -76,8 +76,16 @@ impl Cluster {
     /// Sends a signal, as `kill` names it, to the cell of a zone such as `eu-west-a`.
     pub fn signal(&self, zone: &str, signal: &str) {
         let cell = self.cells.iter().find(|cell| cell.name == zone).and_then(|cell| cell.child.as_ref());
-        let kill = format!("kill -{signal} {}", cell.expect("a cell that runs").id());
+        let pid = cell.expect("a cell that runs").id();
+        let kill = format!("kill -{signal} {pid}");
         assert!(Command::new("sh").args(["-c", &kill]).status().expect("a shell").success());
+
+        // The other threads of a process go on until one of them has had its turn and taken the signal.
+        let sent = Instant::now();
+        while signal == "STOP" && !is_stopped(pid) {
+            assert!(sent.elapsed() < START, "{zone} does not stop");
+            std::thread::yield_now();
+        }
     }
 
     /// Kills the cell of a zone, such as `us-east-b`.
@@ -127,17 +135,20 @@ impl Cluster {
         let cell = self.cells.iter().find(|cell| cell.region == region).expect("a region");
         let url =
             format!("postgresql://root:{PASSWORD}@{}/{database}?sslmode=require", address(cell.ports[1]));
+        let mut last_error = None;
         let connected = async {
             loop {
                 match workload::postgres::connect(&url).await {
                     Ok(client) => return client,
-                    Err(_) => tokio::time::sleep(ASK_AGAIN).await,
+                    Err(error) => last_error = Some(error),
                 }
+                tokio::time::sleep(ASK_AGAIN).await;
             }
         };
-        tokio::time::timeout(START, connected).await.unwrap_or_else(|_| {
+        let connected = tokio::time::timeout(START, connected).await;
+        connected.unwrap_or_else(|_| {
             let log = std::fs::read_to_string(self.dir.join("logs").join(&cell.name)).unwrap_or_default();
-            panic!("{region} does not serve {database}; the log of {}:\n{log}", cell.name)
+            panic!("{region} does not serve {database} ({last_error:?}); the log of {}:\n{log}", cell.name)
         })
     }
     /// Where each cell shows its metrics.
@@ -150,6 +161,12 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         self.kill();
     }
+}
+
+fn is_stopped(pid: u32) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).expect("the threads of a process");
+    let states = threads.flatten().map(|thread| std::fs::read_to_string(thread.path().join("stat")));
+    states.flatten().all(|state| state.contains(") T "))
 }
 
 fn address(port: u16) -> String {
