@@ -1,5 +1,6 @@
 //! Operators of our own over record batches, as a node of a DataFusion plan.
 
+use crate::ExecError;
 use crate::lower::Node;
 use arrow::array::ArrayRef;
 use arrow::datatypes::SchemaRef;
@@ -15,6 +16,7 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use std::fmt;
 use std::sync::{Arc, Mutex};
+use tokio_util::sync::CancellationToken;
 
 pub(crate) type Batches = BoxStream<'static, DfResult<RecordBatch>>;
 type Op = Arc<dyn Fn(Vec<Batches>, Arc<TaskContext>) -> DfResult<Batches> + Send + Sync>;
@@ -103,7 +105,12 @@ impl ExecutionPlan for BatchExec {
     }
     fn execute(&self, _: usize, task: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let inputs = self.inputs.iter().map(|input| Ok(input.execute(0, task.clone())?.boxed()));
+        let cancel = task.session_config().get_extension::<CancellationToken>().unwrap_or_default();
         let batches = (self.op)(inputs.collect::<DfResult<_>>()?, task)?;
+
+        // The operator above may ask for batch after batch without ever giving way.
+        let batches = batches
+            .map(move |batch| if cancel.is_cancelled() { Err(ExecError::Cancelled.into()) } else { batch });
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
     }
 }

@@ -187,6 +187,7 @@ pub(crate) fn task(ctx: &ExecContext) -> Result<Arc<TaskContext>, ExecError> {
     // A sort keeps this much to merge what it spilled: no more than an eighth of what the query has.
     let config = SessionConfig::new()
         .with_target_partitions(1)
+        .with_extension(Arc::new(ctx.cancel.clone()))
         .with_sort_spill_reservation_bytes((ctx.memory_limit_bytes / 8).min(10 << 20));
     Ok(task_of(config, runtime))
 }

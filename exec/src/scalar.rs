@@ -57,6 +57,11 @@ impl PhysicalExpr for ScalarExpr {
         Ok(true)
     }
     fn evaluate(&self, batch: &RecordBatch) -> DfResult<ColumnarValue> {
+        // An operator that finds nothing to yield, as a nested loop may for hours, comes by nowhere else.
+        if self.scope.run.ctx.cancel.is_cancelled() {
+            return Err(crate::ExecError::Cancelled.into());
+        }
+
         let is_constant = self.args.is_empty() && !self.is_volatile_node() && batch.num_rows() > 0;
         let rows = if is_constant { 1 } else { batch.num_rows() };
 

@@ -70,6 +70,7 @@ impl TaskReader for FragmentReader {
 
             let (id, destination) = (txn.id(), fragment.delivery.destination.clone());
             let context = self.queries.context_of_fragment(&fragment, txn);
+            let _cancel_when_dropped = context.cancel.clone().drop_guard();
             let run =
                 AbortOnDropHandle::new(threads.spawn(async move { Outbox::fill(&fragment, context).await }));
             let (outbox, mut answer, rows) =

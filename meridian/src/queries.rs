@@ -123,7 +123,7 @@ impl QueryRunner for Queries {
             memory_limit_bytes: ctx.memory_bytes,
             shared_memory: self.memory.clone(),
             spill_directory: self.spill_directory.clone(),
-            cancel: ctx.cancel,
+            cancel: ctx.cancel.child_token(),
             profile: ctx.profile,
         };
         let cancel = context.cancel.clone();
@@ -142,7 +142,7 @@ impl QueryRunner for Queries {
                 };
             }
         });
-        let work = AbortOnDropHandle::new(work);
+        let work = (AbortOnDropHandle::new(work), cancel.clone().drop_guard());
         receive(&mut sent, &cancel).await?;
         let rows = stream::try_unfold((sent, cancel, work), |(mut sent, cancel, work)| async move {
             let rows = receive(&mut sent, &cancel).await?;

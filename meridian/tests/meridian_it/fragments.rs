@@ -21,8 +21,8 @@ const TABLES: &str = r#"
         select (array['eu-west', 'us-east'])[1 + i % 2]::meridian_internal_region, i, i % 7 from generate_series(1, 40) i"#;
 const JOIN: &str = "from orders o join customers c on c.id = o.customer";
 const COUNT: &str = "select count(*) from orders o join customers c on c.id = o.customer";
-/// More than the cells of a region run at once.
-const CANCELLED: usize = 3 * txn::READING_TASKS_MAX + 1;
+/// More than the cells of a region run at once, and than the process has threads for queries.
+const CANCELLED: usize = 17;
 /// A look-up whose cache has run out may go to the same region as a fragment.
 const MEASUREMENTS_MAX: usize = 3;
 const ASK_AGAIN: Duration = Duration::from_millis(20);
@@ -188,7 +188,8 @@ async fn the_gateway_takes_over(eu: &Client) {
 }
 
 async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
-    let endless = "select count(*) from orders a, orders b, orders c where a.id + b.id <> c.id * a.id";
+    // Its outer loop never has a row to yield.
+    let endless = "select count(*) from orders a, orders b, orders c where a.id + b.id = -c.id * a.id";
     assert_eq!(planned_fragments(eu, endless).await, 1);
     let pid = rows(eu, "select pg_backend_pid()").await;
 
