@@ -1,100 +1,168 @@
-//! One-dimensional arrays.
+//! Arrays: values of one type in up to six dimensions, each with its own lower bound.
+//!
+//! The values lie in one list, in which the last subscript changes fastest. So code that ignores the shape needs only that list, and
+//! an array of one dimension carries nothing more than its lower bound. An empty array has no dimension.
+
+mod stack;
+mod subscript;
+
+pub use stack::Stack;
+pub use subscript::Bounds;
 
 use crate::{Datum, DatumError, TypeId};
 
 /// Elements of one array at most, as in PostgreSQL.
 pub const VALUES_MAX: usize = 134_217_727;
+/// Elements of an array whose size a mere number decides. Each takes the room of a datum, also if it is NULL.
+pub const FILLED_VALUES_MAX: usize = VALUES_MAX / 8;
+/// As in PostgreSQL.
+pub const DIMENSIONS_MAX: usize = 6;
 
-/// Values of one type, with PostgreSQL's lower bound.
+/// The subscripts that exist in one dimension.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Dimension {
+    pub lower: i32,
+    pub length: usize,
+}
+
+impl Dimension {
+    pub fn from_one(length: usize) -> Dimension {
+        Dimension { lower: 1, length }
+    }
+
+    pub fn upper(self) -> i64 {
+        i64::from(self.lower) + self.length as i64 - 1
+    }
+}
+
+/// As `array_dims` prints it.
+impl std::fmt::Display for Dimension {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "[{}:{}]", self.lower, self.upper())
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct Array {
     pub element: TypeId,
-    /// 1 unless the text form said otherwise.
+    /// Of the first dimension, whose length follows from the number of values.
     pub lower_bound: i32,
+    /// The dimensions after the first. None is empty, and the product of their lengths divides the number of values.
+    pub inner: Vec<Dimension>,
     pub values: Vec<Datum>,
 }
 
 impl Array {
     pub fn one_dimensional(element: TypeId, values: Vec<Datum>) -> Array {
-        Array { element, lower_bound: 1, values }
+        Array::starting_at(element, 1, values)
     }
 
-    /// Sets the element at a subscript; NULLs fill what lies between it and the others.
-    ///
-    /// # Errors
-    /// `ProgramLimitExceeded`: the array would have more than `VALUES_MAX` elements.
-    pub fn set(&mut self, subscript: i32, value: Datum) -> Result<(), DatumError> {
-        let at = self.reach(subscript, subscript)?;
-        self.values[at] = value;
-        Ok(())
+    /// An array of one dimension with another lower bound than 1.
+    pub fn starting_at(element: TypeId, lower_bound: i32, values: Vec<Datum>) -> Array {
+        Array { element, lower_bound, inner: Vec::new(), values }
     }
-    /// Sets the elements from one subscript to another from the first values of another array.
-    ///
+
     /// # Errors
-    /// `ArraySubscriptError`: it has too few, or the subscripts are the wrong way round; as `set`.
-    pub fn set_slice(&mut self, from: i32, to: i32, values: &[Datum]) -> Result<(), DatumError> {
-        let subscript = |text: &str| DatumError::ArraySubscriptError(text.into());
-        if from > to {
-            return Err(subscript("upper bound cannot be less than lower bound"));
+    /// As `count_of`; `Internal` if there are not so many values.
+    pub fn shaped(
+        element: TypeId,
+        dimensions: &[Dimension],
+        values: Vec<Datum>,
+    ) -> Result<Array, DatumError> {
+        if count_of(dimensions)? != values.len() {
+            return Err(DatumError::Internal("the values of an array do not fill its dimensions".into()));
         }
-        let count = (i64::from(to) - i64::from(from) + 1) as usize;
-        let new = values.get(..count).ok_or_else(|| subscript("source array too small"))?;
-        let at = self.reach(from, to)?;
-        self.values[at..at + count].clone_from_slice(new);
-        Ok(())
+
+        Ok(match dimensions.split_first() {
+            Some((first, inner)) if !values.is_empty() => {
+                Array { element, lower_bound: first.lower, inner: inner.to_vec(), values }
+            }
+            _ => Array::one_dimensional(element, values),
+        })
     }
-    /// Makes both subscripts exist; gives the place of the first.
-    fn reach(&mut self, from: i32, to: i32) -> Result<usize, DatumError> {
-        if self.values.is_empty() {
-            self.lower_bound = from;
-        }
-        let first = i64::from(self.lower_bound);
-        let last = first + self.values.len() as i64 - 1;
-        let (low, high) = (first.min(from.into()), last.max(to.into()));
-        let size = usize::try_from(high - low + 1).unwrap_or(usize::MAX);
-        if size > VALUES_MAX {
-            return Err(DatumError::ProgramLimitExceeded(format!(
-                "array size exceeds the maximum allowed ({VALUES_MAX})"
-            )));
-        }
-        let missing = usize::try_from(first - low).unwrap_or(0);
-        self.values.splice(0..0, std::iter::repeat_n(Datum::Null, missing));
-        self.values.resize(size, Datum::Null);
-        self.lower_bound = low as i32;
-        Ok((i64::from(from) - low) as usize)
+
+    /// An array of the same shape, with as many other values.
+    pub fn with_values(&self, element: TypeId, values: Vec<Datum>) -> Array {
+        Array { element, lower_bound: self.lower_bound, inner: self.inner.clone(), values }
+    }
+
+    pub fn is_multidimensional(&self) -> bool {
+        !self.inner.is_empty()
+    }
+
+    pub fn dimension_count(&self) -> usize {
+        usize::from(!self.values.is_empty()) + self.inner.len()
+    }
+
+    pub fn dimensions(&self) -> impl Iterator<Item = Dimension> + '_ {
+        let length = self.values.len() / stride(&self.inner);
+        let first = (length > 0).then_some(Dimension { lower: self.lower_bound, length });
+        first.into_iter().chain(self.inner.iter().copied())
+    }
+
+    /// A dimension by its number in SQL, from 1.
+    pub fn dimension(&self, number: i32) -> Option<Dimension> {
+        self.dimensions().nth(usize::try_from(number).ok()?.checked_sub(1)?)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// The number of values between two subscripts of the dimension in front of these.
+pub fn stride(inner: &[Dimension]) -> usize {
+    inner.iter().map(|dimension| dimension.length).product()
+}
 
-    fn numbers(lower_bound: i32, values: &[i32]) -> Array {
-        let values = values.iter().map(|v| Datum::Int4(*v)).collect();
-        Array { element: TypeId::INT4, lower_bound, values }
-    }
-    fn shown(a: &Array) -> String {
-        format!("{} {:?}", a.lower_bound, a.values)
-    }
+/// The number of values in an array of these dimensions.
+///
+/// # Errors
+/// `ProgramLimitExceeded`: there are too many dimensions or values, or a subscript would be no integer.
+pub fn count_of(dimensions: &[Dimension]) -> Result<usize, DatumError> {
+    check_dimension_count(dimensions.len())?;
 
-    #[test]
-    fn an_assignment_reaches_beyond_both_ends() {
-        let mut a = numbers(1, &[1, 2]);
-        a.set(4, Datum::Int4(4)).unwrap();
-        a.set(-1, Datum::Int4(0)).unwrap();
-        assert_eq!(shown(&a), "-1 [Int4(0), Null, Int4(1), Int4(2), Null, Int4(4)]");
-        let mut empty = numbers(1, &[]);
-        empty.set(7, Datum::Int4(7)).unwrap();
-        assert_eq!(shown(&empty), "7 [Int4(7)]");
-        assert!(a.set(i32::MAX, Datum::Null).is_err());
+    let mut count = usize::from(!dimensions.is_empty());
+    for dimension in dimensions {
+        let product = count.checked_mul(dimension.length);
+        count = product
+            .filter(|n| *n.max(&dimension.length) <= VALUES_MAX)
+            .ok_or_else(|| too_large(VALUES_MAX))?;
     }
+    match dimensions.iter().find(|dimension| dimension.upper() >= i64::from(i32::MAX)) {
+        Some(Dimension { lower, .. }) => {
+            Err(DatumError::ProgramLimitExceeded(format!("array lower bound is too large: {lower}")))
+        }
+        None => Ok(count),
+    }
+}
 
-    #[test]
-    fn a_slice_needs_values_enough() {
-        let mut a = numbers(1, &[1, 2, 3]);
-        a.set_slice(2, 4, &numbers(1, &[7, 8, 9, 10]).values).unwrap();
-        assert_eq!(shown(&a), "1 [Int4(1), Int4(7), Int4(8), Int4(9)]");
-        assert!(a.set_slice(1, 3, &[Datum::Null]).is_err());
-        assert!(a.set_slice(3, 1, &[]).is_err());
+/// As `count_of`, for an array that is about to be filled with copies of one value.
+///
+/// # Errors
+/// As `count_of`, from `FILLED_VALUES_MAX` on.
+pub fn filled_count_of(dimensions: &[Dimension]) -> Result<usize, DatumError> {
+    let count = count_of(dimensions)?;
+    if count > FILLED_VALUES_MAX { Err(too_large(FILLED_VALUES_MAX)) } else { Ok(count) }
+}
+
+/// # Errors
+/// `ProgramLimitExceeded` above `DIMENSIONS_MAX`.
+pub fn check_dimension_count(count: usize) -> Result<(), DatumError> {
+    if count <= DIMENSIONS_MAX {
+        return Ok(());
+    }
+    Err(DatumError::ProgramLimitExceeded(format!(
+        "number of array dimensions ({count}) exceeds the maximum allowed ({DIMENSIONS_MAX})"
+    )))
+}
+
+fn too_large(limit: usize) -> DatumError {
+    DatumError::ProgramLimitExceeded(format!("array size exceeds the maximum allowed ({limit})"))
+}
+
+pub(crate) fn subscript_error(text: &str) -> DatumError {
+    DatumError::ArraySubscriptError(text.into())
+}
+
+impl From<Array> for Datum {
+    fn from(array: Array) -> Datum {
+        Datum::Array(std::sync::Arc::new(array))
     }
 }

@@ -1,8 +1,8 @@
 //! The binary wire format of every type, as PostgreSQL's send and receive functions have it.
 
+use crate::array::{self, Dimension};
 use crate::network::mac;
 use crate::{Array, Datum, DatumError, EvalContext, Inet, Interval, Numeric, SqlType, TypeId, text_format};
-use std::sync::Arc;
 
 fn invalid(ty: TypeId, why: impl Into<String>) -> DatumError {
     DatumError::InvalidBinaryRepresentation { type_name: ty.to_string(), why: why.into() }
@@ -41,13 +41,14 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
         Datum::Oid(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Array(a) => {
             let vector = ty == TypeId::INT2VECTOR || ty == TypeId::OIDVECTOR;
-            let dimensions = i32::from(vector || !a.values.is_empty());
-            out.extend_from_slice(&dimensions.to_be_bytes());
+            let of_empty =
+                (vector && a.values.is_empty()).then_some(Dimension { lower: a.lower_bound, length: 0 });
+            out.extend_from_slice(&(a.dimension_count().max(vector.into()) as i32).to_be_bytes());
             out.extend_from_slice(&i32::from(a.values.iter().any(Datum::is_null)).to_be_bytes());
             out.extend_from_slice(&a.element.0.to_be_bytes());
-            if dimensions == 1 {
-                out.extend_from_slice(&(a.values.len() as i32).to_be_bytes());
-                out.extend_from_slice(&a.lower_bound.to_be_bytes());
+            for dimension in a.dimensions().chain(of_empty) {
+                out.extend_from_slice(&(dimension.length as i32).to_be_bytes());
+                out.extend_from_slice(&dimension.lower.to_be_bytes());
             }
             for v in &a.values {
                 element_into(out, v, a.element);
@@ -188,24 +189,28 @@ fn receive_array(id: TypeId, element: SqlType, body: &[u8], ctx: &EvalContext) -
         rest = tail;
         Ok(i32::from_be_bytes(*head))
     };
-    let (dimensions, flags, oid) = (word()?, word()?, word()? as u32);
+    let (dimension_count, flags, oid) = (word()?, word()?, word()? as u32);
     if flags != 0 && flags != 1 {
         return Err(invalid(id, format!("invalid array flags {flags}")));
     }
     if oid != element.id.0 {
         return Err(invalid(id, format!("element type {oid} where {} is expected", element.id.0)));
     }
-    let (count, lower_bound) = match dimensions {
-        0 => (0, 1),
-        1 => (word()?, word()?),
-        2..=6 => return Err(text_format::multidimensional()),
-        _ => return Err(invalid(id, format!("invalid number of dimensions {dimensions}"))),
+    let Ok(dimension_count) = usize::try_from(dimension_count) else {
+        return Err(invalid(id, format!("invalid number of dimensions {dimension_count}")));
     };
+    array::check_dimension_count(dimension_count)?;
+    let mut dimensions = [Dimension::from_one(0); array::DIMENSIONS_MAX];
+    let dimensions = &mut dimensions[..dimension_count];
+    for dimension in dimensions.iter_mut() {
+        *dimension = Dimension { length: word()? as u32 as usize, lower: word()? };
+    }
+    let count = array::count_of(dimensions)?;
     // Each element has at least its length.
-    if count < 0 || count as usize > rest.len() / 4 {
+    if count > rest.len() / 4 {
         return Err(invalid(id, "insufficient data left in message"));
     }
-    let mut values = Vec::with_capacity(count as usize);
+    let mut values = Vec::with_capacity(count);
     for _ in 0..count {
         let Some((head, tail)) = rest.split_first_chunk::<4>() else {
             return Err(invalid(id, "insufficient data left in message"));
@@ -225,7 +230,7 @@ fn receive_array(id: TypeId, element: SqlType, body: &[u8], ctx: &EvalContext) -
     if !rest.is_empty() {
         return Err(invalid(id, "bytes left over"));
     }
-    Ok(Datum::Array(Arc::new(Array { element: element.id, lower_bound, values })))
+    Array::shaped(element.id, dimensions, values).map(Datum::from)
 }
 
 #[cfg(test)]

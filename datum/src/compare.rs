@@ -91,8 +91,10 @@ fn compare_arrays(a: &Array, b: &Array) -> Ordering {
             other => return other,
         }
     }
-    let lower = |a: &Array| if a.values.is_empty() { 1 } else { a.lower_bound };
-    a.values.len().cmp(&b.values.len()).then_with(|| lower(a).cmp(&lower(b)))
+    (a.values.len(), a.inner.len())
+        .cmp(&(b.values.len(), b.inner.len()))
+        .then_with(|| a.dimensions().map(|d| d.length).cmp(b.dimensions().map(|d| d.length)))
+        .then_with(|| a.dimensions().map(|d| d.lower).cmp(b.dimensions().map(|d| d.lower)))
 }
 
 fn kind(d: &Datum) -> u8 {

@@ -52,6 +52,9 @@ pub enum DatumError {
     /// 22001
     #[error("value too long for type {0}")]
     StringDataRightTruncation(String),
+    /// 22026
+    #[error("{0}")]
+    StringDataLengthMismatch(String),
     /// 22007
     #[error("{0}")]
     InvalidDatetimeFormat(String),
@@ -106,6 +109,15 @@ pub enum DatumError {
     /// 2202E
     #[error("{0}")]
     ArraySubscriptError(String),
+    /// 2202E, with a DETAIL.
+    #[error("{message}")]
+    ArrayShape { message: &'static str, detail: String },
+    /// 22P02
+    #[error("malformed array literal: \"{literal}\"")]
+    MalformedArray { literal: String, detail: &'static str },
+    /// 22000
+    #[error("argument must be empty or one-dimensional array")]
+    NotOneDimensional,
     /// 42804
     #[error("{0}")]
     DatatypeMismatch(String),
@@ -201,6 +213,8 @@ impl DatumError {
                     "A field with precision {precision}, scale {scale} must round to an absolute value less than {power}."
                 ))
             }
+            DatumError::ArrayShape { detail, .. } => Some(detail.clone()),
+            DatumError::MalformedArray { detail, .. } => Some((*detail).into()),
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
             DatumError::MalformedRangeText { detail, .. } => Some((*detail).to_owned()),
             DatumError::Json(error) => error.detail.clone(),

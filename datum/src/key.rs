@@ -16,18 +16,19 @@
 //! jsonb          see `jsonb`
 //! range types    see `range_value`
 //! enum           the member's place, 0x00
-//! array          elements as columns, 0x00, lower bound        record  fields as columns, 0x00
+//! array          elements as columns, 0x00, shape (`array`)    record  fields as columns, 0x00
 //! ```
 //! Invariant: no encoding of a type is a proper prefix of another of the same type. The bytes are on disk: a golden test
 //! pins them.
 
+mod array;
 mod jsonb;
 mod range_value;
 
 pub use range_value::encode_lower_bound;
 
 use crate::numeric::Small;
-use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
+use crate::{Datum, DatumError, EnumValue, Inet, Interval, Numeric, TypeId};
 use core::net::IpAddr;
 use num_bigint::{BigInt, BigUint, Sign};
 use std::sync::Arc;
@@ -202,8 +203,7 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
                 encode(out, a.element, v);
             }
             out.push(END);
-            let lower = if a.values.is_empty() { 1 } else { a.lower_bound };
-            out.extend_from_slice(&((lower as u32) ^ (1 << 31)).to_be_bytes());
+            array::put_shape(out, a);
         }
         Datum::Record(fields) => {
             for v in fields.iter() {
@@ -390,8 +390,7 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
                         _ => return Err(corrupt("unknown tag in array")),
                     }
                 }
-                let lower_bound = i32_(r.array()?);
-                Datum::Array(Arc::new(Array { element, lower_bound, values }))
+                array::read_shape(r, element, values)?.into()
             }
             None => range_value::read(ty.range_type().ok_or_else(|| corrupt("type has no key"))?, ty, r)?,
         },
@@ -547,7 +546,7 @@ mod tests {
             let make = |v: Vec<Option<i32>>, lower_bound| {
                 let lower_bound = if v.is_empty() { 1 } else { lower_bound };
                 let values = v.into_iter().map(|x| x.map_or(Datum::Null, Datum::Int4)).collect();
-                Datum::Array(Arc::new(Array { element: TypeId::INT4, lower_bound, values }))
+                Datum::Array(Arc::new(crate::Array::starting_at(TypeId::INT4, lower_bound, values)))
             };
             check(TypeId::INT4_ARRAY, &make(a, 1), &make(b, l))?;
         }

@@ -206,10 +206,8 @@ fn subscripts(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let array: &Array = get(args, 0)?;
     let dimension: i32 = get(args, 1)?;
     let reverse = args.len() > 2 && get(args, 2)?;
-    if dimension != 1 || array.values.is_empty() {
-        return values(Vec::new());
-    }
-    let all = (0..array.values.len() as i32).map(|i| Datum::Int4(array.lower_bound + i));
+    let Some(dimension) = array.dimension(dimension) else { return values(Vec::new()) };
+    let all = (0..dimension.length as i32).map(|i| Datum::Int4(dimension.lower + i));
     values(if reverse { all.rev().collect() } else { all.collect() })
 }
 

@@ -9,6 +9,7 @@
 //!                jsonb                 length varint, version, value (`jsonb::node`);   jsonpath   as text, as it was written
 //!                range types           see `range_value`
 //!                array                 element oid, lower bound, count, values;   record   count, values
+//!                array of several dimensions   element oid, their number, lower bound and length of each, count, values
 //!                enum                  length varint, the member's place; in memory: type, length varint, place NUL label
 //! ```
 //! A form never changes under its tag: a new form gets a new tag. The bytes are on disk: a golden test pins them.
@@ -16,6 +17,7 @@
 pub mod peek;
 mod range_value;
 
+use crate::array::{DIMENSIONS_MAX, Dimension};
 use crate::numeric::{SMALL_SCALE_MAX, Small};
 use crate::{Array, Datum, DatumError, EnumValue, Inet, Interval, JsonPath, Jsonb, Numeric, TypeId};
 use num_bigint::BigInt;
@@ -60,6 +62,7 @@ const RECORD_NAMED: u8 = 0x20;
 const JSONB: u8 = 0x21;
 const RANGE_VALUE: u8 = 0x41;
 const JSONPATH: u8 = 0x22;
+const ARRAY_SHAPED: u8 = 0x60;
 
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
@@ -169,9 +172,13 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
             put_varint(out, u64::from(*v));
         }
         Datum::Array(a) => {
-            out.push(ARRAY);
+            out.push(if a.is_multidimensional() { ARRAY_SHAPED } else { ARRAY });
             put_varint(out, u64::from(a.element.0));
-            put_varint(out, zigzag(i64::from(a.lower_bound)));
+            if a.is_multidimensional() {
+                put_dimensions(out, a);
+            } else {
+                put_varint(out, zigzag(i64::from(a.lower_bound)));
+            }
             put_varint(out, a.values.len() as u64);
             for v in &a.values {
                 write(out, v, named);
@@ -316,6 +323,22 @@ fn take_scale(input: &mut &[u8]) -> Result<u16, DatumError> {
     Ok(scale as u16)
 }
 
+fn put_dimensions(out: &mut Vec<u8>, array: &Array) {
+    out.push(array.dimension_count() as u8);
+    for dimension in array.dimensions() {
+        put_varint(out, zigzag(dimension.lower.into()));
+        put_varint(out, dimension.length as u64);
+    }
+}
+
+fn take_dimensions(input: &mut &[u8]) -> Result<Vec<Dimension>, DatumError> {
+    let count = usize::from(byte(input)?);
+    if count > DIMENSIONS_MAX {
+        return Err(corrupt("too many dimensions"));
+    }
+    (0..count).map(|_| Ok(Dimension { lower: take_i32(input)?, length: take_count(input)? })).collect()
+}
+
 fn take_inet(input: &mut &[u8]) -> Result<Inet, DatumError> {
     let mask_len = byte(input)?;
     Inet::from_octets(take_bytes(input)?, mask_len).ok_or_else(|| corrupt("malformed network address"))
@@ -364,13 +387,18 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         MACADDR => Datum::Macaddr(fixed(input)?),
         MACADDR8 => Datum::Macaddr8(fixed(input)?),
         OID => Datum::Oid(take_u32(input)?),
-        ARRAY | RECORD | RECORD_NAMED if depth == 0 => return Err(corrupt("nested too deep")),
+        ARRAY | ARRAY_SHAPED | RECORD | RECORD_NAMED if depth == 0 => return Err(corrupt("nested too deep")),
         ARRAY => {
             let element = TypeId(take_u32(input)?);
             let lower_bound = take_i32(input)?;
             let count = take_count(input)?;
             let values = (0..count).map(|_| read(input, depth - 1)).collect::<Result<Vec<_>, _>>()?;
-            Datum::Array(Arc::new(Array { element, lower_bound, values }))
+            Array::starting_at(element, lower_bound, values).into()
+        }
+        ARRAY_SHAPED => {
+            let (element, dimensions) = (TypeId(take_u32(input)?), take_dimensions(input)?);
+            let values = (0..take_count(input)?).map(|_| read(input, depth - 1)).collect::<Result<_, _>>()?;
+            Array::shaped(element, &dimensions, values).map_err(|_| corrupt("malformed dimensions"))?.into()
         }
         RECORD => {
             let count = take_count(input)?;
@@ -438,8 +466,12 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
         UUID => {
             fixed::<16>(input)?;
         }
-        ARRAY | RECORD if depth == 0 => return Err(corrupt("nested too deep")),
-        tag @ (ARRAY | RECORD) => {
+        ARRAY | ARRAY_SHAPED | RECORD if depth == 0 => return Err(corrupt("nested too deep")),
+        tag @ (ARRAY | ARRAY_SHAPED | RECORD) => {
+            if tag == ARRAY_SHAPED {
+                take_varint(input)?;
+                take_dimensions(input)?;
+            }
             if tag == ARRAY {
                 take_varint(input)?;
                 take_varint(input)?;

@@ -115,11 +115,7 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
                     datum::cast::coerce_typmod(v, SqlType::new(element, ty.typmod), *explicit)
                 });
                 let values = values.collect::<Result<Vec<_>>>()?;
-                Ok(Datum::Array(std::sync::Arc::new(datum::Array {
-                    element,
-                    lower_bound: a.lower_bound,
-                    values,
-                })))
+                Ok(a.with_values(element, values).into())
             }
             v => Ok(v),
         },
@@ -252,54 +248,17 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
                 return Ok(Datum::Null);
             };
             let at = i.checked_sub(i64::from(a.lower_bound)).and_then(|i| usize::try_from(i).ok());
-            Ok(at.and_then(|i| a.values.get(i)).cloned().unwrap_or(Datum::Null))
-        }
-        Scalar::Slice { array, lower, upper, .. } => {
-            let Datum::Array(a) = go(array)? else { return Ok(Datum::Null) };
-            let first = i64::from(a.lower_bound);
-            let last = first + a.values.len() as i64 - 1;
-            let bound = |b: &Option<Box<Scalar>>, default: i64| match b {
-                None => Ok(Some(default)),
-                Some(s) => go(s).map(|v| v.as_i64()),
-            };
-            let (Some(from), Some(to)) = (bound(lower, first)?, bound(upper, last)?) else {
-                return Ok(Datum::Null);
-            };
-            let (from, to) = (from.max(first), to.min(last));
-            let values = if from > to {
-                vec![]
-            } else {
-                a.values[(from - first) as usize..=(to - first) as usize].to_vec()
-            };
-            Ok(Datum::array(a.element, values))
+            Ok(at
+                .filter(|_| !a.is_multidimensional())
+                .and_then(|i| a.values.get(i))
+                .cloned()
+                .unwrap_or(Datum::Null))
         }
         Scalar::Row(items) => Ok(Datum::Record(items.iter().map(go).collect::<Result<Vec<_>>>()?.into())),
         Scalar::WholeRow { witness: Some(witness), .. } if go(witness)?.is_null() => Ok(Datum::Null),
         Scalar::WholeRow { names, fields, .. } => {
             let values = fields.iter().map(go).collect::<Result<_>>()?;
             Ok(Datum::Record(datum::Record::named(names.clone(), values)))
-        }
-        Scalar::SetPart { array, lower, upper, value, ty } => {
-            let subscript = |s: &Scalar| match go(s)?.as_i64().map(i32::try_from) {
-                Some(Ok(i)) => Ok(i),
-                Some(Err(_)) => Err(DatumError::out_of_range("integer")),
-                None => Err(DatumError::NullValueNotAllowed(
-                    "array subscript in assignment must not be null".into(),
-                )),
-            };
-            let old = go(array)?;
-            let (from, value) = (subscript(lower)?, go(value)?);
-            let mut new = match &old {
-                Datum::Array(a) => (**a).clone(),
-                _ => datum::Array::one_dimensional(ty.id.element().unwrap_or(ty.id), vec![]),
-            };
-            match (upper, value) {
-                (None, value) => new.set(from, value)?,
-                (Some(to), Datum::Array(part)) => new.set_slice(from, subscript(to)?, &part.values)?,
-                // A slice of NULL changes nothing.
-                (Some(_), _) => return Ok(old),
-            }
-            Ok(Datum::Array(std::sync::Arc::new(new)))
         }
         Scalar::Field { arg, index, .. } => Ok(match go(arg)? {
             Datum::Record(fields) => fields.get(*index).cloned().unwrap_or(Datum::Null),

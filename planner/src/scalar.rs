@@ -154,23 +154,10 @@ pub enum Scalar {
         items: Vec<Scalar>,
         ty: SqlType,
     },
+    /// One subscript. Several, and slices, are calls of `datum::functions::array_syntax`.
     Subscript {
         array: Box<Scalar>,
         index: Box<Scalar>,
-        ty: SqlType,
-    },
-    Slice {
-        array: Box<Scalar>,
-        lower: Option<Box<Scalar>>,
-        upper: Option<Box<Scalar>>,
-        ty: SqlType,
-    },
-    /// An array with an element (`upper` absent) or a slice of it replaced.
-    SetPart {
-        array: Box<Scalar>,
-        lower: Box<Scalar>,
-        upper: Option<Box<Scalar>>,
-        value: Box<Scalar>,
         ty: SqlType,
     },
     /// ROW(...).
@@ -277,9 +264,7 @@ impl Scalar {
             | Scalar::MinMax { ty, .. }
             | Scalar::Array { ty, .. }
             | Scalar::Subscript { ty, .. }
-            | Scalar::Slice { ty, .. }
             | Scalar::Field { ty, .. }
-            | Scalar::SetPart { ty, .. }
             | Scalar::Operand { ty }
             | Scalar::Placeholder { ty, .. } => *ty,
             Scalar::Let { body, .. } => body.ty(),
@@ -348,16 +333,6 @@ impl Scalar {
             }
             Scalar::Quantified { arg, array, .. } => out.extend([arg.as_ref(), array.as_ref()]),
             Scalar::Subscript { array, index, .. } => out.extend([array.as_ref(), index.as_ref()]),
-            Scalar::Slice { array, lower, upper, .. } => {
-                out.push(array);
-                out.extend(lower.as_deref());
-                out.extend(upper.as_deref());
-            }
-            Scalar::SetPart { array, lower, upper, value, .. } => {
-                out.extend([array.as_ref(), lower.as_ref()]);
-                out.extend(upper.as_deref());
-                out.push(value);
-            }
             Scalar::RowCompare { left, right, .. } => {
                 out.extend(left);
                 out.extend(right);
@@ -424,23 +399,6 @@ impl Scalar {
             Scalar::Subscript { array, index, .. } => {
                 f(array);
                 f(index);
-            }
-            Scalar::Slice { array, lower, upper, .. } => {
-                f(array);
-                if let Some(l) = lower {
-                    f(l);
-                }
-                if let Some(u) = upper {
-                    f(u);
-                }
-            }
-            Scalar::SetPart { array, lower, upper, value, .. } => {
-                f(array);
-                f(lower);
-                if let Some(u) = upper {
-                    f(u);
-                }
-                f(value);
             }
             Scalar::RowCompare { left, right, .. } => {
                 left.iter_mut().for_each(&mut *f);

@@ -37,6 +37,7 @@ states! {
     CARDINALITY_VIOLATION "21000";
     DATA_EXCEPTION "22000";
     STRING_DATA_RIGHT_TRUNCATION "22001";
+    STRING_DATA_LENGTH_MISMATCH "22026";
     NUMERIC_VALUE_OUT_OF_RANGE "22003";
     NULL_VALUE_NOT_ALLOWED "22004";
     INVALID_DATETIME_FORMAT "22007";
@@ -409,7 +410,12 @@ impl From<DatumError> for SqlError {
             DatumError::InvalidRegularExpression(_) => SqlState::INVALID_REGULAR_EXPRESSION,
             DatumError::InvalidEscapeSequence(_) => SqlState::INVALID_ESCAPE_SEQUENCE,
             DatumError::CharacterNotInRepertoire(_) => SqlState::CHARACTER_NOT_IN_REPERTOIRE,
-            DatumError::ArraySubscriptError(_) => SqlState::ARRAY_SUBSCRIPT_ERROR,
+            DatumError::ArraySubscriptError(_) | DatumError::ArrayShape { .. } => {
+                SqlState::ARRAY_SUBSCRIPT_ERROR
+            }
+            DatumError::MalformedArray { .. } => SqlState::INVALID_TEXT_REPRESENTATION,
+            DatumError::NotOneDimensional => SqlState::DATA_EXCEPTION,
+            DatumError::StringDataLengthMismatch(_) => SqlState::STRING_DATA_LENGTH_MISMATCH,
             DatumError::NullValueNotAllowed(_) => SqlState::NULL_VALUE_NOT_ALLOWED,
             DatumError::ProgramLimitExceeded(_) => SqlState::PROGRAM_LIMIT_EXCEEDED,
             DatumError::CannotCoerce { .. } => SqlState::CANNOT_COERCE,

@@ -181,7 +181,7 @@ pub fn int2s(values: impl IntoIterator<Item = i16>) -> Datum {
 }
 /// Vectors count from 0, unlike arrays.
 fn vector(element: T, values: Vec<Datum>) -> Datum {
-    Datum::Array(Arc::new(Array { element, lower_bound: 0, values }))
+    Datum::Array(Arc::new(Array::starting_at(element, 0, values)))
 }
 pub fn oid_vector(values: impl IntoIterator<Item = u32>) -> Datum {
     vector(T::OID, values.into_iter().map(Datum::Oid).collect())

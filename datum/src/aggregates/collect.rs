@@ -4,6 +4,7 @@
 
 use super::aggregate;
 use super::simple::held;
+use crate::array::Stack;
 use crate::compare::equal;
 use crate::function::{Accumulator, Aggregate};
 use crate::functions::args::get;
@@ -82,11 +83,6 @@ struct ArrayAgg {
 impl Accumulator for ArrayAgg {
     fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
         let value: &Datum = get(args, 0)?;
-        if matches!(value, Datum::Array(_)) {
-            return Err(DatumError::FeatureNotSupported(
-                "arrays of more than one dimension are not supported".into(),
-            ));
-        }
         self.held += size_of::<Datum>() + held(value);
         if self.held > GROUP_BYTES_MAX {
             return Err(too_large());
@@ -114,6 +110,41 @@ impl Accumulator for ArrayAgg {
 impl ArrayAgg {
     fn element(&self) -> T {
         self.element.unwrap_or_else(|| self.values.iter().find(|v| !v.is_null()).map_or(T::TEXT, type_of))
+    }
+}
+
+/// `array_agg` of arrays, whose result has one dimension more.
+struct StackAgg {
+    element: T,
+    stack: Stack,
+    held: usize,
+}
+
+impl Accumulator for StackAgg {
+    fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
+        let array: &Datum = get(args, 0)?;
+        self.held += held(array);
+        if self.held > GROUP_BYTES_MAX {
+            return Err(too_large());
+        }
+        self.stack.push(array)
+    }
+    fn state(&self) -> Vec<Datum> {
+        let stacked =
+            self.stack.to_array(self.element).expect("GROUP_BYTES_MAX is less than the largest array");
+        vec![stacked.into()]
+    }
+    fn merge(&mut self, ctx: &EvalContext, state: &[Datum]) -> Result<(), DatumError> {
+        get::<&Array>(state, 0)?.rows().try_for_each(|row| self.add(ctx, &[row.into()]))
+    }
+    fn result(&self, _: &EvalContext) -> Result<Datum, DatumError> {
+        if self.stack.is_empty() {
+            return Ok(Datum::Null);
+        }
+        self.stack.to_array(self.element).map(Datum::from)
+    }
+    fn size(&self) -> usize {
+        size_of::<Self>() + self.held
     }
 }
 
@@ -166,7 +197,7 @@ impl Accumulator for OrderedSet {
             Datum::Null => Ok(Datum::Null),
             Datum::Array(fractions) => {
                 let picked: Result<Vec<Datum>, _> = fractions.values.iter().map(|f| self.at(f)).collect();
-                Ok(Datum::array(self.element, picked?))
+                Ok(fractions.with_values(self.element, picked?).into())
             }
             fraction => self.at(fraction),
         }
@@ -236,6 +267,11 @@ fn array_agg(types: &[T]) -> Box<dyn Accumulator> {
     let element = types.first().copied().filter(|t| !matches!(t.category(), 'P' | 'X'));
     Box::new(ArrayAgg { element, values: Vec::new(), held: 0 })
 }
+fn stack_agg(types: &[T]) -> Box<dyn Accumulator> {
+    let element = types.first().and_then(|ty| ty.element()).unwrap_or(T::TEXT);
+    Box::new(StackAgg { element, stack: Stack::default(), held: 0 })
+}
+
 pub(super) const fn sees_null(row: Aggregate) -> Aggregate {
     Aggregate { skips_null: false, ..row }
 }
@@ -248,7 +284,7 @@ pub static AGGREGATES: &[Aggregate] = &[
         Box::new(StringAgg { bytes: true, ..StringAgg::default() })
     })),
     sees_null(aggregate(2335, "array_agg", &[T::ANYNONARRAY], T::ANYARRAY, &[T::ANYARRAY], array_agg)),
-    sees_null(aggregate(4053, "array_agg", &[T::ANYARRAY], T::ANYARRAY, &[T::ANYARRAY], array_agg)),
+    sees_null(aggregate(4053, "array_agg", &[T::ANYARRAY], T::ANYARRAY, &[T::ANYARRAY], stack_agg)),
     set(3974, "percentile_cont", 1, cont(&[T::FLOAT8, T::FLOAT8], T::FLOAT8)),
     set(3976, "percentile_cont", 1, cont(&[T::FLOAT8, T::INTERVAL], T::INTERVAL)),
     set(3980, "percentile_cont", 1, cont(&[T::FLOAT8_ARRAY, T::FLOAT8], T::FLOAT8_ARRAY)),

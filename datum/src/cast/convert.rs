@@ -238,9 +238,5 @@ pub(super) fn elements<const TO: u32>(ctx: &EvalContext, args: &[Datum]) -> Resu
         .iter()
         .map(|v| if v.is_null() { Ok(Datum::Null) } else { (cast.eval)(ctx, std::slice::from_ref(v)) })
         .collect::<std::result::Result<Vec<_>, _>>()?;
-    Ok(Datum::Array(std::sync::Arc::new(crate::Array {
-        element: to,
-        lower_bound: array.lower_bound,
-        values,
-    })))
+    Ok(array.with_values(to, values).into())
 }

@@ -8,9 +8,9 @@ mod json;
 mod table;
 
 use crate::function::{CastContext, EvalFn, Volatility};
-use crate::{Array, Cast, Datum, DatumError, EvalContext, SqlType, TypeId, text_format};
+use crate::{Cast, Datum, DatumError, EvalContext, SqlType, TypeId, text_format};
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 /// The rows of `pg_cast`.
 pub fn casts() -> &'static [Cast] {
@@ -161,7 +161,7 @@ pub fn coerce_typmod(datum: Datum, ty: SqlType, explicit: bool) -> Result<Datum,
                 let element_type = SqlType::new(element, ty.typmod);
                 let coerced = a.values.iter().map(|v| coerce_typmod(v.clone(), element_type, explicit));
                 let values = coerced.collect::<Result<Vec<_>, _>>()?;
-                Datum::Array(Arc::new(Array { element: a.element, lower_bound: a.lower_bound, values }))
+                a.with_values(a.element, values).into()
             }
         },
         (datum, _) => datum,

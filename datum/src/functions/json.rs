@@ -70,9 +70,18 @@ fn build_object<const RESULT: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<
 
 /// `json_object` of one array with keys and values by turns, or of an array of keys and one of values.
 fn object_of_arrays<const RESULT: u32>(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let first = &get::<&Array>(args, 0)?.values;
-    let second = if args.len() > 1 { Some(&get::<&Array>(args, 1)?.values) } else { None };
+    let keys: &Array = get(args, 0)?;
+    let values: Option<&Array> = if args.len() > 1 { Some(get(args, 1)?) } else { None };
     let unfit = |what: &str| Err(DatumError::ArraySubscriptError(what.into()));
+    match (&keys.inner[..], values) {
+        ([], None) => {}
+        ([], Some(values)) if !values.is_multidimensional() => {}
+        ([columns], None) if columns.length == 2 => {}
+        ([_], None) => return unfit("array must have two columns"),
+        _ => return unfit("wrong number of array subscripts"),
+    }
+
+    let (first, second) = (&keys.values, values.map(|values| &values.values));
     let pairs: Vec<(&Datum, &Datum)> = match second {
         None if !first.len().is_multiple_of(2) => return unfit("array must have even number of elements"),
         None => first.chunks_exact(2).map(|pair| (&pair[0], &pair[1])).collect(),

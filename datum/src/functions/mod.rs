@@ -7,6 +7,7 @@
 pub(crate) mod args;
 pub mod advisory;
 pub mod array;
+pub mod array_syntax;
 pub mod cluster;
 pub mod datetime;
 pub(crate) mod encode;

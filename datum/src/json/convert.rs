@@ -47,6 +47,10 @@ pub(crate) fn key<'a>(ctx: &EvalContext, value: &'a Datum) -> Result<Cow<'a, str
     Ok(scalar_text(ctx, value))
 }
 
+fn rows(array: &crate::Array) -> Vec<Datum> {
+    array.rows().map(Datum::from).collect()
+}
+
 fn field_name(row: &Record, index: usize) -> Cow<'_, str> {
     match row.names() {
         Some(names) => Cow::Borrowed(&names[index]),
@@ -65,6 +69,7 @@ pub(crate) fn write_json(
         Datum::Null | Datum::Void => out.push_str("null"),
         Datum::Json(text) => out.push_str(text),
         Datum::Jsonb(document) => document.root().write_into(out),
+        Datum::Array(array) if array.is_multidimensional() => write_array(ctx, out, &rows(array), separator)?,
         Datum::Array(array) => write_array(ctx, out, &array.values, separator)?,
         Datum::Record(row) => {
             out.push('{');
@@ -115,6 +120,7 @@ pub(crate) fn to_jsonb(ctx: &EvalContext, value: &Datum) -> Result<Jsonb, DatumE
         Datum::Bool(truth) => build::boolean(*truth),
         Datum::Json(text) => Jsonb::parse(text)?,
         Datum::Jsonb(document) => document.clone(),
+        Datum::Array(array) if array.is_multidimensional() => to_jsonb_array(ctx, &rows(array))?,
         Datum::Array(array) => to_jsonb_array(ctx, &array.values)?,
         Datum::Record(row) => {
             let members = row.iter().enumerate().map(|(index, field)| (field_name(row, index), field));

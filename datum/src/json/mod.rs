@@ -9,6 +9,7 @@ pub(crate) mod grammar;
 pub(crate) mod text;
 pub(crate) mod part;
 pub(crate) mod convert;
+mod nested;
 pub mod populate;
 
 use crate::{Datum, DatumError};

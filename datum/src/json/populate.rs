@@ -4,7 +4,7 @@
 
 use super::Kind;
 use super::error::{Condition, invalid};
-use super::lexer::Escapes;
+
 use super::part::Part;
 use crate::record::FieldNames;
 use crate::{Datum, DatumError, EvalContext, Record, SqlType, TypeId, text_format};
@@ -72,15 +72,9 @@ fn field(ctx: &EvalContext, name: &str, ty: SqlType, value: Part<'_>) -> Result<
     match value.kind() {
         // A string may hold the literal of an array.
         Kind::Null | Kind::String => scalar(ctx, ty, value),
-        Kind::Array => {
-            let elements = value.elements(Escapes::Decoded)?;
-            if elements.first().is_some_and(|first| first.kind() == Kind::Array) {
-                return Err(text_format::multidimensional());
-            }
-            let values =
-                elements.into_iter().map(|value| scalar(ctx, SqlType::new(element, ty.typmod), value));
-            Ok(Datum::array(element, values.collect::<Result<_, _>>()?))
-        }
+        Kind::Array => super::nested::array(name, element, value, &|value| {
+            scalar(ctx, SqlType::new(element, ty.typmod), value)
+        }),
         _ => {
             let error = Condition::InvalidTextRepresentation.error("expected JSON array");
             Err(error.with_hint(format!("See the value of key \"{name}\".")).into())

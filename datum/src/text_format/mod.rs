@@ -3,11 +3,11 @@
 //! `input` and `output_into` dispatch by type; what is long has its own file.
 
 mod array;
+mod array_literal;
 mod bytes;
 mod float;
 mod scalar;
 
-pub use array::multidimensional;
 pub use float::{padded_seconds, parse_f32, parse_f64, write_f32, write_f64};
 pub use scalar::{bpchar_input, parse_bool, parse_i16, parse_i32, parse_i64, varchar_input};
 pub(crate) use scalar::{nth_char, parse_char, truncate_name};
@@ -65,7 +65,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         }
         TypeId::VOID => Datum::Void,
         _ => match ty.id.element() {
-            Some(element) => array::parse(SqlType::new(element, ty.typmod), text, ctx)?,
+            Some(element) => array_literal::parse(SqlType::new(element, ty.typmod), text, ctx)?,
             None => {
                 let lacking = || format!("cannot accept a value of type {}", ty.id);
                 let kind = ty.id.range_type().ok_or_else(|| DatumError::FeatureNotSupported(lacking()))?;
@@ -139,9 +139,12 @@ mod tests {
             assert_eq!(read(TypeId::TEXT_ARRAY, text).unwrap(), want);
         }
         for text in ["", "{", "{a", "{a}}", "{a}x", "{a,}", "[1:3]={a}", "{\"a\"b}"] {
-            assert!(matches!(read(TypeId::TEXT_ARRAY, text), Err(DatumError::MalformedText(_))), "{text}");
+            assert!(
+                matches!(read(TypeId::TEXT_ARRAY, text), Err(DatumError::MalformedArray { .. })),
+                "{text}"
+            );
         }
-        assert_eq!(read(TypeId::INT4_ARRAY, "{{1},{2}}"), Err(multidimensional()));
+        assert_eq!(read(TypeId::INT4_ARRAY, "{{1},{2}}"), Ok("{{1},{2}}".into()));
     }
 
     #[test]

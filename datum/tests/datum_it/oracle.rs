@@ -13,6 +13,7 @@ const KNOWN: &[(&str, &str)] = &[];
 fn sqlstate(e: &DatumError) -> &'static str {
     match e {
         DatumError::InvalidTextRepresentation { .. }
+        | DatumError::MalformedArray { .. }
         | DatumError::MalformedText(_)
         | DatumError::CidrWithHostBits(_) => "22P02",
         DatumError::NumericValueOutOfRange(_) | DatumError::NumericFieldOverflow { .. } => "22003",

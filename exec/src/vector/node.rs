@@ -100,8 +100,6 @@ impl Node {
             Scalar::InList { .. }
             | Scalar::Let { .. }
             | Scalar::RowCompare { .. }
-            | Scalar::Slice { .. }
-            | Scalar::SetPart { .. }
             | Scalar::WholeRow { .. } => Node::by_rows(&scalar, input, VECTOR_BYTES_MAX),
             _ => {
                 let kernel = Kernel::of(&scalar);

@@ -87,12 +87,6 @@ impl Binder<'_> {
         c: &ColumnDescriptor,
         old: Option<Scalar>,
     ) -> Result<Scalar> {
-        let ty = c.sql_type();
-        let is_jsonb = ty.id == TypeId::JSONB;
-        let Some(element) = ty.id.element().or(is_jsonb.then_some(TypeId::JSONB)) else {
-            let what = format!("cannot subscript type {} because it does not support subscripting", ty.id);
-            return error(PlanErrorKind::DatatypeMismatch(what), part.at);
-        };
         // The target is the first table of the scope.
         let target = self.scopes.last().and_then(|s| s.tables.first());
         let own = target
@@ -103,44 +97,42 @@ impl Binder<'_> {
             })
             .map(|x| x.scalar());
         let array = old.or(own).ok_or_else(|| PlanError::internal("a column outside its table"))?;
-        if is_jsonb {
-            let new = self.part_value(value, ty, c)?;
-            return self.jsonb_assignment(array, part, new);
-        }
-
-        let (lower, upper) = match &part.kind {
-            ExprKind::Subscript { expr, .. } | ExprKind::Slice { expr, .. }
-                if !matches!(expr.kind, ExprKind::Column(_)) =>
-            {
-                return Err(PlanError::not_supported("an array of more than one dimension").at(part.at));
-            }
-            ExprKind::Subscript { index, .. } => (self.subscript_index(index)?, None),
-            ExprKind::Slice { lower: Some(l), upper: Some(u), .. } => {
-                (self.subscript_index(l)?, Some(self.subscript_index(u)?))
-            }
-            _ => {
-                return Err(PlanError::not_supported("assignment to a slice without both bounds").at(part.at));
-            }
-        };
-        let wanted = if upper.is_some() { ty } else { SqlType::new(element, ty.typmod) };
-        let new = self.part_value(value, wanted, c)?;
-        Ok(Scalar::SetPart { array: Box::new(array), lower, upper, value: Box::new(new), ty })
+        let new = self.plain_expr(value, "UPDATE")?;
+        self.with_part(array, part, (new, value.location()), &c.name)
     }
 
-    /// The value that is assigned to a part of a column.
-    fn part_value(&mut self, value: &Expr, wanted: SqlType, c: &ColumnDescriptor) -> Result<Scalar> {
-        let new = self.plain_expr(value, "UPDATE")?;
+    /// `whole` with the part that the subscripts of `part` name replaced by a value, which comes with its position.
+    pub(super) fn with_part(
+        &mut self,
+        whole: Scalar,
+        part: &Expr,
+        new: (Scalar, usize),
+        column: &str,
+    ) -> Result<Scalar> {
+        if whole.ty().id == TypeId::JSONB {
+            let new = self.part_value(new, whole.ty(), column)?;
+            return self.jsonb_assignment(whole, part, new);
+        }
+        self.array_assignment(whole, part, new, column)
+    }
+
+    /// Casts the value that is assigned to a part of a column.
+    pub(super) fn part_value(
+        &mut self,
+        (new, at): (Scalar, usize),
+        wanted: SqlType,
+        column: &str,
+    ) -> Result<Scalar> {
         if !can_coerce(new.ty().id, wanted.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
-                "subscripted assignment to \"{}\" requires type {} but expression is of type {}",
-                c.name,
+                "subscripted assignment to \"{column}\" requires type {} but expression is of type {}",
                 wanted.id,
                 new.ty().id
             )))
             .with_hint("You will need to rewrite or cast the expression.")
-            .at(value.location()));
+            .at(at));
         }
-        self.coerce(new, wanted, CastContext::Assignment, value.location())
+        self.coerce(new, wanted, CastContext::Assignment, at)
     }
 
     /// A column that SET names, and its position in the row.

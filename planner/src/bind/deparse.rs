@@ -110,6 +110,13 @@ impl Printer<'_> {
     /// The forms that enclose their arguments.
     fn call(&self, expr: &Scalar) -> Option<String> {
         Some(match expr {
+            Scalar::Call { function, .. }
+                if datum::functions::array_syntax::by_name(function.name).is_some() =>
+            {
+                let container =
+                    |array: &Scalar| self.enclosed(array, !matches!(array, Scalar::Column { .. }));
+                super::arrays::print(expr, &|part| self.whole(part), &container)?
+            }
             Scalar::Call { function, args, spread: false, .. } => {
                 format!("{}({})", quote_ident(function.name), self.list(args)?)
             }

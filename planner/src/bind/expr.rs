@@ -149,6 +149,11 @@ impl Binder<'_> {
             ExprKind::ArrayQuery(query) => {
                 let rel = self.subquery(query)?;
                 let ty = one_column(&rel, at)?;
+                if ty.id.element().is_some() {
+                    let arrays =
+                        self.subquery_value(SubqueryKind::Array, rel, super::arrays::proper_array(ty));
+                    return Ok(super::arrays::accumulated(arrays));
+                }
                 let array = array_of(ty.id, at)?;
                 Ok(self.subquery_value(SubqueryKind::Array, rel, array.plain()))
             }
@@ -164,46 +169,7 @@ impl Binder<'_> {
                 }
                 Ok(Scalar::Row(fields))
             }
-            ExprKind::Subscript { expr, index } => {
-                let array = self.expr(expr)?;
-                if array.ty().id == TypeId::JSONB {
-                    return self.jsonb_subscript(array, index);
-                }
-                if array.ty().id == TypeId::NAME {
-                    let function = &datum::functions::session::NAME_BYTE;
-                    let args = vec![array, *self.subscript_index(index)?];
-                    return Ok(Scalar::Call { function, args, spread: false, ty: TypeId::CHAR.plain() });
-                }
-                let Some(element) = array.ty().id.element() else {
-                    let what = format!(
-                        "cannot subscript type {} because it does not support subscripting",
-                        array.ty().id
-                    );
-                    return error(PlanErrorKind::DatatypeMismatch(what), at);
-                };
-                let typmod = array.ty().typmod;
-                let index = self.subscript_index(index)?;
-                let ty = SqlType::new(element, typmod);
-                // zero-based vectors of the catalog keep their own lower bound
-                Ok(Scalar::Subscript { array: Box::new(array), index, ty })
-            }
-            ExprKind::Slice { expr, lower, upper } => {
-                let array = self.expr(expr)?;
-                if array.ty().id == TypeId::JSONB {
-                    return Err(super::json::no_slices(at));
-                }
-                if array.ty().id.element().is_none() {
-                    let what = format!(
-                        "cannot subscript type {} because it does not support subscripting",
-                        array.ty().id
-                    );
-                    return error(PlanErrorKind::DatatypeMismatch(what), at);
-                }
-                let lower = lower.as_ref().map(|l| self.subscript_index(l)).transpose()?;
-                let upper = upper.as_ref().map(|u| self.subscript_index(u)).transpose()?;
-                let ty = array.ty();
-                Ok(Scalar::Slice { array: Box::new(array), lower, upper, ty })
-            }
+            ExprKind::Subscript { .. } | ExprKind::Slice { .. } => self.subscripted(e),
             ExprKind::Field { expr, name } => self.field(expr, name, at),
             ExprKind::Collate { expr, collation } => {
                 let arg = self.expr(expr)?;
@@ -601,40 +567,13 @@ impl Binder<'_> {
             None => case,
         })
     }
-    fn array(&mut self, items: &[Expr], element: Option<SqlType>, at: usize) -> Result<Scalar> {
-        if items.iter().any(|i| matches!(i.kind, ExprKind::Array(_))) {
-            return Err(PlanError::not_supported("an array of more than one dimension").at(at));
-        }
-        let bound = items.iter().map(|i| self.expr(i)).collect::<Result<Vec<_>>>()?;
-        let ats: Vec<usize> = items.iter().map(|i| i.location()).collect();
-        let (items, element) = match element {
-            Some(ty) => {
-                let items = bound
-                    .into_iter()
-                    .zip(&ats)
-                    .map(|(b, at)| self.coerce(b, ty, CastContext::Explicit, *at))
-                    .collect::<Result<Vec<_>>>()?;
-                (items, ty)
-            }
-            None if bound.is_empty() => {
-                return Err(PlanError::new(PlanErrorKind::IndeterminateDatatype(
-                    "cannot determine type of empty array".into(),
-                ))
-                .with_hint("Explicitly cast to the desired type, for example ARRAY[]::integer[].")
-                .at(at));
-            }
-            None => self.unify(bound, "ARRAY", &ats)?,
-        };
-        let ty = array_of(element.id, at)?;
-        Ok(Scalar::Array { element: element.id, items, ty: SqlType::new(ty, element.typmod) })
-    }
 }
 
 fn no_expansion(at: usize) -> PlanError {
     PlanError::not_supported("expansion of a row expression with .*").at(at)
 }
 
-fn array_of(element: TypeId, at: usize) -> Result<TypeId> {
+pub(super) fn array_of(element: TypeId, at: usize) -> Result<TypeId> {
     match element.array() {
         Some(array) => Ok(array),
         None if element == TypeId::RECORD => Err(PlanError::not_supported("an array of rows").at(at)),

@@ -3,6 +3,7 @@
 
 mod aggregate;
 mod arbiter;
+pub(crate) mod arrays;
 mod assign;
 mod call;
 pub mod conversion;

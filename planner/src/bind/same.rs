@@ -93,7 +93,7 @@ fn scalar_form(a: &Scalar, b: &Scalar) -> bool {
         | (S::Quantified { operator: f, all: x, .. }, S::Quantified { operator: g, all: y, .. }) => {
             ptr::eq(*f, *g) && x == y
         }
-        (S::Slice { lower: x, .. }, S::Slice { lower: y, .. }) => x.is_some() == y.is_some(),
+
         (S::RowCompare { comparison: x, .. }, S::RowCompare { comparison: y, .. }) => x == y,
         (S::WholeRow { names: x, .. }, S::WholeRow { names: y, .. }) => x == y,
         (

@@ -39,7 +39,7 @@ impl Printer<'_> {
                 Some(name.to_uppercase() + &precision.map(|p| format!("({p})")).unwrap_or_default())
             }
             (ExprKind::Cast { expr, ty }, _) => self.cast(expr, self.binder.resolve_type(ty).ok()?),
-            (ExprKind::Array(items), Scalar::Array { ty, .. }) => self.array(items, ty),
+            (ExprKind::Array(items), bound) => self.array(items, bound.ty()),
             (ExprKind::Binary { op, left, right }, Scalar::Operator { operator, args, .. })
                 if operator.name == op.name =>
             {
@@ -63,7 +63,11 @@ impl Printer<'_> {
     }
 
     fn array(&mut self, items: &[Expr], ty: SqlType) -> Option<String> {
-        let element = SqlType::new(ty.id.element()?, ty.typmod);
+        let has_arrays = items.iter().any(|item| {
+            matches!(item.kind, ExprKind::Array(_))
+                || self.bind(item).is_some_and(|item| item.ty().id.element().is_some())
+        });
+        let element = if has_arrays { ty } else { SqlType::new(ty.id.element()?, ty.typmod) };
         let items: Vec<String> = items.iter().map(|item| self.cast(item, element)).collect::<Option<_>>()?;
         Some(if items.is_empty() { format!("ARRAY[]::{ty}") } else { format!("ARRAY[{}]", items.join(", ")) })
     }

@@ -32,7 +32,10 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
         Scalar::Outer { level, index, .. } => format!("outer{level}.{index}"),
         Scalar::Param { index, .. } => format!("${}", index + 1),
         Scalar::Slot { index, .. } => format!("(InitPlan {})", index + 1),
-        Scalar::Call { function, args, .. } => format!("{}({})", function.name, all(written(args))),
+        Scalar::Call { function, args, .. } => {
+            crate::bind::arrays::print(e, &|part| Some(s(part)), &|array| Some(s(array)))
+                .unwrap_or_else(|| format!("{}({})", function.name, all(written(args))))
+        }
         Scalar::Operator { operator, args, .. } => match args.as_slice() {
             [l, r] => format!("({} {} {})", s(l), operator.name, s(r)),
             _ => format!("({} {})", operator.name, all(args)),
@@ -76,14 +79,9 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
         }
         Scalar::Array { items, .. } => format!("ARRAY[{}]", all(items)),
         Scalar::Subscript { array, index, .. } => format!("{}[{}]", s(array), s(index)),
-        Scalar::Slice { array, lower, upper, .. } => {
-            let bound = |b: &Option<Box<Scalar>>| b.as_ref().map_or(String::new(), |b| show(b, row));
-            format!("{}[{}:{}]", s(array), bound(lower), bound(upper))
-        }
         Scalar::Let { value, body } => format!("({} WITH operand = {})", s(body), s(value)),
         Scalar::Operand { .. } => "operand".into(),
         Scalar::Row(items) | Scalar::WholeRow { fields: items, .. } => format!("ROW({})", all(items)),
-        Scalar::SetPart { array, lower, value, .. } => format!("{} [{}] := {}", s(array), s(lower), s(value)),
         Scalar::Field { arg, index, .. } => format!("({}).f{}", s(arg), index + 1),
         Scalar::RowCompare { comparison, left, right, .. } => {
             let op = match comparison {

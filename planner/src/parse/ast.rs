@@ -294,6 +294,8 @@ pub struct Expr {
     /// Position that PostgreSQL reports for it (operators: the operator's own).
     pub at: usize,
     pub kind: ExprKind,
+    /// It stands in parentheses, which end a run of subscripts: `(a[1:2])[1]` is not `a[1:2][1]`.
+    pub is_enclosed: bool,
 }
 
 /// A possibly qualified operator: `OPERATOR(pg_catalog.~)`.
@@ -527,7 +529,7 @@ pub struct Delete {
 
 impl Expr {
     pub fn new(at: usize, kind: ExprKind) -> Expr {
-        Expr { at, kind }
+        Expr { at, kind, is_enclosed: false }
     }
     /// Where the whole expression starts: what PostgreSQL's `exprLocation` gives.
     pub fn location(&self) -> usize {

@@ -81,7 +81,7 @@ impl Parser<'_> {
                         self.pos += 1;
                         let right = self.nested(|p| p.expr_above(OR))?;
                         left = match left {
-                            Expr { at, kind: ExprKind::Or(mut args) } if links > 1 => {
+                            Expr { at, kind: ExprKind::Or(mut args), .. } if links > 1 => {
                                 args.push(right);
                                 links -= 1;
                                 Expr::new(at, ExprKind::Or(args))
@@ -93,7 +93,7 @@ impl Parser<'_> {
                         self.pos += 1;
                         let right = self.nested(|p| p.expr_above(AND))?;
                         left = match left {
-                            Expr { at, kind: ExprKind::And(mut args) } if links > 1 => {
+                            Expr { at, kind: ExprKind::And(mut args), .. } if links > 1 => {
                                 args.push(right);
                                 links -= 1;
                                 Expr::new(at, ExprKind::And(args))
@@ -401,7 +401,7 @@ impl Parser<'_> {
             return Ok(Expr::new(at, ExprKind::Row { items, explicit: false }));
         }
         self.expect_punct(')')?;
-        self.field_selections(first)
+        self.field_selections(Expr { is_enclosed: true, ..first })
     }
     /// `(expr).field`, `(expr).*`
     fn field_selections(&mut self, mut expr: Expr) -> Result<Expr> {

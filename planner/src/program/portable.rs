@@ -73,8 +73,6 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         Scalar::Outer { .. }
         | Scalar::Param { .. }
         | Scalar::Slot { .. }
-        | Scalar::Slice { .. }
-        | Scalar::SetPart { .. }
         | Scalar::Row(_)
         | Scalar::WholeRow { .. }
         | Scalar::Field { .. }

@@ -187,8 +187,9 @@ impl Reader<'_> {
             Tag::Column => Scalar::Column { index: self.position()?, ty },
             Tag::Call => {
                 let (name, types) = self.signature()?;
-                let function =
-                    datum::functions::by_name(name).iter().find(|function| function.args == types)?;
+                let listed =
+                    datum::functions::by_name(name).iter().copied().find(|function| function.args == types);
+                let function = listed.or_else(|| datum::functions::array_syntax::by_name(name))?;
                 Scalar::Call { function, args, spread: self.flag()?, ty }
             }
             Tag::Operator => Scalar::Operator { operator: self.operator()?, args, ty },

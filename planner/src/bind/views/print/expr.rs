@@ -139,8 +139,8 @@ impl Printer<'_> {
             }
             ExprKind::Grouping(args) => closed(format!("GROUPING({})", self.list(args, None)?)),
             ExprKind::Array(items) => {
-                let element = self.binder.expr(e)?.ty().id.element();
-                closed(format!("ARRAY[{}]", self.list(items, element)?))
+                let ty = self.binder.expr(e)?.ty().id;
+                closed(format!("ARRAY[{}]", self.array_items(items, ty)?))
             }
             ExprKind::Row { items, .. } => closed(format!("ROW({})", self.fields(items, &[])?.join(", "))),
             ExprKind::Subscript { expr, index } => {
@@ -179,9 +179,9 @@ impl Printer<'_> {
                 let text = if to.id.is_reg() { written.clone() } else { value_text(&value, written) };
                 Text::closed(literal(&text, to))
             }
-            (ExprKind::Array(items), Some(element)) => {
+            (ExprKind::Array(items), Some(_)) => {
                 let cast = if items.is_empty() || to.typmod >= 0 { format!("::{to}") } else { String::new() };
-                Text::closed(format!("ARRAY[{}]{cast}", self.list(items, Some(element))?))
+                Text::closed(format!("ARRAY[{}]{cast}", self.array_items(items, to.id)?))
             }
             _ if self.binder.expr(e)?.ty() == to => self.expr(e)?,
             _ => self.parentheses.cast(self.expr(e)?, to),
@@ -293,11 +293,24 @@ impl Printer<'_> {
         Ok(fields)
     }
 
+    /// The items of a constructor of type `array`: elements, or arrays of that type.
+    fn array_items(&mut self, items: &[Expr], array: TypeId) -> Result<String> {
+        let mut is_array = |item: &Expr| {
+            matches!(item.kind, ExprKind::Array(_))
+                || self.binder.expr(item).is_ok_and(|item| item.ty().id.element().is_some())
+        };
+        if !items.iter().any(&mut is_array) {
+            return self.list(items, array.element());
+        }
+        let arrays = items.iter().map(|item| Ok(self.cast(item, array.plain())?.sql));
+        Ok(arrays.collect::<Result<Vec<_>>>()?.join(", "))
+    }
+
     /// What stands in front of a subscript.
     fn container(&mut self, e: &Expr) -> Result<String> {
         let is_bare = match &e.kind {
             ExprKind::Column(_) => matches!(self.binder.expr(e)?, Scalar::Column { .. }),
-            other => matches!(other, ExprKind::Subscript { .. }),
+            other => matches!(other, ExprKind::Subscript { .. } | ExprKind::Slice { .. }) && !e.is_enclosed,
         };
         let sql = self.expr(e)?.sql;
         Ok(if is_bare { sql } else { format!("({sql})") })

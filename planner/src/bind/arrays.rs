@@ -1,0 +1,191 @@
+//! Binds the syntax of arrays: constructors, subscripts, slices, and assignments to both.
+//!
+//! All but the constructor of one dimension and the single subscript become calls of `datum::functions::array_syntax`.
+
+use super::expr::array_of;
+use super::{Binder, error};
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{Expr, ExprKind};
+use crate::scalar::Scalar;
+use datum::functions::array_syntax::{ACCUMULATE, ELEMENT, SET_ELEMENT, SET_SLICE, SLICE, STACK};
+use datum::{CastContext, Datum, Function, SqlType, TypeId};
+
+fn call(function: &'static Function, args: Vec<Scalar>, ty: SqlType) -> Scalar {
+    Scalar::Call { function, args, spread: false, ty }
+}
+
+/// What the brackets at the end of an expression follow, and these from left to right.
+fn brackets(e: &Expr) -> (&Expr, Vec<&Expr>) {
+    let (mut container, mut all) = (e, Vec::new());
+    while let ExprKind::Subscript { expr, .. } | ExprKind::Slice { expr, .. } = &container.kind {
+        all.push(container);
+        container = expr;
+        if container.is_enclosed {
+            break;
+        }
+    }
+    all.reverse();
+    (container, all)
+}
+
+fn has_slice(brackets: &[&Expr]) -> bool {
+    brackets.iter().any(|bracket| matches!(bracket.kind, ExprKind::Slice { .. }))
+}
+
+fn element_type(array: SqlType, at: usize) -> Result<SqlType> {
+    let Some(element) = array.id.element() else {
+        let what = format!("cannot subscript type {} because it does not support subscripting", array.id);
+        return error(PlanErrorKind::DatatypeMismatch(what), at);
+    };
+    Ok(SqlType::new(element, array.typmod))
+}
+
+/// The type itself, but `smallint[]` for int2vector and `oid[]` for oidvector: these have one dimension that begins at 0.
+pub(super) fn proper_array(ty: SqlType) -> SqlType {
+    SqlType::new(ty.id.element().and_then(TypeId::array).unwrap_or(ty.id), ty.typmod)
+}
+
+/// `ARRAY(query)` of arrays, from the subquery that collects them as if they were elements.
+pub(super) fn accumulated(arrays: Scalar) -> Scalar {
+    let ty = arrays.ty();
+    call(&ACCUMULATE, vec![arrays], ty)
+}
+
+impl Binder<'_> {
+    /// `ARRAY[...]`; `element` is the type that a cast around it asks for.
+    pub(super) fn array(&mut self, items: &[Expr], element: Option<SqlType>, at: usize) -> Result<Scalar> {
+        let mut bound = Vec::with_capacity(items.len());
+        for item in items {
+            bound.push(match &item.kind {
+                ExprKind::Array(inner) => self.array(inner, element, item.at)?,
+                _ => self.expr(item)?,
+            });
+        }
+        let ats: Vec<usize> = items.iter().map(|i| i.location()).collect();
+
+        let (items, item_type) = match element {
+            Some(element) => {
+                let has_arrays = bound.iter().any(|item| item.ty().id.element().is_some());
+                let ty = if has_arrays {
+                    SqlType::new(array_of(element.id, at)?, element.typmod)
+                } else {
+                    element
+                };
+                let items =
+                    bound.into_iter().zip(&ats).map(|(b, at)| self.coerce(b, ty, CastContext::Explicit, *at));
+                (items.collect::<Result<Vec<_>>>()?, ty)
+            }
+            None if bound.is_empty() => {
+                return Err(PlanError::new(PlanErrorKind::IndeterminateDatatype(
+                    "cannot determine type of empty array".into(),
+                ))
+                .with_hint("Explicitly cast to the desired type, for example ARRAY[]::integer[].")
+                .at(at));
+            }
+            None => self.unify(bound, "ARRAY", &ats)?,
+        };
+
+        let element = item_type.id.element().unwrap_or(item_type.id);
+        let ty = SqlType::new(array_of(element, at)?, item_type.typmod);
+        let array = Scalar::Array { element, items, ty };
+        Ok(if element == item_type.id { array } else { call(&STACK, vec![array], ty) })
+    }
+
+    /// An expression that ends in subscripts or slices.
+    pub(super) fn subscripted(&mut self, e: &Expr) -> Result<Scalar> {
+        let (container, brackets) = brackets(e);
+        let array = self.expr(container)?;
+        match (array.ty().id, &brackets[..]) {
+            (TypeId::JSONB, _) => {
+                return brackets.iter().try_fold(array, |document, bracket| match &bracket.kind {
+                    ExprKind::Subscript { index, .. } => self.jsonb_subscript(document, index),
+                    _ => Err(super::json::no_slices(bracket.at)),
+                });
+            }
+            (TypeId::NAME, [Expr { kind: ExprKind::Subscript { index, .. }, .. }]) => {
+                let args = vec![array, *self.subscript_index(index)?];
+                return Ok(call(&datum::functions::session::NAME_BYTE, args, TypeId::CHAR.plain()));
+            }
+            _ => {}
+        }
+
+        let (whole, element) = (proper_array(array.ty()), element_type(array.ty(), e.at)?);
+        if let [Expr { kind: ExprKind::Subscript { index, .. }, .. }] = &brackets[..] {
+            return Ok(Scalar::Subscript {
+                array: Box::new(array),
+                index: self.subscript_index(index)?,
+                ty: element,
+            });
+        }
+        let mut args = vec![array];
+        args.extend(self.subscripts(&brackets)?);
+        Ok(if has_slice(&brackets) { call(&SLICE, args, whole) } else { call(&ELEMENT, args, element) })
+    }
+
+    /// One number for each dimension, or two if any is a slice. Beside a slice, `[n]` means `[1:n]`.
+    fn subscripts(&mut self, brackets: &[&Expr]) -> Result<Vec<Scalar>> {
+        datum::array::check_dimension_count(brackets.len())?;
+
+        let mut numbers = Vec::new();
+        for bracket in brackets {
+            if let ExprKind::Subscript { index, .. } = &bracket.kind {
+                numbers.extend(has_slice(brackets).then(|| Scalar::constant(Datum::Int4(1), TypeId::INT4)));
+                numbers.push(*self.subscript_index(index)?);
+            } else if let ExprKind::Slice { lower, upper, .. } = &bracket.kind {
+                for bound in [lower, upper] {
+                    numbers.push(match bound {
+                        Some(bound) => *self.subscript_index(bound)?,
+                        None => Scalar::constant(Datum::Void, TypeId::VOID),
+                    });
+                }
+            }
+        }
+        Ok(numbers)
+    }
+
+    /// As `with_part`, of an array. NULL counts as an empty one.
+    pub(super) fn array_assignment(
+        &mut self,
+        array: Scalar,
+        part: &Expr,
+        new: (Scalar, usize),
+        column: &str,
+    ) -> Result<Scalar> {
+        let (ty, (_, brackets)) = (array.ty(), brackets(part));
+        let element = element_type(ty, part.at)?;
+        let (function, wanted) =
+            if has_slice(&brackets) { (&SET_SLICE, ty) } else { (&SET_ELEMENT, element) };
+        let subscripts = self.subscripts(&brackets)?;
+
+        let empty = Scalar::constant(Datum::array(element.id, Vec::new()), ty);
+        let mut args =
+            vec![Scalar::Coalesce { args: vec![array, empty], ty }, self.part_value(new, wanted, column)?];
+        args.extend(subscripts);
+        Ok(call(function, args, ty))
+    }
+}
+
+type Print<'a> = &'a dyn Fn(&Scalar) -> Option<String>;
+
+/// A call that stands for syntax of arrays, in that syntax. `container` prints what stands in front of brackets.
+pub(crate) fn print(scalar: &Scalar, part: Print<'_>, container: Print<'_>) -> Option<String> {
+    let Scalar::Call { function, args, .. } = scalar else { return None };
+    let is = |other: &Function| std::ptr::eq(*function, other);
+    let in_brackets = |numbers: &[Scalar], each: usize| -> Option<String> {
+        let number = |n: &Scalar| if n.ty().id == TypeId::VOID { Some(String::new()) } else { part(n) };
+        let bracket = |numbers: &[Scalar]| numbers.iter().map(number).collect::<Option<Vec<_>>>();
+        numbers.chunks(each).map(|numbers| Some(format!("[{}]", bracket(numbers)?.join(":")))).collect()
+    };
+
+    let each = if is(&SLICE) || is(&SET_SLICE) { 2 } else { 1 };
+    match &args[..] {
+        [arrays] if is(&STACK) || is(&ACCUMULATE) => part(arrays),
+        [array, numbers @ ..] if is(&ELEMENT) || is(&SLICE) => {
+            Some(format!("{}{}", container(array)?, in_brackets(numbers, each)?))
+        }
+        [array, new, numbers @ ..] if is(&SET_ELEMENT) || is(&SET_SLICE) => {
+            Some(format!("{}{} := {}", container(array)?, in_brackets(numbers, each)?, part(new)?))
+        }
+        _ => None,
+    }
+}
