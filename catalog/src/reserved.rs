@@ -1,6 +1,7 @@
 //! The catalog's places in the system domicile, fixed in code and seeded once under a store version.
 //!
 //! ```text
+//! /system/2/460/ bucket                  -> prepared transactions (`txn::PreparedTxn`)
 //! /system/13/1/ id                       -> Descriptor
 //! /system/15/1/ 1                        -> counter: last descriptor id given out
 //! /system/16/1/ name                     -> setting of the cluster

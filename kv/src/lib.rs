@@ -28,6 +28,7 @@ pub mod sort;
 pub mod span;
 pub mod split;
 pub mod staged;
+pub mod stored_lock;
 pub mod task;
 pub mod timestamp;
 pub mod transaction;

@@ -104,6 +104,11 @@ pub struct Header {
     /// keeps only the newest of their values.
     #[prost(message, optional, tag = "61")]
     pub superseded: Option<SequenceRange>,
+    /// Not 0: the locks that the batch takes are stored (`stored_lock`). A `Refresh` then proves nothing: it locks its span FOR SHARE
+    /// (FOR KEY SHARE if `presence_only`) once no other transaction has an intent there, and moves `write_ts` up to the newest
+    /// version. The sender counts up with each rollback to a savepoint. Since release 0.6.
+    #[prost(uint32, tag = "460")]
+    pub lock_generation: u32,
 }
 
 /// Columns of a table.
@@ -333,7 +338,7 @@ pub struct EndTxn {
     /// whose version names the transaction.
     #[prost(bytes = "bytes", tag = "1")]
     pub record_key: Key,
-    /// Committed, Aborted or Delegated.
+    /// Committed, Aborted, Delegated or Prepared.
     #[prost(enumeration = "TxnStatus", tag = "2")]
     pub status: i32,
     /// The commit timestamp must lie below it (descriptor leases); zero: no limit.
@@ -405,6 +410,9 @@ pub struct ResolveIntent {
     pub epoch: u32,
     #[prost(message, repeated, tag = "6")]
     pub ignored: Vec<SequenceRange>,
+    /// A rollback to a savepoint ends the stored locks up to this `Header::lock_generation`, however late it arrives.
+    #[prost(uint32, tag = "460")]
+    pub lock_generation: u32,
 }
 
 impl ResolveIntent {
@@ -621,6 +629,6 @@ impl BatchRequest {
         self.requests.iter().filter_map(|r| r.request.as_ref())
     }
     pub fn is_write(&self) -> bool {
-        self.iter().any(Request::is_write)
+        self.header.lock_generation != 0 || self.iter().any(Request::is_write)
     }
 }

@@ -73,6 +73,8 @@ pub enum TxnStatus {
     Aborted = 3,
     /// This domicile's part is complete; `/system/txn/id` decides.
     Delegated = 4,
+    /// As `Pending`, but it never expires, and it may commit at any later timestamp. Only a deciding record. Since release 0.6.
+    Prepared = 5,
 }
 
 /// The record of a transaction in one domicile. Local records name keys of their own domicile only; the deciding record

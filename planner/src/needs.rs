@@ -125,6 +125,8 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         | Session::Execute { .. }
         | Session::DeclareCursor { .. }
         | Session::Fetch { .. } => vec![],
+        // Only the stored transaction knows its owner, so the router asks when it has read it.
+        Session::CommitPrepared { .. } | Session::RollbackPrepared { .. } => vec![],
         // Only the stored job knows its owner, so the router asks when it has read the job.
         Session::ShowJobs
         | Session::PauseJob { .. }
@@ -136,7 +138,7 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         | Session::Savepoint { .. }
         | Session::ReleaseSavepoint { .. }
         | Session::RollbackToSavepoint { .. }
-        | Session::PrepareTransaction
+        | Session::PrepareTransaction { .. }
         | Session::SetConstraints { .. }
         | Session::SetTransaction(_)
         | Session::SetSessionCharacteristics(_)

@@ -49,7 +49,9 @@ pub use domiciles::used_domiciles;
 pub use editor::look_ahead;
 pub use explain::is_explainable;
 pub use inspect::{CellTasks, Inspector, check_tables};
-pub use lease::{Entered, Lease, Locker, Routers, StatementWaits, Use, User, Uses, Waiter, Want};
+pub use lease::{
+    Entered, Lease, Locker, PreparedDetails, Routers, StatementWaits, Use, User, Uses, Waiter, Want,
+};
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
 pub use rows::check_catalog;

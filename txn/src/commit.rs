@@ -112,6 +112,7 @@ impl Coordinator {
             Box::pin(self.prepare_weak_commit()).await?;
         }
         self.buffer_number().await?;
+        let locked_until = self.confirm_stored_locks().await?;
         let (nothing_written, all_buffered, below) = {
             let state = self.state.lock();
             state.usable()?;
@@ -133,12 +134,32 @@ impl Coordinator {
             }
             return Ok(CommitInfo { commit_ts: read_ts, one_phase: false, domiciles: 0 });
         }
-        if all_buffered && let OneBatch::Committed(info) = self.commit_in_one_batch().await? {
-            return Ok(info);
+        if all_buffered {
+            let tried = match locked_until {
+                None => self.commit_in_one_batch().await?,
+                Some(limit) => Box::pin(self.commit_in_one_batch_below(limit)).await?,
+            };
+            if let OneBatch::Committed(info) = tried {
+                return Ok(info);
+            }
         }
+        self.state.lock().footprint.decide_stored_locks();
         self.flush().await?;
         self.check_required().await?;
         self.commit_in_two_phases().await
+    }
+
+    /// One batch asks no record, so it must commit before a stored lock can be lost.
+    async fn commit_in_one_batch_below(self: &Arc<Self>, limit: Timestamp) -> Result<OneBatch, TxnError> {
+        let before = self.state.lock().commit_below;
+        self.state.lock().commit_below = if before.is_zero() { limit } else { before.min(limit) };
+        let tried = self.commit_in_one_batch().await;
+        self.state.lock().commit_below = before;
+
+        match tried {
+            Err(TxnError::CommitTooLate { .. }) => Ok(OneBatch::Refused),
+            tried => tried,
+        }
     }
 
     async fn commit_in_one_batch(self: &Arc<Self>) -> Result<OneBatch, TxnError> {
@@ -254,7 +275,8 @@ impl Coordinator {
                 return Err(KvError::Ambiguous(Message::new("a commit was not answered by a record")).into());
             };
             if end.txn_status() == TxnStatus::Committed {
-                let besides = if end.one_phase { locks_outside(besides, &writes) } else { besides };
+                let is_released = end.one_phase && self.state.lock().footprint.with_stored_locks.is_empty();
+                let besides = if is_released { locks_outside(besides, &writes) } else { besides };
                 let left = self.left_of_one_batch(&end, first_domicile, besides);
                 let info = self.decided(&end, 1);
                 if let Some(left) = left {
@@ -356,7 +378,7 @@ impl Coordinator {
     }
     /// A young transaction may decide without a record; of an older one a recoverer may have thought that it is dead, so
     /// it must have a live record first.
-    async fn ensure_records(&self) -> Result<(), TxnError> {
+    pub async fn ensure_records(&self) -> Result<(), TxnError> {
         let age_ns = self.services.clock.now().wall_ns.saturating_sub(self.start_ts.wall_ns);
         let has_all = {
             let state = self.state.lock();
@@ -411,7 +433,7 @@ impl Coordinator {
         info
     }
 
-    async fn end(
+    pub async fn end(
         &self,
         domicile: DomicileId,
         status: TxnStatus,

@@ -265,7 +265,7 @@ impl Db {
         self.services.sender.send(BatchRequest::new(header, requests)).await
     }
 
-    fn header(&self) -> Header {
+    pub(crate) fn header(&self) -> Header {
         Header {
             principal: kv::request::SYSTEM_PRINCIPAL.into(),
             gateway_region: self.services.gateway_region.clone(),
@@ -277,7 +277,11 @@ impl Db {
         reply.replies.pop().and_then(|r| r.reply).ok_or_else(wrong_reply)
     }
     /// Sends until no newer value stands in the way.
-    async fn send_single(&self, mut header: Header, requests: Vec<Request>) -> Result<BatchReply, TxnError> {
+    pub(crate) async fn send_single(
+        &self,
+        mut header: Header,
+        requests: Vec<Request>,
+    ) -> Result<BatchReply, TxnError> {
         let mut attempt = 0;
         loop {
             match self.services.sender.send(BatchRequest::new(header.clone(), requests.clone())).await {

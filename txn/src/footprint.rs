@@ -30,6 +30,8 @@ pub(crate) struct Footprint {
     pub end_sent: bool,
     /// Keys whose locks only the memory of a leaseholder holds.
     unreplicated: BTreeMap<Key, LockStrength>,
+    /// Where it may have stored locks. Only a resolution deletes them.
+    pub with_stored_locks: BTreeSet<DomicileId>,
     /// The locks once more, by savepoint; from the first savepoint on.
     pub layers: Option<LockLayers>,
 }
@@ -90,7 +92,14 @@ impl Footprint {
     pub fn unreplicated(&self) -> &BTreeMap<Key, LockStrength> {
         &self.unreplicated
     }
-    /// Where locks may be besides at `written`.
+    /// Makes the records of the domiciles with stored locks take part in the decision.
+    pub fn decide_stored_locks(&mut self) {
+        for (id, domicile) in &mut self.domiciles {
+            domicile.has_intents |= self.with_stored_locks.contains(id);
+        }
+    }
+
+    /// Where locks may be left after the commit of `written`.
     pub fn locks_besides<'a>(
         &self,
         written: impl Iterator<Item = &'a Key>,
@@ -98,7 +107,7 @@ impl Footprint {
         if self.is_empty() {
             return BTreeMap::new(); // of most transactions: the keys need not be sorted
         }
-        let written: BTreeSet<&Key> = written.collect();
+        let written: BTreeSet<&Key> = written.filter(|_| self.with_stored_locks.is_empty()).collect();
         let rest = |d: &DomicileFootprint| {
             d.locks.iter().filter(|s| !(s.is_point() && written.contains(&s.start))).collect::<Vec<_>>()
         };

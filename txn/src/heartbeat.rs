@@ -195,7 +195,7 @@ impl Coordinator {
 }
 
 /// The request that takes a lock again. For KEY SHARE it must not read the value, or it would push the writers of the row.
-fn lock_request(key: Key, strength: LockStrength) -> Request {
+pub(crate) fn lock_request(key: Key, strength: LockStrength) -> Request {
     match strength {
         LockStrength::KeyShare => Request::Presence(Presence { key, kind: PresenceKind::Lock as i32 }),
         _ => Request::Get(Get { key, lock: strength as i32 }),

@@ -9,6 +9,7 @@
 //!   sequence           savepoints: sequence numbers that were undone
 //!   view               what a cursor sees
 //!   unlock             frees the locks that were taken since a savepoint
+//!   stored             locks that outlive their leaseholder
 //!   footprint          where locks may be, and where a record is
 //!   refresh            read spans: moves the read timestamp instead of restarting
 //!   deferred           reads of locked rows, which the commit proves
@@ -19,6 +20,7 @@
 //!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
+//!   prepared           a transaction that leaves its coordinator before its commit
 //! history              holds the collection of old versions back for a long pass
 //! route                from spans to ranges and leaseholders, over a CellTransport
 //! recover, deadlock    what whoever meets a lock does
@@ -50,6 +52,7 @@ mod number;
 mod observer;
 mod lock;
 mod packed;
+mod prepared;
 mod presence;
 mod read;
 pub mod recover;
@@ -64,6 +67,7 @@ mod sole_read;
 pub mod spans;
 pub mod staged;
 mod state;
+mod stored;
 mod task;
 mod transaction;
 mod unlock;
@@ -82,6 +86,7 @@ pub use error::{TxnError, TxnErrorKind};
 pub use flush::BlockLimits;
 pub use lock::LockRequest;
 pub use observer::{Observed, Observer};
+pub use prepared::{PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use remote::{LocalCells, RemoteCells};

@@ -307,10 +307,11 @@ impl Coordinator {
                     self.start_heartbeat();
                     self.confirm_alive(keys).await?;
                 }
+                let generation = header.lock_generation;
                 match self.send(header, requests.clone()).await {
                     Ok(reply) => {
                         if locking {
-                            self.state.lock().footprint.granted(locked_keys(&requests, &reply));
+                            self.state.lock().note_granted(locked_keys(&requests, &reply), generation);
                         }
                         self.track(&requests[..requests.len() - limits.untracked], &reply, wait, view);
                         if self.state.lock().footprint.has_intents() {
@@ -348,6 +349,7 @@ impl Coordinator {
             txn.uncertainty_limit = txn.read_ts;
         }
 
+        header.lock_generation = state.store_locks_of(requests, view.basis);
         header.skips_newer = limits.skips_newer;
         header.keys_max = limits.keys_max;
         header.bytes_max = limits.bytes_max;

@@ -73,9 +73,9 @@ pub async fn push(
     Ok(record)
 }
 fn is_pending(record: &TxnReply) -> bool {
-    matches!(record.txn_status(), TxnStatus::Pending | TxnStatus::Staging)
+    matches!(record.txn_status(), TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Prepared)
 }
-async fn push_record(
+pub(crate) async fn push_record(
     sender: &dyn Sender,
     pushee: &Pushee,
     domicile: DomicileId,
@@ -116,8 +116,10 @@ pub async fn resolve(
     record: &TxnReply,
 ) -> Result<(), KvError> {
     let status = match record.txn_status() {
-        TxnStatus::Pending | TxnStatus::Staging if record.write_ts.is_zero() => return Ok(()),
-        TxnStatus::Pending | TxnStatus::Staging => TxnStatus::Pending,
+        TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Prepared if record.write_ts.is_zero() => {
+            return Ok(());
+        }
+        TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Prepared => TxnStatus::Pending,
         TxnStatus::Delegated => return Err(KvError::bug("a delegated record decides nothing")),
         decided => decided,
     };
@@ -128,6 +130,7 @@ pub async fn resolve(
         commit_ts: record.write_ts,
         epoch: record.epoch,
         ignored: record.ignored.clone(),
+        lock_generation: 0,
     };
     resolve_intents(
         sender,

@@ -101,6 +101,7 @@ impl Ended {
             commit_ts: self.commit_ts,
             epoch: self.epoch,
             ignored: self.ignored.clone(),
+            lock_generation: 0,
         };
         let spans = self.domiciles.iter().flat_map(|(_, spans, _)| spans);
         spans.map(move |span| ResolveIntent { span: span.clone(), ..template.clone() })

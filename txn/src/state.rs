@@ -102,6 +102,7 @@ pub(crate) struct State {
     /// Counts the statements.
     pub statement: u64,
     pub footprint: Footprint,
+    pub stored: crate::stored::Stored,
     pub heartbeats: bool,
     /// When the last heartbeat was sent that a domicile has answered.
     pub heard: std::collections::BTreeMap<kv::DomicileId, Timestamp>,
@@ -140,6 +141,7 @@ impl State {
             statement_start: Savepoint { sequence: 0, layer: None, statement: 0, tasks: 0 },
             statement: 0,
             footprint: Footprint::default(),
+            stored: Default::default(),
             heartbeats: false,
             heard: Default::default(),
             tasks: Tasks::default(),
@@ -195,6 +197,7 @@ impl State {
     }
     pub fn begin_statement(&mut self) {
         self.statement += 1;
+        self.stored.of_statement = 0;
         self.tasks.begin_statement();
         self.sequences.step();
         self.statement_start = self.sequences.savepoint();

@@ -4,7 +4,7 @@
 //! row that was locked before stays locked, with the greatest strength that it has reached.
 //!
 //! Serializability does not depend on this: a range removes only intents whose values are all undone, and locks in memory may be
-//! lost at any time.
+//! lost at any time. A release that comes late leaves the stored locks that were taken after it.
 
 use crate::{
     coordinator::Coordinator, footprint::LOCK_SPANS_BYTES_MAX, resolve_intents, spans::SpanSet, state::State,
@@ -85,6 +85,8 @@ impl LockLayers {
 impl Coordinator {
     /// Frees locks in the background. The writes since the savepoint are ignored already.
     pub fn unlock_since(&self, state: &mut State, layer: u64) {
+        let lock_generation = state.stored.generation();
+        state.stored.rollbacks = lock_generation;
         let freed = state.footprint.give_up_since(layer);
         let Some(layers) = state.footprint.layers.as_mut().filter(|_| !freed.is_empty()) else { return };
 
@@ -93,6 +95,7 @@ impl Coordinator {
             txn_id: Bytes::copy_from_slice(&self.id.0),
             status: TxnStatus::Pending as i32,
             ignored: state.sequences.ignored().last().copied().into_iter().collect(),
+            lock_generation,
             ..Default::default()
         };
         let requests = freed.into_iter().map(|span| ResolveIntent { span, ..template.clone() }).collect();

@@ -211,6 +211,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_type" => types::pg_type(rows, catalog),
         "pg_cursors" => sessions::pg_cursors(rows, catalog),
         "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),
+        "pg_prepared_xacts" => sessions::pg_prepared_xacts(rows, catalog),
         "pg_stat_ssl" => sessions::pg_stat_ssl(rows, catalog),
         "pg_stat_database" => sessions::pg_stat_database(rows, catalog),
         "pg_timezone_names" => time_zones::pg_timezone_names(rows, catalog),

@@ -35,6 +35,17 @@ pub fn pg_prepared_statements(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
+pub fn pg_prepared_xacts(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let Some(session) = catalog.session() else { return };
+    for p in session.shown_prepared() {
+        row!(rows, {
+            transaction: p.number, gid: p.name, prepared: Datum::Timestamptz(p.prepared_micros),
+            owner: catalog.snapshot.role_by_id(p.owner_id).map(|role| &role.name),
+            database: catalog.snapshot.database_by_id(p.database_id).map(|database| &database.name),
+        });
+    }
+}
+
 pub fn pg_stat_ssl(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(router) = router(catalog) else { return };
     for session in router.connections() {

@@ -21,6 +21,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
         ("meridian_catalog", "cluster" | "databases" | "regions" | "scripts") => Source::Outline,
         ("meridian_catalog" | VirtualTable::SEQUENCES, _) => Source::Nothing,
         ("information_schema", "schemata" | "enabled_roles" | "applicable_roles") => Source::Outline,
+        ("pg_catalog", "pg_prepared_xacts") => Source::Outline,
         ("pg_catalog", _) if OF_NOTHING.contains(&name) => Source::Nothing,
         ("pg_catalog", _) if OF_OUTLINE.contains(&name) => Source::Outline,
         _ => Source::Database,

@@ -37,6 +37,10 @@ impl SortedKeys {
         &self.bytes[place.start as usize..place.end as usize]
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
+        self.places.iter().map(|place| self.key(place))
+    }
+
     /// The numbers of the keys in `span`.
     fn within(&self, span: &Span) -> Range<usize> {
         let is_below = |place: &Range<u32>| self.key(place) < &span.start[..];

@@ -13,7 +13,9 @@
 pub use super::lock_entry::{Asker, Turn, Want};
 use super::lock_entry::{Entry, Waiter};
 use super::lock_runs::{LockRuns, SortedKeys};
-use crate::mvcc::{Conflict, Holder};
+use super::stored_locks::StoredLocks;
+use crate::mvcc::{Conflict, Holder, MvccError};
+use kv::stored_lock::StoredLock;
 use kv::{Key, KvError, Span, Timestamp, TxnId, TxnStatus, error::Message, reply::TxnReply};
 use parking_lot::Mutex;
 use std::{
@@ -23,7 +25,7 @@ use std::{
     },
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
 };
 use tokio::sync::Notify;
@@ -41,6 +43,7 @@ const FINISHED_MAX: usize = 4_096;
 struct State {
     entries: BTreeMap<Key, Entry>,
     runs: LockRuns,
+    stored: StoredLocks,
     counts: Counts,
     finished: HashMap<TxnId, TxnReply, foldhash::fast::RandomState>,
     finished_order: VecDeque<TxnId>,
@@ -52,6 +55,16 @@ impl State {
         let point = Span::point(key.clone());
         if self.runs.has_others(&point, asker.txn) || self.entries.contains_key(key) {
             for holder in self.runs.take(&point, |_| true) {
+                self.change_or_add(key, |entry| entry.lock(holder));
+            }
+        }
+    }
+
+    /// The same for stored locks, which also stay where they are.
+    fn unpack_stored(&mut self, key: &Key, asker: Asker) {
+        let holders = self.stored.holders(key);
+        if holders.iter().any(|holder| Some(holder.txn_id) != asker.txn) || self.entries.contains_key(key) {
+            for holder in holders {
                 self.change_or_add(key, |entry| entry.lock(holder));
             }
         }
@@ -105,6 +118,8 @@ pub struct LockTable {
     state: Mutex<State>,
     /// Entries, readable without the mutex: most ranges have none.
     len: AtomicUsize,
+    /// The sequence of the lease under which the stored locks were read; 0: they must be read again.
+    restored_for: AtomicU64,
 }
 
 /// A place in the queue of one key; dropping it lets the next one go.
@@ -119,7 +134,7 @@ impl LockTable {
     fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
         let mut state = self.state.lock();
         let out = f(&mut state);
-        self.len.store(state.entries.len() + state.runs.len(), Ordering::Release);
+        self.len.store(state.entries.len() + state.runs.len() + state.stored.len(), Ordering::Release);
         out
     }
     /// What is in the way of `asker` at `key`, as far as this table knows; the store may know more.
@@ -130,6 +145,9 @@ impl LockTable {
         let turn = self.with(|state| {
             if state.runs.len() > 0 {
                 state.unpack(key, asker);
+            }
+            if state.stored.len() > 0 {
+                state.unpack_stored(key, asker);
             }
             Some(state.entries.get(key)?.turn(asker, want))
         });
@@ -151,6 +169,7 @@ impl LockTable {
             |entry: &Entry| !entry.queue.is_empty() || entry.holders().any(|holder| holder.txn_id != own);
         let entries = state.entries.range(span.start.clone()..).take_while(|(key, _)| span.contains(key));
         state.runs.has_others(span, Some(own))
+            || state.stored.has_others(span, own)
             || entries.enumerate().any(|(seen, (_, entry))| seen == SURVEYED_MAX || is_shared(entry))
     }
 
@@ -304,6 +323,8 @@ impl LockTable {
     pub fn clear(&self) {
         self.with(|state| {
             state.runs = LockRuns::default();
+            state.stored = StoredLocks::default();
+            self.restored_for.store(0, Ordering::Release);
             let keys: Vec<Key> = state.entries.keys().cloned().collect();
             for key in keys {
                 state.change(&key, |entry| {
@@ -317,6 +338,8 @@ impl LockTable {
     /// Moves the locks from `key` on to another table; who waits for them here tries again.
     pub fn split_off(&self, key: &Key, right: &LockTable) {
         let moved = self.with(|state| {
+            // Both halves read their stored locks anew.
+            self.restored_for.store(0, Ordering::Release);
             let moved = state.entries.split_off(key);
             for entry in moved.values() {
                 state.counts.waiters -= entry.queue.len();
@@ -343,6 +366,72 @@ impl LockTable {
     /// Requests that wait, or run and keep their place.
     pub fn waiters(&self) -> usize {
         self.state.lock().counts.waiters
+    }
+}
+
+/// The stored locks.
+impl LockTable {
+    /// Reads the stored locks, unless that was done under this lease. Call it before any evaluation.
+    ///
+    /// # Errors
+    /// That of `read`.
+    pub fn restore(
+        &self,
+        lease_sequence: u64,
+        read: impl FnOnce() -> Result<Vec<StoredLock>, MvccError>,
+    ) -> Result<(), MvccError> {
+        let is_restored = || self.restored_for.load(Ordering::Acquire) >= lease_sequence;
+        if is_restored() {
+            return Ok(());
+        }
+
+        // The mutex is held during the read, so a command that it misses tells of its changes afterwards.
+        let mut state = self.state.lock();
+        if !is_restored() {
+            let mut stored = StoredLocks::default();
+            read()?.into_iter().try_for_each(|lock| stored.put(lock))?;
+            state.stored = stored;
+            self.len.store(state.entries.len() + state.runs.len() + state.stored.len(), Ordering::Release);
+            self.restored_for.store(lease_sequence, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    /// A command has written a stored lock.
+    pub fn note_stored(&self, lock: &StoredLock) {
+        self.with(|state| state.stored.put(lock.clone())).expect("the evaluation has made the lock");
+    }
+
+    /// A command has deleted a stored lock.
+    pub fn note_deleted(&self, lock: &StoredLock) {
+        self.with(|state| state.stored.remove(lock));
+    }
+
+    /// The stored lock that writing `lock` would replace.
+    pub fn stored_at_marker_of(&self, lock: &StoredLock) -> Option<StoredLock> {
+        self.state.lock().stored.at_marker_of(lock).cloned()
+    }
+
+    /// The numbers of stored locks: of rows, and of spans.
+    pub fn stored_counts(&self) -> (usize, usize) {
+        self.state.lock().stored.counts()
+    }
+
+    /// Up to `count_max` stored locks of a transaction that meet `span`: those of spans, then those of rows in ascending order.
+    pub fn stored_by(&self, span: &Span, txn: TxnId, count_max: usize) -> Vec<StoredLock> {
+        if self.is_empty() { Vec::new() } else { self.state.lock().stored.held_by(span, txn, count_max) }
+    }
+
+    pub fn is_stored(&self, key: &Key, txn: TxnId) -> bool {
+        !self.stored_by(&Span::point(key.clone()), txn, 1).is_empty()
+    }
+
+    /// Lets others pass the lock that an ended transaction has on `key`, even if the store still has it.
+    pub fn dismiss(&self, key: &Key, txn: TxnId) {
+        self.with(|state| {
+            state.stored.make_void(key, txn);
+            state.change(key, |entry| entry.release(txn));
+        });
     }
 }
 

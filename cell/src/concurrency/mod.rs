@@ -3,6 +3,7 @@
 pub mod latches;
 mod lock_entry;
 pub mod lock_runs;
+pub mod stored_locks;
 pub mod lock_table;
 pub mod pusher;
 pub mod timestamp_cache;

@@ -4,7 +4,8 @@
 //! missing, PENDING --Committed--> COMMITTED    if commit timestamp = read timestamp (refreshed), below commit_below
 //!                  --Delegated--> DELEGATED    then /system/txn/id decides
 //!                  --Aborted----> ABORTED
-//! ABORTED          --Committed, Delegated--> TxnAborted
+//!                  --Prepared---> PREPARED     then Committed at any timestamp, or Aborted
+//! ABORTED          --anything else--> TxnAborted
 //! COMMITTED, DELEGATED --Aborted--> as it is    too late, and for the deciding record to say
 //! the same outcome again: the same answer
 //! ```
@@ -33,7 +34,9 @@ impl Evaluator<'_> {
         let txn = self.txn()?;
         Self::check_record_key(&r.record_key, txn.id)?;
         let wanted = match TxnStatus::try_from(r.status) {
-            Ok(s @ (TxnStatus::Committed | TxnStatus::Aborted | TxnStatus::Delegated)) => s,
+            Ok(
+                s @ (TxnStatus::Committed | TxnStatus::Aborted | TxnStatus::Delegated | TxnStatus::Prepared),
+            ) => s,
             _ => return Err(KvError::invalid(format!("EndTxn to status {}", r.status)).into()),
         };
         let mut record = match self.read_record(&r.record_key)? {
@@ -55,10 +58,15 @@ impl Evaluator<'_> {
                     (TxnStatus::Committed | TxnStatus::Delegated, TxnStatus::Aborted) => {
                         return Ok(Reply::Txn(reply_of(&record)));
                     }
+                    // A repeated request, which whoever ends the prepared transaction has overtaken.
+                    (TxnStatus::Committed, TxnStatus::Prepared) => return Ok(Reply::Txn(reply_of(&record))),
+                    (TxnStatus::Prepared, TxnStatus::Delegated) => {
+                        return Err(KvError::invalid("the transaction is prepared").into());
+                    }
                     (TxnStatus::Committed, _) => {
                         return Err(KvError::invalid("the transaction is committed").into());
                     }
-                    (TxnStatus::Delegated, TxnStatus::Committed) => {
+                    (TxnStatus::Delegated, TxnStatus::Committed | TxnStatus::Prepared) => {
                         return Err(
                             KvError::invalid("the transaction is decided at its deciding record").into()
                         );
@@ -68,7 +76,8 @@ impl Evaluator<'_> {
             }
         };
         record.write_ts.forward(self.write_ts);
-        if wanted == TxnStatus::Committed {
+        // What a prepared transaction has read is locked, so it holds at any timestamp.
+        if wanted == TxnStatus::Committed && record.status() != TxnStatus::Prepared {
             self.check_commit(record.write_ts, r)?;
         }
         record.status = wanted as i32;
@@ -79,7 +88,7 @@ impl Evaluator<'_> {
         record.ignored = txn.ignored.clone();
         self.write_ts.forward(record.write_ts);
         self.write_record(&r.record_key, &record);
-        if wanted != TxnStatus::Delegated {
+        if matches!(wanted, TxnStatus::Committed | TxnStatus::Aborted) {
             self.out.locks.push(LockChange::Finished(txn.id, reply_of(&record)));
         }
         Ok(Reply::Txn(reply_of(&record)))

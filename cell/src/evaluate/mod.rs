@@ -16,6 +16,7 @@ mod push_txn;
 mod read;
 mod lock_rows;
 mod presence;
+mod stored_locks;
 pub mod record;
 mod resolve;
 mod write;
@@ -85,6 +86,10 @@ pub enum LockChange {
     Locked(Key, LockStrength),
     /// The same for the rows of a long scan.
     LockedRun(std::sync::Arc<SortedKeys>, LockStrength),
+    /// A stored lock was written.
+    Stored(Box<kv::stored_lock::StoredLock>),
+    /// A stored lock was deleted.
+    Deleted(Box<kv::stored_lock::StoredLock>),
     /// An intent lies at the timestamp.
     Intent(Key, Timestamp, LockStrength),
     /// The transaction holds nothing in the span any more.
@@ -256,6 +261,9 @@ pub fn evaluate<'a>(input: &'a Input<'a>, batch: &'a BatchRequest) -> Result<Eva
         }
     }
     evaluator.check_block_conditions()?;
+    if input.header.lock_generation != 0 {
+        evaluator.store_row_locks()?;
+    }
     let Evaluator { mut workspace, write_ts, mut out, .. } = evaluator;
     out.blocks = workspace.take_blocks();
     (out.writes, out.bytes_delta) = workspace.into_writes();
@@ -278,6 +286,7 @@ impl<'a> Evaluator<'a> {
             Request::Get(r) => self.get(r),
             Request::Scan(r) => self.scan(r),
             Request::Presence(r) => self.presence(index, r),
+            Request::Refresh(r) if self.input.header.lock_generation != 0 => self.hold_reads(r),
             Request::Refresh(r) => self.refresh(r),
             Request::Put(r) => self.put(index, &r.key, Some(r.value.clone()), r.sequence),
             Request::Delete(r) => self.put(index, &r.key, None, r.sequence),

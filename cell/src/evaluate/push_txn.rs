@@ -8,6 +8,7 @@
 //! PENDING    Query: nothing                      ABORTED
 //!            Timestamp: write_ts moves up
 //!            Abort: ABORTED
+//! PREPARED: a Timestamp push moves write_ts up; nothing aborts it
 //! ended, DELEGATED: the answer as it is
 //! ```
 //! Once ABORTED stands, a heartbeat, delegation or commit that comes later fails on it.
@@ -54,6 +55,12 @@ impl Evaluator<'_> {
             {
                 self.write_record(&r.record_key, &record);
             }
+        }
+        if status_of(&record)? == TxnStatus::Prepared
+            && kind == PushKind::Timestamp
+            && record.write_ts.forward(r.push_to.next())
+        {
+            self.write_record(&r.record_key, &record);
         }
         if matches!(status_of(&record)?, TxnStatus::Committed | TxnStatus::Aborted) {
             self.out.locks.push(LockChange::Finished(id, reply_of(&record)));

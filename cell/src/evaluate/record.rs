@@ -63,6 +63,9 @@ fn assert_follows(before: &TxnRecord, after: &TxnRecord) {
     if matches!(before.status(), TxnStatus::Committed | TxnStatus::Aborted) {
         assert_eq!(before.status(), after.status(), "a transaction is decided twice");
     }
+    if before.status() == TxnStatus::Prepared {
+        assert_ne!(after.status(), TxnStatus::Pending, "a prepared transaction could expire again");
+    }
     if before.status() == TxnStatus::Committed {
         assert_eq!(from, to, "a commit timestamp changes");
     }
@@ -160,7 +163,7 @@ impl Evaluator<'_> {
                 match status_of(&record)? {
                     TxnStatus::Aborted => return Err(aborted(txn.id, "its record was aborted by another")),
                     TxnStatus::Committed => {}
-                    TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Delegated => {
+                    TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Delegated | TxnStatus::Prepared => {
                         record.heartbeat.forward(self.input.now);
                         record.epoch = record.epoch.max(txn.epoch);
                         if status_of(&record)? == TxnStatus::Pending {
@@ -181,6 +184,7 @@ impl Evaluator<'_> {
         };
         // A coordinator that has committed in one phase leaves a record that only its heartbeats have made.
         let gone = match status_of(&record)? {
+            TxnStatus::Prepared => false,
             _ if r.own => true,
             TxnStatus::Committed | TxnStatus::Delegated | TxnStatus::Aborted => {
                 self.input.now > record.heartbeat.add_ns(ENDED_KEPT_MS * NS_PER_MS)

@@ -21,7 +21,13 @@ impl Evaluator<'_> {
         let resolved = resolve::resolve(&mut self.workspace, &r.span, &outcome, &mut self.resolves_left)
             .map_err(|e| self.stop(e, LockStrength::Exclusive))?;
         let count = resolved.keys.len() as u64;
-        let done = resolve::scanned_part(&r.span, resolved.resume.as_ref(), false);
+        let mut resume = resolved.resume;
+        let mut done = resolve::scanned_part(&r.span, resume.as_ref(), false);
+        if let Some(rest) = self.delete_locks(r, &done, txn_id)? {
+            resume = Some(Span::new(rest.clone(), r.span.end.clone()));
+            done.end = rest;
+        }
+
         if r.is_partial_rollback() {
             let undone = resolved.keys.into_iter().map(|key| LockChange::Released(Span::point(key), txn_id));
             self.out.locks.extend(undone.chain([LockChange::Unlocked(done, txn_id)]));
@@ -39,6 +45,6 @@ impl Evaluator<'_> {
             };
             self.out.locks.push(LockChange::Finished(txn_id, end));
         }
-        Ok(Reply::Done(DoneReply { count, resume: resolved.resume }))
+        Ok(Reply::Done(DoneReply { count, resume }))
     }
 }

@@ -4,7 +4,7 @@ use super::{
     Executor, Passage,
     passage::takes_lock,
     replicate::{Effect, apply_locks},
-    skipped, validate,
+    validate,
 };
 use crate::{
     concurrency::{latches::LatchGuard, lock_table::Want, tracker::Tracked},
@@ -12,7 +12,7 @@ use crate::{
         self, Evaluation, Input, Mode, Stop,
         end_txn::{Earlier, commit_of, earlier_commit, ended_by, refused_commit},
     },
-    mvcc::Conflict,
+    mvcc::{Conflict, stored_locks},
     seam::StateReader,
 };
 use kv::{BatchReply, KvError, Lease, Timestamp};
@@ -59,6 +59,11 @@ impl Executor {
         let range = self.replica.descriptor();
         validate::check_range(&passage.batch, &range)?;
         self.check_collected(passage)?;
+        if let Some(lease) = &lease {
+            let read = || stored_locks::of_range(self.replica.reader(), &self.replica.descriptor().span);
+            let restored = self.concurrency.locks().restore(lease.sequence, read);
+            restored.map_err(|e| KvError::Corrupt(kv::error::Message::new(e.to_string())))?;
+        }
         if passage.batch.iter().any(takes_lock)
             && let Some(at) = self.locks_from(passage)?
         {
@@ -77,7 +82,7 @@ impl Executor {
                 Ok(Outcome::Again(Again::Moved))
             }
             Ok(evaluation)
-                if !passage.has_asked_skipped && evaluation.skipped.iter().any(skipped::is_intent) =>
+                if !passage.has_asked_skipped && evaluation.skipped.iter().any(|c| self.is_replicated(c)) =>
             {
                 Ok(Outcome::Again(Again::AskSkipped(evaluation.skipped)))
             }

@@ -19,6 +19,9 @@ impl Executor {
         let steps = async move {
             loop {
                 let reply = self.serve(batch.clone()).await?;
+                if let (Some(sent), Some(answered)) = (&mut batch.header.txn, &reply.txn) {
+                    sent.write_ts.forward(answered.write_ts);
+                }
                 batch.requests = batch.iter().zip(&reply.replies).filter_map(rest).map(Into::into).collect();
                 if batch.requests.is_empty() {
                     let replies = vec![Reply::Done(DoneReply::default()).into(); count];

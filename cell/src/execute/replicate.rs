@@ -152,6 +152,8 @@ pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option
                     locks.acquired(key, holder);
                 }
             }
+            LockChange::Stored(lock) => locks.note_stored(lock),
+            LockChange::Deleted(lock) => locks.note_deleted(lock),
             LockChange::Staged(key, holder) => locks.acquired(key, holder.clone()),
             LockChange::Concluded(key, id, commit_ts) => locks.conclude(key, *id, *commit_ts),
             LockChange::Released(span, id) => locks.release_span(span, *id),

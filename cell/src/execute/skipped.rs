@@ -3,7 +3,7 @@
 //! Only a request that waits asks for the fate of a holder. Where all readers skip, the rows of a coordinator that has died
 //! would be left out for ever, so the range asks in the background.
 //!
-//! About an intent it asks before it answers: a commit over several ranges is acknowledged before its intents are resolved.
+//! About an intent or a stored lock it asks before it answers: a commit over several ranges is acknowledged before its intents are resolved.
 
 use super::Executor;
 use crate::{
@@ -20,16 +20,18 @@ const ROUND_PAUSE: Duration = Duration::from_millis(500);
 /// How long a read that must not wait gives the records to answer.
 const ASK_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(super) fn is_intent(conflict: &Conflict) -> bool {
-    conflict.holder.as_ref().is_some_and(|holder| holder.replicated)
-}
-
 impl Executor {
+    /// Whether the lock is an intent or a stored lock.
+    pub(super) fn is_replicated(&self, conflict: &Conflict) -> bool {
+        let locks = self.concurrency.locks();
+        conflict.holder.as_ref().is_some_and(|h| h.replicated || locks.is_stored(&conflict.key, h.txn_id))
+    }
+
     /// Tells the lock table which of the holders of skipped intents have ended.
     pub(super) async fn note_ended(&self, skipped: &[Conflict]) {
         let holders: BTreeMap<TxnId, Push> = skipped
             .iter()
-            .filter(|conflict| is_intent(conflict))
+            .filter(|conflict| self.is_replicated(conflict))
             .filter_map(|c| c.holder.as_ref().map(|h| (h.txn_id, query(c.key.clone(), h))))
             .collect();
 

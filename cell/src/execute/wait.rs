@@ -224,7 +224,7 @@ impl super::Executor {
             .await?;
         let gone = match record.txn_status() {
             TxnStatus::Committed | TxnStatus::Aborted => true,
-            TxnStatus::Pending | TxnStatus::Staging => {
+            TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Prepared => {
                 kind == PushKind::Timestamp && record.write_ts > push_to
             }
             TxnStatus::Delegated => false,
@@ -249,13 +249,22 @@ impl super::Executor {
         if ended {
             locks.note_finished(holder.txn_id, record);
         }
+        let is_stored = |conflict: &Conflict| locks.is_stored(&conflict.key, holder.txn_id);
+        if record.txn_status() == TxnStatus::Committed
+            && !holder.replicated
+            && conflicts.iter().any(is_stored)
+        {
+            // The next holder must see what this one has written, also in the future of a GLOBAL table.
+            self.until(passage.deadline, "the time of a commit", self.clock.reach(record.write_ts)).await?;
+        }
+
         let of_holder = |c: &&Conflict| c.holder.as_ref().is_some_and(|h| h.txn_id == holder.txn_id);
         let mut spans = Vec::new();
         for conflict in conflicts.iter().filter(of_holder) {
             if conflict.holder.as_ref().is_some_and(|h| h.replicated) {
                 spans.push(Span::point(conflict.key.clone()));
             } else if ended {
-                locks.release(&conflict.key, holder.txn_id);
+                locks.dismiss(&conflict.key, holder.txn_id);
             }
         }
         // While this request waited, the lock may have become an intent, or another holder may have moved up.
@@ -263,7 +272,7 @@ impl super::Executor {
             Some(first) if holder.replicated && spans.is_empty() => {
                 spans.push(Span::point(first.key.clone()))
             }
-            Some(first) if !holder.replicated && ended => locks.release(&first.key, holder.txn_id),
+            Some(first) if !holder.replicated && ended => locks.dismiss(&first.key, holder.txn_id),
             _ => {}
         }
         if spans.is_empty() {

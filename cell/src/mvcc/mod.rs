@@ -17,6 +17,7 @@ pub mod collect;
 pub mod markers;
 pub mod resolve;
 pub mod scan;
+pub mod stored_locks;
 pub mod walk;
 pub mod workspace;
 pub mod write;

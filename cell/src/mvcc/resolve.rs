@@ -150,7 +150,7 @@ fn resolve_lock(
             }
             Ok(is_undone)
         }
-        TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Delegated => {
+        TxnStatus::Pending | TxnStatus::Staging | TxnStatus::Delegated | TxnStatus::Prepared => {
             if !lock.timestamp.forward(outcome.commit_ts) {
                 return Ok(false);
             }

@@ -20,7 +20,7 @@ use kv::{
     BatchRequest, Key, KvError, Request, Span, Timestamp, TxnId, TxnRecord, TxnStatus,
     error::Message,
     key,
-    request::{Collect, Header},
+    request::{Collect, Header, PushKind},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -154,14 +154,30 @@ impl Inner {
 
         let reader = slot.replica.clone();
         let look = move || old_markers(reader.reader(), &range.span, before, ROWS_MAX);
-        let OldMarkers { deletes: writes, votes } = self.config.blocking.run(look).await.map_err(corrupt)?;
+        let OldMarkers { deletes: writes, votes, holders } =
+            self.config.blocking.run(look).await.map_err(corrupt)?;
         if !writes.is_empty() {
             let lease = replica.acquire_lease(now).await?;
             replica.propose(&lease, Proposal { writes, ..Default::default() }).await?;
         }
 
         self.collect_records(slot, before, next_record).await?;
-        self.collect_votes(&votes).await
+        self.collect_votes(&votes).await?;
+        self.collect_locks(slot, holders).await
+    }
+
+    /// Deletes the stored locks of those among `holders` that have ended.
+    async fn collect_locks(&self, slot: &Slot, holders: BTreeMap<TxnId, Timestamp>) -> Result<(), KvError> {
+        let (Some(sender), range) = (self.sender(), slot.replica.descriptor()) else { return Ok(()) };
+        let begun = tokio::time::Instant::now();
+        for (id, start) in holders.into_iter().take_while(|_| begun.elapsed() < RECORDS_TIME_MAX) {
+            let pushee = Pushee { id, domicile: range.domicile(), start, epoch: 0 };
+            let record = recover::push(&*sender, &pushee, PushKind::Query, Timestamp::ZERO, None).await?;
+            if matches!(record.txn_status(), TxnStatus::Committed | TxnStatus::Aborted) {
+                recover::resolve(&*sender, vec![range.span.clone()], id, &record).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn collect_votes(&self, old: &[(TxnId, Key)]) -> Result<(), KvError> {

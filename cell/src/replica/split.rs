@@ -137,6 +137,16 @@ impl Replica {
         Ok(Measured { right, right_bytes, range_bytes })
     }
 
+    /// What a split writes so that both halves keep the locked spans that it cuts. Its latch keeps new ones out.
+    fn locks_of_right_half(&self, range: &RangeDescriptor, at: &kv::Key) -> Result<Proposal, KvError> {
+        let now = self.shared.clock.now().to_timestamp();
+        let copies = crate::mvcc::stored_locks::copies_for_split(&*self.shared.state, &range.span, at, now);
+        let writes = copies
+            .map_err(|e| corrupt(StoreError::Corrupt(e.to_string())))?
+            .ok_or_else(|| KvError::unavailable(format!("a lock lies at {}", key::Redacted(at))))?;
+        Ok(Proposal { writes, ..Default::default() })
+    }
+
     /// See `RangeReplica::admin_split`.
     pub(super) async fn split_at(&self, lease: &Lease, at: &[u8]) -> Result<(), KvError> {
         let range = self.descriptor();
@@ -160,6 +170,7 @@ impl Replica {
         let host = self.shared.host().ok_or_else(|| KvError::unavailable("the cell is stopping"))?;
         let right_id = host.range_id().await?;
         let right_span = Span::new(kv::Bytes::copy_from_slice(at), range.span.end.clone());
+        let locks = self.locks_of_right_half(&range, &right_span.start)?;
         let prepared = self.measured.lock().take_if(|measured| measured.right == right_span);
         let measured = match prepared {
             Some(measured) => measured,
@@ -190,7 +201,7 @@ impl Replica {
         };
         let read_summary = self.concurrency.read_summary();
         let split = Split { left, right, read_summary, right_leader, right_bytes };
-        self.propose_command(lease, Proposal::default(), Some(Change::Split(split))).await?;
+        self.propose_command(lease, locks, Some(Change::Split(split))).await?;
         Ok(())
     }
 }

@@ -9,6 +9,7 @@
 //! push A query|abort|timestamp [to=]       resolve A a [z] committed|aborted|pending [at=]     remove A [other]
 //! stage A k=v ... with=KEY [from=] [below=] conclude A k ask|announce|resolve|forget [at=]
 //! ingest - k=v ... at=5                    keys of one letter, ascending
+//! get|scan ... lock|share|keyshare stored=1   refresh A a z from= stored=1 [keyshare]    prepare A    rollback-to A a z stored=
 //! bg NAME command ...                      settle NAME       join NAME
 //! store                                    what the store holds
 //! ```
@@ -58,8 +59,9 @@ struct Args<'a> {
 impl<'a> Args<'a> {
     fn new(line: &'a str) -> Args<'a> {
         let mut args = Args { words: Vec::new(), flags: BTreeMap::new() };
-        const FLAGS: [&str; 8] =
-            ["lock", "nowait", "skip", "reverse", "forward", "record", "other", "replica"];
+        const FLAGS: [&str; 10] = [
+            "share", "keyshare", "lock", "nowait", "skip", "reverse", "forward", "record", "other", "replica",
+        ];
         for word in line.split_whitespace() {
             match word.split_once('=') {
                 Some((k, v)) if k.len() > 1 => _ = args.flags.insert(k, v),
@@ -79,7 +81,15 @@ impl<'a> Args<'a> {
         self.number(flag).map(seconds)
     }
     fn lock(&self) -> i32 {
-        if self.has("lock") { LockStrength::Exclusive as i32 } else { 0 }
+        let strengths = [
+            ("lock", LockStrength::Exclusive),
+            ("share", LockStrength::Share),
+            ("keyshare", LockStrength::KeyShare),
+        ];
+        strengths.into_iter().find(|(flag, _)| self.has(flag)).map_or(0, |(_, strength)| strength as i32)
+    }
+    fn generation(&self) -> u32 {
+        self.number("stored").unwrap_or(0) as u32
     }
 }
 
@@ -100,6 +110,7 @@ impl Script {
             lock_timeout_ms: args.number("timeout").unwrap_or(0),
             can_forward_read_ts: args.has("forward"),
             follower_read: args.has("replica"),
+            lock_generation: args.generation(),
             ..header()
         }
     }
@@ -168,7 +179,7 @@ impl Script {
             "refresh" => vec![Request::Refresh(Refresh {
                 span: span(2, 3),
                 from: args.at("from").unwrap(),
-                presence_only: false,
+                presence_only: args.has("keyshare"),
             })],
             "onephase" | "stage" => {
                 let mut requests = Vec::new();
@@ -236,6 +247,17 @@ impl Script {
             "abort" => vec![end(TxnStatus::Aborted, DOMICILE)],
             "delegate" => vec![end(TxnStatus::Delegated, DOMICILE)],
             "decide" => vec![end(TxnStatus::Committed, DomicileId::SYSTEM)],
+            "prepare" => vec![end(TxnStatus::Prepared, DOMICILE)],
+            "rollback-to" => {
+                let undo = ResolveIntent {
+                    span: span(2, 3),
+                    txn_id: state.as_ref().unwrap().txn.id.clone(),
+                    status: TxnStatus::Pending as i32,
+                    lock_generation: args.generation(),
+                    ..Default::default()
+                };
+                return (header(), vec![Request::ResolveIntent(undo)]);
+            }
             "heartbeat" => vec![Request::HeartbeatTxn(HeartbeatTxn { record_key: record(DOMICILE) })],
             "push" => {
                 let kind = match w[2] {
@@ -270,6 +292,7 @@ impl Script {
                     commit_ts: args.at("at").unwrap_or(txn.write_ts),
                     epoch: txn.epoch,
                     ignored: txn.ignored.clone(),
+                    lock_generation: 0,
                 };
                 return (header(), vec![Request::ResolveIntent(resolve)]);
             }
@@ -372,6 +395,11 @@ impl Script {
             out.push('\n');
         }
         for (k, v) in self.range.replica.store.rows(Keyspace::Markers) {
+            if let Some(lock) = kv::stored_lock::StoredLock::from_marker(&v).unwrap() {
+                let (span, owner) = (print_span(&lock.span), lock.txn_id[0] as char);
+                writeln!(out, "{span} locked by {owner} {:?}", lock.strength()).unwrap();
+                continue;
+            }
             let (at, vote) = Vote::from_marker(&v).unwrap();
             let at = Timestamp::new(at.wall_ns, 0);
             let kind = if vote.at.is_some() { "vote" } else { "marker" };

@@ -785,7 +785,15 @@ pub enum Session {
     RollbackToSavepoint {
         name: String,
     },
-    PrepareTransaction,
+    PrepareTransaction {
+        name: String,
+    },
+    CommitPrepared {
+        name: String,
+    },
+    RollbackPrepared {
+        name: String,
+    },
     /// `None`: ALL.
     SetConstraints {
         names: Option<Vec<ObjectName>>,

@@ -10,7 +10,6 @@ impl Parser<'_> {
     /// A session statement, if the first word begins one.
     pub fn session(&mut self) -> Result<Option<Session>> {
         let Some(word) = self.word().map(str::to_string) else { return Ok(None) };
-        let at = self.at();
         self.pos += 1;
         Ok(Some(match word.as_str() {
             "begin" => {
@@ -22,8 +21,8 @@ impl Parser<'_> {
                 Session::Begin(self.transaction_modes()?)
             }
             "commit" | "end" => {
-                if self.eat("prepared") {
-                    return Err(PlanError::not_supported("COMMIT PREPARED").at(at));
+                if word == "commit" && self.eat("prepared") {
+                    return Ok(Some(Session::CommitPrepared { name: self.string()? }));
                 }
                 self.transaction_word();
                 Session::Commit { chain: self.and_chain()? }
@@ -34,7 +33,7 @@ impl Parser<'_> {
             }
             "rollback" => {
                 if self.eat("prepared") {
-                    return Err(PlanError::not_supported("ROLLBACK PREPARED").at(at));
+                    return Ok(Some(Session::RollbackPrepared { name: self.string()? }));
                 }
                 self.transaction_word();
                 if self.eat("to") {
@@ -70,7 +69,8 @@ impl Parser<'_> {
                 }
             }
             "prepare" if self.is("transaction") => {
-                return Err(PlanError::not_supported("PREPARE TRANSACTION").at(at));
+                self.pos += 1;
+                Session::PrepareTransaction { name: self.string()? }
             }
             "prepare" => {
                 let name = self.name()?;

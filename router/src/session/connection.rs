@@ -377,6 +377,9 @@ pub(super) fn is_control(prepared: &Prepared) -> bool {
             Command::Begin(_)
                 | Command::Commit { .. }
                 | Command::Rollback { .. }
+                | Command::PrepareTransaction { .. }
+                | Command::CommitPrepared { .. }
+                | Command::RollbackPrepared { .. }
                 | Command::Set { .. }
                 | Command::Show { .. }
         ),

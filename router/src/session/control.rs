@@ -26,7 +26,13 @@ const PREPARED_MAX: usize = 10_000;
 
 /// Whether a command is allowed in a failed block.
 pub(super) fn ends_failed(command: &Command) -> bool {
-    matches!(command, Command::Commit { .. } | Command::Rollback { .. } | Command::RollbackToSavepoint { .. })
+    matches!(
+        command,
+        Command::Commit { .. }
+            | Command::Rollback { .. }
+            | Command::RollbackToSavepoint { .. }
+            | Command::PrepareTransaction { .. }
+    )
 }
 
 /// Result columns of a command.
@@ -123,6 +129,15 @@ impl Session {
             }
             Command::Commit { chain } => self.end(wire, true, *chain).await,
             Command::Rollback { chain } => self.end(wire, false, *chain).await,
+            Command::PrepareTransaction { name } => {
+                tag(Box::pin(self.prepare_transaction(catalog, name)).await?)
+            }
+            Command::CommitPrepared { name } => {
+                tag(Box::pin(self.end_prepared(catalog, name, txn::Verdict::Commit)).await?)
+            }
+            Command::RollbackPrepared { name } => {
+                tag(Box::pin(self.end_prepared(catalog, name, txn::Verdict::RollBack)).await?)
+            }
             Command::Savepoint { name } => {
                 self.need_block("SAVEPOINT")?;
                 self.savepoint(name.clone());
@@ -594,7 +609,6 @@ fn no_prepared(name: &str) -> SqlError {
 
 fn name_of(command: &Command) -> &'static str {
     match command {
-        Command::PrepareTransaction => "PREPARE TRANSACTION",
         Command::Listen { .. } => "LISTEN",
         Command::Notify { .. } => "NOTIFY",
         Command::Load => "LOAD",

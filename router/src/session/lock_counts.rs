@@ -131,6 +131,11 @@ impl LockCounts {
         self.granted.iter().filter(|(_, granted)| granted.count != Count::default()).map(|(lock, _)| *lock)
     }
 
+    /// One of the locks that end with the transaction.
+    pub fn first_of_transaction(&self) -> Option<Lock> {
+        self.granted.iter().find(|(_, granted)| granted.count.savepoints.is_some()).map(|(lock, _)| *lock)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.granted.is_empty()
     }

@@ -86,6 +86,7 @@ mod steps;
 mod temporary;
 mod tracking;
 mod transaction;
+mod two_phase;
 mod uses;
 mod vacuum;
 mod waits;
@@ -199,6 +200,7 @@ impl Session {
             locks: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),
+            shown_prepared: Default::default(),
             read_only: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),

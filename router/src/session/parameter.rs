@@ -159,7 +159,7 @@ parameters! {
     "max_parallel_maintenance_workers" = "2", COUNT, false, "Accepted; of no effect.";
     "max_parallel_workers" = "8", COUNT, false, "Accepted; of no effect.";
     "max_parallel_workers_per_gather" = "2", COUNT, false, "Accepted; of no effect.";
-    "max_prepared_transactions" = "0", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
+    "max_prepared_transactions" = "1000", Kind::Fixed, false, "Sets the maximum number of simultaneously prepared transactions.";
     "max_stack_depth" = "2MB", KIB, false, "Accepted; of no effect.";
     "meridian.exchanges" = "cost", Kind::Enum(&["cost", "off", "broadcast", "shuffle"]), false, "Says when a join or an aggregate runs in several cells at once.";
     "meridian.fragments" = "on", Kind::Bool, false, "Lets parts of a query run in the region that holds their rows.";

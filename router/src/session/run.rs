@@ -536,6 +536,7 @@ impl Session {
         self.use_tables(plan, &catalog.snapshot).await?;
         if !plan.lookups.views.is_empty() {
             Box::pin(self.read_shown_statistics(plan, catalog)).await?;
+            Box::pin(self.read_shown_prepared(plan)).await?;
         }
         Ok(())
     }
@@ -566,6 +567,9 @@ impl Session {
         let txn = self.transaction();
         if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
             txn.allow_weak_locks();
+        }
+        if self.in_block() && catalog.snapshot.cluster_version.allows(catalog::Feature::ReplicatedLocks) {
+            txn.store_locks();
         }
         self.begin_statement();
         self.reading_handle(txn, plan)

@@ -7,7 +7,7 @@ use datum::context::SessionInfo;
 use parking_lot::Mutex;
 use schema::TemporarySchemas;
 use std::sync::Arc;
-use tables::activity::listing::{CursorRow, StatementRow};
+use tables::activity::listing::{CursorRow, PreparedRow, StatementRow};
 use tables::activity::statistics::DatabaseCounters;
 use tables::activity::{Connection, RouterState, SessionState};
 use tables::sequence::Sequences;
@@ -19,6 +19,10 @@ impl SessionState for SessionShared {
 
     fn shown_statistics(&self) -> Arc<tables::statistics::Analyses> {
         self.shown_statistics.lock().upgrade().unwrap_or_default()
+    }
+
+    fn shown_prepared(&self) -> Vec<PreparedRow> {
+        self.shown_prepared.lock().clone()
     }
 
     fn cursors(&self) -> Vec<CursorRow> {

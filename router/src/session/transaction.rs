@@ -226,7 +226,12 @@ impl Session {
             self.txn.uses.bound(txn);
             txn.commit_sole().await?;
         }
+        self.forget_transaction();
+        Ok(())
+    }
 
+    /// Ends the session's part of a transaction that has committed, or is prepared.
+    pub(super) fn forget_transaction(&mut self) {
         self.txn = TxnContext::default();
         self.shared.locks.lock().counts.roll_back_to(0);
         if !self.portals.is_empty() {
@@ -234,7 +239,6 @@ impl Session {
         }
         self.shared.settings.lock().end_transaction(true);
         self.counters.commits.add(1);
-        Ok(())
     }
 
     /// The reads and writes that were left for the end of the transaction.

@@ -22,6 +22,8 @@ pub struct Round {
     pub users: Vec<User>,
     /// A router does not have the question's version yet.
     pub is_behind: bool,
+    /// A router may have prepared a transaction that the roster does not tell of.
+    may_have_prepared: bool,
 }
 
 impl Round {
@@ -31,18 +33,39 @@ impl Round {
             lease.db.clock().reach(answer.clock.to_timestamp()).await;
         }
         self.users.extend(answer.users);
+        self.may_have_prepared |= answer.has_prepared;
         self.is_behind |= answer.version < question.version;
     }
 
-    /// Asks those of the roster who have not been asked yet.
+    /// Asks those of the roster who have not been asked yet, and then for prepared transactions.
     pub async fn complete(
         &mut self,
         lease: &Lease,
         question: &Question,
         roster: Vec<Member>,
     ) -> SqlResult<()> {
+        self.ask_roster(lease, question, roster).await?;
+        self.add_prepared(lease, question).await
+    }
+
+    /// The first half of `complete`.
+    pub async fn ask_roster(
+        &mut self,
+        lease: &Lease,
+        question: &Question,
+        mut roster: Vec<Member>,
+    ) -> SqlResult<()> {
+        self.may_have_prepared |= roster.pop_if(|last| *last == roster::PREPARED).is_some();
         lease.state.lock().members.clone_from(&roster);
         self.ask(lease, question, roster).await
+    }
+
+    /// The second half of `complete`.
+    pub async fn add_prepared(&mut self, lease: &Lease, question: &Question) -> SqlResult<()> {
+        if self.may_have_prepared && !question.uses.is_empty() {
+            self.users.extend(Box::pin(super::prepared::users(lease, question)).await?);
+        }
+        Ok(())
     }
 
     async fn ask(&mut self, lease: &Lease, question: &Question, mut members: Vec<Member>) -> SqlResult<()> {
@@ -51,6 +74,7 @@ impl Round {
 
         self.asked
             .extend(members.iter().zip(&answers).filter(|(_, a)| a.is_some()).map(|(member, _)| *member));
+        self.may_have_prepared |= answers.contains(&None);
         for answer in answers.into_iter().flatten() {
             self.add(lease, question, answer).await;
         }

@@ -70,6 +70,8 @@ pub(super) struct State {
     pub members: Vec<Member>,
     /// Wakes the sessions that have or want advisory or table locks, by the number of their locker.
     pub lockers: BTreeMap<u64, Arc<Notify>>,
+    /// This router may have prepared a transaction.
+    pub has_prepared: bool,
     last_locker: u64,
     /// Promises that are withdrawn when their last transaction ends.
     retired: Vec<Arc<Term>>,
@@ -364,7 +366,8 @@ impl Lease {
 
         let (letters, members) =
             futures::future::try_join(mailbox::fetch(&self.db, self.me), roster::read(&self.db)).await?;
-        self.state.lock().members = members;
+        self.state.lock().members =
+            members.into_iter().filter(|member| *member != roster::PREPARED).collect();
 
         let replies = letters.into_iter().map(|(key, question)| async move {
             mailbox::reply(&self.db, key, self.answer(&question, 0).await).await
@@ -388,7 +391,7 @@ impl Lease {
             self.behind.notify_one();
         }
 
-        let State { registry, lockers, .. } = &mut *self.state.lock();
+        let State { registry, lockers, has_prepared, .. } = &mut *self.state.lock();
         question
             .served
             .iter()
@@ -410,6 +413,6 @@ impl Lease {
             registry.caught_up(version, Timestamp::ZERO);
             self.lifted.notify_waiters();
         }
-        Answer { incarnation: self.me.incarnation, version, users, clock }
+        Answer { incarnation: self.me.incarnation, version, users, clock, has_prepared: *has_prepared }
     }
 }

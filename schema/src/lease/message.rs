@@ -134,4 +134,7 @@ pub struct Answer {
     /// Lies above the commits of all users that have ended.
     #[prost(message, required, tag = 4)]
     pub clock: ClockTimestamp,
+    /// It may have prepared a transaction since the asker has read the roster.
+    #[prost(bool, tag = 460)]
+    pub has_prepared: bool,
 }

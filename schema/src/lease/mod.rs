@@ -13,6 +13,7 @@
 //! ask       asks every router of the roster
 //! waiter    tells for whom a change waits, and breaks deadlocks
 //! uses      what one transaction holds
+//! prepared  the uses of prepared transactions
 //! locker    takes and gives up the locks of one session
 //! lock_wait waits for them
 //! ```
@@ -31,6 +32,7 @@ mod holder;
 pub(crate) mod ask;
 mod waiter;
 mod uses;
+mod prepared;
 mod locker;
 mod lock_wait;
 
@@ -38,6 +40,7 @@ pub use holder::{Lease, Routers};
 pub use locker::{Locker, Want};
 pub(crate) use message::{Fence, Question};
 pub use message::{Use, User};
+pub use prepared::PreparedDetails;
 pub use uses::{Entered, Uses};
 pub(crate) use waiter::Wait;
 pub use waiter::{StatementWaits, Waiter};

@@ -110,6 +110,10 @@ impl Registry {
             .map(|(used, _)| used)
     }
 
+    pub fn oldest_version(&self, number: u64) -> Option<u64> {
+        self.transactions.get(&number)?.held.iter().map(|(_, held)| held.version).min()
+    }
+
     pub fn hold(&mut self, number: u64, uses: &[Use], version: u64) {
         let Some(transaction) = self.transactions.get_mut(&number) else { return };
         for used in uses {

@@ -46,7 +46,13 @@ impl Member {
 struct Roster {
     #[prost(message, repeated, tag = 1)]
     members: Vec<Member>,
+    /// A transaction has been prepared in this cluster.
+    #[prost(bool, tag = 460)]
+    has_prepared: bool,
 }
+
+/// Ends the list of members once there may be prepared transactions. It is no router.
+pub const PREPARED: Member = Member { router_id: u64::MAX, incarnation: 0 };
 
 #[derive(Message)]
 struct LeaseRow {
@@ -69,7 +75,20 @@ pub async fn read(db: &Db) -> SqlResult<Vec<Member>> {
 
 /// Decodes the row at `key`.
 pub fn members(row: Option<Bytes>) -> SqlResult<Vec<Member>> {
-    Ok(decode::<Roster>(row)?.members)
+    let Roster { mut members, has_prepared } = decode(row)?;
+    members.extend(has_prepared.then_some(PREPARED));
+    Ok(members)
+}
+
+pub async fn note_prepared(db: &Db) -> SqlResult<()> {
+    let note = |txn: Transaction| async move {
+        let roster = lock_without(&txn, PREPARED).await?;
+        if !roster.has_prepared {
+            txn.put(key(), Roster { has_prepared: true, ..roster }.encode_to_vec()).await?;
+        }
+        Ok(())
+    };
+    db.run(Default::default(), |txn| async move { came_of(note(txn).await) }).await?
 }
 
 pub async fn has(txn: &Transaction, member: Member) -> SqlResult<bool> {

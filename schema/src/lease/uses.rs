@@ -84,6 +84,14 @@ impl Uses {
         self.0.as_ref().map(held).unwrap_or_default()
     }
 
+    /// The oldest version of the catalog by which it uses anything; 0 if it uses nothing.
+    pub(super) fn oldest_version(&self) -> u64 {
+        self.0
+            .as_ref()
+            .and_then(|own| own.lease.state.lock().registry.oldest_version(own.number))
+            .unwrap_or(0)
+    }
+
     /// The locks that PostgreSQL would have on a table for these uses.
     pub fn modes_of(&self, table_id: u32) -> Modes {
         let held = self.held();

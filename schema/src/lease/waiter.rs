@@ -234,7 +234,7 @@ impl<'a> Wait<'a> {
     /// `None`: a job works, and waits for nobody.
     fn describe(&self, survey: &Survey) -> Option<String> {
         let session = |pid| match survey.with_pid(pid) {
-            _ if pid == 0 => "a transaction without a session".to_owned(),
+            _ if pid == 0 => "a transaction without a session (see pg_prepared_xacts)".to_owned(),
             [b] => format!("process {pid} (user \"{}\", application \"{}\")", b.user, b.application_name),
             _ => format!("process {pid}"),
         };

@@ -117,8 +117,15 @@ impl Switch<'_> {
         if let Some(mut round) = round {
             let roster = members.clone();
             let completing =
-                async move { round.complete(self.lease, question, roster).await.map(|()| round) };
-            if unused(completing).await?.is_some() && self.prove_reads(&mut fence, &members).boxed().await? {
+                async move { round.ask_roster(self.lease, question, roster).await.map(|()| round) };
+            let mut round = unused(completing).await?;
+            if let Some(round) = &mut round {
+                round.add_prepared(self.lease, question).await?;
+            }
+
+            if round.is_some_and(|round| round.users.is_empty())
+                && self.prove_reads(&mut fence, &members).boxed().await?
+            {
                 txn.set_commit_from(self.lease.now());
                 txn.set_commit_below(fence.deadline());
                 return Ok(Some(fence));

@@ -30,6 +30,17 @@ pub struct StatementRow {
     pub executions: i64,
 }
 
+/// A transaction that PREPARE TRANSACTION has left.
+#[derive(Clone)]
+pub struct PreparedRow {
+    /// A part of its id.
+    pub number: u32,
+    pub name: String,
+    pub prepared_micros: i64,
+    pub owner_id: u32,
+    pub database_id: u32,
+}
+
 /// Rows in the order in which they were added.
 #[derive(Clone, Default)]
 pub struct Listing<T>(Arc<Mutex<BTreeMap<u64, T>>>);

@@ -1,6 +1,6 @@
 //! What views and schema changes may ask of a running session. The router implements it.
 
-use super::listing::{CursorRow, StatementRow};
+use super::listing::{CursorRow, PreparedRow, StatementRow};
 use super::statistics::DatabaseCounters;
 use crate::sequence::Sequences;
 use crate::statistics::Analyses;
@@ -40,6 +40,8 @@ pub trait SessionState: SessionInfo {
     fn sequences(&self) -> &Mutex<Sequences>;
     /// The statistics of tables that it has read for the views of its statement.
     fn shown_statistics(&self) -> Arc<Analyses>;
+    /// The prepared transactions that it has read for its statement.
+    fn shown_prepared(&self) -> Vec<PreparedRow>;
     fn cursors(&self) -> Vec<CursorRow>;
     fn statements(&self) -> Vec<StatementRow>;
     /// `None` once the router has stopped.

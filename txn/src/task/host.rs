@@ -207,7 +207,7 @@ fn finish(state: &mut State, id: u64, answer: Bytes) -> TaskReply {
 }
 
 /// Widens spans until their ends hold no values of rows.
-fn whole_indexes(spans: impl Iterator<Item = Span>) -> Vec<Span> {
+pub(crate) fn whole_indexes(spans: impl Iterator<Item = Span>) -> Vec<Span> {
     let mut indexes = SpanSet::new(READ_SPANS_BYTES_MAX);
     for span in spans {
         let start = span.start.slice(..span.start.len().min(INDEX_PREFIX_LEN));

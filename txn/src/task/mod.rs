@@ -19,6 +19,7 @@ mod host;
 mod parked;
 
 pub use cells::{TaskCell, TaskCells};
+pub(crate) use host::whole_indexes;
 pub use host::{TaskHost, TaskRunner};
 pub use parked::Ticket;
 pub use reading::{Findings, NoFindings, READING_TASKS_MAX, ReadingTask, TaskReader};

@@ -63,6 +63,10 @@ impl Tasks {
         self.reads.truncate(self.earlier);
     }
 
+    pub fn indexes_read(&self) -> impl Iterator<Item = Span> + '_ {
+        self.reads.iter().flat_map(|(_, reads)| reads.indexes.iter().cloned())
+    }
+
     /// How many tasks have their reads tracked.
     pub fn count(&self) -> usize {
         self.reads.len()

@@ -71,6 +71,12 @@ impl State {
 
 const KINDS: [Kind; 3] = [Kind::Value, Kind::Presence, Kind::Search];
 
+impl super::WeakState {
+    pub(crate) fn all_proofs(&self) -> Vec<Refresh> {
+        self.proofs.of_keys().chain(KINDS.iter().flat_map(|kind| self.proofs.of_spans(*kind))).collect()
+    }
+}
+
 impl Coordinator {
     /// Comes before any way to commit. Afterwards the transaction has no proofs left, or only intents and `prove_before_decision`.
     pub(crate) async fn prepare_weak_commit(self: &Arc<Self>) -> Result<(), TxnError> {

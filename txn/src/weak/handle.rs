@@ -17,6 +17,14 @@ impl Transaction {
         self
     }
 
+    /// Says that all cells know stored locks, and that the locks from now on must outlive their leaseholders. That costs each locking
+    /// read a round of replication, which a statement that can run again unseen need not pay.
+    pub fn store_locks(&self) {
+        if self.is_weak() {
+            self.inner.state.lock().stored.is_wanted = true;
+        }
+    }
+
     pub fn isolation(&self) -> Isolation {
         self.isolation
     }

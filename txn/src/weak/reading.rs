@@ -201,6 +201,7 @@ impl Coordinator {
             self.start_heartbeat();
             self.confirm_alive(keys).await?;
         }
+        let generation = header.lock_generation;
         let reply = match self.send_beside(header, requests.to_vec()).await {
             Ok(reply) => reply,
             Err(error) => return Ok(Err(error)),
@@ -210,7 +211,7 @@ impl Coordinator {
         let has_intents = {
             let state = &mut *self.state.lock();
             if reads.are_locking() {
-                state.footprint.granted(locked_keys(requests, &reply));
+                state.note_granted(locked_keys(requests, &reply), generation);
                 state.note_locks(requests, &reply, at);
             }
             if !matches!(aim, Aim::Newest(_)) {

@@ -1,0 +1,138 @@
+//! Commits or rolls back a prepared transaction, in any process.
+//!
+//! The deciding record stays for the pass that collects old ones, so whoever comes second learns the outcome.
+
+use super::directory::PreparedTxn;
+use crate::{
+    Db, TxnError,
+    recover::{self, Pushee},
+    resolve::{remove_records, system_header},
+};
+use futures::future::BoxFuture;
+use kv::{
+    BatchRequest, DomicileId, Header, KvError, Reply, Request, Timestamp, Txn, TxnStatus, key,
+    reply::TxnReply,
+    request::{EndTxn, PushKind},
+};
+use tokio::time::{Duration, timeout};
+
+const DECIDE_TIMEOUT_MS: u64 = 20_000;
+/// How long the caller waits until the locks are freed. After that it goes on in the background.
+const CLEAN_UP_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// What is to become of a prepared transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Commit,
+    RollBack,
+}
+
+impl Db {
+    /// Says whether the transaction has ended by this verdict. Otherwise it was not prepared, or not any more. The decision needs only
+    /// the system domicile.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached. The verdict may stand all the same; ask again.
+    pub fn end_prepared<'a>(
+        &'a self,
+        entry: &'a PreparedTxn,
+        verdict: Verdict,
+    ) -> BoxFuture<'a, Result<bool, TxnError>> {
+        Box::pin(async move {
+            let prepared = self.record_of(entry).await?;
+            if prepared.txn_status() != TxnStatus::Prepared {
+                return Ok(false);
+            }
+            let Some(record) = self.decide_prepared(entry, prepared, verdict).await? else {
+                return Ok(false);
+            };
+
+            let cleaning = tokio::spawn(self.clone().clean_up(entry.clone(), record.clone()));
+            if verdict == Verdict::Commit {
+                self.clock().reach(record.write_ts).await;
+            }
+            drop(timeout(CLEAN_UP_WAIT_MAX, cleaning).await);
+            Ok(true)
+        })
+    }
+
+    /// Returns the record, unless the other verdict came first.
+    async fn decide_prepared(
+        &self,
+        entry: &PreparedTxn,
+        prepared: TxnReply,
+        verdict: Verdict,
+    ) -> Result<Option<TxnReply>, KvError> {
+        let status = if verdict == Verdict::Commit { TxnStatus::Committed } else { TxnStatus::Aborted };
+        let now = self.clock().now().to_timestamp();
+        let txn = Txn {
+            id: entry.txn_id.clone(),
+            ignored: prepared.ignored,
+            read_ts: now,
+            write_ts: now,
+            start_ts: entry.start_ts,
+            has_record: true,
+            ..Default::default()
+        };
+        let end = EndTxn {
+            record_key: key::txn_record(DomicileId::SYSTEM, entry.id()),
+            status: status as i32,
+            lock_spans: prepared.lock_spans,
+            domiciles: prepared.domiciles,
+            ..Default::default()
+        };
+
+        let header = Header { txn: Some(txn), ..system_header(DECIDE_TIMEOUT_MS) };
+        let mut reply = match self.sender().send(BatchRequest::new(header, [Request::EndTxn(end)])).await {
+            Err(KvError::TxnAborted(_)) => return Ok(None),
+            reply => reply?,
+        };
+        match reply.replies.pop().and_then(|r| r.reply) {
+            Some(Reply::Txn(record)) => Ok(Some(record).filter(|record| record.txn_status() == status)),
+            _ => Err(KvError::bug("EndTxn was not answered by a record")),
+        }
+    }
+
+    /// What fails here is done by whoever meets the entry or the locks.
+    async fn clean_up(self, entry: PreparedTxn, record: TxnReply) {
+        let domiciles = record.domiciles.iter().map(|id| DomicileId(*id));
+        let freeing: Vec<_> = domiciles.map(|domicile| self.free(&entry, &record, domicile)).collect();
+        let (removed, of_system, of_others) = tokio::join!(
+            self.remove_entry(&entry, &record),
+            recover::resolve(&**self.sender(), record.lock_spans.clone(), entry.id(), &record),
+            futures::future::join_all(freeing),
+        );
+
+        let freed = of_others.into_iter().chain([of_system]).collect::<Result<(), KvError>>();
+        if let Err(error) = removed.and(freed.map_err(TxnError::from)) {
+            tracing::debug!(txn = %entry.id(), %error, "a prepared transaction has ended and is not cleaned up");
+        }
+    }
+
+    /// Resolves the locks in one domicile, and then removes the record there.
+    async fn free(
+        &self,
+        entry: &PreparedTxn,
+        record: &TxnReply,
+        domicile: DomicileId,
+    ) -> Result<(), KvError> {
+        // As if it had begun just now: where it has no record any more, none is made.
+        let (sender, young) = (&**self.sender(), Pushee { start: Timestamp::MAX, ..entry.pushee() });
+        let local =
+            recover::push_record(sender, &young, domicile, PushKind::Query, Timestamp::ZERO, None).await?;
+
+        // A restricted domicile does not tell its keys.
+        let mut spans = local.lock_spans;
+        if spans.is_empty() {
+            spans.extend(
+                entry
+                    .indexes
+                    .iter()
+                    .filter(|span| key::domicile_of(&span.start).ok() == Some(domicile))
+                    .cloned(),
+            );
+        }
+        recover::resolve(sender, spans, entry.id(), record).await?;
+        remove_records(sender, vec![key::txn_record(domicile, entry.id())], true).await
+    }
+}

@@ -1,0 +1,295 @@
+//! The coordinator's last steps: it locks and proves what the transaction has read, and hands it over.
+//!
+//! Once a span is locked, nobody else has an intent there or can lay one, and `write_ts` lies above its versions. A proof up to
+//! `write_ts` then holds for ever.
+
+use super::directory::{PREPARED_MAX, PreparedTxn, Progress};
+use crate::{
+    Db, Transaction, TxnError,
+    coordinator::{Coordinator, REFRESHES_MAX},
+    heartbeat::lock_request,
+    refresh::REFRESH_SPANS_MAX,
+    state::{Phase, State},
+    task::whole_indexes,
+};
+use futures::future::{BoxFuture, try_join_all};
+use kv::{
+    Bytes, DomicileId, Key, KvError, Request, Span, Timestamp, TxnStatus,
+    error::{Message, TxnRetry},
+    key,
+    request::{Refresh, WaitPolicy},
+};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// Why a transaction was not prepared.
+#[derive(Debug, thiserror::Error)]
+pub enum PrepareError {
+    #[error("the name is in use")]
+    NameInUse,
+    #[error("{PREPARED_MAX} transactions are prepared")]
+    TooMany,
+    /// Its locks would stop the catalog or jobs.
+    #[error("the transaction depends on rows of the system")]
+    ReadsSystem,
+    /// After `Ambiguous` it may be prepared all the same.
+    #[error(transparent)]
+    Txn(#[from] TxnError),
+}
+
+impl From<KvError> for PrepareError {
+    fn from(error: KvError) -> PrepareError {
+        PrepareError::Txn(error.into())
+    }
+}
+
+/// A span, and whether only the presence of its keys was read.
+type Read = (Span, bool);
+
+impl Transaction {
+    /// The first step to a prepared transaction, which may wait for locks and may be dropped. Only `prepare` or `rollback` may follow.
+    /// All cells must be of release 0.6 or later.
+    ///
+    /// # Errors
+    /// As `commit`, and see [`PrepareError`].
+    pub fn hold_for<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), PrepareError>> {
+        Box::pin(async move {
+            self.inner.db().check_room_for(name).await?;
+            self.inner.hold().await
+        })
+    }
+
+    /// After `hold_for`: ends this handle's part, whatever the outcome. The entry is written below the limit of `set_commit_below`,
+    /// and the commit may lie above it. It must not be dropped.
+    ///
+    /// # Errors
+    /// The transaction is rolled back; after `Ambiguous` only if its record can be reached.
+    pub fn prepare<'a>(&'a self, name: &'a str, details: Bytes) -> BoxFuture<'a, Result<(), PrepareError>> {
+        Box::pin(async move {
+            let prepared = self.inner.prepare(name, details).await;
+            if prepared.is_err() {
+                self.rollback().await;
+            }
+            prepared
+        })
+    }
+}
+
+impl Db {
+    async fn check_room_for(&self, name: &str) -> Result<(), PrepareError> {
+        let entries = self.prepared_txns().await?;
+        if let Some(namesake) = entries.iter().find(|entry| entry.name == name)
+            && self.progress(namesake).await? != Progress::Ended
+        {
+            return Err(PrepareError::NameInUse);
+        }
+
+        if entries.len() >= PREPARED_MAX {
+            let all = self.progress_of_all(&entries).await?;
+            if all.iter().filter(|progress| **progress != Progress::Ended).count() >= PREPARED_MAX {
+                return Err(PrepareError::TooMany);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl State {
+    /// All that a commit would have to prove.
+    fn reads_to_hold(&self) -> BTreeSet<Read> {
+        let proofs = self.weak.iter().flat_map(|weak| weak.all_proofs());
+        let own = self.refreshes().into_iter().chain(proofs).map(|read| (read.span, read.presence_only));
+        own.chain(self.tasks.indexes_read().map(|span| (span, false))).collect()
+    }
+
+    fn note_storing(&mut self, span: Span) {
+        self.footprint.with_stored_locks.extend(key::domicile_of(&span.start).ok());
+        self.footprint.lock(span, false);
+    }
+}
+
+fn is_of_system(span: &Span) -> bool {
+    span.overlaps(&Span::new(
+        key::domicile_span(DomicileId::SYSTEM).start,
+        key::table_span(DomicileId::SYSTEM, key::TABLE_FIRST_USER).start,
+    ))
+}
+
+impl Coordinator {
+    fn db(&self) -> Db {
+        Db { services: self.services.clone() }
+    }
+
+    async fn hold(self: &Arc<Self>) -> Result<(), PrepareError> {
+        self.end_statement().await?;
+        self.prepare_weak_commit().await?;
+        self.store_remembered_locks().await?;
+
+        // A key with a buffered write will be kept by its intent.
+        let mut held = {
+            let state = self.state.lock();
+            state.usable()?;
+            if state.buffer.is_empty() && !state.footprint.has_intents() {
+                None
+            } else {
+                let is_written = |span: &Span| state.buffer.value_at(&span.start, u32::MAX).is_some();
+                let mut reads = state.reads_to_hold();
+                reads.retain(|(span, _)| span.is_point() && is_written(span));
+                Some(reads)
+            }
+        };
+        let Some(held) = &mut held else {
+            // Without writes it takes its place in the serial order at its read timestamp.
+            if self.state.lock().has_unproved_reads() {
+                self.refresh_to_write_ts().await?;
+            }
+            return Ok(());
+        };
+
+        // Reads first: of two transactions that read what the other writes, the second fails here instead of waiting in its flush.
+        self.hold_further_reads(held).await?;
+        self.flush().await?;
+        for _ in 0..REFRESHES_MAX {
+            if self.state.lock().weak.is_some() {
+                self.prove_before_decision().await?;
+            } else {
+                self.refresh_to_write_ts().await?;
+            }
+            // A proof may have read more.
+            if self.hold_further_reads(held).await? == 0 {
+                return Ok(());
+            }
+        }
+        Err(self.too_many_refreshes().into())
+    }
+
+    /// Stores the locks that only leaseholders remember, for nobody will take them again.
+    async fn store_remembered_locks(self: &Arc<Self>) -> Result<(), TxnError> {
+        let (header, requests) = {
+            let state = &mut *self.state.lock();
+            let mut locks = state.footprint.unreplicated().clone();
+            let is_kept = |key: &Key, strength| {
+                let written = state.buffer.value_at(key, u32::MAX);
+                written.is_some_and(|value| kv::mvcc::LockStrength::of_write(value.as_ref()).covers(strength))
+            };
+            locks
+                .retain(|key, strength| !is_kept(key, *strength) && !is_of_system(&Span::point(key.clone())));
+            locks.keys().for_each(|key| state.note_storing(Span::point(key.clone())));
+
+            // A lock that another has got meanwhile is left out: the proofs find out whether that matters.
+            let mut header = self.header(state, state.sequences.last(), WaitPolicy::Skip)?;
+            (header.locks_again, header.lock_generation) = (true, state.stored.generation());
+            header.can_forward_read_ts = true;
+            if let (Some(weak), Some(txn)) = (&state.weak, &mut header.txn) {
+                txn.read_ts.forward(weak.locked_at);
+                txn.write_ts.forward(weak.locked_at);
+            }
+            let requests: Vec<_> =
+                locks.into_iter().map(|(key, strength)| lock_request(key, strength)).collect();
+            (header, requests)
+        };
+        if !requests.is_empty() {
+            self.send_beside(header, requests).await?;
+        }
+        Ok(())
+    }
+
+    /// Locks the reads that are not `held` yet, and says how many there were.
+    async fn hold_further_reads(self: &Arc<Self>, held: &mut BTreeSet<Read>) -> Result<usize, PrepareError> {
+        let reads: Vec<Read> = self.state.lock().reads_to_hold().difference(held).cloned().collect();
+        if reads.iter().any(|(span, _)| is_of_system(span)) {
+            return Err(PrepareError::ReadsSystem);
+        }
+
+        for lot in reads.chunks(REFRESH_SPANS_MAX) {
+            self.hold_lot(lot).await?;
+        }
+        held.extend(reads.iter().cloned());
+        Ok(reads.len())
+    }
+
+    async fn hold_lot(self: &Arc<Self>, lot: &[Read]) -> Result<(), TxnError> {
+        let (header, from) = {
+            let state = &mut *self.state.lock();
+            state.usable()?;
+            lot.iter().for_each(|(span, _)| state.note_storing(span.clone()));
+
+            // A weaker level searches again after the writer has ended. Under SERIALIZABLE the writer's commit would fail the proof.
+            let wait = if state.weak.is_some() { WaitPolicy::Block } else { WaitPolicy::Error };
+            let mut header = self.header(state, state.sequences.last(), wait)?;
+            header.lock_generation = state.stored.generation();
+            (header, state.read_ts)
+        };
+        self.start_heartbeat();
+        self.confirm_alive(|| lot.iter().map(|(span, _)| span.start.clone()).collect()).await?;
+
+        let hold = |(span, presence_only): &Read| {
+            Request::Refresh(Refresh { span: span.clone(), from, presence_only: *presence_only })
+        };
+        match self.refresh_lot(&header, lot.iter().map(hold).collect()).await {
+            Err(KvError::LockConflict(conflict)) if conflict.waited_ms == 0 => {
+                let reason = "another transaction is writing what this one has read".to_owned();
+                Err(KvError::TxnRetry(TxnRetry { retry_at: from, reason, key: Key::new() }).into())
+            }
+            done => Ok(done?),
+        }
+    }
+
+    async fn prepare(self: &Arc<Self>, name: &str, details: Bytes) -> Result<(), PrepareError> {
+        let (entry, local, limit) = self.begin_preparing(name, details)?;
+        self.start_heartbeat();
+        self.ensure_records().await?;
+
+        // A local record is delegated only if nobody has aborted it, and so taken a lock or an intent away.
+        let db = self.db();
+        let delegations: Vec<_> =
+            local.iter().map(|id| self.end(DomicileId(*id), TxnStatus::Delegated, &[])).collect();
+        let (is_added, delegated) = tokio::join!(db.add_entry(&entry, limit), try_join_all(delegations));
+        match is_added {
+            Ok(true) => {}
+            Ok(false) => return Err(PrepareError::NameInUse),
+            Err(TxnError::Ambiguous { source }) => return Err(TxnError::Unavailable { source }.into()),
+            Err(error) => return Err(error.into()),
+        }
+        for record in delegated? {
+            self.state.lock().write_ts.forward(record.write_ts);
+        }
+
+        match self.end(DomicileId::SYSTEM, TxnStatus::Prepared, &local).await {
+            Ok(_) => {}
+            Err(aborted @ KvError::TxnAborted(_)) => return Err(aborted.into()),
+            Err(error) => {
+                let text = format!("the transaction may be prepared or rolled back: {error}");
+                return Err(KvError::Ambiguous(Message::new(text)).into());
+            }
+        }
+
+        let state = &mut *self.state.lock();
+        (state.phase, state.footprint) = (Phase::Ended, Default::default());
+        Ok(())
+    }
+
+    /// Lets the system domicile decide for all others. Returns the entry, these domiciles, and the limit for the entry.
+    fn begin_preparing(
+        &self,
+        name: &str,
+        details: Bytes,
+    ) -> Result<(PreparedTxn, Vec<u32>, Timestamp), TxnError> {
+        let state = &mut *self.state.lock();
+        state.usable()?;
+        self.check_start(state)?;
+        assert!(state.buffer.is_empty(), "a transaction holds before it prepares");
+
+        state.footprint.lock(Span::point(key::txn_record(DomicileId::SYSTEM, self.id)), true);
+        state.footprint.domiciles.values_mut().for_each(|domicile| domicile.has_intents = true);
+        let local = || state.footprint.domiciles.iter().filter(|(id, _)| **id != DomicileId::SYSTEM);
+        let entry = PreparedTxn {
+            name: name.to_owned(),
+            txn_id: Bytes::copy_from_slice(&self.id.0),
+            start_ts: self.start_ts,
+            prepared_at: self.services.clock.now().to_timestamp(),
+            details,
+            indexes: local().flat_map(|(_, domicile)| whole_indexes(domicile.locks.iter())).collect(),
+        };
+        Ok((entry, local().map(|(id, _)| id.0).collect(), state.commit_below))
+    }
+}

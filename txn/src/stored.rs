@@ -1,0 +1,77 @@
+//! Stored locks (`kv::stored_lock`): which requests ask for them, and why their holder never commits after it has lost one.
+//!
+//! A rival gets a stored lock only after it has aborted the holder's record in that domicile, which it may do once the heartbeats
+//! have expired. All that the rival reads from then on lies above that time. So each way to commit excludes it:
+//!
+//! ```text
+//! nothing written    the records are known to be alive at the end
+//! one batch          the commit lies below the earliest expiry
+//! two phases         the record of each such domicile takes part in the decision
+//! ```
+
+use crate::{TxnError, coordinator::Coordinator, state::State, weak::Basis};
+use kv::{DomicileId, Request, Timestamp, key, transaction::HEARTBEAT_EXPIRY_MS};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// A statement that has so many locks keeps further ones in memory, where the commit proves them.
+const STATEMENT_LOCKS_MAX: usize = 10_000;
+
+/// What a coordinator knows of its stored locks.
+#[derive(Default)]
+pub(crate) struct Stored {
+    /// See `Transaction::store_locks`.
+    pub is_wanted: bool,
+    /// Rollbacks to savepoints so far.
+    pub rollbacks: u32,
+    /// The locks of the running statement.
+    pub of_statement: usize,
+}
+
+impl Stored {
+    /// For `Header::lock_generation`.
+    pub fn generation(&self) -> u32 {
+        self.rollbacks.saturating_add(1)
+    }
+}
+
+impl State {
+    /// The `Header::lock_generation` of a batch of reads. Notes where it may store locks.
+    pub fn store_locks_of(&mut self, requests: &[Request], basis: Basis) -> u32 {
+        let is_due = self.stored.is_wanted && self.stored.of_statement < STATEMENT_LOCKS_MAX;
+        if !is_due || basis == Basis::Serial || !requests.iter().any(Request::is_write) {
+            return 0;
+        }
+
+        for request in requests.iter().filter(|request| request.is_write()) {
+            self.footprint.with_stored_locks.extend(key::domicile_of(&request.span().start).ok());
+            if let Request::LockRows(rows) = request {
+                self.stored.of_statement += rows.keys.len();
+            }
+        }
+        self.stored.generation()
+    }
+
+    /// Notes the locks that a batch with this `Header::lock_generation` has got.
+    pub fn note_granted(&mut self, locks: Vec<(kv::Key, kv::mvcc::LockStrength)>, generation: u32) {
+        match generation {
+            0 => self.footprint.granted(locks),
+            _ => self.stored.of_statement += locks.len(),
+        }
+    }
+}
+
+impl Coordinator {
+    /// Makes sure that the transaction has its stored locks now. Returns the time before which it cannot lose them; `None`: it
+    /// has none.
+    pub async fn confirm_stored_locks(self: &Arc<Self>) -> Result<Option<Timestamp>, TxnError> {
+        let domiciles: BTreeSet<DomicileId> = self.state.lock().footprint.with_stored_locks.clone();
+        if domiciles.is_empty() {
+            return Ok(None);
+        }
+        self.confirm_alive(|| domiciles.iter().map(|id| key::domicile_span(*id).start).collect()).await?;
+
+        let state = self.state.lock();
+        let heard = domiciles.iter().map(|id| state.heard.get(id).copied().unwrap_or(self.start_ts));
+        Ok(heard.min().map(|at| at.add_ns(HEARTBEAT_EXPIRY_MS * 1_000_000)))
+    }
+}
