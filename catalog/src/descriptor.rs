@@ -147,6 +147,11 @@ pub struct DatabaseDescriptor {
     pub connection_limit: Option<i32>,
     #[prost(message, repeated, tag = "360")]
     pub extensions: Vec<crate::extension::InstalledExtension>,
+    #[prost(message, repeated, tag = "430")]
+    pub collations: Vec<crate::collation::CollationDescriptor>,
+    /// Its own collation; absent: text sorts by bytes.
+    #[prost(message, optional, boxed, tag = "431")]
+    pub locale: Option<Box<crate::collation::CollationDescriptor>>,
     #[prost(message, repeated, tag = "361")]
     pub default_privileges: Vec<crate::rights::defaults::DefaultPrivileges>,
     /// Transactions run at the level that they ask for. Otherwise all are serializable, as before release 0.6.
@@ -343,6 +348,9 @@ pub struct ColumnDescriptor {
     pub type_oid: u32,
     #[prost(sint32, tag = "4")]
     pub typmod: i32,
+    /// 0: that of its type.
+    #[prost(uint32, tag = "430")]
+    pub collation_id: u32,
     #[prost(bool, tag = "5")]
     pub not_null: bool,
     /// SQL text of the default, as bound and printed back.
@@ -382,6 +390,9 @@ pub struct IndexColumn {
     /// The OID of a `datum::operator_class::OperatorClass`; 0: the default one of the column's type.
     #[prost(uint32, tag = "55")]
     pub operator_class: u32,
+    /// The collation that the index names; 0: that of the column or expression.
+    #[prost(uint32, tag = "430")]
+    pub collation_id: u32,
     #[prost(message, optional, tag = "330")]
     pub expression: Option<crate::index::IndexExpression>,
 }
@@ -529,6 +540,9 @@ pub struct TableDescriptor {
     /// Those of its columns, and those that defaults and checks name. Whoever writes the descriptor or changes a type sees to it.
     #[prost(message, repeated, tag = "20")]
     pub enums: Vec<UsedEnum>,
+    /// The collations of CREATE COLLATION that it names, and the database's if that has a locale.
+    #[prost(message, repeated, tag = "430")]
+    pub collations: Vec<crate::collation::Rules>,
     /// SET RESIDENCY ... MODE MONITOR: the call of a policy that is looked at and not followed.
     #[prost(string, optional, tag = "21")]
     pub watched_residency: Option<String>,
@@ -857,9 +871,10 @@ impl TableDescriptor {
     pub fn key_indexes(&self, column_ids: &[u32]) -> impl Iterator<Item = &IndexDescriptor> {
         self.all_indexes()
             .filter(|index| index.is_always_unique() && index.is_named())
-            .filter(|index| !index.is_computed() && !index.is_exclusion)
+            .filter(|index| index.is_total() && !index.is_exclusion)
+            .filter(|index| index.columns.iter().all(|key| self.has_column_equality(key)))
             .filter(move |index| {
-                let declared = || index.columns.iter().map(|c| c.column_id);
+                let declared = || index.columns.iter().map(IndexColumn::declared_column_id);
                 declared().all(|id| column_ids.contains(&id))
                     && column_ids
                         .iter()

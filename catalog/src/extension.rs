@@ -28,7 +28,12 @@ impl DatabaseDescriptor {
 
     /// The descriptor without the objects that it only lists. Each of those has rights of its own, and no stored row depends on one.
     pub fn without_listed(&self) -> DatabaseDescriptor {
-        DatabaseDescriptor { extensions: Vec::new(), default_privileges: Vec::new(), ..self.clone() }
+        DatabaseDescriptor {
+            extensions: Vec::new(),
+            collations: Vec::new(),
+            default_privileges: Vec::new(),
+            ..self.clone()
+        }
     }
 
     /// The roles and schemas that these objects name.
@@ -36,6 +41,11 @@ impl DatabaseDescriptor {
         let of_extensions =
             self.extensions.iter().flat_map(|extension| [extension.owner, extension.schema_id]);
         let of_privileges = self.default_privileges.iter().flat_map(|set| set.roles().chain([set.schema_id]));
-        of_extensions.chain(of_privileges).filter(|id| *id != crate::reserved::PG_CATALOG_OID)
+        let of_collations =
+            self.collations.iter().flat_map(|collation| [collation.owner, collation.schema_id]);
+        of_extensions
+            .chain(of_collations)
+            .chain(of_privileges)
+            .filter(|id| *id != crate::reserved::PG_CATALOG_OID)
     }
 }

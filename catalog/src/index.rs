@@ -50,6 +50,9 @@ pub struct IndexExpression {
     /// Of a key: its name in `pg_attribute`.
     #[prost(string, tag = "4")]
     pub name: String,
+    /// Set in a key of which the index holds sort keys. `type_oid` is then theirs.
+    #[prost(message, optional, boxed, tag = "430")]
+    pub sort_keys: Option<Box<crate::collation::SortKeys>>,
 }
 
 impl IndexExpression {

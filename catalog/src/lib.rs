@@ -8,6 +8,7 @@ pub mod foreign_key;
 pub mod together;
 pub mod view;
 pub mod descriptor;
+pub mod collation;
 pub mod extension;
 pub mod scaffold;
 pub mod rewrite;

@@ -141,6 +141,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     };
     if let DescriptorKind::Database(database) = kind {
         used.extend((!database.extensions.is_empty()).then_some(Feature::Extensions));
+        used.extend(
+            (!database.collations.is_empty() || database.locale.is_some()).then_some(Feature::Collations),
+        );
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
     }
     let names_isolation = match kind {
@@ -183,6 +186,11 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
+    }
+    let keys = table.all_indexes().flat_map(|index| &index.columns).map(|key| key.collation_id);
+    let columns = table.columns.iter().chain(table.conversions().map(|assignment| &assignment.column));
+    if keys.chain(columns.map(|column| column.collation_id)).any(|id| id != 0) {
+        used.push(Feature::Collations);
     }
     if crate::index::has_gated_index(table) {
         used.push(Feature::ComputedIndexes);

@@ -50,6 +50,8 @@ pub struct ViewDefinition {
     /// The extensions whose functions the query calls.
     #[prost(string, repeated, tag = "9")]
     pub extensions: Vec<String>,
+    #[prost(message, repeated, tag = "430")]
+    pub collations: Vec<NamedType>,
 }
 
 /// A date or time in the query whose meaning depends on settings or on the clock.

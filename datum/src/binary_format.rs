@@ -124,7 +124,7 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         TypeId::FLOAT4 => Datum::Float4(f32::from_be_bytes(exact(id, body)?)),
         TypeId::FLOAT8 => Datum::Float8(f64::from_be_bytes(exact(id, body)?)),
         TypeId::NUMERIC => Datum::Numeric(Numeric::receive(body)?.coerce_typmod(ty.typmod)?),
-        TypeId::TEXT | TypeId::UNKNOWN | TypeId::CSTRING => Datum::text(utf8(body)?),
+        TypeId::TEXT | TypeId::CITEXT | TypeId::UNKNOWN | TypeId::CSTRING => Datum::text(utf8(body)?),
         TypeId::VARCHAR => text_format::varchar_input(utf8(body)?, ty.typmod)?,
         TypeId::BPCHAR => text_format::bpchar_input(utf8(body)?, ty.typmod)?,
         TypeId::NAME => {

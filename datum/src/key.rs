@@ -342,6 +342,7 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
         TypeId::NUMERIC => Datum::Numeric(read_numeric(r)?),
         TypeId::TEXT
         | TypeId::VARCHAR
+        | TypeId::CITEXT
         | TypeId::BPCHAR
         | TypeId::NAME
         | TypeId::UNKNOWN

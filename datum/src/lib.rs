@@ -7,6 +7,7 @@ pub mod aggregates;
 pub mod array;
 pub mod binary_format;
 pub mod cast;
+pub mod collation;
 pub mod compare;
 pub mod context;
 pub mod datetime;

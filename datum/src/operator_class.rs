@@ -97,7 +97,7 @@ pub static FAMILIES: &[(u32, &str)] = &[
 /// The type whose operators compare values of `ty`.
 fn input_type(ty: T) -> T {
     match ty {
-        T::VARCHAR => T::TEXT,
+        T::VARCHAR | T::CITEXT => T::TEXT,
         T::CIDR => T::INET,
         _ if ty.is_range() => T::ANYRANGE,
         _ if ty.is_multirange() => T::ANYMULTIRANGE,

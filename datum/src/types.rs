@@ -51,7 +51,7 @@ macro_rules! types {
                         preferred: $pref, array: TypeId($array), element: TypeId($elem) };
                     Some(&INFO)
                 })*
-                _ => None,
+                _ => crate::extensions::citext::TYPES.iter().find(|info| info.id == id),
             }
         }
     };

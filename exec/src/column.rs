@@ -55,6 +55,7 @@ pub fn form(ty: TypeId) -> Form {
         TypeId::FLOAT8 => Form::Float8,
         TypeId::TEXT
         | TypeId::VARCHAR
+        | TypeId::CITEXT
         | TypeId::BPCHAR
         | TypeId::NAME
         | TypeId::UNKNOWN

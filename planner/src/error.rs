@@ -63,6 +63,12 @@ pub enum PlanErrorKind {
     /// 42P18
     #[error("{0}")]
     IndeterminateDatatype(String),
+    /// 42P21
+    #[error("{0}")]
+    CollationMismatch(String),
+    /// 42P22
+    #[error("{0}")]
+    IndeterminateCollation(String),
     /// 42P10
     #[error("{0}")]
     InvalidColumnReference(String),

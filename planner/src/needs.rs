@@ -5,6 +5,7 @@
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
+use crate::parse::collation::{AlterCollation, CollationStatement};
 use crate::parse::ddl::{
     AlterTable, AlterType, CommentObject, Ddl, GrantObject, ObjectName, OwnedObject, RoleOptions,
     SequenceOptions, Session, TableConstraint,
@@ -54,6 +55,8 @@ pub enum Requirement<'a> {
     Own(Target<'a>),
     /// To own the extension of this name.
     OwnExtension(&'a str),
+    /// To own the collation. Who drops it may own its schema instead.
+    OwnCollation(&'a ObjectName, &'a CollationStatement),
     /// To own the object or its schema.
     Remove(Target<'a>),
     /// To be a member of the role, which could have created the object itself.
@@ -214,6 +217,16 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::ReplacePolicyModule { name, .. } => vec![Own(PolicyModule(name))],
         Ddl::DropPolicyModules { names, .. } => names.iter().map(|name| Own(PolicyModule(name))).collect(),
 
+        Ddl::Collation(statement) => match statement {
+            CollationStatement::Create { name, .. } => vec![Create(name)],
+            CollationStatement::Alter { name, action: AlterCollation::SetSchema(to) } => {
+                vec![OwnCollation(name, statement), CreateIn(to)]
+            }
+            CollationStatement::Alter { name, .. } => vec![OwnCollation(name, statement)],
+            CollationStatement::Drop { names, .. } => {
+                names.iter().map(|name| OwnCollation(name, statement)).collect()
+            }
+        },
         Ddl::CreateExtension(create) => vec![CreateExtension(&create.name)],
         Ddl::AlterExtension { name, action: AlterExtension::SetSchema(to) } => {
             vec![OwnExtension(name), CreateIn(to)]

@@ -3,6 +3,7 @@
 
 use crate::statistics::TableStatistics;
 use catalog::{ColumnDescriptor, RoleDescriptor, SequenceDescriptor, TableDescriptor};
+use datum::collation::{Collation, predefined};
 use datum::{EnumTypes, SqlType, TypeId};
 use std::sync::Arc;
 
@@ -129,6 +130,21 @@ pub trait CatalogView {
     }
     /// The schema of an extension, if the database has it.
     fn extension_schema(&self, _extension: &str) -> Option<String> {
+        None
+    }
+    /// Whether the database's own collation is another than the order of bytes.
+    fn sorts_by_locale(&self) -> bool {
+        false
+    }
+    fn collation(&self, oid: u32) -> Option<Collation> {
+        predefined::by_oid(oid).map(|own| own.collation.clone())
+    }
+    /// The OID of a collation that CREATE COLLATION has made.
+    fn collation_named(&self, _schema: &str, _name: &str) -> Option<u32> {
+        None
+    }
+    /// The quoted name of a collation, with its schema unless the search path finds it.
+    fn collation_name(&self, _oid: u32) -> Option<String> {
         None
     }
     /// The members of all enum types.

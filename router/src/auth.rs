@@ -167,6 +167,10 @@ async fn log_in(
 
     let mut settings = settings(startup, user)?;
     settings.begin_isolation(&role, descriptor);
+    if let Some(locale) = &descriptor.locale {
+        settings.set_initial("lc_collate", locale.lc_collate.clone().unwrap_or_default());
+        settings.set_initial("lc_ctype", locale.lc_ctype.clone().unwrap_or_default());
+    }
     settings.set_initial("max_connections", options.connections_max.to_string());
     identity::log_in(&mut settings, &snapshot, user_id)?;
     // Only now: `log_in` takes what it finds for the client's wish.

@@ -135,6 +135,7 @@ states! {
     INVALID_OBJECT_DEFINITION "42P17";
     INDETERMINATE_DATATYPE "42P18";
     COLLATION_MISMATCH "42P21";
+    INDETERMINATE_COLLATION "42P22";
     WITH_CHECK_OPTION_VIOLATION "44000";
     INSUFFICIENT_RESOURCES "53000";
     DISK_FULL "53100";
@@ -543,6 +544,8 @@ impl From<planner::PlanError> for SqlError {
             K::InvalidSchemaName(_) => SqlState::INVALID_SCHEMA_NAME,
             K::UndefinedParameter(_) => SqlState::UNDEFINED_PARAMETER,
             K::AmbiguousParameter(_) => SqlState::AMBIGUOUS_PARAMETER,
+            K::CollationMismatch(_) => SqlState::COLLATION_MISMATCH,
+            K::IndeterminateCollation(_) => SqlState::INDETERMINATE_COLLATION,
             K::IndeterminateDatatype(_) => SqlState::INDETERMINATE_DATATYPE,
             K::InvalidColumnReference(_) => SqlState::INVALID_COLUMN_REFERENCE,
             K::InvalidSchemaDefinition(_) => SqlState::INVALID_SCHEMA_DEFINITION,

@@ -3,8 +3,10 @@
 use crate::SessionCatalog;
 use catalog::extension::InstalledExtension;
 use catalog::reserved::PG_CATALOG_OID;
+use datum::extensions::citext;
 use planner::CatalogView;
 use planner::parse::calls::rename_functions;
+use std::borrow::Cow;
 
 impl SessionCatalog {
     /// Those that CREATE EXTENSION has added.
@@ -27,6 +29,18 @@ impl SessionCatalog {
     pub fn qualifier_of_function(&self, name: &str) -> Option<String> {
         let schema = self.extension_schema(datum::extensions::of_function(name)?.name)?;
         (!self.schemas(true).contains(&schema)).then_some(schema)
+    }
+
+    /// Puts the name of citext in the place of its mark, with its schema unless the search path finds it.
+    pub(crate) fn name_citext<'t>(&self, text: Cow<'t, str>) -> Cow<'t, str> {
+        if !text.contains(citext::MARK) {
+            return text;
+        }
+        let schema =
+            self.extension_schema(citext::NAME).filter(|schema| !self.schemas(true).contains(schema));
+        let name = schema
+            .map_or_else(|| citext::NAME.to_owned(), |schema| crate::names::qualified(&schema, citext::NAME));
+        Cow::Owned(text.replace(citext::MARK, &name))
     }
 
     /// A stored expression in which this session finds the functions of extensions.

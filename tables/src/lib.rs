@@ -22,6 +22,7 @@ pub mod statistics;
 pub mod activity;
 mod session_catalog;
 mod lookup;
+mod collations;
 mod extensions;
 pub mod defaults;
 pub mod rights;

@@ -162,7 +162,8 @@ impl SessionCatalog {
     }
     /// Puts names in the place of marks for types of the catalog, in a message or in SQL text.
     pub fn name_types<'t>(&self, text: &'t str) -> Cow<'t, str> {
-        types::name_marked(text, |ty| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0))
+        let text = types::name_marked(text, |ty| self.virtuals.reg_out(self, TypeId::REGTYPE.0, ty.0));
+        self.name_citext(datum::collation::name_marked(text, |oid| self.shown_collation(oid)))
     }
     fn enum_in(&self, schema: &str, name: &str) -> Option<TypeId> {
         let (schema_id, _) = self.snapshot.schema(self.database_id, self.real_schema(schema))?;
@@ -264,6 +265,22 @@ impl CatalogView for SessionCatalog {
     }
     fn extension_schema(&self, extension: &str) -> Option<String> {
         self.schema_of_extension(self.extension(extension)?)
+    }
+    fn sorts_by_locale(&self) -> bool {
+        self.snapshot.database_by_id(self.database_id).is_some_and(|database| database.sorts_by_locale())
+    }
+    fn collation(&self, oid: u32) -> Option<datum::collation::Collation> {
+        self.snapshot.database_by_id(self.database_id)?.collation(oid)
+    }
+    fn collation_named(&self, schema: &str, name: &str) -> Option<u32> {
+        let (schema_id, _) = self.snapshot.schema(self.database_id, schema)?;
+        self.collations()
+            .iter()
+            .find(|own| own.schema_id == schema_id && own.name == name)
+            .map(|own| own.rules.oid)
+    }
+    fn collation_name(&self, oid: u32) -> Option<String> {
+        self.shown_collation(oid)
     }
     fn enums(&self) -> EnumTypes {
         self.snapshot.enums_of(self.database_id)

@@ -95,7 +95,7 @@ fn column_definition(
     sequence: Option<&SequenceDescriptor>,
 ) -> String {
     let ty = serial.map_or_else(|| column.sql_type().to_string(), str::to_owned);
-    let mut out = format!("{} {ty}", quote_ident(&column.name));
+    let mut out = format!("{} {ty}{}", quote_ident(&column.name), super::collations::column_clause(column));
     if column.hidden {
         out += " NOT VISIBLE";
     }

@@ -7,6 +7,7 @@ use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use datum::extensions::{self, EXTENSIONS, Extension, Home};
 use tables::SessionCatalog;
 
+const PG_TYPE: u32 = 1247;
 const PG_PROC: u32 = 1255;
 const PG_NAMESPACE: u32 = 2615;
 const PG_EXTENSION: u32 = 3079;
@@ -60,6 +61,9 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (extension, e) in all(catalog) {
         for function in extension.functions {
             row!(rows, { classid: PG_PROC, objid: function.oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
+        }
+        for ty in extensions::citext::TYPES.iter().filter(|_| extension.name == extensions::citext::NAME) {
+            row!(rows, { classid: PG_TYPE, objid: ty.id, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
         }
         if e.schema_id != PG_CATALOG_OID {
             row!(rows, { classid: PG_EXTENSION, objid: e.oid, refclassid: PG_NAMESPACE, refobjid: e.schema_id, deptype: b'n' });

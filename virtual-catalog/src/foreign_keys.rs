@@ -112,9 +112,9 @@ fn letter(action: Action) -> u8 {
 /// The operators that compare each pair of types.
 fn equalities(left: &[TypeId], right: &[TypeId]) -> Datum {
     let operand = |ty: TypeId| match ty {
-        TypeId::VARCHAR => TypeId::TEXT,
         _ if ty.is_range() => TypeId::ANYRANGE,
         _ if ty.is_multirange() => TypeId::ANYMULTIRANGE,
+        TypeId::VARCHAR | TypeId::CITEXT => TypeId::TEXT,
         _ if ty.element().is_some() => TypeId::ANYARRAY,
         _ if ty.is_enum() => TypeId::ANYENUM,
         _ => ty,
@@ -182,7 +182,8 @@ fn referential_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog, r: &Ref
 
 fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog, r: &Reference<'_>) {
     for (at, (own, other)) in r.key.column_ids.iter().zip(&r.key.parent_column_ids).enumerate() {
-        let in_index = r.index().and_then(|index| index.columns.iter().position(|c| c.column_id == *other));
+        let in_index =
+            r.index().and_then(|index| index.columns.iter().position(|c| c.declared_column_id() == *other));
         row!(rows, {
             constraint_catalog: &catalog.database, constraint_schema: schema(catalog, r.child), constraint_name: &r.key.name,
             table_catalog: &catalog.database, table_schema: schema(catalog, r.child), table_name: &r.child.name,

@@ -57,11 +57,16 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_function_is_visible" => routines::by_oid(first)
             .map_or(Datum::Null, |r| Datum::Bool(catalog.qualifier_of_function(r.name).is_none())),
         "pg_operator_is_visible" => visible(datum::operators::by_oid(first).is_some()),
-        // Collations, classes and families are in pg_catalog only, which every search path has.
-        "pg_collation_is_visible" | "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
+        "pg_collation_is_visible" => catalog
+            .collation_by_oid(first)
+            .map_or(Datum::Null, |own| Datum::Bool(catalog.is_collation_visible(&own))),
+        "pg_collation_actual_version" => text(super::collations::version(catalog, first)),
+        // Classes and families are in pg_catalog only, which every search path has.
+        "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {
             None | Some("pg_class") if catalog.snapshot.table(first).is_some() => comment(catalog, first, 0),
             None | Some("pg_class") => text(relations::element_comment(catalog, relations::PG_CLASS, first)),
+            Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
             Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
                 text(relations::element_comment(catalog, relations::PG_CONSTRAINT, first))
@@ -92,7 +97,6 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_partition_root"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
-        | "pg_collation_actual_version"
         | "pg_conversion_is_visible"
         | "pg_statistics_obj_is_visible"
         | "pg_ts_config_is_visible"

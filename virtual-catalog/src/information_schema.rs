@@ -100,7 +100,7 @@ fn type_name(ty: T) -> String {
     if ty.element().is_some() && ty != T::INT2VECTOR && ty != T::OIDVECTOR {
         return "ARRAY".to_owned();
     }
-    if ty.is_enum() {
+    if ty.is_enum() || ty == T::CITEXT {
         return "USER-DEFINED".to_owned();
     }
     SqlType::new(ty, -1).to_string()
@@ -108,7 +108,9 @@ fn type_name(ty: T) -> String {
 /// Schema and name in pg_type.
 fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) {
     if let Some(info) = ty.info() {
-        return (Some("pg_catalog".to_owned()), Some(info.name.to_owned()));
+        let of_extension = planner::CatalogView::extension_schema(catalog, info.name.trim_start_matches('_'))
+            .filter(|_| ty.is_of_citext());
+        return (of_extension.or(Some("pg_catalog".to_owned())), Some(info.name.to_owned()));
     }
     let Some(d) = catalog.snapshot.enum_by_id(ty.element().unwrap_or(ty).0) else { return (None, None) };
     let name = if ty.is_enum() { d.name.clone() } else { format!("_{}", d.name) };
@@ -135,6 +137,9 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let sequence = identity(catalog, c);
             let s = sequence.as_ref();
             let (udt_schema, udt_name) = udt(catalog, ty.id);
+            let collation = catalog.collation_by_oid(
+                c.collation_oid().filter(|oid| *oid != datum::collation::DEFAULT).unwrap_or(0),
+            );
             let default = relations::shown_default(catalog, c)
                 .map(|sql| catalog.qualify_functions(&catalog.name_types(&sql)));
             row!(rows, {
@@ -143,6 +148,9 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 is_nullable: yes(!c.not_null), data_type: type_name(ty.id), character_maximum_length: f.characters,
                 character_octet_length: f.octets, numeric_precision: f.precision, numeric_precision_radix: f.radix,
                 numeric_scale: f.scale, datetime_precision: f.datetime, udt_catalog: &catalog.database,
+                collation_catalog: collation.as_ref().map(|_| &catalog.database),
+                collation_schema: collation.as_ref().map(|own| catalog.schema_of_collation(own)),
+                collation_name: collation.map(|own| own.name),
                 udt_schema: udt_schema, udt_name: udt_name, dtd_identifier: c.id.to_string(),
                 is_self_referencing: NO, is_identity: yes(c.identity != 0),
                 identity_generation: match c.identity { 1 => Some("ALWAYS"), 2 => Some("BY DEFAULT"), _ => None },
@@ -266,7 +274,7 @@ pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 row!(rows, {
                     constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: &index.name,
                     table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name,
-                    column_name: t.column(c.column_id).map(|c| &c.name), ordinal_position: i32::from(count(i + 1)),
+                    column_name: t.column(c.declared_column_id()).map(|c| &c.name), ordinal_position: i32::from(count(i + 1)),
                 });
             }
         }
@@ -274,8 +282,9 @@ pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        let keys = standard_keys(t)
-            .map(|i| (&i.name, i.columns.iter().filter_map(|c| t.column(c.column_id)).collect::<Vec<_>>()));
+        let keys = standard_keys(t).map(|i| {
+            (&i.name, i.columns.iter().filter_map(|c| t.column(c.declared_column_id())).collect::<Vec<_>>())
+        });
         let checks = t.checks.iter().map(|c| (&c.name, relations::check_columns(t, &c.check_sql)));
         for (name, columns) in keys.chain(checks) {
             for c in columns {

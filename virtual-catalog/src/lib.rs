@@ -39,6 +39,7 @@ pub mod cluster;
 mod create_table;
 mod defaults;
 mod definition;
+mod collations;
 mod extensions;
 mod keywords;
 mod foreign_keys;
@@ -222,8 +223,8 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_cast" => types::pg_cast(rows),
         "pg_aggregate" => types::pg_aggregate(rows),
         "pg_am" => types::pg_am(rows),
-        "pg_collation" => types::pg_collation(rows),
         "pg_range" => range_types::pg_range(rows),
+        "pg_collation" => collations::pg_collation(rows, catalog),
         "pg_opclass" => types::pg_opclass(rows),
         "pg_opfamily" => types::pg_opfamily(rows),
         "pg_language" => types::pg_language(rows),
@@ -238,6 +239,10 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "views" => views::views(rows, catalog),
         "view_table_usage" => views::view_table_usage(rows, catalog),
         "view_column_usage" => views::view_column_usage(rows, catalog),
+        "collations" => collations::collations(rows, catalog),
+        "collation_character_set_applicability" => {
+            collations::collation_character_set_applicability(rows, catalog)
+        }
         "column_column_usage" => information_schema::column_column_usage(rows, catalog),
         "schemata" => information_schema::schemata(rows, catalog),
         "sequences" => information_schema::sequences(rows, catalog),

@@ -2,6 +2,7 @@
 
 use super::{definition, print, relations, routines};
 use catalog::reserved;
+use datum::extensions::citext;
 use datum::functions::string_any::quote_ident;
 use datum::{DatumError, SqlType, TypeId as T, operators};
 use planner::CatalogView;
@@ -133,7 +134,19 @@ fn find_type(catalog: &SessionCatalog, text: &str) -> Option<T> {
     let bare = text.strip_prefix("pg_catalog.").unwrap_or(text);
     let by_name = || datum::types::TYPES.iter().find(|t| t.name == bare.trim_matches('"')).map(|t| t.id);
     let builtin = planner::parse::parse_type(bare).ok().map(|t| t.id).or_else(by_name);
-    builtin.or_else(|| find_enum(catalog, text))
+    builtin.or_else(|| find_enum(catalog, text)).or_else(|| find_citext(catalog, text))
+}
+fn find_citext(catalog: &SessionCatalog, text: &str) -> Option<T> {
+    if let Some(element) = text.strip_suffix("[]") {
+        return find_citext(catalog, element)?.array();
+    }
+    let home = catalog.extension_schema(citext::NAME)?;
+    let name = match split_name(text).ok()?.as_slice() {
+        [name] if catalog.search_path().contains(&home) => name.clone(),
+        [schema, name] if *schema == home => name.clone(),
+        _ => return None,
+    };
+    citext::TYPES.iter().find(|info| info.name == name).map(|info| info.id)
 }
 fn find_enum(catalog: &SessionCatalog, text: &str) -> Option<T> {
     if let Some(element) = text.strip_suffix("[]") {
@@ -158,6 +171,9 @@ fn enum_name(catalog: &SessionCatalog, ty: T) -> Option<String> {
 }
 /// Whether the name alone finds the type; `None`: no such type.
 pub fn type_is_visible(catalog: &SessionCatalog, ty: T) -> Option<bool> {
+    if ty.is_of_citext() {
+        return Some(find_citext(catalog, citext::NAME).is_some());
+    }
     if ty.info().is_some() {
         return Some(true);
     }
@@ -262,6 +278,7 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
     }
     match T(type_oid) {
         T::REGCLASS => relation_name(catalog, oid),
+        T::REGTYPE if T(oid).is_of_citext() => Some(catalog.name_types(&T(oid).to_string()).into_owned()),
         T::REGTYPE if T(oid).info().is_none() => enum_name(catalog, T(oid)),
         T::REGTYPE => Some(SqlType::new(T(oid), -1).to_string()),
         T::REGPROC => routines::by_oid(oid).map(|r| {

@@ -53,6 +53,7 @@ pub fn key_columns(
     columns
         .map(|c| {
             catalog.qualify_functions(&shown_key(catalog, table, c, style))
+                + &super::collations::key_clause(table, c)
                 + &class(c.operator_class)
                 + options(c.descending, c.nulls_reversed)
         })
@@ -127,7 +128,8 @@ pub fn key_constraint(
     }
 
     let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
-    let columns: Vec<String> = index.columns.iter().map(|c| column_name(table, c.column_id)).collect();
+    let columns: Vec<String> =
+        index.columns.iter().map(|c| column_name(table, c.declared_column_id())).collect();
     format!("{kind}{} ({}){}{timing}", nulls(index), columns.join(", "), include(table, index))
 }
 

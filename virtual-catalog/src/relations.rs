@@ -93,6 +93,8 @@ struct Attribute<'a> {
     has_default: bool,
     identity: u8,
     generated: u8,
+    /// 0: that of its type.
+    collation: u32,
 }
 fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
     let layout = types::layout(ty.id);
@@ -100,7 +102,7 @@ fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
         attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: -1, attlen: layout.len, attnum: a.number,
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
         attalign: layout.align, attstorage: layout.storage, attnotnull: a.not_null, atthasdef: a.has_default,
-        attidentity: a.identity, attgenerated: a.generated, attislocal: true, attcollation: layout.collation,
+        attidentity: a.identity, attgenerated: a.generated, attislocal: true, attcollation: if a.collation == 0 { layout.collation } else { a.collation },
     });
 }
 
@@ -160,18 +162,26 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 has_default: has_default(c) || c.generated_sql.is_some(),
                 identity: identity(c),
                 generated: if c.generated_sql.is_some() { b's' } else { 0 },
+                collation: c.collation_id,
             };
             attribute(rows, &a, c.sql_type());
         }
         for index in shown_indexes(t) {
             for (i, id) in index_columns(index).enumerate() {
-                let (name, ty) =
-                    match (t.column(id), index.columns.get(i).and_then(|key| key.expression.as_ref())) {
-                        (Some(column), _) => (&column.name, column.sql_type()),
-                        (None, Some(expression)) => (&expression.name, T(expression.type_oid).plain()),
-                        (None, None) => continue,
-                    };
-                let a = Attribute { relation: index.oid, name, number: count(i + 1), ..Attribute::default() };
+                let key = index.columns.get(i).map(catalog::IndexColumn::declared);
+                let collation = key.as_ref().map_or(0, |key| super::collations::of_key(catalog, t, key));
+                let (name, ty) = match (t.column(id), key.as_ref().and_then(|key| key.expression.as_ref())) {
+                    (Some(column), _) => (&column.name, column.sql_type()),
+                    (None, Some(expression)) => (&expression.name, T(expression.type_oid).plain()),
+                    (None, None) => continue,
+                };
+                let a = Attribute {
+                    relation: index.oid,
+                    name,
+                    number: count(i + 1),
+                    collation,
+                    ..Attribute::default()
+                };
                 attribute(rows, &a, ty);
             }
         }
@@ -191,7 +201,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 /// Key columns, then stored ones; 0 stands for an expression.
 fn index_columns(index: &IndexDescriptor) -> impl Iterator<Item = u32> {
-    index.columns.iter().map(|c| c.column_id).chain(index.stored_column_ids.iter().copied())
+    index.columns.iter().map(|c| c.declared_column_id()).chain(index.stored_column_ids.iter().copied())
 }
 
 /// `indexprs` and `indpred`, which hold SQL text.
@@ -202,8 +212,13 @@ fn index_expressions(
     style: Style,
 ) -> [Option<String>; 2] {
     let text = |expression| shown(catalog, table, expression, style);
-    let keys: Vec<String> =
-        index.columns.iter().filter_map(|key| key.expression.as_ref()).map(text).collect();
+    let keys: Vec<String> = index
+        .columns
+        .iter()
+        .filter(|key| key.declared_column_id() == 0)
+        .filter_map(|key| key.expression.as_ref())
+        .map(text)
+        .collect();
     [(!keys.is_empty()).then(|| keys.join(", ")), index.predicate.as_deref().map(text)]
 }
 
@@ -220,7 +235,7 @@ pub fn pretty_index_expression(catalog: &SessionCatalog, table_id: u32, text: &s
 pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in tables(catalog) {
         for index in shown_indexes(t) {
-            let key_types = || index.columns.iter().map(|key| key.sql_type(t).id);
+            let key_types = || index.columns.iter().map(|key| key.declared().sql_type(t).id);
             let [indexprs, indpred] = index_expressions(catalog, t, index, Style::Plain);
             let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
                 0 if index.is_inverted() => inverted::Class::listed(ty, 0).map_or(0, |class| class.oid),
@@ -240,7 +255,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indimmediate: !index.is_deferrable(), indisvalid: index.is_public(),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
-                indcollation: oid_vector(key_types().map(|t| types::layout(t).collation)),
+                indcollation: oid_vector(index.columns.iter().map(|key| super::collations::of_key(catalog, t, key))),
                 indclass: oid_vector(index.columns.iter().zip(key_types()).map(class)),
                 indoption: int2_vector(index.columns.iter().map(option)),
             });
@@ -272,7 +287,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 contype: kind, convalidated: true, conrelid: id,
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true,
-                connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.column_id))),
+                connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
             });
         }
         for check in &t.checks {
@@ -311,6 +326,7 @@ pub fn sequence_type(s: &SequenceDescriptor) -> T {
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::built_in::pg_depend(rows);
+    super::collations::pg_depend(rows, catalog);
     for (id, s) in catalog.sequences() {
         let Some(t) = catalog.snapshot.table(s.owned_by_table) else { continue };
         let identity = t.descriptor.column(s.owned_by_column).is_some_and(|c| c.identity != 0);
@@ -375,6 +391,7 @@ pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::built_in::pg_description(rows, catalog);
     super::extensions::pg_description(rows, catalog);
+    super::collations::pg_description(rows, catalog);
     for (id, t) in tables_and_views(catalog) {
         for (class, oid, text) in element_comments(t) {
             row!(rows, { objoid: oid, classoid: class, objsubid: 0, description: text });

@@ -28,11 +28,10 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     }
 }
 
-const OF_NOTHING: [&str; 17] = [
+const OF_NOTHING: [&str; 16] = [
     "pg_aggregate",
     "pg_am",
     "pg_cast",
-    "pg_collation",
     "pg_cursors",
     "pg_locks",
     "pg_operator",
@@ -48,11 +47,12 @@ const OF_NOTHING: [&str; 17] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 17] = [
+const OF_OUTLINE: [&str; 18] = [
     "pg_auth_members",
     "pg_authid",
     "pg_available_extension_versions",
     "pg_available_extensions",
+    "pg_collation",
     "pg_database",
     "pg_db_role_setting",
     "pg_default_acl",

@@ -4,6 +4,7 @@ use super::definition::{Rows, count, oid_vector, row};
 use catalog::EnumDescriptor;
 use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
+use datum::extensions::citext;
 use datum::function::{CastContext, Volatility};
 use datum::operator_class::{self, OperatorClass};
 use datum::types::{TYPES, TypeInfo};
@@ -13,8 +14,6 @@ use std::sync::OnceLock;
 use tables::SessionCatalog;
 
 const LANGUAGE_INTERNAL: u32 = 12;
-/// The collations of PostgreSQL that we order by: all by bytes.
-const COLLATIONS: [(u32, &str, u8); 3] = [(100, "default", b'd'), (950, "C", b'c'), (951, "POSIX", b'c')];
 
 /// How PostgreSQL lays a type out, and the functions that it names.
 #[derive(Clone, Copy, Default)]
@@ -64,6 +63,9 @@ const ENUM_ARRAY: Layout = Layout {
 
 /// The layout of a type; of an unknown one: that of a varying type.
 pub fn layout(ty: T) -> Layout {
+    if ty.is_of_citext() {
+        return layout(if ty == T::CITEXT { T::TEXT } else { T::TEXT_ARRAY });
+    }
     if ty.info().is_none() {
         return if ty.is_enum() { ENUM } else { ENUM_ARRAY };
     }
@@ -131,6 +133,15 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         type_row(rows, t.id, &named);
         if listed_array(t).0 != 0 && t.id.array().is_none() {
             array_without_values(rows, t, kind);
+        }
+    }
+    if let Some(extension) = catalog.extension(citext::NAME) {
+        for t in &citext::TYPES {
+            type_row(
+                rows,
+                t.id,
+                &Named { name: t.name, schema: extension.schema_id, owner: extension.owner, kind: b'b' },
+            );
         }
     }
     for (ty, d) in enums(catalog) {
@@ -205,7 +216,9 @@ pub fn pg_operator(rows: &mut Rows<'_>) {
     }
 }
 pub fn pg_cast(rows: &mut Rows<'_>) {
-    for (oid, c) in (10_000u32..).zip(cast::casts()) {
+    for (oid, c) in
+        (10_000u32..).zip(cast::casts().iter().filter(|c| c.from != T::CITEXT && c.to != T::CITEXT))
+    {
         let context = match c.context {
             CastContext::Implicit => b'i',
             CastContext::Assignment => b'a',
@@ -227,15 +240,6 @@ pub fn pg_am(rows: &mut Rows<'_>) {
     row!(rows, { oid: 2u32, amname: "heap", amhandler: 3u32, amtype: b't' });
     for (method, handler) in Method::ALL.into_iter().zip([330u32, 331, 333, 335]) {
         row!(rows, { oid: method.oid(), amname: method.name(), amhandler: handler, amtype: b'i' });
-    }
-}
-pub fn pg_collation(rows: &mut Rows<'_>) {
-    for (oid, name, provider) in COLLATIONS {
-        let locale = (provider == b'c').then_some(name);
-        row!(rows, {
-            oid: oid, collname: name, collnamespace: PG_CATALOG_OID, collowner: ROOT_ROLE_ID, collprovider: provider,
-            collisdeterministic: true, collencoding: -1, collcollate: locale, collctype: locale,
-        });
     }
 }
 pub fn pg_opclass(rows: &mut Rows<'_>) {

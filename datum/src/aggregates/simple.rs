@@ -114,6 +114,9 @@ impl Extreme {
         Extreme { value: Datum::Null, order_of: types.first().copied().unwrap_or(declared), keep }
     }
 }
+pub(crate) fn extreme_bytes(keep: Ordering) -> Box<dyn Accumulator> {
+    Box::new(Extreme::new(&[], T::BYTEA, keep))
+}
 impl Accumulator for Extreme {
     fn add(&mut self, _: &EvalContext, args: &[Datum]) -> Result<(), DatumError> {
         let next: &Datum = get(args, 0)?;

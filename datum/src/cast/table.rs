@@ -15,10 +15,12 @@ macro_rules! casts {
 
 pub(super) static CASTS: &[Cast] = casts! {
     BOOL BPCHAR Assignment Immutable bool_to_text;
+    BOOL CITEXT Assignment Immutable bool_to_text;
     BOOL INT4 Explicit Immutable to_int4;
     BOOL TEXT Assignment Immutable bool_to_text;
     BOOL VARCHAR Assignment Immutable bool_to_text;
     BPCHAR CHAR Assignment Immutable text_to_char;
+    BPCHAR CITEXT Assignment Immutable trim_bpchar;
     BPCHAR NAME Implicit Immutable bpchar_to_name;
     BPCHAR TEXT Implicit Immutable trim_bpchar;
     BPCHAR VARCHAR Implicit Immutable trim_bpchar;
@@ -30,6 +32,9 @@ pub(super) static CASTS: &[Cast] = casts! {
     CIDR INET Implicit Immutable to_inet;
     CIDR TEXT Assignment Immutable inet_to_text;
     CIDR VARCHAR Assignment Immutable inet_to_text;
+    CITEXT BPCHAR Assignment Immutable same;
+    CITEXT TEXT Implicit Immutable same;
+    CITEXT VARCHAR Implicit Immutable same;
     DATE TIMESTAMP Implicit Immutable to_timestamp;
     DATE TIMESTAMPTZ Implicit Stable to_timestamptz;
     FLOAT4 FLOAT8 Implicit Immutable to_float8;
@@ -44,6 +49,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     FLOAT8 NUMERIC Assignment Immutable to_numeric;
     INET BPCHAR Assignment Immutable inet_to_text;
     INET CIDR Assignment Immutable to_cidr;
+    INET CITEXT Assignment Immutable inet_to_text;
     INET TEXT Assignment Immutable inet_to_text;
     INET VARCHAR Assignment Immutable inet_to_text;
     INT2 FLOAT4 Implicit Immutable to_float4;
@@ -109,6 +115,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     MACADDR8 MACADDR Implicit Immutable to_macaddr;
     NAME BPCHAR Assignment Immutable same;
     NAME TEXT Implicit Immutable same;
+    NAME CITEXT Assignment Immutable same;
     NAME VARCHAR Assignment Immutable same;
     NUMERIC FLOAT4 Implicit Immutable to_float4;
     NUMERIC FLOAT8 Implicit Immutable to_float8;
@@ -157,6 +164,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     TEXT CHAR Assignment Immutable text_to_char;
     TEXT NAME Implicit Immutable to_name;
     TEXT REGCLASS Implicit Stable text_to_regclass;
+    TEXT CITEXT Assignment Immutable same;
     TEXT VARCHAR Implicit Immutable same;
     TIMESTAMP DATE Assignment Immutable to_date;
     TIMESTAMP TIMESTAMPTZ Implicit Stable to_timestamptz;
@@ -164,6 +172,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     TIMESTAMPTZ TIMESTAMP Assignment Stable to_timestamp;
     VARCHAR BPCHAR Implicit Immutable same;
     VARCHAR CHAR Assignment Immutable text_to_char;
+    VARCHAR CITEXT Assignment Immutable same;
     VARCHAR NAME Implicit Immutable to_name;
     VARCHAR REGCLASS Implicit Stable text_to_regclass;
     VARCHAR TEXT Implicit Immutable same;

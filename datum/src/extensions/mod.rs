@@ -1,6 +1,7 @@
 //! The extensions that come with the program. Their functions exist in a database only once CREATE EXTENSION has named them.
 
 mod ciphers;
+pub mod citext;
 mod passwords;
 pub(crate) mod pgcrypto;
 pub(crate) mod uuid_ossp;
@@ -41,6 +42,7 @@ const fn extension(
 }
 
 pub static EXTENSIONS: &[Extension] = &[
+    extension(citext::NAME, "1.6", Home::AnySchema, "text that compares without regard to case"),
     extension("citus", "12.1", Home::Nowhere, "distributed and reference tables, which need no extension"),
     extension(
         "pg_stat_statements",

@@ -75,7 +75,7 @@ fn format_type(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let Some(oid) = get::<Option<Oid>>(args, 0)? else { return Ok(Datum::Null) };
     let typmod: Option<i32> = get(args, 1)?;
     let ty = T(oid.0);
-    if ty.info().is_none() && oid.0 != 0 {
+    if (ty.info().is_none() || ty.is_of_citext()) && oid.0 != 0 {
         let named = ctx.session.as_deref().and_then(|s| s.reg_out(T::REGTYPE.0, oid.0));
         return Ok(Datum::text(named.unwrap_or_else(|| "???".to_string())));
     }

@@ -32,7 +32,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         TypeId::INT8 => Datum::Int8(parse_i64(text)?),
         TypeId::INT2 => Datum::Int2(parse_i16(text)?),
         TypeId::INT4 => Datum::Int4(parse_i32(text)?),
-        TypeId::TEXT | TypeId::UNKNOWN | TypeId::CSTRING => Datum::text(text),
+        TypeId::TEXT | TypeId::CITEXT | TypeId::UNKNOWN | TypeId::CSTRING => Datum::text(text),
         TypeId::OID => Datum::Oid(scalar::parse_oid(text)?),
         TypeId::FLOAT4 => Datum::Float4(parse_f32(text)?),
         TypeId::FLOAT8 => Datum::Float8(parse_f64(text)?),

@@ -196,6 +196,9 @@ impl Binder<'_> {
         let actual: Vec<TypeId> = args.iter().map(|a| a.ty().id).collect();
         let (i, s) =
             choose_overload(&overloads, &actual, false).map_err(|amb| no_function(name, &actual, amb, at))?;
+        if matches!(name, "min" | "max") && actual == [TypeId::CITEXT] {
+            return Ok((all[i], args, TypeId::CITEXT.plain()));
+        }
         let mut args = args
             .into_iter()
             .zip(&s.args)
@@ -243,6 +246,7 @@ impl Binder<'_> {
             let declared = RowType { names, types: set.types.clone() };
             self.record_fields.insert(id, json::row_type_of(name, &set.args).unwrap_or(declared));
         }
+        self.note_result(id, &set.args);
         self.state().sets.push((id, set));
         Ok(Scalar::Placeholder { index: id, ty })
     }
@@ -334,7 +338,7 @@ impl Binder<'_> {
                 spec.order_by = inherited.order_by;
             }
         }
-        let partition = spec
+        let mut partition = spec
             .partition_by
             .iter()
             .map(|e| {
@@ -343,19 +347,22 @@ impl Binder<'_> {
                 self.settle(s, e.at)
             })
             .collect::<Result<Vec<_>>>()?;
-        let order = self.sort_keys(&spec.order_by, "a window's ORDER BY")?;
+        let mut order = self.sort_keys(&spec.order_by, "a window's ORDER BY")?;
         let frame = self.window_frame(&spec, &order)?;
-        let call = WindowCall { function, args, filter, frame, ty };
+        let mut call = WindowCall { function, args, filter, frame, ty };
+        let outcome = self.collate_window(&mut call, &mut partition, &mut order, at)?;
+        let ty = call.ty;
 
         let mut earlier = self.state().windows.iter();
         if let Some((id, ..)) =
             earlier.find(|(_, c, p, o)| same_window((c, p, o), (&call, &partition, &order)))
         {
-            return Ok(Scalar::Placeholder { index: *id, ty });
+            let id = *id;
+            return Ok(self.value_of_call(id, ty, &outcome));
         }
         let id = self.fresh();
         self.state().windows.push((id, call, partition, order));
-        Ok(Scalar::Placeholder { index: id, ty })
+        Ok(self.value_of_call(id, ty, &outcome))
     }
     fn named_window(&mut self, name: &str, at: usize) -> Result<WindowSpec> {
         let found = self.state().named_windows.iter().find(|(n, _)| n == name).map(|(_, s)| s.clone());

@@ -36,7 +36,12 @@ impl Binder<'_> {
         for index in
             table.all_indexes().filter(|index| index.unique && !index.is_exclusion && index.is_public())
         {
-            let bound = BoundIndex::new(self.view, table, index)?;
+            let mut bound = BoundIndex::new(self.view, table, index)?;
+            for key in &mut bound.keys {
+                if let Some((value, _)) = super::collate::keyed_value(key) {
+                    *key = value.clone();
+                }
+            }
             let is_implied =
                 bound.predicate.is_none_or(|predicate| implies(condition.as_slice(), &predicate));
             let has_key = |(key, (_, class)): (&Scalar, &(Expr, Option<&OperatorClass>))| {
@@ -74,6 +79,6 @@ impl Binder<'_> {
 
 fn is_of_family(table: &TableDescriptor, key: &IndexColumn, class: &OperatorClass) -> bool {
     let own = OperatorClass::by_oid(key.operator_class)
-        .or_else(|| OperatorClass::default_for(key.sql_type(table).id));
+        .or_else(|| OperatorClass::default_for(key.declared().sql_type(table).id));
     own.is_some_and(|own| (own.family, own.input) == (class.family, class.input))
 }

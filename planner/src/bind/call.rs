@@ -89,7 +89,7 @@ impl Binder<'_> {
     pub(crate) fn scalar_call(
         &mut self,
         name: &str,
-        args: Vec<Scalar>,
+        mut args: Vec<Scalar>,
         variadic: bool,
         exprs: &[&Expr],
         at: usize,
@@ -98,9 +98,13 @@ impl Binder<'_> {
         if let ("pg_typeof", [arg]) = (name, args.as_slice()) {
             return Ok(Scalar::constant(datum::Datum::Oid(arg.ty().id.0), TypeId::REGTYPE));
         }
-        if let ("pg_collation_for", [arg], [written]) = (name, args.as_slice(), exprs) {
-            return collation_for(arg, written);
+        if let ("pg_collation_for", [arg]) = (name, args.as_slice()) {
+            return self.name_of_collation(arg, at);
         }
+        if let Some(own) = self.citext_call(name, &args, at)? {
+            return Ok(own);
+        }
+        self.citext_flags(name, &mut args, at)?;
         let functions = datum::functions::by_name(name);
         let overloads: Vec<Overload> = functions
             .iter()
@@ -130,7 +134,7 @@ impl Binder<'_> {
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);
                 }
-                Ok(Scalar::Call { function, args, spread, ty })
+                self.collated(Scalar::Call { function, args, spread, ty }, at)
             }
             Err(ambiguous) => {
                 // `text(x)`, `int4(x)`, `date(x)`: a type's name with one argument is a cast.
@@ -152,10 +156,11 @@ impl Binder<'_> {
     pub(super) fn set_call(
         &mut self,
         name: &str,
-        args: Vec<Scalar>,
+        mut args: Vec<Scalar>,
         exprs: &[&Expr],
         at: usize,
     ) -> Result<SetCall> {
+        self.citext_flags(name, &mut args, at)?;
         let functions = datum::table_functions::by_name(name);
         let overloads: Vec<Overload> = functions
             .iter()
@@ -173,6 +178,7 @@ impl Binder<'_> {
                 self.coerce(a, ty.plain(), CastContext::Implicit, exprs.get(i).map_or(at, |e| e.at))
             })
             .collect::<Result<Vec<_>>>()?;
+        self.check_search(name, &args.iter().collect::<Vec<_>>(), at)?;
         let types = if function.columns.is_empty() {
             vec![signature.result.plain()]
         } else {
@@ -205,30 +211,6 @@ impl Binder<'_> {
             None => out,
         })
     }
-}
-
-/// `COLLATION FOR (x)`. All collations sort alike here, so only a COLLATE within the expression is remembered.
-fn collation_for(arg: &Scalar, written: &Expr) -> Result<Scalar> {
-    let mut named = None;
-    written.walk(&mut |e| {
-        if let (ExprKind::Collate { collation, .. }, None) = (&e.kind, &named) {
-            named = collation.last().cloned();
-        }
-    });
-
-    let ty = arg.ty().id;
-    let name = match (ty.element().unwrap_or(ty), named.as_deref()) {
-        (TypeId::UNKNOWN, None) => return Ok(Scalar::null(TypeId::TEXT)),
-        (TypeId::NAME | TypeId::UNKNOWN, name) => name.unwrap_or("C"),
-        (element, name) if element.category() == 'S' => name.unwrap_or("default"),
-        _ => {
-            return error(
-                PlanErrorKind::DatatypeMismatch(format!("collations are not supported by type {ty}")),
-                0,
-            );
-        }
-    };
-    Ok(Scalar::constant(datum::Datum::text(datum::functions::string_any::quote_ident(name)), TypeId::TEXT))
 }
 
 /// A call with named arguments as one without.

@@ -1,7 +1,9 @@
 //! Prints a bound expression as PostgreSQL does, with the casts that binding has added.
 
+use super::collate::{collate_clause, keyed_value};
 use super::shown_default::literal;
 use crate::scalar::Scalar;
+use datum::collation::{self, functions};
 use datum::functions::string_any::quote_ident;
 use datum::{EvalContext, SqlType, TypeId};
 
@@ -22,7 +24,13 @@ impl Style {
 
 /// `columns`: the quoted names of the row's columns. `None`: the expression has a form that this does not print.
 pub(super) fn deparse(expr: &Scalar, columns: &[String], style: Style) -> Option<String> {
-    Printer { columns, style }.whole(expr)
+    let mut expr = expr.clone();
+    expr.transform(&mut |part| {
+        if let Some((value, _)) = keyed_value(part) {
+            *part = value.clone();
+        }
+    });
+    Printer { columns, style }.whole(&expr)
 }
 
 struct Printer<'a> {
@@ -65,6 +73,9 @@ impl Printer<'_> {
         let not = |negated: &bool| if *negated { "NOT " } else { "" };
         let quantifier = |all: &bool| if *all { "ALL" } else { "ANY" };
 
+        if let Some((value, oid)) = collate_clause(expr) {
+            return Some(format!("{} COLLATE {}", operand(value)?, collation::written(oid)));
+        }
         Some(match expr {
             Scalar::Column { index, .. } => self.columns.get(*index)?.clone(),
             Scalar::Const { value, ty } => constant(value, *ty),
@@ -116,6 +127,12 @@ impl Printer<'_> {
                 let container =
                     |array: &Scalar| self.enclosed(array, !matches!(array, Scalar::Column { .. }));
                 super::arrays::print(expr, &|part| self.whole(part), &container)?
+            }
+            Scalar::Call { function, args, .. }
+                if functions::all().any(|own| std::ptr::eq(own, *function)) =>
+            {
+                let is_case = matches!(function.name, "upper" | "lower" | "initcap");
+                format!("{}({})", function.name, self.whole(args.first().filter(|_| is_case)?)?)
             }
             Scalar::Call { function, args, spread: false, .. } => {
                 format!("{}({})", quote_ident(function.name), self.list(args)?)
@@ -171,6 +188,7 @@ fn is_operation(expr: &Scalar) -> bool {
         expr,
         S::Operator { .. } | S::And(_) | S::Or(_) | S::Not(_) | S::InList { .. } | S::Quantified { .. }
     ) || matches!(expr, S::IsNull { .. } | S::IsBool { .. } | S::IsDistinct { .. })
+        || collate_clause(expr).is_some()
 }
 
 /// Whether an operation needs no parentheses as an operand of another.

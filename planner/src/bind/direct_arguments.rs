@@ -84,7 +84,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn add_hidden_call(&mut self, calls: &mut Calls, call: AggregateCall) -> Scalar {
+    pub(super) fn add_hidden_call(&mut self, calls: &mut Calls, call: AggregateCall) -> Scalar {
         let (id, ty) = (self.fresh(), call.ty);
         calls.computed.push((Column { id, name: "aggregate".into(), ty, source: None }, call));
         Scalar::column(id, ty)

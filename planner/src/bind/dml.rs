@@ -119,6 +119,7 @@ impl Binder<'_> {
         let mut shown = Vec::new();
         for c in columns {
             let id = self.fresh();
+            self.collations.declare(id, c.collation_id);
             ids.push(id);
             if c.is_public() {
                 let column = Column {

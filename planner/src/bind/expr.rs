@@ -1,6 +1,6 @@
 //! Binds expressions.
 
-use super::resolve::{can_coerce, category, common_type};
+use super::resolve::{can_coerce, common_type};
 use super::whole_row::compared_fields;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -127,7 +127,7 @@ impl Binder<'_> {
             ExprKind::MinMax { greatest, args } => {
                 let (args, ty) = self.unified_list(args, if *greatest { "GREATEST" } else { "LEAST" })?;
                 let (less, _) = self.self_operator("<", ty.id, at)?;
-                Ok(Scalar::MinMax { greatest: *greatest, less, args, ty })
+                self.collated(Scalar::MinMax { greatest: *greatest, less, args, ty }, at)
             }
             ExprKind::NullIf(left, right) => {
                 let (l, r) = (self.expr(left)?, self.expr(right)?);
@@ -135,7 +135,7 @@ impl Binder<'_> {
                     self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
                 let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, left.at)?);
                 let right = Box::new(self.coerce(r, s.args[1].plain(), CastContext::Implicit, right.at)?);
-                Ok(Scalar::NullIf { equal, ty: left.ty(), left, right })
+                self.collated(Scalar::NullIf { equal, ty: left.ty(), left, right }, at)
             }
             ExprKind::Exists(query) => {
                 let rel = self.subquery(query)?;
@@ -171,22 +171,7 @@ impl Binder<'_> {
             }
             ExprKind::Subscript { .. } | ExprKind::Slice { .. } => self.subscripted(e),
             ExprKind::Field { expr, name } => self.field(expr, name, at),
-            ExprKind::Collate { expr, collation } => {
-                let arg = self.expr(expr)?;
-                let name = collation.last().map_or("", String::as_str);
-                if !matches!(name, "default" | "C" | "POSIX" | "ucs_basic") {
-                    let what = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
-                    return error(PlanErrorKind::UndefinedObject(what), at);
-                }
-                if category(arg.ty().id) != 'S'
-                    && arg.ty().id != TypeId::UNKNOWN
-                    && category(arg.ty().id) != 'A'
-                {
-                    let what = format!("collations are not supported by type {}", arg.ty().id);
-                    return error(PlanErrorKind::DatatypeMismatch(what), at);
-                }
-                Ok(arg)
-            }
+            ExprKind::Collate { expr, collation } => self.collate(expr, collation, at),
             ExprKind::ValueFunction { name, precision } => self.value_function(name, *precision, at),
             ExprKind::Grouping(args) => self.grouping(args, at),
         }
@@ -303,6 +288,7 @@ impl Binder<'_> {
         let row = Scalar::Row(rel.columns.iter().map(|c| Scalar::column(c.id, c.ty)).collect());
         let ty = row.ty();
         let column = Column { id: self.fresh(), name: "row".into(), ty, source: None };
+        self.note_column(column.id, [&row]);
         let row = self.subquery_value(SubqueryKind::Scalar, rel.project(vec![], vec![(column, row)]), ty);
         let field = |(index, ty)| Scalar::Field { arg: Box::new(row.clone()), index, ty };
         types.into_iter().enumerate().map(field).collect()
@@ -339,7 +325,7 @@ impl Binder<'_> {
         let (equal, s) = self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
         let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
         let right = Box::new(self.coerce(r, s.args[1].plain(), CastContext::Implicit, at)?);
-        Ok(Scalar::IsDistinct { equal, left, right, negated })
+        self.collated(Scalar::IsDistinct { equal, left, right, negated }, at)
     }
     fn rows_distinct(
         &mut self,
@@ -400,7 +386,7 @@ impl Binder<'_> {
             left.push(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
             right.push(self.coerce(r, s.args[1].plain(), CastContext::Implicit, at)?);
         }
-        Ok(Scalar::RowCompare { comparison, equal, strict, left, right })
+        self.collated(Scalar::RowCompare { comparison, equal, strict, left, right }, at)
     }
     fn in_list(&mut self, expr: &Expr, list: &[Expr], negated: bool, at: usize) -> Result<Scalar> {
         let arg = self.expr(expr)?;
@@ -423,7 +409,9 @@ impl Binder<'_> {
                 let item = self.coerce(item, common.plain(), CastContext::Implicit, at)?;
                 list.push(self.coerce(item, s.args[1].plain(), CastContext::Implicit, at)?);
             }
-            parts.push(Scalar::InList { operator, all: negated, arg: Box::new(arg), list });
+            parts.push(
+                self.collated(Scalar::InList { operator, all: negated, arg: Box::new(arg), list }, at)?,
+            );
         }
 
         for (item, _) in fixed.into_iter().chain(varying) {
@@ -472,7 +460,7 @@ impl Binder<'_> {
         } else {
             self.coerce(array, array_type.plain(), CastContext::Implicit, array_at)?
         };
-        Ok(Scalar::Quantified { operator, all, arg, array: Box::new(array) })
+        self.collated(Scalar::Quantified { operator, all, arg, array: Box::new(array) }, at)
     }
     fn quantified_query(
         &mut self,
@@ -520,7 +508,8 @@ impl Binder<'_> {
             rs.push(self.coerce(column, s.args[1].plain(), CastContext::Implicit, at)?);
         }
         let kind = SubqueryKind::Quantified { all, negated, tests, left: ls, right: rs };
-        Ok(self.subquery_value(kind, rel, TypeId::BOOL.plain()))
+        let test = self.subquery_value(kind, rel, TypeId::BOOL.plain());
+        self.collated(test, at)
     }
     fn case(
         &mut self,
@@ -532,7 +521,10 @@ impl Binder<'_> {
         // An operand that may change between evaluations is evaluated once.
         let mut value = operand.map(|o| self.expr(o)).transpose()?;
         let once = value.as_mut().filter(|v| crate::rules::is_volatile(v) && !matches!(v, Scalar::Row(_)));
-        let once = once.map(|v| std::mem::replace(v, Scalar::Operand { ty: v.ty() }));
+        let once = once.map(|v| {
+            let operand = self.operand_for(v);
+            std::mem::replace(v, operand)
+        });
 
         let equal = OperatorName::plain("=");
         let mut conditions = Vec::new();

@@ -39,7 +39,7 @@ impl Binder<'_> {
         Err(PlanError::new(PlanErrorKind::UndefinedFunction(what)).with_hint(hint).at(at))
     }
 
-    fn finds(&self, extension: &Extension, schema: Option<&str>, at: usize) -> Result<bool> {
+    pub(super) fn finds(&self, extension: &Extension, schema: Option<&str>, at: usize) -> Result<bool> {
         self.use_schema(schema, at)?;
         Ok(self.view.extension_schema(extension.name).is_some_and(|home| match schema {
             Some(schema) => schema == home,

@@ -239,6 +239,7 @@ impl Binder<'_> {
             .iter()
             .map(|(n, ty)| Column { id: self.fresh(), name: n.clone(), ty: *ty, source: None })
             .collect();
+        self.collations.declare_bytes(&columns);
         let all: Vec<usize> = (0..columns.len()).collect();
         let scan = VirtualScan {
             schema: v.schema.clone(),
@@ -293,6 +294,7 @@ impl Binder<'_> {
                 ty: c.sql_type(),
                 source: Some((table.id, c.id)),
             };
+            self.collations.declare(column.id, c.collation_id);
             scope.push(ScopeColumn { column: column.clone(), hidden: c.hidden, expr: None });
             columns.push(column);
         }
@@ -324,7 +326,8 @@ impl Binder<'_> {
         let entry: &mut CteEntry = &mut self.ctes[cte];
         entry.references += 1;
         let base = entry.columns.clone();
-        let columns: Vec<Column> = base.into_iter().map(|c| Column { id: self.fresh(), ..c }).collect();
+        let columns: Vec<Column> = base.iter().map(|c| Column { id: self.fresh(), ..c.clone() }).collect();
+        self.collations.copy(&base, &columns);
         let scope = alias_scope(&columns, alias, &name.name, at)?;
         let kind = match self.ctes[cte].working {
             true => RelKind::WorkingTable { number: cte },
@@ -410,6 +413,8 @@ impl Binder<'_> {
             }
             calls.push(call);
         }
+        let makers = calls.iter().flat_map(|call| call.types.iter().map(move |_| call));
+        columns.iter().zip(makers).for_each(|(column, call)| self.note_column(column.id, &call.args));
         if ordinality {
             columns.push(self.function_column("ordinality", TypeId::INT8.plain()));
         }

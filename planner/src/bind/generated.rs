@@ -21,17 +21,28 @@ const PLACE: &str = "column generation expressions";
 pub(super) struct NamedColumn {
     pub name: String,
     pub ty: SqlType,
+    pub collation_id: u32,
     pub generated: bool,
 }
 
 impl From<&ColumnDescriptor> for NamedColumn {
     fn from(c: &ColumnDescriptor) -> NamedColumn {
-        NamedColumn { name: c.name.clone(), ty: c.sql_type(), generated: c.generated_sql.is_some() }
+        NamedColumn {
+            name: c.name.clone(),
+            ty: c.sql_type(),
+            collation_id: c.collation_id,
+            generated: c.generated_sql.is_some(),
+        }
     }
 }
 impl From<&ColumnDef> for NamedColumn {
     fn from(c: &ColumnDef) -> NamedColumn {
-        NamedColumn { name: c.name.clone(), ty: c.ty, generated: c.generated.is_some() }
+        NamedColumn {
+            name: c.name.clone(),
+            ty: c.ty,
+            collation_id: c.collate.id,
+            generated: c.generated.is_some(),
+        }
     }
 }
 
@@ -50,6 +61,7 @@ impl Binder<'_> {
                 let named = |(name, ty): &(Arc<str>, SqlType)| NamedColumn {
                     name: name.to_string(),
                     ty: *ty,
+                    collation_id: 0,
                     generated: false,
                 };
                 table.columns.iter().map(named).collect()
@@ -62,6 +74,7 @@ impl Binder<'_> {
     /// A scope in which a table's definition is bound, and the identities of its columns.
     pub(super) fn definition_scope(&mut self, table: &str, columns: &[NamedColumn]) -> (Scope, Vec<usize>) {
         let ids: Vec<usize> = columns.iter().map(|_| self.fresh()).collect();
+        columns.iter().zip(&ids).for_each(|(c, id)| self.collations.declare(*id, c.collation_id));
         let shown = columns.iter().zip(&ids).map(|(c, id)| {
             let column = Column { id: *id, name: c.name.as_str().into(), ty: c.ty, source: None };
             ScopeColumn { column, hidden: false, expr: None }

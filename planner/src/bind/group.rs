@@ -145,9 +145,9 @@ impl Binder<'_> {
             let is_grouped = |key: u32| {
                 t.columns.iter().any(|c| c.column.source == Some((t.oid, key)) && in_all_sets(c.column.id))
             };
-            if !table.descriptor.has_hidden_primary()
-                && table.descriptor.primary.columns.iter().all(|k| is_grouped(k.column_id))
-            {
+            let primary =
+                table.descriptor.primary_key().filter(|key| !key.is_deferrable() && key.is_public());
+            if primary.is_some_and(|key| key.columns.iter().all(|k| is_grouped(k.declared_column_id()))) {
                 dependent.extend(t.columns.iter().filter(|c| is_wanted(c.column.id)).map(|c| c.scalar()));
             }
         }
@@ -199,6 +199,7 @@ impl Binder<'_> {
                 .computed
                 .push((Column { id: *id, name: "grouping".into(), ty: call.ty, source: None }, call));
         }
+        self.collate_groups(&mut groups, &mut columns, &mut calls)?;
         let Calls { computed, chosen } = calls;
         let (results, calls): (Vec<_>, Vec<_>) = computed.into_iter().unzip();
         columns.extend(results);
@@ -206,7 +207,7 @@ impl Binder<'_> {
         // One group of which nothing is asked has one row, whatever it is of.
         let idle = groups.is_empty() && sets.is_none() && calls.is_empty();
         let input = if idle { Rel::one_row() } else { input };
-        let rel = AggregateRel { input, groups, sets, calls };
+        let rel = self.collate_distinct_calls(AggregateRel { input, groups, sets, calls })?;
         let rel = Rel::new(RelKind::Aggregate(Box::new(rel)), columns.clone());
         Ok((if chosen.is_empty() { rel } else { rel.project(columns, chosen) }, rewrite))
     }

@@ -98,7 +98,7 @@ impl Binder<'_> {
             all.push(less);
             before.extend(Scalar::conjunction(all));
             let (left, right) = (Box::new(key.expr.clone()), Box::new(value));
-            same.push(Scalar::IsDistinct { equal, left, right, negated: true });
+            same.push(self.collated(Scalar::IsDistinct { equal, left, right, negated: true }, at)?);
         }
         Ok((Scalar::Or(before), Scalar::And(same), keys))
     }
@@ -128,7 +128,8 @@ impl Binder<'_> {
     ///
     /// # Errors
     /// `GroupingError`: no aggregate may stand there.
-    pub(super) fn place_aggregate(&mut self, bound: AggregateCall, at: usize) -> Result<Scalar> {
+    pub(super) fn place_aggregate(&mut self, mut bound: AggregateCall, at: usize) -> Result<Scalar> {
+        let outcome = self.collate_aggregate(&mut bound, at)?;
         let level = self.aggregate_level(bound.scalars(), at)?;
         let refusal = match &self.selects[level] {
             SelectState { no_aggregates: Some(place), .. } => {
@@ -145,10 +146,11 @@ impl Binder<'_> {
         let ty = bound.ty;
         let calls = &mut self.selects[level].aggregates;
         if let Some((id, _)) = calls.iter().find(|(_, a)| super::same::same_aggregate(a, &bound)) {
-            return Ok(Scalar::Placeholder { index: *id, ty });
+            let id = *id;
+            return Ok(self.value_of_call(id, ty, &outcome));
         }
         let index = self.fresh();
         self.selects[level].aggregates.push((index, bound));
-        Ok(Scalar::Placeholder { index, ty })
+        Ok(self.value_of_call(index, ty, &outcome))
     }
 }

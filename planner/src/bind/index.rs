@@ -59,7 +59,8 @@ impl BoundIndex {
         index: &IndexDescriptor,
     ) -> Result<BoundIndex> {
         let folded = |expression: &IndexExpression, place| -> Result<Scalar> {
-            let mut bound = bind_stored(view, table, &expression.sql, place)?;
+            let mut bound =
+                super::collate::index::held(bind_stored(view, table, &expression.sql, place)?, expression)?;
             fold(&mut bound);
             Ok(bound)
         };
@@ -126,7 +127,8 @@ pub fn define(
         (name, 1..) if !matches!(written.expr.kind, ExprKind::Bool(_)) => name,
         _ => "expr".to_owned(),
     };
-    let mut expression = IndexExpression { sql: with_aliases(table, &sql)?, column_ids, type_oid: 0, name };
+    let mut expression =
+        IndexExpression { sql: with_aliases(table, &sql)?, column_ids, name, ..Default::default() };
     check(view, table, &mut expression, place)?;
     Ok(expression)
 }
@@ -197,6 +199,7 @@ pub fn shown(
 /// A key as it stands in the list of CREATE INDEX, where only a column or a call needs no parentheses.
 pub fn shown_key(view: &dyn CatalogView, table: &TableDescriptor, key: &IndexColumn, style: Style) -> String {
     use ExprKind as K;
+    let key = &key.declared();
     let Some(expression) = &key.expression else {
         return table.column(key.column_id).map_or_else(String::new, |column| quote_ident(&column.name));
     };
@@ -229,7 +232,20 @@ fn bind_over(
     expr: &Expr,
     place: Place,
 ) -> Result<Scalar> {
-    let named = |c: &ColumnDescriptor| NamedColumn { name: name(c), ty: c.sql_type(), generated: false };
+    let (_, mut bound, ids) = bind_with(view, table, name, expr, place)?;
+    number_scalar(&mut bound, &ids)?;
+    Ok(bound)
+}
+
+/// Gives the binder, the expression, and the identities by which that names the table's columns.
+pub(super) fn bind_with<'v>(
+    view: &'v dyn CatalogView,
+    table: &TableDescriptor,
+    name: impl Fn(&ColumnDescriptor) -> String,
+    expr: &Expr,
+    place: Place,
+) -> Result<(Binder<'v>, Scalar, Vec<usize>)> {
+    let named = |c: &ColumnDescriptor| NamedColumn { name: name(c), generated: false, ..c.into() };
     let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
     let mut binder = Binder::new(view, Vec::new());
     let (scope, ids) = binder.definition_scope(&table.name, &columns);
@@ -239,8 +255,7 @@ fn bind_over(
     if place == Place::Predicate {
         bound = binder.coerce_bool(bound, "WHERE", expr.location())?;
     }
-    number_scalar(&mut bound, &ids)?;
-    Ok(bound)
+    Ok((binder, bound, ids))
 }
 
 /// Whether it is a literal of a date or time whose value depends on the session.

@@ -6,6 +6,7 @@ mod arbiter;
 pub(crate) mod arrays;
 mod assign;
 mod call;
+pub mod collate;
 pub mod conversion;
 mod copy_filter;
 mod deparse;
@@ -80,6 +81,7 @@ pub struct Binder<'a> {
     direct_arguments: HashMap<usize, (Scalar, usize)>,
     markers: whole_row::Markers,
     views: views::Views,
+    collations: collate::Collations,
     pub(crate) declared: steps::Declared,
     /// The expression at hand belongs to a table's definition, so its literals mean the same in every session.
     is_stored: bool,
@@ -117,6 +119,7 @@ impl<'a> Binder<'a> {
             direct_arguments: HashMap::new(),
             markers: whole_row::Markers::Off,
             views: views::Views::default(),
+            collations: collate::Collations::new(view),
             declared: steps::Declared::default(),
             is_stored: false,
         }
@@ -154,13 +157,16 @@ impl<'a> Binder<'a> {
             && known.iter().any(|c| c.id == *index)
         {
             let source = known.iter().find(|c| c.id == *index).and_then(|c| c.source);
+            self.note_column(*index, [expr]);
             return Column { id: *index, name: name.into(), ty: *ty, source };
         }
         let source = match expr {
             Scalar::Column { index, .. } => known.iter().find(|c| c.id == *index).and_then(|c| c.source),
             _ => None,
         };
-        Column { id: self.fresh(), name: name.into(), ty: expr.ty(), source }
+        let id = self.fresh();
+        self.note_column(id, [expr]);
+        Column { id, name: name.into(), ty: expr.ty(), source }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Binds queries: SELECT, VALUES, set operations, WITH, ORDER BY, LIMIT.
 
 use super::aggregate::SelectState;
+use super::collate::Purpose;
 use super::group::check_equality;
 use super::resolve::{can_coerce, common_type, mismatch};
 use super::same::same;
@@ -123,7 +124,7 @@ impl Binder<'_> {
                 }
             };
             self.check_sortable(&expr, o.expr.at)?;
-            keys.push(sort_key(expr, o));
+            keys.push(sort_key(self.keyed(expr, Purpose::Sort, o.expr.at)?, o));
         }
         let rel = if keys.is_empty() { rel } else { sort(rel, keys.clone()) };
 
@@ -189,15 +190,12 @@ impl Binder<'_> {
                 bound.iter_mut().map(|r| std::mem::replace(&mut r[i], Scalar::bool(false))).collect();
             let ats: Vec<usize> = places.iter().map(|row| row[i]).collect();
             let (column, ty) = self.unify(column, "VALUES", &ats)?;
+            let id = self.fresh();
+            self.note_column(id, &column);
             for (row, value) in bound.iter_mut().zip(column) {
                 row[i] = value;
             }
-            columns.push(Column {
-                id: self.fresh(),
-                name: format!("column{}", i + 1).into(),
-                ty,
-                source: None,
-            });
+            columns.push(Column { id, name: format!("column{}", i + 1).into(), ty, source: None });
         }
         Ok(Rel::new(RelKind::Values(bound), columns))
     }
@@ -244,6 +242,7 @@ impl Binder<'_> {
             }
             types.push(if a.ty == b.ty && a.ty.id != TypeId::UNKNOWN { a.ty } else { common.plain() });
         }
+        let collations = self.common_collations(&l.columns, &r.columns, set_at(right, *at))?;
         let (l, r) =
             (self.give_types(l, &types, set_at(left, *at))?, self.give_types(r, &types, set_at(right, *at))?);
         let (l, r) = (self.cast_columns(l, &types, *at)?, self.cast_columns(r, &types, *at)?);
@@ -258,7 +257,9 @@ impl Binder<'_> {
             SetOperator::Intersect => SetOpKind::Intersect,
             SetOperator::Except => SetOpKind::Except,
         };
-        Ok(Rel::new(RelKind::SetOp { op, all: *all, left: Box::new(l), right: Box::new(r) }, columns))
+        self.collations.copy(&l.columns, &columns);
+        let kind = RelKind::SetOp { op, all: *all, left: Box::new(l), right: Box::new(r) };
+        self.collate_set_op(Rel::new(kind, columns), &collations, set_at(right, *at))
     }
     /// Gives literals and parameters of a select list that have no type yet these.
     pub(super) fn give_types(&mut self, mut rel: Rel, types: &[datum::SqlType], at: usize) -> Result<Rel> {
@@ -560,7 +561,8 @@ impl Binder<'_> {
                 return error(PlanErrorKind::InvalidColumnReference(what), *at);
             }
             key_positions.push(i);
-            keys.push(SortKey { expr: Scalar::column(columns[i].id, columns[i].ty), ..k.clone() });
+            let expr = self.keyed(Scalar::column(columns[i].id, columns[i].ty), Purpose::Sort, *at)?;
+            keys.push(SortKey { expr, ..k.clone() });
         }
         let mut on = Vec::new();
         for (e, target) in distinct_on.iter().zip(distinct_targets) {
@@ -577,7 +579,7 @@ impl Binder<'_> {
         }
         match &s.distinct {
             Some(Distinct::All) => {
-                rel = Rel::new(RelKind::Distinct { input: Box::new(rel) }, columns.clone());
+                rel = self.distinct_rows(rel)?;
             }
             Some(Distinct::On(_)) => {
                 // The leading ORDER BY keys must be the DISTINCT ON expressions.
@@ -595,7 +597,11 @@ impl Binder<'_> {
                 for p in &on {
                     if !key_positions.contains(p) {
                         let key = SortKey {
-                            expr: Scalar::column(columns[*p].id, columns[*p].ty),
+                            expr: self.keyed(
+                                Scalar::column(columns[*p].id, columns[*p].ty),
+                                Purpose::Sort,
+                                s.at,
+                            )?,
                             descending: false,
                             nulls_first: false,
                         };
@@ -604,7 +610,10 @@ impl Binder<'_> {
                     }
                 }
                 rel = sort(rel, all_keys);
-                let on_keys = on.iter().map(|p| Scalar::column(columns[*p].id, columns[*p].ty)).collect();
+                let on_key = |p: &usize| {
+                    self.keyed(Scalar::column(columns[*p].id, columns[*p].ty), Purpose::Group, s.at)
+                };
+                let on_keys = on.iter().map(on_key).collect::<Result<_>>()?;
                 rel = Rel::new(RelKind::DistinctOn { input: Box::new(rel), keys: on_keys }, columns.clone());
             }
             None => {}

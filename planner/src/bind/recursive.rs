@@ -88,8 +88,14 @@ impl Binder<'_> {
                 .at(at));
             }
         }
+        self.check_recursive_collations(name, &initial.columns, &step.columns, at)?;
+        if !*all {
+            self.check_recursive_union(&initial.columns, at)?;
+        }
         let step = self.cast_columns(step, &types, at)?;
-        let columns = columns.into_iter().map(|c| Column { id: self.fresh(), source: None, ..c }).collect();
+        let columns: Vec<_> =
+            columns.into_iter().map(|c| Column { id: self.fresh(), source: None, ..c }).collect();
+        self.collations.copy(&initial.columns, &columns);
         let kind = RelKind::Recursive { number, initial: Box::new(initial), step: Box::new(step), all: *all };
         Ok(Rel::new(kind, columns))
     }

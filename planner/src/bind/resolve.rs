@@ -399,6 +399,9 @@ impl Binder<'_> {
         let from = expr.ty();
         let explicit = context == CastContext::Explicit;
         if from.id == UNKNOWN {
+            if let Some(typed) = self.coerce_under_collate(&expr, to, context, at) {
+                return typed;
+            }
             return self.coerce_unknown(expr, to, explicit, at);
         }
         let fail = || {
@@ -546,6 +549,7 @@ impl Binder<'_> {
             .enumerate()
             .map(|(i, e)| self.coerce(e, ty, CastContext::Implicit, at(i)))
             .collect::<Result<Vec<_>>>()?;
+        self.check_collations(&exprs, at(1))?;
         Ok((exprs, ty))
     }
 
@@ -557,6 +561,11 @@ impl Binder<'_> {
         right: TypeId,
         at: usize,
     ) -> Result<(&'static Operator, Signature)> {
+        if (left == Some(TypeId::CITEXT) || right == TypeId::CITEXT)
+            && let Some(found) = self.citext_operator(name, [left.unwrap_or(TypeId::VOID), right], at)?
+        {
+            return Ok(found);
+        }
         let all = if name.schema.as_deref().is_none_or(|s| s == "pg_catalog") {
             datum::operators::by_name(&name.name)
         } else {
@@ -647,7 +656,7 @@ impl Binder<'_> {
             args.push(self.coerce(arg, ty.plain(), CastContext::Implicit, at)?);
         }
         super::reg_names::for_operator(operator, &mut args);
-        Ok(Scalar::Operator { operator, args, ty: signature.result.plain() })
+        self.collated(Scalar::Operator { operator, args, ty: signature.result.plain() }, at)
     }
     /// The operator `name` of one type with itself, and the type its operands must be cast to (varchar compares as text).
     pub fn self_operator(&self, name: &str, ty: TypeId, at: usize) -> Result<(&'static Operator, TypeId)> {

@@ -201,8 +201,11 @@ impl Binder<'_> {
                     };
                 // New types hold for the whole statement.
                 for action in actions {
-                    if let AlterTable::AlterColumnType { name, ty, .. } = action {
-                        columns.iter_mut().filter(|c| c.name == *name).for_each(|c| c.ty = *ty);
+                    if let AlterTable::AlterColumnType { name, ty, collate, .. } = action {
+                        columns
+                            .iter_mut()
+                            .filter(|c| c.name == *name)
+                            .for_each(|c| (c.ty, c.collation_id) = (*ty, collate.id));
                     }
                 }
                 for action in actions {

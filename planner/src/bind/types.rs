@@ -24,6 +24,9 @@ impl Binder<'_> {
             known => return known,
         };
         self.use_schema(name.schema.as_deref(), name.at)?;
+        if let Some(id) = self.citext_named(name)? {
+            return Ok(id.plain());
+        }
         let Some(id) = self.view.enum_named(name.schema.as_deref(), &name.name) else {
             return match &name.schema {
                 Some(s) if !self.view.schema_exists(s) => {
@@ -56,10 +59,11 @@ impl Binder<'_> {
                     self.resolve_column(column)?;
                     constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
                 }
-                AlterTable::AlterColumnType { ty, type_name, using_sql, .. } => {
+                AlterTable::AlterColumnType { ty, type_name, collate, using_sql, .. } => {
                     if let Some(name) = type_name {
                         *ty = self.resolve_type(name)?;
                     }
+                    self.resolve_collate(collate, Some(ty.id))?;
                     using_sql.iter_mut().try_for_each(|sql| self.mark_types(sql))
                 }
                 AlterTable::SetDefault { sql, .. } => self.mark_types(sql),
@@ -74,6 +78,7 @@ impl Binder<'_> {
         if let Some(name) = &c.type_name {
             c.ty = self.resolve_type(name)?;
         }
+        self.resolve_collate(&mut c.collate, Some(c.ty.id))?;
         let generated = c.generated.as_mut().map(|g| &mut g.sql);
         c.default_sql.iter_mut().chain(generated).try_for_each(|sql| self.mark_types(sql))?;
         if let Some(g) =
@@ -92,6 +97,7 @@ impl Binder<'_> {
         ty.id.is_enum() && self.view.enum_named(None, REGION_TYPE) == Some(ty.id)
     }
     fn mark_index(&self, index: &mut CreateIndex) -> Result<()> {
+        index.columns.iter_mut().try_for_each(|column| self.resolve_collate(&mut column.collate, None))?;
         let keys = index.columns.iter_mut().filter_map(|column| match &mut column.key {
             IndexKey::Expression(written) => Some(written),
             IndexKey::Column(_) => None,
@@ -116,12 +122,12 @@ impl Binder<'_> {
             })
         });
         allowed?;
-        *sql = self.without_extension_schemas(sql)?;
+        *sql = self.mark_collations(&self.without_extension_schemas(sql)?)?;
 
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };
             let ty = self.resolve_type(&plain).ok()?.id;
-            (ty.0 >= datum::types::FIRST_CATALOG_TYPE).then(|| ty.to_string())
+            (ty.0 >= datum::types::FIRST_CATALOG_TYPE || ty.is_of_citext()).then(|| ty.to_string())
         })?;
         Ok(())
     }

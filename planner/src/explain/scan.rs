@@ -36,6 +36,9 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
         let part = |(at, c): (usize, &ColumnConstraint)| {
             let key = columns.get(if let ColumnConstraint::Search { key, .. } = c { *key } else { at })?;
             let name = match &key.expression {
+                Some(expression) if expression.sort_keys.is_some() => {
+                    format!("sort_key({})", crate::bind::index::with_names(t, expression))
+                }
                 Some(expression) => crate::bind::index::with_names(t, expression),
                 None if index?.policy_column_id() == key.column_id => return None,
                 None => t.column(key.column_id)?.name.clone(),

@@ -2,6 +2,7 @@
 //! Names are checked for form only; the router looks them up inside its own transaction.
 
 use super::ast::{Expr, Statement, TypeName};
+use super::collation::{Collate, CollationStatement, LocaleOptions};
 use super::distribute::{CitusCall, Distribution, Split};
 use super::extension::{AlterExtension, CreateExtension};
 use super::layout::{KeyLayout, TableLayout};
@@ -126,6 +127,7 @@ pub enum Ddl {
         owner: Option<String>,
         encoding: Option<String>,
         template: Option<String>,
+        locale: Box<LocaleOptions>,
         regions: RegionOptions,
         connection_limit: Option<i64>,
         isolation: Option<String>,
@@ -327,6 +329,7 @@ pub enum Ddl {
     SetAutovacuum {
         is_on: bool,
     },
+    Collation(CollationStatement),
     CreateExtension(CreateExtension),
     AlterExtension {
         name: String,
@@ -386,6 +389,7 @@ pub struct ColumnDef {
     pub ty: SqlType,
     /// Of a type that the parser does not know: the binder puts it into `ty`.
     pub type_name: Option<TypeName>,
+    pub collate: Collate,
     pub not_null: bool,
     /// SQL text, checked against the type.
     pub default_sql: Option<String>,
@@ -493,6 +497,7 @@ pub enum AlterTable {
         ty: SqlType,
         /// As in `ColumnDef`.
         type_name: Option<TypeName>,
+        collate: Collate,
         using_sql: Option<String>,
     },
     SetDefault {
@@ -622,6 +627,7 @@ pub enum IndexKey {
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexColumnDef {
     pub key: IndexKey,
+    pub collate: Collate,
     pub operator_class: Option<&'static OperatorClass>,
     pub descending: bool,
     pub nulls_first: bool,

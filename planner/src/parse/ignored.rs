@@ -19,12 +19,6 @@ impl Parser<'_> {
         }
     }
 
-    pub(super) fn ignore_collation(&mut self, name: &str) {
-        if !matches!(name, "default" | "C" | "POSIX" | "ucs_basic" | "C.UTF-8" | "C.utf8") {
-            self.warnings.push(format!("collation \"{name}\" is ignored: text compares by bytes"));
-        }
-    }
-
     pub(super) fn ignore_cluster(&mut self) {
         self.warnings.push("CLUSTER ON is ignored: rows lie in the order of the primary key".to_owned());
     }
@@ -33,7 +27,6 @@ impl Parser<'_> {
     pub(super) fn ignore_database_option(&mut self, option: &str, value: &str) {
         match (option, value.to_ascii_lowercase().as_str()) {
             ("tablespace", _) => self.ignore_tablespace(value),
-            ("lc_collate" | "locale" | "icu_locale", _) => self.ignore_collation(value),
             ("allow_connections", "false" | "off" | "0") | ("is_template", "true" | "on" | "1") => {
                 self.warnings.push(format!("{} {value} is ignored", option.to_ascii_uppercase()));
             }

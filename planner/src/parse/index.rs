@@ -1,6 +1,7 @@
 //! The parts of an index's definition: access method, keys, included columns and predicate.
 
 use super::ast::ExprKind;
+use super::collation::Collate;
 use super::ddl::{CreateIndex, IndexColumnDef, IndexKey, ObjectName, WrittenExpr};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -31,7 +32,7 @@ impl Parser<'_> {
     }
 
     pub(super) fn index_column(&mut self, method: Method) -> Result<IndexColumnDef> {
-        let key = self.index_key()?;
+        let (key, collate) = self.index_key()?;
         let operator_class = self.operator_class(method)?;
 
         let descending = self.eat("desc");
@@ -48,25 +49,25 @@ impl Parser<'_> {
                 return Err(method_lacks(method, "NULLS FIRST/LAST options"));
             }
         }
-        Ok(IndexColumnDef { key, operator_class, descending, nulls_first })
+        Ok(IndexColumnDef { key, collate, operator_class, descending, nulls_first })
     }
 
-    fn index_key(&mut self) -> Result<IndexKey> {
+    fn index_key(&mut self) -> Result<(IndexKey, Collate)> {
         let start = self.start();
         let expr = self.restricted_expr()?;
         let sql = self.text_since(start);
-        if self.eat("collate") {
-            self.collation()?;
-        }
+        let collate = if self.eat("collate") { self.collation()? } else { Collate::default() };
 
-        let mut bare = &expr;
+        let (mut bare, mut outermost) = (&expr, collate.name.clone());
         while let ExprKind::Collate { expr, collation } = &bare.kind {
-            self.ignore_collation(collation.last().map_or("", String::as_str));
+            outermost.get_or_insert_with(|| Collate::name_of(collation, bare.at));
             bare = expr;
         }
         Ok(match &bare.kind {
-            ExprKind::Column(parts) if parts.len() == 1 => IndexKey::Column(parts[0].clone()),
-            _ => IndexKey::Expression(WrittenExpr { sql, expr: Box::new(expr) }),
+            ExprKind::Column(parts) if parts.len() == 1 => {
+                (IndexKey::Column(parts[0].clone()), Collate { name: outermost, id: 0 })
+            }
+            _ => (IndexKey::Expression(WrittenExpr { sql, expr: Box::new(expr) }), collate),
         })
     }
 
@@ -76,6 +77,10 @@ impl Parser<'_> {
         }
 
         let name = self.object_name()?;
+        // Both order by the lower case, as every index of citext does.
+        if matches!(name.name.as_str(), "citext_ops" | "citext_pattern_ops") && method != Method::Gin {
+            return Ok(None);
+        }
         let class = match method {
             Method::Btree | Method::Hash => OperatorClass::by_name(&name.name),
             Method::Gin => INVERTED_CLASSES.iter().find(|class| class.name == name.name),
@@ -100,7 +105,7 @@ impl Parser<'_> {
         if !self.eat("include") {
             return Ok(Vec::new());
         }
-        self.paren_list(|p| match p.index_key()? {
+        self.paren_list(|p| match p.index_key()?.0 {
             IndexKey::Column(name) => Ok(name),
             IndexKey::Expression(_) => {
                 let text = "expressions are not supported in included columns".to_owned();

@@ -17,6 +17,7 @@ pub mod layout;
 mod lexer;
 mod lock_table;
 pub mod calls;
+pub mod collation;
 pub mod extension;
 pub mod like;
 mod schema_elements;

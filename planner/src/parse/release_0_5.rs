@@ -19,6 +19,9 @@ pub(super) fn is_unknown_to_0_5(kind: &ExprKind) -> bool {
     match kind {
         ExprKind::Cast { ty, .. } => super::types::resolve_type(ty).is_ok_and(|ty| is_new_type(ty.id)),
         ExprKind::Call(call) => is_new_call(call),
+        ExprKind::Collate { collation, .. } => !collation
+            .last()
+            .is_some_and(|name| matches!(name.as_str(), "default" | "C" | "POSIX" | "ucs_basic")),
         ExprKind::Binary { op, .. } | ExprKind::Quantified { op, .. } => {
             NEW_OPERATORS.contains(&op.name.as_str())
         }

@@ -85,6 +85,7 @@ impl Parser<'_> {
             self.eat("with");
             let (mut owner, mut encoding, mut template) = (None, None, None);
             let (mut connection_limit, mut isolation) = (None, None);
+            let mut locale = Box::<super::collation::LocaleOptions>::default();
             let mut regions = RegionOptions::default();
             while let Some(option) = self.word().map(str::to_string) {
                 if self.region_option(&mut regions)? {
@@ -107,14 +108,16 @@ impl Parser<'_> {
                     },
                     _ => return Err(self.unexpected_at(self.pos - 1)),
                 };
+                if locale.take_of_database(&option, &value, at)? {
+                    continue;
+                }
                 self.ignore_database_option(&option, &value);
                 match option.as_str() {
                     "owner" => owner = Some(value),
                     "encoding" => encoding = Some(value),
                     "isolation" => isolation = Some(value),
                     "template" => template = Some(value),
-                    "lc_collate" | "lc_ctype" | "locale" | "allow_connections" | "is_template"
-                    | "tablespace" | "strategy" | "locale_provider" | "icu_locale" => {}
+                    "allow_connections" | "is_template" | "tablespace" | "strategy" => {}
                     _ => {
                         return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                             "option \"{option}\" not recognized"
@@ -129,6 +132,7 @@ impl Parser<'_> {
                 owner,
                 encoding,
                 template,
+                locale,
                 regions,
                 connection_limit,
                 isolation,
@@ -190,6 +194,9 @@ impl Parser<'_> {
         if self.eat("index") {
             return self.create_index(unique);
         }
+        if self.eat("collation") {
+            return self.create_collation();
+        }
         if self.eat("extension") {
             return self.create_extension();
         }
@@ -214,7 +221,6 @@ impl Parser<'_> {
             "publication",
             "subscription",
             "event",
-            "collation",
             "conversion",
             "language",
             "statistics",
@@ -507,6 +513,9 @@ impl Parser<'_> {
         if self.eat_all(&["policy", "module"]) {
             return self.drop_policy_module();
         }
+        if self.eat("collation") {
+            return self.drop_collation();
+        }
         if self.eat("extension") {
             let if_exists = self.eat_if_exists();
             let names = self.name_list()?;
@@ -606,6 +615,9 @@ impl Parser<'_> {
                 return Ok(Ddl::RenameRole { name, to: self.new_role()? });
             }
             return Ok(Ddl::AlterRole { name, options: self.role_options()? });
+        }
+        if self.eat("collation") {
+            return self.alter_collation();
         }
         if self.eat("extension") {
             return self.alter_extension();
@@ -728,9 +740,7 @@ impl Parser<'_> {
         if set_type || self.eat("type") {
             let ty_name = self.type_name()?;
             let (ty, type_name) = resolve_or_defer(ty_name)?;
-            if self.eat("collate") {
-                self.collation()?;
-            }
+            let collate = if self.eat("collate") { self.collation()? } else { Default::default() };
             let using_sql = if self.eat("using") {
                 let start = self.start();
                 self.expr()?;
@@ -738,7 +748,7 @@ impl Parser<'_> {
             } else {
                 None
             };
-            return Ok(AlterTable::AlterColumnType { name: column, ty, type_name, using_sql });
+            return Ok(AlterTable::AlterColumnType { name: column, ty, type_name, collate, using_sql });
         }
         if self.column_storage_action()? {
             return Ok(AlterTable::NoEffect { column: Some(column), index: None });
@@ -776,6 +786,7 @@ impl Parser<'_> {
             }
             "database" => CommentObject::Database(self.name()?),
             "schema" => CommentObject::Schema(self.name()?),
+            "collation" => return self.comment_on_collation(),
             "extension" => CommentObject::Extension(self.name()?),
             "index" => CommentObject::Index(self.object_name()?),
             "sequence" => CommentObject::Sequence(self.object_name()?),

@@ -241,6 +241,7 @@ impl Parser<'_> {
             name: name.clone(),
             ty,
             type_name,
+            collate: Default::default(),
             not_null: serial.is_some(),
             default_sql: None,
             serial: serial.is_some(),
@@ -327,7 +328,11 @@ impl Parser<'_> {
                 column.identity = Some(Identity { always, options });
                 column.not_null = true;
             } else if self.eat("collate") {
-                self.collation()?;
+                if column.collate.name.is_some() {
+                    let what = "multiple COLLATE clauses not allowed".to_owned();
+                    return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(self.at()));
+                }
+                column.collate = self.collation()?;
             } else if self.eat("storage") || self.eat("compression") {
                 self.label()?;
             } else if constraint_name.is_some() {
@@ -364,16 +369,5 @@ impl Parser<'_> {
             .at(at));
         }
         Ok(())
-    }
-    pub(super) fn collation(&mut self) -> Result<()> {
-        let at = self.at();
-        let mut name = self.label()?;
-        while self.eat_punct('.') {
-            name = self.label()?;
-        }
-        if matches!(name.as_str(), "default" | "C" | "POSIX" | "ucs_basic") {
-            return Ok(());
-        }
-        Err(PlanError::not_supported(format!("collation \"{name}\"")).at(at))
     }
 }

@@ -100,6 +100,9 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
     if let Some(ty) = TypeId::from_mark(&name.name).filter(|_| name.modifiers.is_empty()) {
         return Ok(ty.plain());
     }
+    if name.name == datum::extensions::citext::MARK && name.modifiers.is_empty() {
+        return Ok(TypeId::CITEXT.plain());
+    }
     if name.schema.as_deref().is_some_and(|s| s != "pg_catalog") {
         return Err(undefined());
     }

@@ -1,5 +1,6 @@
 //! Folds constant expressions: immutable functions of constants, and the logic of known booleans.
 
+use crate::bind::collate::collate_clause;
 use crate::eval::eval;
 use crate::scalar::Scalar;
 use datum::function::Volatility;
@@ -11,6 +12,18 @@ pub fn fold(s: &mut Scalar) {
 }
 
 fn fold_one(s: &mut Scalar) {
+    if let Some((value, _)) = collate_clause(s) {
+        *s = value.clone();
+        return;
+    }
+    // The sort key of a varchar is one expression, however it is reached.
+    if let Scalar::Call { function, args, .. } = s
+        && std::ptr::eq(*function, &datum::collation::functions::SORT_KEY)
+        && let Scalar::Relabel { arg, .. } = &args[0]
+    {
+        args[0] = (**arg).clone();
+    }
+
     match s {
         Scalar::And(args) => {
             if args.iter().any(|a| matches!(a, Scalar::Const { value: Datum::Bool(false), .. })) {

@@ -119,7 +119,10 @@ impl Rules<'_, '_> {
         }
         if !candidate.computed.is_empty() {
             let Candidate { conditions, computed, .. } = &mut candidate;
-            conditions.to_mut().iter_mut().for_each(|condition| name_keys(condition, computed));
+            for condition in conditions.to_mut() {
+                computed.iter().for_each(|key| crate::bind::collate::index::restate(condition, &key.expr));
+                name_keys(condition, computed);
+            }
         }
         Some(candidate)
     }

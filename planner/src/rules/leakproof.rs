@@ -47,6 +47,7 @@ pub fn is_leakproof(scalar: &Scalar) -> bool {
         | Scalar::InList { operator, .. }
         | Scalar::Quantified { operator, .. }
         | Scalar::IsDistinct { equal: operator, .. } => is_plain_comparison(operator),
+        Scalar::Call { .. } => crate::bind::collate::keyed_value(scalar).is_some(),
         Scalar::Cast { cast, .. } => {
             is_integer(cast.from) && is_integer(cast.to) && cast.from.width() <= cast.to.width()
         }

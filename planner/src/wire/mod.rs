@@ -140,7 +140,11 @@ fn put_call(out: &mut Writer, call: &AggregateCall) -> Option<()> {
 
 fn take_call(input: &mut Reader<'_>) -> Option<AggregateCall> {
     let (name, types) = input.signature()?;
-    let function = datum::aggregates::by_name(name).iter().find(|function| function.args == types)?;
+    let function = datum::aggregates::by_name(name)
+        .iter()
+        .copied()
+        .chain(datum::collation::functions::aggregates(name))
+        .find(|function| function.args == types)?;
     let call = AggregateCall {
         function: AggregateFunction::Registered(function),
         args: input.scalars()?,

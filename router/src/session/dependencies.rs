@@ -151,6 +151,31 @@ impl CatalogView for Recorder<'_> {
         self.ask(("extension_schema", None, extension), |c, _, name| c.extension_schema(name), PartialEq::eq)
     }
 
+    /// It never changes.
+    fn sorts_by_locale(&self) -> bool {
+        self.catalog.sorts_by_locale()
+    }
+
+    fn collation(&self, oid: u32) -> Option<datum::collation::Collation> {
+        self.ask(("collation", None, &oid.to_string()), move |c, _, _| c.collation(oid), PartialEq::eq)
+    }
+
+    fn collation_named(&self, schema: &str, name: &str) -> Option<u32> {
+        self.ask(
+            ("collation_named", Some(schema), name),
+            |c, schema, name| c.collation_named(schema?, name),
+            PartialEq::eq,
+        )
+    }
+
+    fn collation_name(&self, oid: u32) -> Option<String> {
+        self.ask(
+            ("collation_name", None, &oid.to_string()),
+            move |c, _, _| c.collation_name(oid),
+            PartialEq::eq,
+        )
+    }
+
     fn statistics(&self, id: u32) -> Option<Arc<planner::statistics::TableStatistics>> {
         self.ask(
             ("statistics", None, &id.to_string()),

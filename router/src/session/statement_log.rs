@@ -158,6 +158,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::DropIndex { .. }
         | Ddl::DropSequence { .. }
         | Ddl::DropType { .. }
+        | Ddl::Collation(planner::parse::collation::CollationStatement::Drop { .. })
         | Ddl::DropPolicyModules { .. }
         | Ddl::Truncate { .. } => true,
         _ => false,

@@ -130,7 +130,10 @@ pub async fn one(
         AlterTable::DropNotNull { column } => {
             let at = position(&table, column)?;
             let column_id = table.columns[at].id;
-            if table.primary_key().is_some_and(|key| key.columns.iter().any(|c| c.column_id == column_id)) {
+            if table
+                .primary_key()
+                .is_some_and(|key| key.columns.iter().any(|c| c.declared_column_id() == column_id))
+            {
                 return Err(SqlError::new(
                     SqlState::INVALID_TABLE_DEFINITION,
                     format!("column \"{column}\" is in a primary key"),
@@ -337,7 +340,7 @@ fn not_generated(table: &TableDescriptor, at: usize) -> SqlResult<()> {
     Err(SqlError::new(SqlState::SYNTAX_ERROR, what))
 }
 
-async fn drop_column(
+pub async fn drop_column(
     edit: &mut Editor<'_>,
     id: u32,
     table: TableDescriptor,

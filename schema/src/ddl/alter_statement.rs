@@ -234,6 +234,11 @@ async fn needs_rewrite(
         {
             true
         }
+        AlterTable::AddConstraint(TableConstraint::PrimaryKey { columns, .. })
+            if super::index_keys::need_sort_keys(edit, table, columns) =>
+        {
+            true
+        }
         AlterTable::AddConstraint(TableConstraint::PrimaryKey { .. }) if attached::is_allowed(edit) => {
             all.len() > 1 || !keys::is_built_after_commit(edit, id)?
         }

@@ -2,6 +2,7 @@
 //! step in the conversion of a draft.
 
 use super::alter::{generated_from, position, says_region};
+use super::collation::stored_id;
 use super::draft;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rewrite::Assignment;
@@ -10,6 +11,7 @@ use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
 use planner::bind::conversion::{assigned_value, converted_default, is_plain_cast, no_cast};
 use planner::bind::resolve::can_coerce;
+use planner::parse::collation::Collate;
 use planner::parse::ddl::AlterTable;
 use tables::compiled::rewrite::references::foreign_keys_of;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -24,13 +26,14 @@ const NUMERIC_SCALE_MASK: i32 = 0xFFFF;
 pub struct TypeChange<'a> {
     column: &'a str,
     ty: SqlType,
+    collate: &'a Collate,
     using_sql: Option<&'a str>,
 }
 
 impl TypeChange<'_> {
     pub fn of(action: &AlterTable) -> Option<TypeChange<'_>> {
-        let AlterTable::AlterColumnType { name, ty, using_sql, .. } = action else { return None };
-        Some(TypeChange { column: name, ty: *ty, using_sql: using_sql.as_deref() })
+        let AlterTable::AlterColumnType { name, ty, collate, using_sql, .. } = action else { return None };
+        Some(TypeChange { column: name, ty: *ty, collate, using_sql: using_sql.as_deref() })
     }
 
     fn is_cast(&self, edit: &Editor<'_>) -> bool {
@@ -47,8 +50,12 @@ impl TypeChange<'_> {
     /// Whether the stored rows have to be converted.
     pub fn rewrites(&self, edit: &Editor<'_>, table: &TableDescriptor) -> bool {
         let is_cast = self.is_cast(edit);
-        position(table, self.column)
-            .is_ok_and(|at| !is_cast || !keeps_rows(table.columns[at].sql_type(), self.ty))
+        position(table, self.column).map(|at| &table.columns[at]).is_ok_and(|old| {
+            // Indexes and checks must be made anew under another collation.
+            !is_cast
+                || !keeps_rows(old.sql_type(), self.ty)
+                || old.collation_id != stored_id(edit, self.collate)
+        })
     }
 }
 
@@ -96,7 +103,12 @@ pub async fn change(
             continue;
         }
 
-        let mut new = ColumnDescriptor { type_oid: change.ty.id.0, typmod: change.ty.typmod, ..old.clone() };
+        let mut new = ColumnDescriptor {
+            type_oid: change.ty.id.0,
+            typmod: change.ty.typmod,
+            collation_id: stored_id(edit, change.collate),
+            ..old.clone()
+        };
         check_use(&table, &new)?;
         if rewrites {
             check_placement(&table, &old)?;

@@ -11,14 +11,20 @@ use catalog::{
 use planner::parse::ddl::RegionOptions;
 use tables::error::{SqlError, SqlResult, SqlState};
 
+/// What CREATE DATABASE says about the text in a database.
+pub struct Text<'a> {
+    pub encoding: Option<&'a str>,
+    pub template: Option<&'a str>,
+    pub locale: Option<Box<catalog::collation::CollationDescriptor>>,
+}
+
 pub async fn create(
     edit: &mut Editor<'_>,
     domiciles: &dyn DomicileMaker,
     name: &str,
     if_not_exists: bool,
     owner: Option<&str>,
-    encoding: Option<&str>,
-    template: Option<&str>,
+    Text { encoding, template, locale }: Text<'_>,
     regions: &RegionOptions,
 ) -> SqlResult<()> {
     if edit.snapshot().database(name).is_some() {
@@ -31,9 +37,9 @@ pub async fn create(
             format!("database \"{name}\" already exists"),
         ));
     }
-    if let Some(e) = encoding
-        .filter(|e| !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "default"))
-    {
+    if let Some(e) = encoding.filter(|e| {
+        !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "6" | "default")
+    }) {
         return Err(SqlError::unsupported(format!("encoding \"{e}\" is not supported, only UTF8 is")));
     }
     if let Some(t) = template.filter(|t| !matches!(*t, "template0" | "template1" | "default")) {
@@ -54,6 +60,7 @@ pub async fn create(
         name: name.to_owned(),
         owner,
         grants: public_database(owner),
+        locale,
         has_isolation_levels: edit.snapshot().cluster_version.allows(catalog::Feature::WeakIsolation),
         ..Default::default()
     };

@@ -6,7 +6,7 @@ use catalog::extension::InstalledExtension;
 use catalog::reserved::PG_CATALOG_OID;
 use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, TableDescriptor};
-use datum::extensions::{self, Extension, Home};
+use datum::extensions::{self, Extension, Home, citext};
 use planner::parse::calls::calls_extension;
 use planner::parse::ddl::ObjectName;
 use planner::parse::extension::{AlterExtension, CreateExtension};
@@ -188,11 +188,12 @@ pub async fn release_schema(
         edit.notice(format!("drop cascades to extension {}", extension.name));
     }
 
+    Box::pin(super::collation::release_schema(edit, id, name, dependents)).await?;
     drop_where(edit, |extension| extension.schema_id == id, dependents).await?;
     edit_database(edit, |database| database.default_privileges.retain(|set| set.schema_id != id)).await
 }
 
-fn is_needed(what: &str, detail: String) -> SqlError {
+pub fn is_needed(what: &str, detail: String) -> SqlError {
     SqlError::new(
         SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
         format!("cannot drop {what} because other objects depend on it"),
@@ -203,6 +204,10 @@ fn is_needed(what: &str, detail: String) -> SqlError {
 
 async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> SqlResult<()> {
     views::release(edit, Going::Extension(name), dependents).await?;
+
+    if name == citext::NAME {
+        Box::pin(release_citext(edit, dependents)).await?;
+    }
 
     let database_id = edit.session.database_id;
     let tables: Vec<(u32, Arc<TableDescriptor>)> =
@@ -228,6 +233,25 @@ async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> 
         }
     }
     edit_database(edit, |database| database.extensions.retain(|extension| extension.name != name)).await
+}
+
+async fn release_citext(edit: &mut Editor<'_>, dependents: Dependents) -> SqlResult<()> {
+    let uses = super::users::Uses {
+        text: &|sql| sql.contains(citext::MARK),
+        column: &|column| column.sql_type().id.is_of_citext(),
+        key: &|_| false,
+    };
+    let ids: Vec<u32> =
+        edit.snapshot().tables_and_views(edit.session.database_id).map(|(id, _)| id).collect();
+    for id in ids {
+        // A view goes with the column that it reads.
+        let Some(table) = edit.snapshot().table(id).filter(|table| table.descriptor.view.is_none()) else {
+            continue;
+        };
+        super::users::release(edit, id, uses.in_table(&table.descriptor), "extension citext", dependents)
+            .await?;
+    }
+    Ok(())
 }
 
 /// Takes the defaults and checks out of a table that call an extension, and names them.

@@ -176,12 +176,15 @@ fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u
             .new_primary
             .as_deref()
             .into_iter()
+            .chain(parent.indexes.iter().filter(|index| index.stands_for_primary))
             .chain([&parent.primary])
             .find(|i| i.constraint && !i.is_leaving());
-        return primary.map(|index| index.columns.iter().map(|c| c.column_id).collect()).ok_or_else(|| {
-            let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
-            SqlError::new(SqlState::UNDEFINED_OBJECT, text)
-        });
+        return primary
+            .map(|index| index.columns.iter().map(|c| c.declared_column_id()).collect())
+            .ok_or_else(|| {
+                let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
+                SqlError::new(SqlState::UNDEFINED_OBJECT, text)
+            });
     }
 
     let ids = columns(parent, names)?;

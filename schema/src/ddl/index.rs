@@ -8,6 +8,7 @@ use catalog::index::Method;
 use catalog::rights::Dependents;
 use catalog::{IndexColumn, IndexDescriptor, TableDescriptor, descriptor::ElementState};
 use futures::future::try_join_all;
+use planner::bind::collate::index::Serves;
 use planner::parse::ddl::{CreateIndex, ObjectName};
 use tables::error::{SqlError, SqlResult, SqlState};
 use txn::{ScanOptions, TxnError, Values};
@@ -166,7 +167,7 @@ pub async fn primary_key(
     distribution::pass_on(table, IndexDescriptor { constraint: true, ..index })
 }
 
-/// Gives a table without rows, or a draft, a deferrable primary key.
+/// Gives a table without rows, or a draft, a primary key that does not hold the rows: a deferrable one, or one of sort keys.
 pub async fn add_deferrable_primary_key(
     edit: &Editor<'_>,
     table: &mut TableDescriptor,
@@ -175,7 +176,8 @@ pub async fn add_deferrable_primary_key(
     include: &[String],
     timing: Timing,
 ) -> SqlResult<()> {
-    let index = primary_key(edit, table, name, columns, include).await?;
+    let mut index = primary_key(edit, table, name, columns, include).await?;
+    index_keys::collate(edit, table, &mut index)?;
     table.indexes.push(IndexDescriptor {
         timing: timing as i32,
         stands_for_primary: true,
@@ -225,7 +227,8 @@ pub async fn unique(
     let stored = include.iter().map(|c| key_column_id(table, c)).collect::<SqlResult<_>>()?;
     let name =
         constraint_name(edit, table, name, &index_keys::names(table, &mut key, include).join("_"), "key")?;
-    let index = new_index(edit, table, name, true, key, stored).await?;
+    let mut index = new_index(edit, table, name, true, key, stored).await?;
+    index_keys::collate(edit, table, &mut index)?;
     Ok(IndexDescriptor { constraint: true, ..index })
 }
 
@@ -243,14 +246,16 @@ pub async fn exclusion(
     let columns = index_keys::names(table, &mut key, &written.include).join("_");
     let name = constraint_name(edit, table, written.name.as_deref(), &columns, "excl")?;
 
-    Ok(IndexDescriptor {
+    let mut index = IndexDescriptor {
         constraint: true,
         is_exclusion: true,
         predicate: predicate.map(Box::new),
         method: written.method as i32,
         timing: timing as i32,
         ..new_index(edit, table, name, true, key, stored).await?
-    })
+    };
+    index_keys::collate(edit, table, &mut index)?;
+    Ok(index)
 }
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()> {
@@ -280,6 +285,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         method: create.method as i32,
         ..new_index(edit, &mut table, name, create.unique, key, stored).await?
     };
+    let serves =
+        if create.layout == Default::default() { index_keys::serves(&index) } else { Serves::Equality };
+    index_keys::collate_for(edit, &table, &mut index, serves)?;
     key_layout::apply(&mut index, &create.layout)?;
     key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;
     add(edit, table_id, table, index).await?;

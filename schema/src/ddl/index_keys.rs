@@ -2,9 +2,11 @@
 
 use super::operator_class;
 use crate::editor::Editor;
+use catalog::foreign_key::Timing;
 use catalog::index::{IndexExpression, Method};
-use catalog::{IndexColumn, TableDescriptor};
+use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::{TypeId, inverted};
+use planner::bind::collate::index::{Serves, collation_of, stored};
 use planner::bind::index::{Place, check, define};
 use planner::parse::ddl::{CreateIndex, IndexKey};
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -31,6 +33,7 @@ pub fn of_statement(
             descending: column.descending,
             // By default NULLs come last ascending and first descending.
             nulls_reversed: column.nulls_first != column.descending,
+            collation_id: super::collation::stored_id(edit, &column.collate),
             ..Default::default()
         };
         match &column.key {
@@ -46,6 +49,60 @@ pub fn of_statement(
         keys.push(key);
     }
     Ok((keys, predicate))
+}
+
+/// A unique index orders its keys by their bytes unless it names a collation: that is enough for equality, and cheaper.
+pub fn serves(index: &IndexDescriptor) -> Serves {
+    let wants_order = !index.unique || index.columns.iter().any(|key| key.collation_id != 0);
+    if wants_order && index.method() != Method::Hash && index.buckets.is_none() && index.together.is_none() {
+        Serves::Order
+    } else {
+        Serves::Equality
+    }
+}
+
+/// Lets a new index hold sort keys where its collations ask for them.
+///
+/// # Errors
+/// For the client.
+pub fn collate(edit: &Editor<'_>, table: &TableDescriptor, index: &mut IndexDescriptor) -> SqlResult<()> {
+    let serves = serves(index);
+    collate_for(edit, table, index, serves)
+}
+
+/// As `collate`.
+pub fn collate_for(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    index: &mut IndexDescriptor,
+    serves: Serves,
+) -> SqlResult<()> {
+    if index.is_inverted() {
+        return index
+            .columns
+            .iter()
+            .try_for_each(|key| Ok(collation_of(&edit.catalog, table, key).map(drop)?));
+    }
+    for key in &mut index.columns {
+        *key = stored(&edit.catalog, table, key, serves)?;
+    }
+    Ok(())
+}
+
+/// Whether a primary key over these columns must hold sort keys, and so cannot hold the rows.
+pub fn need_sort_keys(edit: &Editor<'_>, table: &TableDescriptor, columns: &[String]) -> bool {
+    let keys = table.columns.iter().filter(|column| columns.contains(&column.name) && !column.is_leaving());
+    keys.map(|column| IndexColumn { column_id: column.id, ..Default::default() }).any(|key| {
+        stored(&edit.catalog, table, &key, Serves::Equality).is_ok_and(|key| key.sort_keys().is_some())
+    })
+}
+
+/// What errors call a primary key that does not hold the rows.
+pub fn separate_key(timing: Timing) -> &'static str {
+    match timing {
+        Timing::NotDeferrable => "a key of citext or with a nondeterministic collation",
+        _ => "a deferrable key",
+    }
 }
 
 fn check_method(create: &CreateIndex) -> SqlResult<()> {
@@ -95,14 +152,37 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
 pub fn follow_types(edit: &Editor<'_>, table: &mut TableDescriptor) -> SqlResult<()> {
     let mut indexes = table.indexes.clone();
     for index in &mut indexes {
+        // An index keeps its entries unless the rows are rewritten.
+        let stored_keys = index.columns.clone();
+        index.columns = stored_keys.iter().map(IndexColumn::declared).collect();
         if let Some(predicate) = &mut index.predicate {
             check(&edit.catalog, table, predicate, Place::Predicate)?;
         }
         for expression in index.columns.iter_mut().filter_map(|key| key.expression.as_mut()) {
             check(&edit.catalog, table, expression, Place::Key)?;
         }
+        for key in
+            index.columns.iter_mut().filter(|key| datum::collation::of_type(key.sql_type(table).id).is_none())
+        {
+            key.collation_id = 0;
+        }
+
+        let had_order = stored_keys.iter().any(|key| key.order().is_some_and(|order| order.is_exact()));
+        let serves = match table.is_draft() {
+            true => serves(index),
+            false if had_order => Serves::Order,
+            false => Serves::Equality,
+        };
+        collate_for(edit, table, index, serves)?;
     }
     table.indexes = indexes;
+
+    let primary = table.primary.columns.iter().filter_map(|key| table.column(key.column_id));
+    if need_sort_keys(edit, table, &primary.map(|column| column.name.clone()).collect::<Vec<_>>()) {
+        let text = "a column of a primary key cannot become citext or get a nondeterministic collation";
+        return Err(SqlError::unsupported(text)
+            .with_hint("Drop the primary key, change the column, and add the key again."));
+    }
 
     // The distribution column is in the keys even if no index declares it.
     if let Some(column_id) = table.distribution_column() {

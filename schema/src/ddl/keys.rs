@@ -1,7 +1,7 @@
 //! Primary keys that come and go, constraints that take over an index, and the names that a table's constraints share.
 
 use super::alter::position;
-use super::{index, key_layout, locality, table::hidden_primary};
+use super::{index, index_keys, key_layout, locality, table::hidden_primary};
 use crate::attached;
 use crate::editor::Editor;
 use catalog::descriptor::ElementState;
@@ -41,8 +41,8 @@ pub async fn add_primary_key(
     for column in columns.iter().filter(|name| planner::column_named(&table, name).is_none()) {
         position(&table, column)?;
     }
-    if timing != Timing::NotDeferrable {
-        key_layout::refuse(layout, "a deferrable key")?;
+    if timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) {
+        key_layout::refuse(layout, index_keys::separate_key(timing))?;
         // `alter_statement` has made the table a draft.
         index::add_deferrable_primary_key(edit, &mut table, name, columns, include, timing).await?;
         return edit.put_table(id, table).await;
@@ -105,7 +105,8 @@ pub async fn primary_key_using(
 ) -> SqlResult<()> {
     let index = adoptable(&draft, index)?.clone();
     let name_of = |id: u32| draft.column(id).map(|column| column.name.clone());
-    let columns: Vec<String> = index.columns.iter().filter_map(|key| name_of(key.column_id)).collect();
+    let columns: Vec<String> =
+        index.columns.iter().filter_map(|key| name_of(key.declared_column_id())).collect();
     let include: Vec<String> = index.stored_column_ids.iter().filter_map(|id| name_of(*id)).collect();
 
     draft.indexes.retain(|other| other.id != index.id);
@@ -165,13 +166,11 @@ fn adoptable<'t>(table: &'t TableDescriptor, name: &str) -> SqlResult<&'t IndexD
         let text = format!("index \"{name}\" is already associated with a constraint");
         return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text));
     }
-    let text = match index
-        .columns
-        .iter()
-        .position(|key| key.descending || key.nulls_reversed || key.operator_class != 0)
-    {
+    let text = match index.columns.iter().position(|key| {
+        key.descending || key.nulls_reversed || key.operator_class != 0 || key.collation_id != 0
+    }) {
         _ if !index.unique => format!("\"{name}\" is not a unique index"),
-        _ if index.columns.iter().any(|key| key.expression.is_some()) => {
+        _ if index.columns.iter().any(|key| key.declared_column_id() == 0) => {
             format!("index \"{name}\" contains expressions")
         }
         _ if index.predicate.is_some() => format!("\"{name}\" is a partial index"),

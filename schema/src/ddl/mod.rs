@@ -42,6 +42,8 @@ mod role;
 mod grant;
 mod owner;
 mod owned;
+mod users;
+mod collation;
 mod comment;
 mod extension;
 mod default_privileges;
@@ -71,6 +73,7 @@ pub async fn execute(
             owner,
             encoding,
             template,
+            locale,
             regions,
             connection_limit,
             isolation,
@@ -79,14 +82,15 @@ pub async fn execute(
             let level = level.map(isolation::checked_level).transpose()?;
             let limit = connection_limit.filter(|_| edit.snapshot().database(name).is_none());
             let limit = limit.map(database::checked_limit).transpose()?.flatten();
+            let is_new = edit.snapshot().database(name).is_none();
+            let locale = if is_new { collation::of_database(edit, locale)? } else { None };
             database::create(
                 edit,
                 domiciles,
                 name,
                 *if_not_exists,
                 owner.as_deref(),
-                encoding.as_deref(),
-                template.as_deref(),
+                database::Text { encoding: encoding.as_deref(), template: template.as_deref(), locale },
                 regions,
             )
             .await?;
@@ -286,6 +290,7 @@ pub async fn execute(
             schema::drop_temporary(edit).await?;
             "DISCARD TEMP"
         }
+        Ddl::Collation(statement) => Box::pin(collation::run(edit, statement)).await?,
         Ddl::CreateExtension(create) => {
             extension::create(edit, create).await?;
             "CREATE EXTENSION"

@@ -18,6 +18,7 @@ pub async fn reassign(edit: &mut Editor<'_>, names: &[String], to: &str) -> SqlR
 
     let (heir, _) = edit.role(to)?;
     extension::edit_database(edit, |database| {
+        database.collations.iter_mut().filter(|c| roles.contains(&c.owner)).for_each(|c| c.owner = heir);
         database.extensions.iter_mut().filter(|e| roles.contains(&e.owner)).for_each(|e| e.owner = heir);
     })
     .await?;
@@ -43,6 +44,8 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
         drop_one(edit, id, dependents).await?;
     }
     extension::drop_where(edit, |extension| roles.contains(&extension.owner), dependents).await?;
+    Box::pin(super::collation::drop_where(edit, |collation| roles.contains(&collation.owner), dependents))
+        .await?;
     default_privileges::drop_roles(edit, &roles).await?;
     for &id in &owned[tables..] {
         drop_one(edit, id, dependents).await?;

@@ -190,6 +190,9 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         let extensions = database.extensions.iter().filter(|extension| extension.owner == role);
         let sets = database.default_privileges.iter().filter(|set| set.roles().any(|named| named == role));
         let listed = extensions.map(|extension| format!("owner of extension {}", extension.name));
+        let collations = database.collations.iter().filter(|collation| collation.owner == role);
+        let listed =
+            listed.chain(collations.map(|collation| format!("owner of collation {}", collation.name)));
         for line in listed.chain(sets.map(|_| "named in default privileges".to_owned())) {
             match id == edit.session.database_id {
                 true => lines.push(line),

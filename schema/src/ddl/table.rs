@@ -3,7 +3,8 @@
 use super::defaults::{self, Dropped};
 use super::references;
 use super::{
-    distribution, foreign_key, index, interleave, key_layout, like, locality, policy_column, sequence, views,
+    distribution, foreign_key, index, index_keys, interleave, key_layout, like, locality, policy_column,
+    sequence, views,
 };
 use crate::editor::{Editor, undefined_table};
 use catalog::foreign_key::Timing;
@@ -85,9 +86,9 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
     let is_primary = |c: &&TableConstraint| matches!(c, TableConstraint::PrimaryKey { .. });
     match create.constraints.iter().find(is_primary) {
         Some(TableConstraint::PrimaryKey { name, columns, include, timing, .. })
-            if *timing != Timing::NotDeferrable =>
+            if *timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) =>
         {
-            key_layout::refuse(&create.layout.primary, "a deferrable key")?;
+            key_layout::refuse(&create.layout.primary, index_keys::separate_key(*timing))?;
             table.primary = hidden_primary(edit, &mut table)?;
             index::add_deferrable_primary_key(edit, &mut table, name.as_deref(), columns, include, *timing)
                 .await?;
@@ -181,6 +182,7 @@ pub async fn add_column(
         name: def.name.clone(),
         type_oid: def.ty.id.0,
         typmod: def.ty.typmod,
+        collation_id: super::collation::stored_id(edit, &def.collate),
         not_null: def.not_null || def.serial || def.identity.is_some(),
         default_sql: def.default_sql.clone(),
         generated_sql: def.generated.as_ref().map(|g| g.sql.clone()),

@@ -2,8 +2,10 @@
 
 use super::edit::Editor;
 use crate::rows::locks::{Fact, Lock};
+use catalog::collation::Rules;
 use catalog::descriptor::UsedEnum;
 use catalog::{ColumnDescriptor, DescriptorKind, TableDescriptor};
+use datum::collation::{self, predefined};
 use datum::{TypeId, types};
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -18,6 +20,7 @@ impl Editor<'_> {
         if !table.dropped {
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
+            table.collations = self.used_collations(&table)?;
             self.rely_on_sequences(id, &table);
         }
         self.put(id, DescriptorKind::Table(table)).await
@@ -53,6 +56,27 @@ impl Editor<'_> {
                 }),
             };
         ids.into_iter().map(used).collect()
+    }
+
+    fn used_collations(&self, table: &TableDescriptor) -> SqlResult<Vec<Rules>> {
+        let Some(database) = self.snapshot().database_by_id(table.database_id) else {
+            return Ok(table.collations.clone());
+        };
+        let mut oids = table.named_collations();
+        // The other shape of a rewrite may still name one.
+        oids.extend(table.collations.iter().filter(|_| table.rewrite.is_some()).map(|rules| rules.oid));
+        oids.retain(|oid| predefined::by_oid(*oid).is_none());
+        oids.extend(database.sorts_by_locale().then_some(collation::DEFAULT));
+
+        // A column that is on its way out outlives its collation.
+        let used = |oid: u32| {
+            let found = database.collation(oid).or_else(|| table.collation(oid));
+            let missing = || {
+                SqlError::new(SqlState::UNDEFINED_OBJECT, format!("collation with OID {oid} does not exist"))
+            };
+            found.as_ref().map(Rules::of).ok_or_else(missing)
+        };
+        oids.into_iter().map(used).collect()
     }
 
     /// Keeps the sequences that new defaults name, and their schemas, from being dropped or renamed.

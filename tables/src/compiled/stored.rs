@@ -34,6 +34,12 @@ impl CatalogView for OneTable<'_> {
     fn role(&self, _: &str) -> Option<Arc<catalog::RoleDescriptor>> {
         None
     }
+    fn sorts_by_locale(&self) -> bool {
+        self.0.descriptor.sorts_by_locale()
+    }
+    fn collation(&self, oid: u32) -> Option<datum::collation::Collation> {
+        self.0.descriptor.collation(oid)
+    }
     fn enums(&self) -> EnumTypes {
         enums(&self.0.descriptor)
     }

@@ -106,16 +106,21 @@ impl IndexEntry {
     /// Names and values of a key, as messages print them.
     pub fn describe_key(&self, table: &TableRef, key: &Key, ctx: &EvalContext) -> Option<(String, String)> {
         let d = &*table.descriptor;
-        let name = |key: &catalog::IndexColumn| match d.column(key.column_id) {
+        let name = |key: &catalog::IndexColumn| match d.column(key.declared_column_id()) {
             Some(column) => column.name.clone(),
             None => shown_key(&OneTable(table), d, key, Style::Pretty),
         };
-        let names: Vec<String> =
-            d.written_indexes().find(|index| index.id == self.id)?.columns.iter().map(name).collect();
+        let keys = &d.written_indexes().find(|index| index.id == self.id)?.columns;
+        let names: Vec<String> = keys.iter().map(name).collect();
 
         let values = self.codec.declared_values(key)?;
-        let shown =
-            values.iter().zip(self.codec.declared_columns()).map(|(value, key)| show(value, key.ty, ctx));
+        let shown = values.iter().zip(self.codec.declared_columns()).zip(keys).map(|((value, held), key)| {
+            match (key.order(), value) {
+                (Some(order), Datum::Bytea(bytes)) => order.text_of(bytes).unwrap_or("...").to_owned(),
+                (Some(_), Datum::Array(_)) => "...".to_owned(),
+                _ => show(value, held.ty, ctx),
+            }
+        });
         Some((names.join(", "), shown.collect::<Vec<_>>().join(", ")))
     }
 

@@ -12,6 +12,7 @@ use catalog::rights::{Acl, Dependents, Need, Object};
 use datum::extensions::{self, Home};
 use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
+use planner::parse::collation::{AlterCollation, CollationStatement};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
 use planner::plan::AccessObject;
 use std::collections::BTreeSet;
@@ -62,6 +63,7 @@ impl<'a> Asking<'a> {
             R::OwnExtension(name) => catalog.extension(name).map_or(Ok(()), |extension| {
                 Ok(catalog.may(Need::Own(Object::owned("extension", name, extension.owner)))?)
             }),
+            R::OwnCollation(name, statement) => self.own_collation(name, statement),
             R::Remove(name) => self.if_found(name, Self::remove),
             R::GiveTo(name, heir) => self.if_found(name, |me, found| me.give(found, role(heir)?)),
             R::DisposeOf { role: old, heir } => self.dispose_of(role(old)?, heir.map(role).transpose()?),
@@ -135,6 +137,31 @@ impl<'a> Asking<'a> {
             denied(format!("permission denied to create extension \"{name}\""))
                 .with_hint("It takes the privilege CREATE on the database.")
         })
+    }
+
+    /// A new name or owner takes what creating the collation so would take.
+    fn own_collation(&self, name: &ObjectName, statement: &CollationStatement) -> SqlResult<()> {
+        let catalog = self.catalog;
+        let Some(found) = catalog.find_collation(name) else { return Ok(()) };
+        let object = Object::owned("collation", &found.name, found.owner);
+        let schema = catalog.snapshot.schema_by_id(found.schema_id);
+        let CollationStatement::Alter { action, .. } = statement else {
+            return Ok(
+                catalog.may(schema.map_or(Need::Own(object), |schema| Need::Drop(object, schema.owner)))?
+            );
+        };
+
+        catalog.may(Need::Own(object))?;
+        match action {
+            _ if catalog.may(Need::Superuser).is_ok() => Ok(()),
+            AlterCollation::Rename(_) => catalog.need(found.schema_id, CREATE),
+            AlterCollation::Owner(heir) => {
+                let (heir, _) = catalog.role_named(heir)?;
+                catalog.may(Need::Become(heir))?;
+                catalog.need_as(heir, found.schema_id, CREATE)
+            }
+            _ => Ok(()),
+        }
     }
 
     fn lock(&self, name: &ObjectName, mode: LockMode) -> SqlResult<()> {

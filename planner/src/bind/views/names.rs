@@ -22,6 +22,7 @@ pub(super) struct Notes {
     /// The positions of a source and of its column, by the column's identity.
     columns: HashMap<usize, (usize, usize)>,
     types: RefCell<Vec<NamedType>>,
+    collations: RefCell<Vec<NamedType>>,
     literals: Vec<(TypeId, String)>,
     extensions: RefCell<BTreeSet<String>>,
 }
@@ -34,6 +35,9 @@ pub struct Described {
     /// The dates and times that the session must give their meaning.
     pub literals: Vec<(TypeId, String)>,
     pub extensions: Vec<String>,
+    pub collations: Vec<NamedType>,
+    /// `ColumnDescriptor::collation_id` of each column.
+    pub column_collations: Vec<u32>,
 }
 
 /// Binds the query of a new view, and notes what its names mean.
@@ -44,9 +48,19 @@ pub fn describe_view(query: &Query, catalog: &dyn CatalogView) -> Result<Describ
     let mut binder = Binder::new(catalog, Vec::new());
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
     let columns = binder.query(query)?.columns;
-    let Notes { sources, types, literals, extensions, .. } = binder.views.notes.unwrap_or_default();
+    let column_collations = binder.stored_collations(&columns, "view column")?;
+    let Notes { sources, types, literals, extensions, collations, .. } =
+        binder.views.notes.unwrap_or_default();
     let extensions = extensions.into_inner().into_iter().collect();
-    Ok(Described { columns, sources, types: types.into_inner(), literals, extensions })
+    Ok(Described {
+        columns,
+        sources,
+        types: types.into_inner(),
+        literals,
+        extensions,
+        collations: collations.into_inner(),
+        column_collations,
+    })
 }
 
 /// Binds the stored query of a view.
@@ -102,6 +116,22 @@ impl Views {
             (NamedType { oid: id.0, qualifier, name: name.name.clone() }, notes.types.borrow_mut());
         if !types.contains(&named) {
             types.push(named);
+        }
+    }
+
+    /// The collation that a name means in the view at hand.
+    pub fn collation_named(&self, name: &ObjectName) -> Option<u32> {
+        let (qualifier, mut all) =
+            (name.schema.as_deref().unwrap_or_default(), self.definition()?.collations.iter());
+        all.find(|own| own.name == name.name && own.qualifier == qualifier).map(|own| own.oid)
+    }
+
+    pub fn note_collation(&self, name: &ObjectName, oid: u32) {
+        let Some(notes) = &self.notes else { return };
+        let named =
+            NamedType { oid, qualifier: name.schema.clone().unwrap_or_default(), name: name.name.clone() };
+        if !notes.collations.borrow().contains(&named) {
+            notes.collations.borrow_mut().push(named);
         }
     }
 

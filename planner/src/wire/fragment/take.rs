@@ -210,6 +210,7 @@ impl TreeReader<'_> {
         datum::aggregates::by_name(name)
             .iter()
             .copied()
+            .chain(datum::collation::functions::aggregates(name))
             .find(|function| function.args == types && function.oid == oid)
     }
 

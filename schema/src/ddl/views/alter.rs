@@ -88,7 +88,7 @@ pub fn check_concurrent_refresh(edit: &Editor<'_>, view: &TableDescriptor, with_
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, text));
     }
     let mut whole = view.indexes.iter().filter(|index| index.is_public() && index.predicate.is_none());
-    if whole.any(|index| index.unique && index.columns.iter().all(|key| key.expression.is_none())) {
+    if whole.any(|index| index.unique && index.columns.iter().all(|key| key.declared_column_id() != 0)) {
         return Ok(());
     }
     let schema = edit.snapshot().schema_name(view.schema_id).unwrap_or_default();

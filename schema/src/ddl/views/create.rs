@@ -19,9 +19,10 @@ use tables::snapshot::Entry;
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::Views)?;
-    let Described { columns, mut sources, types, literals, extensions } =
+    let Described { columns, mut sources, types, literals, extensions, collations, column_collations } =
         describe_view(&create.query, &edit.catalog)?;
-    let columns = columns_of(create, &columns)?;
+    let mut columns = columns_of(create, &columns)?;
+    columns.iter_mut().zip(column_collations).for_each(|(column, oid)| column.collation_id = oid);
     let sql = with_oids(edit, &create.sql, &mut sources)?;
     let definition = ViewDefinition {
         sql,
@@ -36,6 +37,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
             .map(|(ty, written)| settle(edit, ty, written))
             .collect::<SqlResult<_>>()?,
         extensions,
+        collations,
     };
     let named: BTreeSet<u32> = definition.relation_ids().collect();
 
@@ -204,6 +206,9 @@ fn replaced(
             .with_hint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead."));
         }
         let (from, to) = (old.sql_type(), new.sql_type());
+        if from == to && old.collation_id != new.collation_id {
+            return Err(invalid(format!("cannot change collation of view column \"{}\"", old.name)));
+        }
         if from != to {
             return Err(invalid(format!(
                 "cannot change data type of view column \"{}\" from {from} to {to}",

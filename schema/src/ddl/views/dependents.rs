@@ -24,6 +24,7 @@ pub enum Going<'a> {
         table: u32,
     },
     Extension(&'a str),
+    Collation(u32),
 }
 
 /// A view, and the object that it needs as messages name it.
@@ -111,6 +112,13 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
                 described(edit, table)
             );
             let found = those(table, &what, &|view| view.needs_primary_key_of(table));
+            (Some(what), found)
+        }
+        Going::Collation(oid) => {
+            let what = format!("collation {}", edit.catalog.shown_collation(oid).unwrap_or_default());
+            let views = edit.snapshot().views(edit.session.database_id);
+            let users = views.filter(|(_, view)| view.collation(oid).is_some());
+            let found: Vec<Dependent> = users.map(|(id, _)| (id, what.clone())).collect();
             (Some(what), found)
         }
         Going::Extension(name) => {

@@ -6,9 +6,10 @@ use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::policy;
 use crate::snapshot::CatalogSnapshot;
-use catalog::descriptor::ElementState;
+use catalog::descriptor::{ElementState, TableDescriptor};
 use catalog::row::bucket::Bucketing;
 use catalog::row::{INDEX_KEY_BYTES_MAX, IndexCodec, KeyColumn, Part};
+use datum::collation::Order;
 use datum::{Datum, DatumError, SqlType, TypeId};
 use kv::{DomicileId, Key, Span};
 use std::cmp::Reverse;
@@ -32,6 +33,8 @@ pub struct End {
     index: usize,
     /// The values of a key that give the leading columns of that index; empty: all of it is read.
     leading: Vec<usize>,
+    /// For each of `leading`: the order of the sort keys that the index holds in the place of values.
+    orders: Vec<Option<Order>>,
     shard: Option<Shard>,
     /// The region column, if the index begins with it and the key lacks it. Each part has one value there, and `leading` follows.
     implied: Option<KeyColumn>,
@@ -74,7 +77,13 @@ impl Place {
 
 impl End {
     /// Chooses the index that narrows a search most. `searchable` says, for each column of the key, whether an index may use it.
-    pub fn new(codec: Arc<TableCodec>, positions: Vec<usize>, searchable: &[bool]) -> End {
+    /// `equal_by` has the orders under which unlike values are equal.
+    pub fn new(
+        codec: Arc<TableCodec>,
+        positions: Vec<usize>,
+        searchable: &[bool],
+        equal_by: &[Option<Order>],
+    ) -> End {
         let types: Vec<SqlType> =
             positions.iter().map(|at| codec.descriptor().columns[*at].sql_type()).collect();
         let value_of =
@@ -89,8 +98,13 @@ impl End {
                 |c: &&KeyColumn| Some(c.position) == entry.codec.region() && value_of(c.position).is_none();
             let mut implied = entry.codec.key_columns.first().filter(is_implied).cloned();
             let given = &declared[usize::from(implied.is_some())..];
-            let mut leading: Vec<_> =
-                given.iter().map_while(|c| value_of(c.position).filter(|_| is_usable)).collect();
+            let usable = |c: &KeyColumn| {
+                let (position, order) = held_in(codec.descriptor(), entry.id, c)?;
+                let n = value_of(position).filter(|_| is_usable)?;
+                (order.as_ref().filter(|order| !order.is_exact()) == equal_by[n].as_ref())
+                    .then_some((n, order))
+            };
+            let (mut leading, orders): (Vec<_>, Vec<_>) = given.iter().map_while(usable).unzip();
             if entry
                 .codec
                 .bucketing()
@@ -104,6 +118,7 @@ impl End {
                 types: types.clone(),
                 index,
                 leading,
+                orders,
                 shard,
                 implied,
             }
@@ -166,8 +181,11 @@ impl End {
                 index.key_columns[0].encode(&mut columns, shard_keys[n].as_ref()?);
             }
             let given = &index.given_columns()[usize::from(self.implied.is_some())..];
-            for (column, value) in given.iter().zip(&self.leading) {
-                column.encode(&mut columns, &key[*value]);
+            for ((column, value), order) in given.iter().zip(&self.leading).zip(&self.orders) {
+                match order {
+                    Some(order) => column.encode(&mut columns, &order.key(&key[*value]).ok()?),
+                    None => column.encode(&mut columns, &key[*value]),
+                }
             }
             let bucketing =
                 index.bucketing().filter(|_| self.implied.is_some() || !self.leading.is_empty()).cloned();
@@ -256,6 +274,15 @@ impl End {
         }
         Ok(found)
     }
+}
+
+/// The position of the table's column that a key of an index shows, and the order if it holds sort keys. `None`: an expression.
+fn held_in(table: &TableDescriptor, index_id: u32, key: &KeyColumn) -> Option<(usize, Option<Order>)> {
+    let Some(computed) = key.position.checked_sub(table.columns.len()) else {
+        return Some((key.position, None));
+    };
+    let key = table.index(index_id)?.columns.iter().filter(|key| key.expression.is_some()).nth(computed)?;
+    Some((table.columns.iter().position(|column| column.id == key.declared_column_id())?, key.order()))
 }
 
 impl Shard {

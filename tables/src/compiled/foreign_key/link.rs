@@ -9,6 +9,7 @@ use crate::snapshot::CatalogSnapshot;
 use catalog::ForeignKey;
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
+use datum::collation::Order;
 use datum::{Datum, EvalContext};
 use parking_lot::Mutex;
 use planner::TableRef;
@@ -27,6 +28,8 @@ pub struct Link {
     pub key: ForeignKey,
     pub child: End,
     pub parent: End,
+    /// For each column: the parent's order, if unlike values can be equal under it.
+    equal_by: Vec<Option<Order>>,
 }
 
 /// The foreign keys of one catalog, each prepared when it is first needed.
@@ -72,14 +75,21 @@ impl Links {
             return Ok(None);
         };
 
-        let parent = End::new(parent, of_parent, &vec![true; of_child.len()]);
+        let order = |at: &usize| parent.descriptor().inexact_order(&parent.descriptor().columns[*at]);
+        let equal_by: Vec<_> = of_parent.iter().map(order).collect();
+        let parent = End::new(parent, of_parent, &vec![true; of_child.len()], &equal_by);
         let child_types = of_child.iter().map(|at| child.descriptor().columns[*at].sql_type());
         if !child_types.clone().zip(&parent.types).all(|(c, p)| compare::are_comparable(c.id, p.id)) {
             return Ok(None);
         }
         let searchable: Vec<bool> =
             child_types.zip(&parent.types).map(|(c, p)| compare::is_reversible(c.id, p.id)).collect();
-        let link = Arc::new(Link { key, child: End::new(child, of_child, &searchable), parent });
+        let link = Arc::new(Link {
+            key,
+            child: End::new(child, of_child, &searchable, &equal_by),
+            parent,
+            equal_by,
+        });
         links.insert(oid, link.clone());
         Ok(Some(link))
     }
@@ -145,8 +155,11 @@ impl Link {
         let (side, key) = converted.as_deref().map_or((side, key), |key| (Side::Parent, key));
 
         let mut out = vec![side as u8];
-        for (value, ty) in key.iter().zip(&self.end(side).types) {
-            datum::key::encode(&mut out, ty.id, value);
+        for ((value, ty), order) in key.iter().zip(&self.end(side).types).zip(&self.equal_by) {
+            match order.as_ref().and_then(|order| order.key(value).ok()) {
+                Some(key) => datum::key::encode(&mut out, key.natural_type(), &key),
+                None => datum::key::encode(&mut out, ty.id, value),
+            }
         }
         out
     }

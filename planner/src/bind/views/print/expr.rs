@@ -160,7 +160,8 @@ impl Printer<'_> {
                 _ => closed(format!("({}).{}", self.expr(expr)?.sql, quote_ident(name))),
             },
             ExprKind::Collate { expr, collation } => {
-                let name = quote_ident(collation.last().map_or("default", String::as_str));
+                let name = crate::parse::collation::Collate::name_of(collation, e.at);
+                let name = datum::collation::written(self.binder.find_collation(&name)?);
                 Ok(parentheses
                     .around(format!("{} COLLATE {name}", self.expr(expr)?.operand()), Shape::Operator))
             }

@@ -1,0 +1,146 @@
+//! What the name of a collation means, in a statement, in a view and in SQL text that is kept.
+
+use super::{Derived, collate_clause, indeterminate, with_collate};
+use crate::bind::{Binder, error};
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{Expr, Query};
+use crate::parse::collation::{Collate, rename_collations};
+use crate::parse::ddl::ObjectName;
+use crate::plan::Column;
+use crate::scalar::Scalar;
+use crate::view::CatalogView;
+use datum::collation::{self, predefined};
+use datum::{CastContext, Datum, SqlType, TypeId};
+
+/// The OID of a collation. Without a schema the search path decides.
+///
+/// # Errors
+/// `UndefinedObject`, `InvalidSchemaName`.
+pub fn find_collation(view: &dyn CatalogView, name: &ObjectName) -> Result<u32> {
+    let in_schema = |schema: &str| match schema {
+        "pg_catalog" => predefined::by_name(&name.name).map(|own| own.collation.oid),
+        _ => view.collation_named(schema, &name.name),
+    };
+    let found = match &name.schema {
+        Some(schema) if !view.schema_exists(schema) && schema != "pg_catalog" => {
+            return error(PlanErrorKind::InvalidSchemaName(schema.clone()), name.at);
+        }
+        Some(schema) => {
+            view.use_schema(schema)?;
+            in_schema(schema)
+        }
+        None => {
+            view.search_path().iter().find_map(|schema| in_schema(schema)).or_else(|| in_schema("pg_catalog"))
+        }
+    };
+
+    found.ok_or_else(|| {
+        let text = format!("collation \"{name}\" for encoding \"UTF8\" does not exist");
+        PlanError::new(PlanErrorKind::UndefinedObject(text)).at(name.at)
+    })
+}
+
+/// What `ColumnDescriptor::collation_id` is for each column of a table that is made from a query.
+///
+/// # Errors
+/// `IndeterminateCollation`; those of the query.
+pub fn column_collations(query: &Query, types: &[SqlType], view: &dyn CatalogView) -> Result<Vec<u32>> {
+    let mut binder = Binder::new(view, types.iter().copied().map(Some).collect());
+    binder.declared =
+        crate::bind::steps::Declared::of(&crate::parse::ast::StatementKind::Query(Box::new(query.clone())));
+    let columns = binder.query(query)?.columns;
+    binder.stored_collations(&columns, "column")
+}
+
+fn not_collatable<T>(ty: TypeId, at: usize) -> Result<T> {
+    error(PlanErrorKind::DatatypeMismatch(format!("collations are not supported by type {ty}")), at)
+}
+
+impl Binder<'_> {
+    pub(in crate::bind) fn find_collation(&self, name: &ObjectName) -> Result<u32> {
+        if let Some(oid) = self.views.collation_named(name) {
+            return Ok(oid);
+        }
+        if let Some(oid) = collation::from_mark(&name.name) {
+            return self.collation(oid).map(|found| found.oid);
+        }
+
+        // Kept text has marks for all others, whatever the search path is.
+        let is_kept = (self.is_stored || self.views.is_inside()) && name.schema.is_none();
+        let own = predefined::by_name(&name.name).filter(|_| is_kept).map(|own| own.collation.oid);
+        let oid = own.map_or_else(|| find_collation(self.view, name), Ok)?;
+        self.views.note_collation(name, oid);
+        Ok(oid)
+    }
+
+    /// `expr COLLATE name`
+    pub(in crate::bind) fn collate(&mut self, expr: &Expr, name: &[String], at: usize) -> Result<Scalar> {
+        let value = self.expr(expr)?;
+        let ty = value.ty().id;
+        if collation::of_type(ty).is_none() && ty != TypeId::UNKNOWN {
+            return not_collatable(ty, at);
+        }
+
+        let oid = self.find_collation(&Collate::name_of(name, at))?;
+        self.collations.is_used = true;
+        Ok(with_collate(value, oid))
+    }
+
+    /// Gives a literal or parameter under a COLLATE clause its type; `None`: the expression is something else.
+    pub(in crate::bind) fn coerce_under_collate(
+        &mut self,
+        expr: &Scalar,
+        to: SqlType,
+        context: CastContext,
+        at: usize,
+    ) -> Option<Result<Scalar>> {
+        let (value, oid) = collate_clause(expr)?;
+        let keep = |value| if collation::of_type(to.id).is_some() { with_collate(value, oid) } else { value };
+        Some(self.coerce(value.clone(), to, context, at).map(keep))
+    }
+
+    /// `COLLATION FOR (value)`
+    pub(in crate::bind) fn name_of_collation(&self, value: &Scalar, at: usize) -> Result<Scalar> {
+        let oid = match self.derive(value, at)? {
+            Derived::Implicit(oid) | Derived::Explicit(oid) => oid,
+            Derived::None if value.ty().id != TypeId::UNKNOWN => return not_collatable(value.ty().id, 0),
+            Derived::None | Derived::Conflict(..) => return Ok(Scalar::null(TypeId::TEXT)),
+        };
+        let name = self.view.collation_name(oid).unwrap_or_else(|| collation::written(oid));
+        Ok(Scalar::constant(Datum::text(name), TypeId::TEXT))
+    }
+
+    /// Finds the collation that a definition names. `ty`: of its column, if that is known here.
+    pub(in crate::bind) fn resolve_collate(&self, clause: &mut Collate, ty: Option<TypeId>) -> Result<()> {
+        let Some(name) = &clause.name else { return Ok(()) };
+        let oid = self.find_collation(name)?;
+        clause.id = match ty.map(|ty| (ty, collation::of_type(ty))) {
+            Some((ty, None)) => return not_collatable(ty, name.at),
+            Some((_, Some(of_type))) if of_type == oid => 0,
+            _ => oid,
+        };
+        Ok(())
+    }
+
+    /// The text to keep for an expression that a statement has written.
+    pub(in crate::bind) fn mark_collations(&self, sql: &str) -> Result<String> {
+        rename_collations(sql, |name| self.find_collation(name).map(collation::written))
+    }
+
+    /// See `column_collations`. `what`: what an error calls a column.
+    pub(in crate::bind) fn stored_collations(&self, columns: &[Column], what: &str) -> Result<Vec<u32>> {
+        let stored = |column: &Column| match self.derive(&Scalar::column(column.id, column.ty), 0)? {
+            Derived::Conflict(..) => Err(indeterminate(&format!(
+                "could not determine which collation to use for {what} \"{}\"",
+                column.name
+            ))),
+            Derived::Implicit(oid) | Derived::Explicit(oid)
+                if Some(oid) != collation::of_type(column.ty.id) =>
+            {
+                Ok(oid)
+            }
+            _ => Ok(0),
+        };
+        columns.iter().map(stored).collect()
+    }
+}

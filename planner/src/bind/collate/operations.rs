@@ -1,0 +1,206 @@
+//! Gives operators and functions of text the form that obeys their operands' collation.
+
+use super::{Purpose, call, constant, sort_key};
+use crate::bind::Binder;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::scalar::{RowComparison, Scalar, SubqueryKind};
+use datum::collation::functions::{
+    ARRAY_REMOVE, ARRAY_REPLACE, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
+};
+use datum::collation::{Collation, Order};
+use datum::{Datum, Operator, TypeId};
+
+fn purpose_of(operator: &Operator) -> Option<Purpose> {
+    match operator.name {
+        "=" | "<>" | "@>" | "<@" | "&&" => Some(Purpose::Equate),
+        "<" | "<=" | ">" | ">=" => Some(Purpose::Compare),
+        _ => None,
+    }
+}
+
+/// What errors call an operator or function that searches in text.
+fn search_of(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "~~" | "!~~" | "like" | "notlike" => "LIKE",
+        "~~*" | "!~~*" => "ILIKE",
+        "~" | "!~" | "~*" | "!~*" => "regular expressions",
+        "^@" | "starts_with" | "strpos" | "position" | "replace" | "split_part" => "substring searches",
+        "string_to_array" | "string_to_table" => "substring searches",
+        _ if name.starts_with("regexp_") => "regular expressions",
+        _ => return None,
+    })
+}
+
+fn locale(collation: &Collation) -> Scalar {
+    Scalar::constant(Datum::Text(collation.locale.clone()), TypeId::TEXT)
+}
+
+fn put_key(value: &mut Scalar, order: &Order) {
+    *value = sort_key(std::mem::replace(value, Scalar::bool(true)), order);
+}
+
+impl Binder<'_> {
+    /// Takes one operation whose operands have been through here, and have the types that it declares.
+    ///
+    /// # Errors
+    /// `CollationMismatch`, `IndeterminateCollation`; `FeatureNotSupported` for a search under a nondeterministic collation.
+    pub(in crate::bind) fn collated(&self, mut expr: Scalar, at: usize) -> Result<Scalar> {
+        match &mut expr {
+            Scalar::Operator { operator, args, .. } => {
+                let Some(ty) = args.first().map(|first| first.ty().id) else { return Ok(expr) };
+                if ty == TypeId::RECORD {
+                    self.compare_records(operator, args, at)?;
+                } else if self.may_have_keys(ty) {
+                    let searched = self.compare(operator, args.iter_mut().collect(), at)?;
+                    if let Some(collation) =
+                        searched.filter(|own| own.is_icu && operator.name.ends_with("~~*"))
+                    {
+                        let found = call(&ILIKE, [&args[..], &[locale(&collation)]].concat(), TypeId::BOOL);
+                        return Ok(if operator.name == "~~*" { found } else { Scalar::Not(Box::new(found)) });
+                    }
+                }
+            }
+            Scalar::IsDistinct { equal: operator, left, right, .. }
+            | Scalar::Quantified { operator, arg: left, array: right, .. } => {
+                self.compare(operator, vec![&mut **left, &mut **right], at)?;
+            }
+            Scalar::InList { operator, arg, list, .. } if self.may_have_keys(arg.ty().id) => {
+                self.compare(operator, std::iter::once(&mut **arg).chain(list).collect(), at)?;
+            }
+            Scalar::RowCompare { comparison, equal, strict, left, right } => {
+                for (n, (left, right)) in left.iter_mut().zip(right).enumerate() {
+                    let deciding =
+                        if *comparison == RowComparison::NotEqual { &mut equal[n] } else { &mut strict[n] };
+                    let before = left.ty();
+                    self.compare(deciding, vec![&mut *left, right], at)?;
+                    if left.ty() != before {
+                        equal[n] = self.self_operator("=", left.ty().id, at)?.0;
+                        strict[n] = self.self_operator(strict[n].name, left.ty().id, at)?.0;
+                    }
+                }
+            }
+            Scalar::Subquery(query) => {
+                if let SubqueryKind::Quantified { tests, left, right, .. } = &mut query.kind {
+                    for ((test, left), right) in tests.iter_mut().zip(left).zip(right) {
+                        self.compare(test, vec![left, right], at)?;
+                    }
+                }
+            }
+            Scalar::NullIf { left, right, ty, .. } => {
+                if let Some(order) = self.order_of(&[&**left, &**right], Purpose::Equate, at)? {
+                    return Ok(call(
+                        &NULLIF,
+                        vec![(**left).clone(), (**right).clone(), constant(&order)],
+                        *ty,
+                    ));
+                }
+            }
+            Scalar::MinMax { greatest, args, ty, .. } => {
+                if let Some(order) = self.order_of(&args.iter().collect::<Vec<_>>(), Purpose::Compare, at)? {
+                    let function = if *greatest { &GREATEST } else { &LEAST };
+                    return Ok(call(function, [&[constant(&order)], &args[..]].concat(), *ty));
+                }
+            }
+            Scalar::Call { args, .. } if args.iter().any(|arg| self.may_have_keys(arg.ty().id)) => {
+                return self.collated_call(expr, at);
+            }
+            _ => {}
+        }
+        Ok(expr)
+    }
+
+    /// Makes a comparison one of sort keys. Of a search it gives the collation.
+    fn compare(
+        &self,
+        operator: &mut &'static Operator,
+        mut operands: Vec<&mut Scalar>,
+        at: usize,
+    ) -> Result<Option<Collation>> {
+        let ty = operands[0].ty().id;
+        if !operands.iter().all(|operand| self.may_have_keys(operand.ty().id)) {
+            return Ok(None);
+        }
+        let values: Vec<&Scalar> = operands.iter().map(|operand| &**operand).collect();
+        let order = match purpose_of(operator) {
+            Some(purpose) => self.order_of(&values, purpose, at)?,
+            None if ty == TypeId::CITEXT && super::citext::is_pattern_order(operator.name) => {
+                Order::new(&Collation::by_bytes(0), ty)
+            }
+            None => return self.check_search(operator.name, &values, at),
+        };
+
+        let Some(order) = order else { return Ok(None) };
+        operands.iter_mut().for_each(|operand| put_key(operand, &order));
+        *operator = self.self_operator(operator.name.trim_matches('~'), operands[0].ty().id, at)?.0;
+        Ok(None)
+    }
+
+    /// Rows that are values compare under the collations of the first one whose fields are known.
+    fn compare_records(&self, operator: &Operator, args: &mut [Scalar], at: usize) -> Result<()> {
+        let model = args.iter().find(|arg| self.fields_of(arg).is_some()).cloned();
+        let Some((purpose, model)) = purpose_of(operator).zip(model) else { return Ok(()) };
+        for arg in args {
+            if let Some(key) = self.key_like(arg, &model, purpose, at)? {
+                *arg = key;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the arguments of any function, and gives their collation if it searches in text.
+    pub(in crate::bind) fn check_search(
+        &self,
+        name: &str,
+        values: &[&Scalar],
+        at: usize,
+    ) -> Result<Option<Collation>> {
+        if !self.collations.is_used {
+            return Ok(None);
+        }
+        let Some(what) = search_of(name) else {
+            return self.derive_common(values.iter().copied(), at).map(|_| None);
+        };
+
+        let collation = self.collation_for(values.iter().copied(), what, at)?;
+        if !collation.is_deterministic {
+            let text = format!("nondeterministic collations are not supported for {what}");
+            return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)));
+        }
+        Ok(Some(collation))
+    }
+
+    fn collated_call(&self, expr: Scalar, at: usize) -> Result<Scalar> {
+        let Scalar::Call { mut function, mut args, spread, ty } = expr else { return Ok(expr) };
+        let values: Vec<&Scalar> = args.iter().collect();
+        match function.name {
+            name @ ("upper" | "lower" | "initcap") => {
+                let collation = self.collation_for(values, &format!("{name}() function"), at)?;
+                if collation.is_icu {
+                    function = [&UPPER, &LOWER].into_iter().find(|own| own.name == name).unwrap_or(&INITCAP);
+                    args.push(locale(&collation));
+                }
+            }
+            "array_position" | "array_positions" => {
+                if let Some(order) = self.order_of(&values, Purpose::Equate, at)? {
+                    args.iter_mut().take(2).for_each(|arg| put_key(arg, &order));
+                }
+            }
+            name @ ("array_remove" | "array_replace") => {
+                if let Some(order) = self.order_of(&values, Purpose::Equate, at)? {
+                    function = if name == "array_remove" { &ARRAY_REMOVE } else { &ARRAY_REPLACE };
+                    args.push(constant(&order));
+                }
+            }
+            "width_bucket" => {
+                if let Some(order) = self.order_of(&values, Purpose::Compare, at)? {
+                    args.iter_mut().for_each(|arg| put_key(arg, &order));
+                }
+            }
+            "substring" if function.args.get(1) == Some(&TypeId::TEXT) => {
+                drop(self.check_search("~", &values, at)?)
+            }
+            name => drop(self.check_search(name, &values, at)?),
+        }
+        Ok(Scalar::Call { function, args, spread, ty })
+    }
+}
