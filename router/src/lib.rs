@@ -13,6 +13,8 @@
 //! wire      bytes <-> messages                      (pgwire is named only here)
 //! ```
 
+#![recursion_limit = "256"] // the future of a connection is deep
+
 pub mod admission;
 pub mod auth;
 pub mod backends;
