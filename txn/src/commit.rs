@@ -91,6 +91,7 @@ impl Coordinator {
                     if self.options.start.is_none() {
                         self.services.clock.reach(info.commit_ts).await;
                     }
+                    self.await_release().await;
                     Ok(info)
                 }
                 Err(error) => {
@@ -102,7 +103,8 @@ impl Coordinator {
     }
     pub async fn rollback(&self) {
         if let Some(ended) = self.abandon() {
-            self.services.resolver.submit(ended).await;
+            self.clean_up(ended).await;
+            self.await_release().await;
         }
     }
     async fn try_commit(self: &Arc<Self>) -> Result<CommitInfo, TxnError> {
@@ -280,7 +282,7 @@ impl Coordinator {
                 let left = self.left_of_one_batch(&end, first_domicile, besides);
                 let info = self.decided(&end, 1);
                 if let Some(left) = left {
-                    self.services.resolver.submit(left).await;
+                    self.clean_up(left).await;
                 }
                 return Ok(OneBatch::Committed(info));
             }
@@ -429,7 +431,7 @@ impl Coordinator {
     pub async fn finish_commit(&self, record: &TxnReply, deciding: DomicileId) -> CommitInfo {
         let (ended, count) = self.ended(record, deciding);
         let info = self.decided(record, count);
-        self.services.resolver.submit(ended).await;
+        self.clean_up(ended).await;
         info
     }
 

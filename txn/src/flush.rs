@@ -25,6 +25,8 @@ pub(crate) const LARGE_BUFFERS_MAX: usize = 4;
 /// A stream keeps back this share of `held_bytes`: all that it keeps delays the start of its flushes.
 const STREAM_HELD_DIVISOR: usize = 4;
 const WRITES_PER_YIELD: u32 = 256;
+/// How often a flush that runs beside its statement looks whether the last handle has been dropped.
+const FORSAKEN_LOOK_EVERY: std::time::Duration = std::time::Duration::from_millis(200);
 
 /// When writes are packed, and when they are sent.
 #[derive(Clone, Copy, Debug)]
@@ -138,14 +140,22 @@ impl Coordinator {
         crate::watch::spawn("flush", async move {
             let _alone = coordinator.flush_gate.lock().await;
             tokio::select! {
-                biased;
-                () = done.closed() => {}
-                sent = coordinator.send_up_to(last) => drop(done.send(sent)),
-            }
+                            biased;
+                            () = done.closed() => {}
+            () = coordinator.until_forsaken() => {}
+                            sent = coordinator.send_up_to(last) => drop(done.send(sent)),
+                        }
         });
         // No other thread takes a task from the one that has just spawned it.
         tokio::task::yield_now().await;
         Ok(())
+    }
+
+    /// Returns when only the caller has the transaction. It is rolled back as soon as the caller lets go.
+    async fn until_forsaken(self: &Arc<Self>) {
+        while Arc::strong_count(self) > 1 {
+            tokio::time::sleep(FORSAKEN_LOOK_EVERY).await;
+        }
     }
 
     async fn await_flushing(&self) -> Result<(), TxnError> {

@@ -18,6 +18,7 @@
 //!   cost               by region, for who asks
 //!   heartbeat, alive   keep the records and the unreplicated locks alive
 //!   commit, resolve    one phase, two phases, several domiciles; cleaning up after the decision
+//!   release            an end that waits for its clean-up
 //!   staged             a commit over several ranges in one round
 //!   settle             a commit that is cut off: forbids it, or learns that it has happened
 //!   prepared           a transaction that leaves its coordinator before its commit
@@ -57,6 +58,7 @@ mod presence;
 mod read;
 pub mod recover;
 mod refresh;
+mod release;
 pub mod remote;
 mod resolve;
 pub mod route;

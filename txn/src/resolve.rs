@@ -240,6 +240,12 @@ impl Resolver {
             self.cleaner.clean_up(vec![refused.into_inner()]).await;
         }
     }
+    /// Cleans up in a task of its own, for which the caller can wait.
+    pub fn spawn(&self, ended: Ended) -> tokio::task::JoinHandle<()> {
+        let cleaner = self.cleaner.clone();
+        tokio::spawn(async move { cleaner.clean_up(vec![ended]).await })
+    }
+
     /// Queues; if the queue is full, whoever meets the intents cleans up. For drops, which cannot wait.
     pub fn submit_or_leave(&self, ended: Ended) {
         if self.queue.try_send(ended).is_err() {

@@ -103,6 +103,7 @@ pub(crate) struct State {
     pub statement: u64,
     pub footprint: Footprint,
     pub stored: crate::stored::Stored,
+    pub release: crate::release::Release,
     pub heartbeats: bool,
     /// When the last heartbeat was sent that a domicile has answered.
     pub heard: std::collections::BTreeMap<kv::DomicileId, Timestamp>,
@@ -142,6 +143,7 @@ impl State {
             statement: 0,
             footprint: Footprint::default(),
             stored: Default::default(),
+            release: Default::default(),
             heartbeats: false,
             heard: Default::default(),
             tasks: Tasks::default(),

@@ -11,6 +11,8 @@ pub struct PortalView {
     /// `None`: the transaction had not begun.
     declared: Option<Transaction>,
     plan: Arc<Plan>,
+    /// It has waited for a table lock since, and under READ COMMITTED must see what the holder has written.
+    pub(super) has_waited: bool,
 }
 
 impl Session {
@@ -20,6 +22,7 @@ impl Session {
         matches!(plan.kind, PlanKind::Query(_)).then(|| PortalView {
             declared: self.txn.txn.as_ref().map(|txn| txn.cursor().at_snapshot(kv::Timestamp::ZERO)),
             plan: plan.clone(),
+            has_waited: false,
         })
     }
 
@@ -36,6 +39,6 @@ impl Session {
         } else {
             txn.open_cursor(view.declared.as_ref())
         };
-        self.with_snapshot(handle, plan, view.declared.as_ref())
+        self.with_snapshot(handle, plan, view.declared.as_ref().filter(|_| !view.has_waited))
     }
 }

@@ -571,6 +571,9 @@ impl Session {
         if self.in_block() && catalog.snapshot.cluster_version.allows(catalog::Feature::ReplicatedLocks) {
             txn.store_locks();
         }
+        if !plan.read_only && matches!(plan.kind, PlanKind::Query(_)) {
+            txn.await_release_at_end(); // it may lock rows that nothing will write
+        }
         self.begin_statement();
         self.reading_handle(txn, plan)
     }

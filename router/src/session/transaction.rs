@@ -294,6 +294,9 @@ impl Session {
         self.portals.retain(|_, p| p.savepoints.is_none());
         self.counters.rollbacks.add(u64::from(context.has_begun()));
         if let Some(txn) = context.txn {
+            if context.block == Block::Explicit {
+                txn.await_release_at_end();
+            }
             txn.rollback().await;
         }
         self.shared.sequences.lock().forget_restarts();

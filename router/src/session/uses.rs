@@ -103,6 +103,7 @@ impl Session {
                 Entered::Marked(used) => {
                     if Box::pin(self.pass_table_locks(used)).await? {
                         granted.push(used);
+                        self.txn.opening.iter_mut().for_each(|view| view.has_waited = true);
                     }
                 }
                 Entered::Fenced => {

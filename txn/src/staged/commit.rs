@@ -163,7 +163,9 @@ impl Coordinator {
 
         // Other locks, and a record that heartbeats have made, end as after one phase.
         let record = as_record(Some(commit_ts?));
-        if let Some(left) = self.left_of_one_batch(&record, None, besides) {
+        if let Some(left) =
+            self.left_of_one_batch(&record, None, besides).and_then(|left| self.begin_release(left))
+        {
             self.services.resolver.submit_or_leave(left);
         }
         Some(self.decided(&record, 1))
