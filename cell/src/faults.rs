@@ -19,6 +19,7 @@ pub struct Faults {
     trust_locks: AtomicBool,
     ask_without_refusing: AtomicBool,
     vote_alone: AtomicBool,
+    forget_stored_locks: AtomicBool,
 }
 
 impl Faults {
@@ -64,6 +65,15 @@ impl Faults {
 
     pub(crate) fn repeat_without_timestamp(&self) -> bool {
         self.repeat_without_timestamp.load(Ordering::Relaxed)
+    }
+
+    /// A new leaseholder does not read the stored locks of its range.
+    pub fn set_forget_stored_locks(&self, on: bool) {
+        self.forget_stored_locks.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn forget_stored_locks(&self) -> bool {
+        self.forget_stored_locks.load(Ordering::Relaxed)
     }
 
     /// A vote does not name the other parts of its commit.

@@ -117,8 +117,12 @@ impl SimClient {
             _ => None,
         };
         let by_statements = rng.random_range(0..2) == 0;
+        let txn = self.process.db.begin(options).with_isolation(level);
+        if txn.id().0[0].is_multiple_of(2) {
+            txn.store_locks(); // as in a transaction block
+        }
         SimTransaction {
-            txn: self.process.db.begin(options).with_isolation(level),
+            txn,
             flushes: by_statements || rng.random_range(0..2) == 0,
             // Under READ COMMITTED only a lock keeps what was read.
             locks: rng.random_range(0..3) == 0 || level == Isolation::ReadCommitted,

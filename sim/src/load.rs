@@ -5,6 +5,7 @@ use crate::{
     cluster::Cluster,
     family::Family,
     ledger::{self, Ledger},
+    mutex,
     orphans::Orphans,
     past,
     planted::Planted,
@@ -44,6 +45,8 @@ pub enum Work {
     Mixed,
     /// Tables with foreign keys, and the ledger.
     Families,
+    /// Rows that serve as mutexes under READ COMMITTED, and the ledger.
+    Mutexes,
     /// Random statements that are cut off.
     Sessions(Mix),
 }
@@ -151,7 +154,8 @@ impl Load {
         self.cluster.trace.event(format_args!("client {id} turn {turn} number {number}"));
         if let Work::Sessions(mix) = self.work {
             // Seldom, because a new leaseholder grants no lock for a second.
-            if turn == 0 && rng.random_ratio(1, 3) {
+            // Prepared transactions must meet such changes.
+            if (turn == 0 && rng.random_ratio(1, 3)) || (mix == Mix::Prepared && turn < 8) {
                 self.administer(client, rng).await;
             }
             return self.sessions.step(mix, client, rng, number.cast_unsigned()).await;
@@ -161,6 +165,13 @@ impl Load {
         client.weakest =
             if is_family || matches!(turn, 0..9 | 19..29) { self.weakest } else { Isolation::Serializable };
         match turn {
+            _ if self.work == Work::Mutexes && turn < 28 => {
+                mutex::Mutex::draw(rng).step(client, rng, number.cast_unsigned(), &self.cluster.tally).await
+            }
+            _ if self.work == Work::Mutexes && turn < 34 => {
+                self.administer(client, rng).await;
+                Ok(())
+            }
             _ if is_family => self.orphans.step(client, rng, &self.cluster.trace).await,
             0..9 => {
                 let mut once = false;
@@ -240,6 +251,7 @@ impl Load {
         let key = match self.work {
             Work::Mixed => cell_key(table, rng.random_range(0..6) * far),
             Work::Families => Family::draw(rng).draw_key(rng),
+            Work::Mutexes => mutex::Mutex::draw(rng).row(),
             Work::Sessions(_) => Row::draw(rng).key(),
         };
         let stores = self.cluster.stores();
@@ -281,6 +293,9 @@ impl Load {
         retry(async || self.tokens.audit(client).await).await??;
         if self.work == Work::Families {
             retry(async || self.orphans.audit_all(client).await).await?;
+        }
+        if self.work == Work::Mutexes {
+            retry(async || mutex::judge(&client.process.db).await).await?;
         }
         let mut found = [Vec::new(), Vec::new()];
         for (table, found) in ledger::TABLES.iter().zip(&mut found) {

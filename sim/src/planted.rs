@@ -22,6 +22,7 @@ pub enum Planted {
     VoteAlone,
     AskWithoutRefusing,
     TrustLocks,
+    ForgetStoredLocks,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -49,6 +50,7 @@ impl Planted {
             Planted::VoteAlone => faults.set_vote_alone(true),
             Planted::AskWithoutRefusing => faults.set_ask_without_refusing(true),
             Planted::TrustLocks => faults.set_trust_locks(true),
+            Planted::ForgetStoredLocks => faults.set_forget_stored_locks(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}

@@ -85,7 +85,7 @@ fn line(r: &Report, options: &Options) -> String {
         Work::Sessions(mix) => {
             format!("{} events, {} ms virtual, {mix:?}, {:?}", r.trace.len(), r.virtual_ms, r.coverage.counts)
         }
-        Work::Mixed | Work::Families => workloads(r),
+        Work::Mixed | Work::Families | Work::Mutexes => workloads(r),
     };
     format!("strain {:?}, recovered in {} ms, {done}", options.strain, r.coverage.recovery_ms_max)
 }

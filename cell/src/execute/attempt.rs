@@ -59,7 +59,7 @@ impl Executor {
         let range = self.replica.descriptor();
         validate::check_range(&passage.batch, &range)?;
         self.check_collected(passage)?;
-        if let Some(lease) = &lease {
+        if let Some(lease) = lease.as_ref().filter(|_| !self.faults.forget_stored_locks()) {
             let read = || stored_locks::of_range(self.replica.reader(), &self.replica.descriptor().span);
             let restored = self.concurrency.locks().restore(lease.sequence, read);
             restored.map_err(|e| KvError::Corrupt(kv::error::Message::new(e.to_string())))?;

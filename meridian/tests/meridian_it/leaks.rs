@@ -197,6 +197,16 @@ async fn work(client: &Client, markers: &Markers, table: &str, round: u32) {
     ] {
         run(client, &sql).await;
     }
+    let read_and_write =
+        format!("select from {table} where mark > '{a}'; update {table} set body = '{a}' where mark = '{b}'");
+    for level in ["read committed", "serializable"] {
+        run(
+            client,
+            &format!("begin isolation level {level}; {read_and_write}; prepare transaction '{table}'"),
+        )
+        .await;
+        run(client, &format!("rollback prepared '{table}'")).await;
+    }
     for (sql, code) in [
         (format!("insert into {table} values ('{a}')"), "23505"),
         (format!("insert into people (name, mail) values ('{q}', 'at {q}')"), "23505"),

@@ -49,6 +49,7 @@ mod statements;
 mod table_locks;
 mod together;
 mod turns;
+mod two_phase;
 mod views;
 
 use std::cell::RefCell;

@@ -8,6 +8,8 @@ use std::{collections::BTreeMap, time::Duration};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Told {
     Committed(Timestamp),
+    /// It was prepared and then committed, at a timestamp that only its receipt tells.
+    CommittedLater,
     Cancelled,
     Failed,
     Unknown,
@@ -52,7 +54,8 @@ pub fn check(records: &[Record], receipts: &BTreeMap<u64, Timestamp>) -> Result<
 fn commit_ts(record: &Record, receipt: Option<Timestamp>) -> Result<Option<Timestamp>, String> {
     match (record.told, receipt) {
         (Told::Committed(at), _) if record.writes.is_empty() || receipt == Some(at) => Ok(Some(at)),
-        (Told::Committed(_), _) => {
+        (Told::CommittedLater, Some(at)) => Ok(Some(at)),
+        (Told::Committed(_) | Told::CommittedLater, _) => {
             Err(format!("an acknowledged commit is stored at {receipt:?}: {record:?}"))
         }
         (Told::Cancelled, Some(at)) => Err(format!("a cancelled transaction committed at {at}: {record:?}")),
@@ -72,7 +75,9 @@ fn check_reads(reader: &Record, at: Timestamp, versions: &Versions<'_>) -> Resul
         }
 
         let mut later = versions.range((row, at.next())..=(row, Timestamp::MAX)).map(|(_, writer)| writer);
-        if let Some(missed) = later.find(|w| matches!(w.told, Told::Committed(_)) && w.ended < reader.began) {
+        if let Some(missed) = later
+            .find(|w| matches!(w.told, Told::Committed(_) | Told::CommittedLater) && w.ended < reader.began)
+        {
             return Err(format!("a stale read of {row:?}: {reader:?} began after {missed:?}"));
         }
     }

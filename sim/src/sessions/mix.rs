@@ -57,10 +57,12 @@ pub enum Mix {
     Queue,
     /// Short updates of rows in different ranges, which commit in one round.
     Transfers,
+    /// Transactions read spans and rows, write elsewhere, and half of them are prepared.
+    Prepared,
 }
 
 impl Mix {
-    /// `Transfers` has seeds of its own.
+    /// `Transfers` and `Prepared` have seeds of their own.
     pub const IN_TURN: [Mix; 5] = [Mix::Everything, Mix::Conflicts, Mix::Churn, Mix::Cursors, Mix::Queue];
 
     /// The statements of one transaction.
@@ -77,6 +79,10 @@ impl Mix {
             Mix::Churn => some(&[Insert, Delete], 1),
             Mix::Cursors => some(&[Fetch, Fetch, Fetch, Fetch, Put, Put, Delete, Savepoint, RollbackTo], 9),
             Mix::Queue => some(&[Claim], 2),
+            Mix::Prepared => {
+                let between = some(&[Lock, Put, Savepoint, RollbackTo], 2);
+                [some(&[Get, GetTwins, Scan], 1), between, some(&[Put, Insert, Delete], 1)].concat()
+            }
             Mix::Transfers => {
                 [some(&[Get, Scan, Update, Update, Update, Update], 1), some(&[Update], 1)].concat()
             }
@@ -88,7 +94,7 @@ impl Mix {
         match self {
             Mix::Everything | Mix::Transfers => 10,
             Mix::Queue => 40,
-            Mix::Conflicts | Mix::Churn | Mix::Cursors => 0,
+            Mix::Conflicts | Mix::Churn | Mix::Cursors | Mix::Prepared => 0,
         }
     }
 

@@ -33,6 +33,7 @@ const THINK_MS_MAX: u64 = 25;
 const IDLE_MS_MAX: u64 = 8_000;
 /// When a cancellation or a death hits a commit at the latest.
 const COMMIT_MS_MAX: u64 = 40;
+const PREPARE_TIMEOUT_MS: u64 = 8_000;
 /// Three times the intents of the largest transaction.
 const COMMAND_BYTES_MAX: usize = 32 << 10;
 /// The locks of the dead expire after five seconds.
@@ -131,6 +132,13 @@ impl Sessions {
             tally.count("dead processes");
             client.die();
             Told::Unknown
+        } else if mix == Mix::Prepared && rng.random() {
+            session.txn.set_statement_timeout_ms(PREPARE_TIMEOUT_MS);
+            match crate::two_phase::end(client, &session.txn, rng, tally).await.map_err(Stop::Wrong)? {
+                false => Told::Failed,
+                true if session.effects.writes.is_empty() => Told::Committed(session.txn.read_ts()),
+                true => Told::CommittedLater,
+            }
         } else {
             self.end(mix, &session.txn, soon, rng).await?
         };
@@ -175,6 +183,7 @@ impl Sessions {
     fn record(&self, session: Session, number: u64, began: Duration, told: Told) {
         self.cluster.tally.count(match told {
             Told::Committed(_) => "commits",
+            Told::CommittedLater => "commits of prepared transactions",
             Told::Cancelled => "cancelled commits",
             Told::Failed => "failed commits",
             Told::Unknown => "commits of unknown fate",

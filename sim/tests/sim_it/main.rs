@@ -2,6 +2,7 @@
 
 mod isolation;
 mod regions;
+mod stored_locks;
 mod sessions;
 
 use sim::{
