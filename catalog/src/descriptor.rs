@@ -393,6 +393,8 @@ pub struct IndexColumn {
     /// The collation that the index names; 0: that of the column or expression.
     #[prost(uint32, tag = "430")]
     pub collation_id: u32,
+    #[prost(enumeration = "crate::exclusion::Comparison", tag = "410")]
+    pub comparison: i32,
     #[prost(message, optional, tag = "330")]
     pub expression: Option<crate::index::IndexExpression>,
 }
@@ -435,7 +437,7 @@ pub struct IndexDescriptor {
     /// It is the index of a deferrable primary key. The rows lie under hidden row ids, since two may have its key for a while.
     #[prost(bool, tag = "334")]
     pub stands_for_primary: bool,
-    /// It is the unique index of an EXCLUDE constraint, all of whose operators are `=`.
+    /// It is the index of an EXCLUDE constraint (`exclusion`).
     #[prost(bool, tag = "360")]
     pub is_exclusion: bool,
     /// The primary index to whose key its entries refer; 0: `TableDescriptor::primary`.
@@ -709,8 +711,7 @@ impl IndexDescriptor {
     pub fn key_columns(&self) -> impl Iterator<Item = IndexColumn> {
         let shard = IndexColumn { column_id: self.shard_column_id, ..Default::default() };
         let others = self
-            .columns
-            .iter()
+            .columns_by_comparison()
             .filter(|key| self.shard_column_id == 0 || key.column_id != self.shard_column_id);
         (self.shard_column_id != 0).then_some(shard).into_iter().chain(others.cloned())
     }
@@ -744,7 +745,9 @@ impl IndexDescriptor {
     pub fn is_unique_over_regions(&self) -> bool {
         self.partitions.len() > 1
             && !self.unique_by_region
-            && !self.columns.iter().any(|c| c.column_id == self.region_column_id)
+            && !self.columns.iter().any(|c| {
+                c.column_id == self.region_column_id && c.comparison() == crate::exclusion::Comparison::Equal
+            })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::descriptor::{IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::foreign_key::Timing;
+use datum::operator_class::{OperatorClass, gist};
 use datum::{SqlType, TypeId, inverted};
 
 /// The access method that CREATE INDEX named. All but GIN are stored and read as btrees.
@@ -12,10 +13,13 @@ pub enum Method {
     Hash = 1,
     Brin = 2,
     Gin = 3,
+    Gist = 410,
+    SpGist = 411,
 }
 
 impl Method {
-    pub const ALL: [Method; 4] = [Method::Btree, Method::Hash, Method::Gin, Method::Brin];
+    pub const ALL: [Method; 6] =
+        [Method::Btree, Method::Hash, Method::Gin, Method::Brin, Method::Gist, Method::SpGist];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -23,6 +27,17 @@ impl Method {
             Method::Hash => "hash",
             Method::Brin => "brin",
             Method::Gin => "gin",
+            Method::Gist => "gist",
+            Method::SpGist => "spgist",
+        }
+    }
+
+    /// The operator classes of GiST or SP-GiST; none of another method.
+    pub fn tree_classes(self) -> &'static [OperatorClass] {
+        match self {
+            Method::Gist => gist::GIST_CLASSES,
+            Method::SpGist => gist::SPGIST_CLASSES,
+            Method::Btree | Method::Hash | Method::Brin | Method::Gin => &[],
         }
     }
 
@@ -33,6 +48,8 @@ impl Method {
             Method::Hash => 405,
             Method::Brin => 3580,
             Method::Gin => 2742,
+            Method::Gist => 783,
+            Method::SpGist => 4000,
         }
     }
 }
@@ -68,6 +85,15 @@ impl IndexColumn {
             Some(expression) => TypeId(expression.type_oid).plain(),
             None => table.column(self.column_id).map_or(TypeId::UNKNOWN.plain(), |column| column.sql_type()),
         }
+    }
+
+    /// Its class as a key of a GiST or SP-GiST index.
+    pub fn tree_class(&self, table: &TableDescriptor, method: Method) -> Option<&'static OperatorClass> {
+        let ty = self.declared().sql_type(table).id;
+        method.tree_classes().iter().find(|class| match self.operator_class {
+            0 => class.is_default && class.is_native_to(ty),
+            named => class.oid == named,
+        })
     }
 
     /// Its class as a key of an inverted index.

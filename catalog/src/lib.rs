@@ -13,6 +13,7 @@ pub mod extension;
 pub mod scaffold;
 pub mod rewrite;
 pub mod index;
+pub mod exclusion;
 mod range_types;
 pub mod group;
 mod legacy;

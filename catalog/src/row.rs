@@ -138,14 +138,16 @@ impl IndexCodec {
             })
         };
         let columns_of = |index: &IndexDescriptor, columns: Vec<crate::IndexColumn>| {
-            let mut computed = table.columns.len();
+            let computed = table.columns.len();
             if index.is_inverted() {
                 let (position, ty) = (computed, TypeId::BYTEA);
                 return Ok(vec![KeyColumn { position, ty, descending: false, nulls_reversed: false }]);
             }
             let key_column = |c: crate::IndexColumn| {
-                let position = if c.expression.is_some() { computed } else { position(c.column_id)? };
-                computed += usize::from(c.expression.is_some());
+                let earlier =
+                    index.columns.iter().filter(|key| key.expression.is_some()).position(|key| *key == c);
+                let position =
+                    earlier.map_or_else(|| position(c.column_id), |earlier| Ok(computed + earlier))?;
                 let (descending, nulls_reversed) = (c.descending, c.nulls_reversed);
                 Ok(KeyColumn { position, ty: c.sql_type(table).id, descending, nulls_reversed })
             };

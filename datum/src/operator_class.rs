@@ -3,6 +3,8 @@
 //! Text compares by bytes, so the pattern classes order keys as the default ones do. An index remembers its class only to
 //! show it, and for a dump that goes to a PostgreSQL with another collation.
 
+pub mod gist;
+
 use crate::TypeId as T;
 
 /// One row of `pg_opclass`.
@@ -114,11 +116,17 @@ impl OperatorClass {
     }
 
     pub fn by_oid(oid: u32) -> Option<&'static OperatorClass> {
-        CLASSES.iter().chain(INVERTED_CLASSES).find(|class| class.oid == oid)
+        let all = [CLASSES, INVERTED_CLASSES, gist::GIST_CLASSES, gist::SPGIST_CLASSES];
+        all.into_iter().flatten().find(|class| class.oid == oid)
     }
 
     pub fn default_for(ty: T) -> Option<&'static OperatorClass> {
         CLASSES.iter().find(|class| class.is_default && class.is_native_to(ty))
+    }
+
+    /// Of a class of btree.
+    pub fn family_name(&self) -> &'static str {
+        FAMILIES.iter().find(|(oid, _)| *oid == self.family).map_or(self.name, |(_, name)| name)
     }
 
     /// Whether it compares values as their own type does.

@@ -48,6 +48,12 @@ impl Transaction {
         self.with_view(sequence, Owner::Nobody)
     }
 
+    /// A handle of the same statement whose reads see all that was written until now. Other handles go on seeing what they did.
+    pub fn with_own_writes(&self) -> Transaction {
+        let sequence = self.inner.state.lock().sequences.last();
+        self.with_view(sequence, self.view.owner)
+    }
+
     /// The handle with which the current statement begins to read a cursor: a restart of this statement forgets its reads, that
     /// of a later one does not. `declared` comes from `cursor`; a cursor that is older than this transaction sees none of its writes.
     pub fn open_cursor(&self, declared: Option<&Transaction>) -> Transaction {

@@ -44,6 +44,7 @@ mod extensions;
 mod keywords;
 mod foreign_keys;
 mod functions;
+mod gist;
 mod information_schema;
 mod locality;
 mod names;
@@ -225,8 +226,14 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_am" => types::pg_am(rows),
         "pg_range" => range_types::pg_range(rows),
         "pg_collation" => collations::pg_collation(rows, catalog),
-        "pg_opclass" => types::pg_opclass(rows),
-        "pg_opfamily" => types::pg_opfamily(rows),
+        "pg_opclass" => {
+            types::pg_opclass(rows);
+            gist::pg_opclass(rows, catalog);
+        }
+        "pg_opfamily" => {
+            types::pg_opfamily(rows);
+            gist::pg_opfamily(rows, catalog);
+        }
         "pg_language" => types::pg_language(rows),
         _ => {}
     }

@@ -117,13 +117,16 @@ pub fn key_constraint(
         Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
     };
     if index.is_exclusion {
-        let (method, keys) =
-            (index.method().name(), key_columns(catalog, table, index, style).join(" WITH =, "));
+        let with = |(text, key): (String, &catalog::IndexColumn)| {
+            format!("{text} WITH {}", key.comparison().operator())
+        };
+        let keys: Vec<String> =
+            key_columns(catalog, table, index, style).into_iter().zip(&index.columns).map(with).collect();
+        let (method, keys) = (index.method().name(), keys.join(", "));
         let predicate = index.predicate.as_ref().map_or_else(String::new, |stored| {
             format!(" WHERE ({})", catalog.qualify_functions(&shown(catalog, table, stored, style)))
         });
-        let text =
-            format!("EXCLUDE USING {method} ({keys} WITH =){}{predicate}{timing}", include(table, index));
+        let text = format!("EXCLUDE USING {method} ({keys}){}{predicate}{timing}", include(table, index));
         return catalog.name_types(&text).into_owned();
     }
 

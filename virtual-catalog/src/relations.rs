@@ -239,6 +239,9 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             let [indexprs, indpred] = index_expressions(catalog, t, index, Style::Plain);
             let class = |(c, ty): (&catalog::IndexColumn, T)| match c.operator_class {
                 0 if index.is_inverted() => inverted::Class::listed(ty, 0).map_or(0, |class| class.oid),
+                0 if !index.method().tree_classes().is_empty() => {
+                    c.tree_class(t, index.method()).map_or(0, |class| class.oid)
+                }
                 0 => OperatorClass::default_for(ty).map_or(0, |class| class.oid),
                 named => named,
             };
@@ -288,6 +291,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
                 conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true,
                 connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
+                conexclop: super::gist::exclusion_operators(t, index),
             });
         }
         for check in &t.checks {

@@ -238,7 +238,7 @@ pub fn pg_aggregate(rows: &mut Rows<'_>) {
 }
 pub fn pg_am(rows: &mut Rows<'_>) {
     row!(rows, { oid: 2u32, amname: "heap", amhandler: 3u32, amtype: b't' });
-    for (method, handler) in Method::ALL.into_iter().zip([330u32, 331, 333, 335]) {
+    for (method, handler) in Method::ALL.into_iter().zip([330u32, 331, 333, 335, 332, 334]) {
         row!(rows, { oid: method.oid(), amname: method.name(), amhandler: handler, amtype: b'i' });
     }
 }

@@ -42,6 +42,7 @@ const fn extension(
 }
 
 pub static EXTENSIONS: &[Extension] = &[
+    extension("btree_gist", "1.7", Home::AnySchema, "the types of btree as keys of GiST indexes"),
     extension(citext::NAME, "1.6", Home::AnySchema, "text that compares without regard to case"),
     extension("citus", "12.1", Home::Nowhere, "distributed and reference tables, which need no extension"),
     extension(

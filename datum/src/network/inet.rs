@@ -110,7 +110,7 @@ impl Inet {
     }
 
     /// Whether the network of `other` is this one's or a part of it.
-    pub(crate) fn contains(self, other: Inet) -> bool {
+    pub fn contains(self, other: Inet) -> bool {
         self.width() == other.width()
             && self.mask_len <= other.mask_len
             && (self.bits() ^ other.bits()) & !self.host_bits() == 0

@@ -11,8 +11,9 @@ use tokio_postgres::{Client, SimpleQueryMessage};
 const CASES: &str = include_str!("../isolation.txt");
 const TABLES: &str = "create table t (id int primary key, v int); create table p (id int primary key, v int);
     create table c (id int primary key, p int references p on delete cascade); create index on c (p);
+    create table slots (id int primary key, at int4range, exclude using gist (at with &&));
     create table loose (id int primary key, p int references p)";
-const ROWS: &str = "delete from t; delete from loose; delete from p;
+const ROWS: &str = "delete from t; delete from slots; delete from loose; delete from p;
     insert into t values (1, 10), (2, 20); insert into p values (1, 0), (2, 0)";
 const SHOW: &str = "show transaction_isolation";
 

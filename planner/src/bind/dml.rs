@@ -372,7 +372,7 @@ impl Binder<'_> {
     ) -> Result<OnConflict> {
         let table = &into.with_defaults;
         let descriptor = &table.descriptor;
-        let unique = || descriptor.all_indexes().filter(|i| i.unique && i.is_public());
+        let unique = || descriptor.all_indexes().filter(|i| i.keeps_rows_apart() && i.is_public());
         let mut arbiters = Vec::new();
         match &c.target {
             ConflictTarget::None => {

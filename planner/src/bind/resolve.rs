@@ -664,3 +664,10 @@ impl Binder<'_> {
         Ok((operator, signature.args[0]))
     }
 }
+
+/// The operator of a name that takes two values of one type, as an exclusion constraint needs it.
+pub fn operator_of_type(name: &str, ty: TypeId) -> Option<&'static Operator> {
+    let infix: Vec<_> = datum::operators::by_name(name).iter().filter_map(|o| Some((*o, o.left?))).collect();
+    let types: Vec<Vec<TypeId>> = infix.iter().map(|(operator, left)| vec![*left, operator.right]).collect();
+    select_candidate(&types, &[ty, ty]).ok().map(|at| infix[at].0)
+}

@@ -433,7 +433,7 @@ pub enum TableConstraint {
         nulls_not_distinct: bool,
         timing: Timing,
     },
-    /// EXCLUDE, with `=` for every key. The index names no table.
+    /// EXCLUDE. The index names no table.
     Exclude {
         index: Box<CreateIndex>,
         timing: Timing,
@@ -629,6 +629,8 @@ pub struct IndexColumnDef {
     pub key: IndexKey,
     pub collate: Collate,
     pub operator_class: Option<&'static OperatorClass>,
+    /// Of a key of EXCLUDE.
+    pub operator: Option<super::ast::OperatorName>,
     pub descending: bool,
     pub nulls_first: bool,
 }

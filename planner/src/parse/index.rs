@@ -22,9 +22,7 @@ impl Parser<'_> {
         }
         let (at, name) = (self.at(), self.name()?);
         Method::ALL.into_iter().find(|method| method.name() == name).ok_or_else(|| match name.as_str() {
-            "gist" | "spgist" | "rtree" => {
-                PlanError::not_supported(format!("access method \"{name}\"")).at(at)
-            }
+            "rtree" => PlanError::not_supported(format!("access method \"{name}\"")).at(at),
             _ => PlanError::new(PlanErrorKind::UndefinedObject(format!(
                 "access method \"{name}\" does not exist"
             ))),
@@ -49,7 +47,7 @@ impl Parser<'_> {
                 return Err(method_lacks(method, "NULLS FIRST/LAST options"));
             }
         }
-        Ok(IndexColumnDef { key, collate, operator_class, descending, nulls_first })
+        Ok(IndexColumnDef { key, collate, operator_class, operator: None, descending, nulls_first })
     }
 
     fn index_key(&mut self) -> Result<(IndexKey, Collate)> {
@@ -84,6 +82,9 @@ impl Parser<'_> {
         let class = match method {
             Method::Btree | Method::Hash => OperatorClass::by_name(&name.name),
             Method::Gin => INVERTED_CLASSES.iter().find(|class| class.name == name.name),
+            Method::Gist | Method::SpGist => {
+                method.tree_classes().iter().find(|class| class.name == name.name)
+            }
             Method::Brin if name.name.ends_with("_bloom_ops") || name.name.ends_with("_minmax_multi_ops") => {
                 return Err(PlanError::not_supported(format!("operator class \"{name}\"")).at(name.at));
             }
@@ -93,7 +94,7 @@ impl Parser<'_> {
                 .and_then(|ty| OperatorClass::by_name(&format!("{ty}_ops"))),
         };
         let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
-        class.filter(|_| is_built_in).map(Some).ok_or_else(|| {
+        class.filter(|class| is_built_in || class.is_of_btree_gist()).map(Some).ok_or_else(|| {
             let text =
                 format!("operator class \"{name}\" does not exist for access method \"{}\"", method.name());
             PlanError::new(PlanErrorKind::UndefinedObject(text))
@@ -118,17 +119,17 @@ impl Parser<'_> {
     pub(super) fn exclusion(&mut self, name: Option<String>) -> Result<CreateIndex> {
         let table = ObjectName { database: None, schema: None, name: String::new(), at: self.at() };
         let method = self.access_method()?;
-        if !matches!(method, Method::Btree | Method::Hash) {
+        if matches!(method, Method::Gin | Method::Brin) {
             return Err(method_lacks(method, "exclusion constraints"));
         }
 
         let columns = self.paren_list(|p| {
             let column = p.index_column(method)?;
             p.expect("with")?;
-            if !p.eat_op("=") {
-                return Err(PlanError::not_supported("EXCLUDE with another operator than =").at(p.at()));
+            if p.eat("pg_catalog") {
+                p.expect_punct('.')?;
             }
-            Ok(column)
+            Ok(IndexColumnDef { operator: Some(p.any_operator()?), ..column })
         })?;
         let include = self.included_columns()?;
         self.storage_parameters()?;

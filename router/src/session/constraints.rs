@@ -9,6 +9,7 @@ use planner::parse::ddl::{AlterTable, ConstraintMode, Ddl, ObjectName};
 use planner::{CatalogView, Relation, TableRef};
 use std::sync::Arc;
 use tables::SessionCatalog;
+use tables::compiled::exclusion::Commit;
 use tables::compiled::foreign_key::{self, Changes, Links, Scope};
 use tables::compiled::table::TableCodec;
 use tables::compiled::unsettled::EntryList;
@@ -67,13 +68,14 @@ impl Session {
         ended.map_err(|error| self.name_conflict(error))
     }
 
-    /// Checks the deferrable unique constraints of a statement, or leaves them to the transaction.
+    /// Checks the deferrable unique and the exclusion constraints of a statement, or leaves them to the transaction.
     async fn settle(&mut self, lists: Vec<EntryList>, mode: Mode) -> SqlResult<()> {
         let (txn, ctx) = (self.transaction().for_checks(), self.eval_context());
         if mode.autocommit {
             self.txn.deferred.set_all(ConstraintMode::Immediate);
         }
-        self.txn.deferred.take_entries(lists, &txn, &ctx).await
+        let commit = if mode.autocommit { Commit::Next } else { Commit::Later };
+        self.txn.deferred.take_entries(lists, &txn, &ctx, commit).await
     }
 
     async fn commit_with_references(&mut self, scope: &Scope, changes: Changes) -> SqlResult<()> {

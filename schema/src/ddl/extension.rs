@@ -275,8 +275,9 @@ fn kept_call(table: &TableDescriptor, extension: &str) -> Option<String> {
         .columns
         .iter()
         .find(|column| !column.is_leaving() && column.generated_sql.as_ref().is_some_and(calls));
-    let index =
-        table.all_indexes().find(|index| index.is_named() && index.expressions().any(|e| calls(&e.sql)));
+    let index = table.all_indexes().filter(|index| index.is_named()).find(|index| {
+        index.expressions().any(|e| calls(&e.sql)) || super::gist::needs_extension(table, index, extension)
+    });
     let column = column.map(|column| format!("column {} of table {}", column.name, table.name));
     column.or_else(|| index.map(|index| format!("index {}", index.name)))
 }

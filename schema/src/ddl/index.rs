@@ -3,6 +3,7 @@
 use super::{distribution, in_steps, index_keys, key_layout, locality, references};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
+use catalog::exclusion::Comparison;
 use catalog::foreign_key::Timing;
 use catalog::index::Method;
 use catalog::rights::Dependents;
@@ -246,13 +247,14 @@ pub async fn exclusion(
     let columns = index_keys::names(table, &mut key, &written.include).join("_");
     let name = constraint_name(edit, table, written.name.as_deref(), &columns, "excl")?;
 
+    let unique = key.iter().all(|key| key.comparison() == Comparison::Equal);
     let mut index = IndexDescriptor {
         constraint: true,
         is_exclusion: true,
         predicate: predicate.map(Box::new),
         method: written.method as i32,
         timing: timing as i32,
-        ..new_index(edit, table, name, true, key, stored).await?
+        ..new_index(edit, table, name, unique, key, stored).await?
     };
     index_keys::collate(edit, table, &mut index)?;
     Ok(index)

@@ -1,6 +1,6 @@
 //! The keys and the predicate of an index: what each access method takes, and what a new type of a column does to them.
 
-use super::operator_class;
+use super::{gist, operator_class};
 use crate::editor::Editor;
 use catalog::foreign_key::Timing;
 use catalog::index::{IndexExpression, Method};
@@ -46,6 +46,10 @@ pub fn of_statement(
         let named = operator_class::stored(column.operator_class, ty, version)?;
         key.operator_class = Some(named).filter(|oid| !is_default(oid)).unwrap_or(0);
         check_type(table, &key, create.method)?;
+        gist::settle_class(edit, table, &mut key, create.method)?;
+        if let Some(operator) = &column.operator {
+            key.comparison = gist::comparison(table, &key, create.method, operator)? as i32;
+        }
         keys.push(key);
     }
     Ok((keys, predicate))
@@ -53,7 +57,7 @@ pub fn of_statement(
 
 /// A unique index orders its keys by their bytes unless it names a collation: that is enough for equality, and cheaper.
 pub fn serves(index: &IndexDescriptor) -> Serves {
-    let wants_order = !index.unique || index.columns.iter().any(|key| key.collation_id != 0);
+    let wants_order = !index.keeps_rows_apart() || index.columns.iter().any(|key| key.collation_id != 0);
     if wants_order && index.method() != Method::Hash && index.buckets.is_none() && index.together.is_none() {
         Serves::Order
     } else {
@@ -109,8 +113,8 @@ fn check_method(create: &CreateIndex) -> SqlResult<()> {
     let lacking = match create.method {
         Method::Btree => return Ok(()),
         _ if create.unique => "unique indexes",
-        _ if !create.include.is_empty() => "included columns",
-        Method::Hash if create.columns.len() > 1 => "multicolumn indexes",
+        Method::Hash | Method::Gin | Method::Brin if !create.include.is_empty() => "included columns",
+        Method::Hash | Method::SpGist if create.columns.len() > 1 => "multicolumn indexes",
         _ => return Ok(()),
     };
     Err(SqlError::unsupported(format!(
@@ -134,9 +138,10 @@ pub fn check_type(table: &TableDescriptor, key: &IndexColumn, method: Method) ->
         Method::Btree | Method::Hash => true,
         Method::Brin => !matches!(ty.category(), 'A' | 'B' | 'E') && ty != TypeId::JSONB,
         Method::Gin => key.inverted_class(table).is_some(),
+        Method::Gist | Method::SpGist => key.tree_class(table, method).is_some(),
     };
     if has_order && has_class {
-        return Ok(());
+        return gist::check_comparison(table, key, method);
     }
     let text =
         format!("data type {ty} has no default operator class for access method \"{}\"", method.name());

@@ -152,9 +152,26 @@ pub fn settle_uniqueness(
     index: &mut IndexDescriptor,
 ) -> SqlResult<()> {
     index.unique_by_region = false;
-    if !index.unique || locality.kind != LocalityKind::ByRow as i32 || !index.is_unique_over_regions() {
+    if !index.keeps_rows_apart()
+        || locality.kind != LocalityKind::ByRow as i32
+        || !index.is_unique_over_regions()
+    {
         return Ok(());
     }
+    let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
+    if index.is_searched() && !index.is_leaving() {
+        let text = format!(
+            "exclusion constraint \"{}\" of REGIONAL BY ROW table \"{table}\" would need a look into other regions, which PLACEMENT RESTRICTED forbids",
+            index.name
+        );
+        let refusal = SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text);
+        return if database.restricted {
+            Err(refusal.with_hint(format!("Add \"{region}\" WITH = to it.")))
+        } else {
+            Ok(())
+        };
+    }
+
     let in_key = |c: &&ColumnDescriptor| index.columns.iter().any(|k| k.column_id == c.id);
     // Row ids are never given by hand, and an index that leaves promises nothing.
     let by_row_id = index.over_row_ids || index.is_leaving();
@@ -163,7 +180,6 @@ pub fn settle_uniqueness(
         index.unique_by_region = by_row_id || database.restricted;
         return Ok(());
     }
-    let region = columns.iter().find(|c| c.id == locality.column_id).map_or(REGION_COLUMN, |c| &c.name);
     let expressions = index.columns.iter().filter_map(|key| key.expression.as_ref()).map(|e| e.name.as_str());
     let names: Vec<&str> =
         columns.iter().filter(in_key).map(|c| c.name.as_str()).chain(expressions).collect();

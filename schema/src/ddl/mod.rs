@@ -11,6 +11,7 @@ mod foreign_key;
 mod foreign_key_regions;
 mod schema;
 mod operator_class;
+mod gist;
 mod like;
 mod index_keys;
 mod table;

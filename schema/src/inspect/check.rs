@@ -10,10 +10,14 @@ use kv::{Key, key::INDEX_PREFIX_LEN, request::ColumnIds};
 use planner::CatalogView;
 use std::collections::BTreeSet;
 use tables::compiled::entries::{Entries, PageOptions};
+use tables::compiled::exclusion::count_conflicts;
 use tables::compiled::rewrite::settings;
 use tables::compiled::span::Target;
+use tables::compiled::table::IndexEntry;
 use tables::{SqlResult, SqlState};
 use txn::{Transaction, TxnOptions};
+
+const NOT_COMPARED: &str = "regions not compared: the keys may not leave them";
 
 /// Checks what is committed now, and gives a row for each index and constraint. The caller has asked for the rights.
 ///
@@ -63,13 +67,24 @@ async fn check_table(inspector: &Inspector<'_>, subject: &Subject, check: &Check
         subject.catalog.database_by_id(table.database_id).is_none_or(|database| database.restricted);
 
     for (index, finding) in indexes.into_iter().zip(&mut findings) {
-        if !index.unique || index.over_row_ids || !index.is_unique_over_regions() {
+        if !index.keeps_rows_apart() || index.over_row_ids || !index.is_unique_over_regions() {
+            continue;
+        }
+        if index.is_searched() {
+            let entry = IndexEntry::new(&subject.table, index)?;
+            match Box::pin(count_conflicts(&client, &subject.table, &entry, None)).await {
+                Ok(conflicts) => finding.violating = conflicts,
+                Err(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE => {
+                    finding.gap = Some(NOT_COMPARED.to_owned())
+                }
+                Err(error) => return Err(error),
+            }
             continue;
         }
         let codec = IndexCodec::new(subject.table.id, table, index)?;
         match if is_restricted { None } else { repeated_keys(&client, &codec).await? } {
             Some(repeated) => finding.duplicate += repeated,
-            None => finding.gap = Some("regions not compared: the keys may not leave them".to_owned()),
+            None => finding.gap = Some(NOT_COMPARED.to_owned()),
         }
     }
     Ok(findings)

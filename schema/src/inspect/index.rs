@@ -10,6 +10,7 @@ use datum::Datum;
 use kv::{Bytes, DomicileId, Key};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use tables::SqlResult;
+use tables::compiled::exclusion::count_conflicts;
 use tables::compiled::table::IndexEntry;
 
 /// Stands for a set of entries, whatever their order.
@@ -37,7 +38,12 @@ pub struct IndexCheck<'s> {
 
 impl<'s> IndexCheck<'s> {
     pub fn new(subject: &'s Subject, index: &IndexDescriptor) -> SqlResult<IndexCheck<'s>> {
-        let finding = Finding::new(&index.name, if index.unique { "unique index" } else { "index" });
+        let kind = match index.unique {
+            true => "unique index",
+            false if index.is_searched() => "exclusion",
+            false => "index",
+        };
+        let finding = Finding::new(&index.name, kind);
         Ok(IndexCheck {
             subject,
             index: IndexEntry::new(&subject.table, index)?,
@@ -61,6 +67,11 @@ impl<'s> IndexCheck<'s> {
     /// Call it when all rows are noted.
     pub async fn finish(mut self, domicile: DomicileId) -> SqlResult<Finding> {
         let subject = self.subject;
+        if self.index.is_searched {
+            let conflicts = count_conflicts(&subject.reader, &subject.table, &self.index, Some(domicile));
+            self.finding.violating = Box::pin(conflicts).await?;
+        }
+
         let (mut stored, mut pages) = (Digest::default(), subject.pages(&self.index.codec, domicile));
         while let Some(page) = pages.read().await? {
             page.iter().for_each(|entry| stored.add(&entry.key, &entry.value));

@@ -1,5 +1,6 @@
 //! Checks stored rows against new constraints, and writes their entries into new indexes within a transaction.
 
+use super::exclusion::Checker;
 use super::stored::{bound_insert, contains_nulls, violated_by_some_row};
 use super::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
@@ -64,15 +65,17 @@ impl Fitting {
     /// Checks rows, and writes their entries.
     ///
     /// # Errors
-    /// As `check`; 23505.
+    /// As `check`; 23505, 23P01.
     pub async fn write(&self, txn: &Transaction, rows: &[Row]) -> SqlResult<()> {
         let named = |error| self.name_duplicate(error);
+        let mut searched = vec![Vec::new(); self.codec.indexes.len()];
         for stored in rows {
             let row = self.check(stored)?;
             for &tag in &self.indexes {
                 let index = &self.codec.indexes[tag];
                 for (key, value) in index.entries(&row)? {
                     if !index.unique {
+                        searched[tag].extend(index.is_searched.then(|| key.clone()));
                         txn.put(key, value).await.map_err(named)?;
                         continue;
                     }
@@ -83,7 +86,14 @@ impl Fitting {
                 }
             }
         }
-        txn.end_statement().await.map_err(named)
+        txn.end_statement().await.map_err(named)?;
+
+        for (index, keys) in self.codec.indexes.iter().zip(searched) {
+            if index.is_searched {
+                Box::pin(Checker::new(&self.codec.table, index, txn)?.check_stored(&keys, &self.ctx)).await?;
+            }
+        }
+        Ok(())
     }
 
     fn name_duplicate(&self, error: TxnError) -> SqlError {

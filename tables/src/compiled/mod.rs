@@ -8,6 +8,7 @@ pub mod changed_rows;
 pub mod confined;
 pub mod entries;
 pub mod eval;
+pub mod exclusion;
 pub mod foreign_key;
 pub mod generate;
 pub mod row_entries;

@@ -3,6 +3,7 @@
 
 use super::changed_rows::ChangedRows;
 use super::eval::{Env, eval, passes};
+use super::exclusion::Checker;
 use super::foreign_key::Changes;
 use super::generate::compute;
 use super::row_ids::RowIds;
@@ -74,6 +75,8 @@ enum Kind {
 struct Conflict {
     /// Numbers of the indexes whose conflicts count.
     arbiters: Vec<usize>,
+    /// The same of searched exclusion constraints.
+    searched: Vec<usize>,
     action: ConflictAction,
 }
 
@@ -130,7 +133,13 @@ impl Write {
                 let unique = i.unique && i.state != ElementState::DeleteOnly && !is_scaffold;
                 (unique && (c.arbiters.is_empty() || c.arbiters.contains(&i.id))).then_some(at)
             };
+            let is_searched = |at: &usize| {
+                let index = &codec.indexes[*at];
+                let is_public = codec.descriptor().index(index.id).is_some_and(|index| index.is_public());
+                index.is_searched && is_public && (c.arbiters.is_empty() || c.arbiters.contains(&index.id))
+            };
             Conflict {
+                searched: (0..codec.indexes.len()).filter(is_searched).collect(),
                 arbiters: codec.indexes.iter().enumerate().filter_map(counts).collect(),
                 action: c.action.clone(),
             }
@@ -390,6 +399,11 @@ impl Write {
                 give(returning, &new, cx, returned)?;
                 continue;
             }
+            if !conflict.searched.is_empty()
+                && Box::pin(self.is_excluded(cx, conflict, full, progress)).await?
+            {
+                continue;
+            }
             self.check_views(cx, &batch[n], full)?;
             self.codec
                 .insert_deferring(&cx.txn, full, &settled, Some(&mut progress.changes.unsettled))
@@ -401,6 +415,25 @@ impl Write {
             give(returning, &self.gather(full), cx, returned)?;
         }
         rekeyed.lock(&cx.txn).await
+    }
+
+    /// Whether a searched exclusion constraint among the arbiters forbids a new row.
+    async fn is_excluded(
+        &self,
+        cx: &WriteContext,
+        conflict: &Conflict,
+        row: &[Datum],
+        progress: &mut Progress,
+    ) -> SqlResult<bool> {
+        for at in &conflict.searched {
+            let (table, index) = (&self.codec.table, &self.codec.indexes[*at]);
+            let Some(key) = index.key(row)? else { continue };
+            progress.changes.unsettled.note_arbiter(table, index)?;
+            if Checker::new(table, index, &cx.txn)?.is_taken(&key).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn arbiter_keys(

@@ -23,6 +23,10 @@ pub struct IndexEntry {
     pub name: String,
     pub unique: bool,
     is_exclusion: bool,
+    /// Writers must search it for rows that conflict with theirs (`exclusion`). While another index replaces it, only one of them is.
+    pub is_searched: bool,
+    /// Its constraint is DEFERRABLE.
+    pub(super) may_defer: bool,
     pub state: ElementState,
     pub codec: IndexCodec,
     /// It is the primary index, or the one that replaces it or was replaced: its entries hold whole rows.
@@ -51,6 +55,8 @@ impl IndexEntry {
             name: index.name.clone(),
             unique: index.unique,
             is_exclusion: index.is_exclusion,
+            is_searched: index.is_searched() && index.is_named() && index.replaces == 0,
+            may_defer: index.is_deferrable(),
             state: index.element_state(),
             codec: IndexCodec::new(table.id, d, index)?,
             holds_rows,
@@ -63,7 +69,7 @@ impl IndexEntry {
                 && index.is_named()
                 && !d.is_kept_apart(index),
             is_total: index.is_total(),
-            is_deferrable: index.is_deferrable(),
+            is_deferrable: index.unique && index.is_deferrable(),
             computation: Computation::of(table, index),
         })
     }
@@ -356,7 +362,7 @@ impl TableCodec {
 }
 
 /// Notes where the row lives whose values an error shows.
-fn of_row(mut error: SqlError, key: &Key) -> SqlError {
+pub(super) fn of_row(mut error: SqlError, key: &Key) -> SqlError {
     error.0.domicile = kv::key::domicile_of(key).unwrap_or(DomicileId(0));
     error
 }

@@ -5,10 +5,14 @@
 //! key, by the same conditional write as in any unique index.
 //!
 //! Invariant: a transaction settles all its entries before it commits. So jobs and other transactions see an ordinary unique index.
+//!
+//! The new entries of a searched exclusion constraint wait in the same lists, at their own keys, for the checks of `exclusion`.
 
+use super::exclusion::{Checker, Commit};
 use super::table::{IndexEntry, TableCodec};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::IndexDescriptor;
+use catalog::foreign_key::Timing;
 use datum::{Datum, EvalContext};
 use kv::{Key, Span};
 use planner::TableRef;
@@ -33,6 +37,8 @@ pub struct EntryList {
     /// Distinct keys, each with the length of its unique key. The entry may have gone since, and a key may come twice.
     keys: Vec<(Key, usize)>,
     bytes: usize,
+    /// All are of rows that ON CONFLICT DO NOTHING has let in, so a conflict is not the statement's fault.
+    would_yield: bool,
 }
 
 impl Unsettled {
@@ -48,6 +54,7 @@ impl Unsettled {
                 Some(list) => {
                     list.keys.extend(later.keys);
                     list.bytes += later.bytes;
+                    list.would_yield &= later.would_yield;
                     (list.table, list.index) = (later.table, later.index);
                 }
                 None => self.lists.push(later),
@@ -69,25 +76,53 @@ impl Unsettled {
             return Ok(None);
         };
 
-        let bytes = size_of::<(Key, usize)>() + distinct.len();
+        self.push(table, descriptor, distinct.clone(), key.len())?;
+        Ok(Some(distinct))
+    }
+
+    /// Notes a new entry of a searched exclusion constraint.
+    pub(super) fn note_searched(
+        &mut self,
+        table: &TableRef,
+        index: &IndexEntry,
+        key: &[u8],
+    ) -> SqlResult<()> {
+        self.push(table, written_index(table, index)?, Key::copy_from_slice(key), key.len())
+    }
+
+    /// Notes that ON CONFLICT DO NOTHING searches an exclusion constraint before it writes.
+    pub(super) fn note_arbiter(&mut self, table: &TableRef, index: &IndexEntry) -> SqlResult<()> {
+        self.list_of(table, written_index(table, index)?).would_yield = true;
+        Ok(())
+    }
+
+    fn push(&mut self, table: &TableRef, index: &IndexDescriptor, key: Key, length: usize) -> SqlResult<()> {
+        let bytes = size_of::<(Key, usize)>() + key.len();
         self.bytes += bytes;
         check_bytes(self.bytes, &index.name)?;
 
-        let noted = (distinct.clone(), key.len());
-        match self.lists.iter_mut().find(|list| list.is_of(table, index.id)) {
-            Some(list) => {
-                list.keys.push(noted);
-                list.bytes += bytes;
-            }
-            None => self.lists.push(EntryList {
-                table: table.clone(),
-                index: descriptor.clone(),
-                keys: vec![noted],
-                bytes,
-            }),
-        }
-        Ok(Some(distinct))
+        let list = self.list_of(table, index);
+        list.keys.push((key, length));
+        list.bytes += bytes;
+        Ok(())
     }
+
+    fn list_of(&mut self, table: &TableRef, index: &IndexDescriptor) -> &mut EntryList {
+        let at = self.lists.iter().position(|list| list.is_of(table, index.id)).unwrap_or_else(|| {
+            let (table, mut index) = (table.clone(), index.clone());
+            if !table.descriptor.index(index.id).is_some_and(IndexDescriptor::is_public) {
+                index.set_timing(Timing::NotDeferrable);
+            }
+            self.lists.push(EntryList { table, index, keys: Vec::new(), bytes: 0, would_yield: false });
+            self.lists.len() - 1
+        });
+        &mut self.lists[at]
+    }
+}
+
+fn written_index<'t>(table: &'t TableRef, index: &IndexEntry) -> SqlResult<&'t IndexDescriptor> {
+    let found = table.descriptor.written_indexes().find(|written| written.id == index.id);
+    found.ok_or_else(|| SqlError::internal(format!("index \"{}\" is gone", index.name)))
 }
 
 fn check_bytes(bytes: usize, constraint: &str) -> SqlResult<()> {
@@ -188,8 +223,12 @@ impl EntryList {
     }
 
     /// # Errors
-    /// 23505; as reads and writes of the transaction.
-    pub async fn settle(mut self, txn: &Transaction, ctx: &EvalContext) -> SqlResult<()> {
+    /// 23505, 23P01; as reads and writes of the transaction.
+    pub async fn settle(mut self, txn: &Transaction, ctx: &EvalContext, commit: Commit) -> SqlResult<()> {
+        if self.index.is_searched() {
+            return Box::pin(self.search(txn, ctx, commit)).await;
+        }
+
         // An entry that is moved twice would conflict with itself.
         self.keys.sort_unstable();
         self.keys.dedup();
@@ -207,6 +246,26 @@ impl EntryList {
         })?;
         txn.see_own_writes();
         Ok(())
+    }
+
+    /// Checks the entries of a searched exclusion constraint in the middle of a statement.
+    pub(super) async fn search_now(self, txn: &Transaction) -> SqlResult<()> {
+        let keys: Vec<Key> = self.keys.into_iter().map(|(key, _)| key).collect();
+        let index = IndexEntry::new(&self.table, &self.index)?;
+        Checker::new(&self.table, &index, txn)?.check_now(&keys).await
+    }
+
+    async fn search(self, txn: &Transaction, ctx: &EvalContext, commit: Commit) -> SqlResult<()> {
+        let keys: Vec<Key> = self.keys.into_iter().map(|(key, _)| key).collect();
+        let index = IndexEntry::new(&self.table, &self.index)?;
+        let checker = Checker::new(&self.table, &index, txn)?;
+        match checker.settle(&keys, commit).await? {
+            None => Ok(()),
+            Some((_, rival)) if self.would_yield && !keys.contains(&rival) => {
+                Err(txn.retry("a conflicting row has come during the statement").into())
+            }
+            Some((own, rival)) => Err(checker.violation(&own, &rival, ctx)),
+        }
     }
 
     async fn move_entries(&self, txn: &Transaction, codec: &TableCodec, tag: usize) -> Result<(), TxnError> {

@@ -14,6 +14,7 @@
 //!
 //! Source: Rae et al., "Online, Asynchronous Schema Change in F1", VLDB 2013, section 3.
 
+use super::exclusion::Checker;
 use super::rewrite::draft::is_same;
 use super::rewrite::mirror::RowChange;
 use super::row_entries::{Parts, RowEntries};
@@ -41,6 +42,8 @@ const MOVED_BYTES_MAX: usize = 8 << 20;
 pub struct MovedEntries {
     entries: Vec<MovedEntry>,
     bytes: usize,
+    /// Entries of searched exclusion constraints that are checked as soon as they are written.
+    searched: Unsettled,
 }
 
 struct MovedEntry {
@@ -61,7 +64,8 @@ impl MovedEntries {
     /// # Errors
     /// As `TableCodec::insert`.
     pub async fn write(&mut self, txn: &Transaction) -> SqlResult<()> {
-        for MovedEntry { key, value, unique_tag, elsewhere } in std::mem::take(self).entries {
+        let MovedEntries { entries, mut searched, .. } = std::mem::take(self);
+        for MovedEntry { key, value, unique_tag, elsewhere } in entries {
             let Some(tag) = unique_tag else {
                 txn.put(key, value).await?;
                 continue;
@@ -70,6 +74,9 @@ impl MovedEntries {
                 txn.require_absent(other, tag).await?;
             }
             txn.insert(key, value, tag).await?;
+        }
+        for list in searched.take() {
+            Box::pin(list.search_now(txn)).await?;
         }
         Ok(())
     }
@@ -124,9 +131,19 @@ impl TableCodec {
                     EntryWrite::Put(value)
                 };
                 txn.write_entry(key, write).await?;
+                match unsettled.as_deref_mut() {
+                    _ if !index.is_searched => {}
+                    Some(unsettled) => unsettled.note_searched(&self.table, index, key)?,
+                    None => Box::pin(self.search_now(txn, index, Key::copy_from_slice(key))).await?,
+                }
             }
         }
         self.write_mirror(txn, None, Some(row)).await
+    }
+
+    /// Checks a new entry of a searched exclusion constraint.
+    pub(super) async fn search_now(&self, txn: &Transaction, index: &IndexEntry, key: Key) -> SqlResult<()> {
+        Checker::new(&self.table, index, txn)?.check_now(&[key]).await
     }
 
     /// The keys in other regions that must be absent for a new key of an index to be unique.
@@ -264,6 +281,13 @@ impl TableCodec {
                     let value = Bytes::copy_from_slice(value);
                     moved.push(MovedEntry { key: distinct, value, unique_tag: None, elsewhere: Vec::new() });
                     continue;
+                }
+                if index.is_searched {
+                    unsettled.as_deref_mut().unwrap_or(&mut moved.searched).note_searched(
+                        &self.table,
+                        index,
+                        key,
+                    )?;
                 }
                 moved.push(self.moved_entry(tag, key, value, &before));
             }

@@ -182,7 +182,10 @@ impl Coordinator {
             return Err(failure(at, "a row has changed whose lock the transaction has lost"));
         }
         if !(self.are_unchanged(&searched, at).await? || self.recheck().await) {
-            return Err(failure(at, "a row may refer to one that the transaction has removed"));
+            return Err(failure(
+                at,
+                "another transaction may have written a row that a constraint forbids beside those of this one",
+            ));
         }
         self.state.lock().proofs().proved_at.forward(at);
         Ok(())

@@ -51,6 +51,7 @@ impl JobKind for BuildIndex {
             let domiciles = table.primary.domiciles();
             let Some(fill) = Fill::new(table, self)? else { return Ok(()) };
             everywhere(worker, self, domiciles).await?;
+            Box::pin(fill_index::check_exclusions(worker, self, &fill)).await?;
             fill_index::check_over_regions(worker, id, &fill).await
         })
     }

@@ -45,7 +45,10 @@ impl JobKind for ConvertRows {
             if stage < RewriteStage::Filled {
                 everywhere(worker, self, domiciles.clone()).await?;
             }
-            if !conversion.new_indexes().any(|index| index.unique) {
+            if conversion.new_indexes().any(|index| index.is_searched) {
+                // A writer may have searched for rivals before their entries were there.
+                worker.outwait_writers(self.table_id).await?;
+            } else if !conversion.new_indexes().any(|index| index.unique) {
                 return Ok(());
             }
 

@@ -9,6 +9,8 @@
 //! few are settled by a transaction that looks at the rows as they are now.
 
 use crate::jobs::context::Context;
+use crate::jobs::everywhere::everywhere;
+use crate::jobs::kind::JobKind;
 use crate::jobs::pass;
 use crate::jobs::pass::Part;
 use crate::jobs::runs::{Build, Encoded, Runs};
@@ -26,6 +28,7 @@ use planner::TableRef;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::compiled::entries::{Entries, PageOptions};
+use tables::compiled::exclusion;
 use tables::compiled::span::Target as Wanted;
 use tables::compiled::stored::{contains_nulls, of_table};
 use tables::compiled::table::IndexEntry;
@@ -41,8 +44,38 @@ const SETTLED_TOGETHER: usize = 500;
 /// 23505 and 23502 for the rows that forbid the index; others for the store.
 pub async fn fill_in(cx: &Context, part: &Part, fill: Fill) -> SqlResult<()> {
     let source = fill.source.clone();
-    let fill = Fill { client: part.client.clone(), domicile: Some(part.domicile), ..fill };
-    pass::run_in(cx, part, &source, Runs::new(Arc::new(fill))).await
+    let fill = Arc::new(Fill { client: part.client.clone(), domicile: Some(part.domicile), ..fill });
+    pass::run_in(cx, part, &source, Runs::new(fill.clone())).await?;
+
+    if fill.has_searched() && hides_keys(cx, part.domicile).await? {
+        fill.refuse_conflicts(cx, Some(part.domicile)).await?;
+    }
+    Ok(())
+}
+
+async fn hides_keys(cx: &Context, domicile: DomicileId) -> SqlResult<bool> {
+    Ok(cx.domicile(domicile).await?.is_some_and(|row| row.hides_keys))
+}
+
+/// Checks the searched exclusion constraints among the filled indexes.
+///
+/// # Errors
+/// 23P01.
+pub async fn check_exclusions(worker: &Worker, kind: &dyn JobKind, fill: &Fill) -> SqlResult<()> {
+    if !fill.has_searched() {
+        return Ok(());
+    }
+    // A writer may have searched for rivals before their entries were there.
+    worker.outwait_writers(fill.table.id).await?;
+
+    let domiciles = fill.table.descriptor.primary.domiciles();
+    for domicile in domiciles.clone() {
+        if hides_keys(&worker.cx, domicile).await? {
+            // Only routers of their region may read these entries, and they check them at the end of a pass.
+            return everywhere(worker, kind, domiciles).await;
+        }
+    }
+    fill.refuse_conflicts(&worker.cx, None).await
 }
 
 /// Checks the keys that must differ between regions, once all of these are filled.
@@ -168,6 +201,23 @@ impl Fill {
         let wanted = table.descriptor.indexes.iter().filter(|index| ids.contains(&index.id));
         let targets = wanted.map(|index| Target::new(&build, &table, index)).collect::<SqlResult<_>>()?;
         Ok(Fill { table, source, targets, client: None, domicile: None })
+    }
+
+    fn has_searched(&self) -> bool {
+        self.targets.iter().any(|target| target.index.is_searched)
+    }
+
+    async fn refuse_conflicts(&self, cx: &Context, only: Option<DomicileId>) -> SqlResult<()> {
+        let at = cx.now();
+        let reader =
+            cx.db.begin(TxnOptions { name: "exclusion".into(), start: Some(at), ..Default::default() });
+        for Target { index, .. } in &self.targets {
+            if index.is_searched {
+                let swept = Box::pin(exclusion::refuse_conflicts(&reader, &self.table, index, only));
+                txn::history::keep(&cx.db, at, swept).await?;
+            }
+        }
+        Ok(())
     }
 
     fn claims(&self, target: usize, written: &Block, mut contested: Vec<Contested>) -> SqlResult<Claims> {

@@ -54,8 +54,9 @@ impl JobKind for FitRows {
 
             let table = own_table(self)?;
             everywhere(worker, self, table.descriptor.primary.domiciles()).await?;
-            fill_index::check_over_regions(worker, table.id, &Fill::of_indexes(&table, &self.index_ids)?)
-                .await
+            let fill = Fill::of_indexes(&table, &self.index_ids)?;
+            Box::pin(fill_index::check_exclusions(worker, self, &fill)).await?;
+            fill_index::check_over_regions(worker, table.id, &fill).await
         })
     }
 

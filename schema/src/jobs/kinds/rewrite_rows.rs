@@ -17,6 +17,7 @@ use kv::{Bytes, DomicileId, Key, Span, Timestamp, reply::Row, request::Ingest};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tables::compiled::entries::{Entries, PageOptions};
+use tables::compiled::exclusion::refuse_conflicts;
 use tables::compiled::rewrite::conversion::Conversion;
 use tables::compiled::rewrite::draft::Pages;
 use tables::compiled::span::Target;
@@ -112,6 +113,13 @@ pub async fn check_unique(cx: &Context, part: &Part, conversion: &Conversion) ->
         return check_moved(&reader, source, conversion).await;
     }
 
+    for index in conversion.new_indexes() {
+        if index.is_searched {
+            Box::pin(refuse_conflicts(&reader, &conversion.new.codec.table, index, Some(part.domicile)))
+                .await?;
+        }
+    }
+
     let is_proved =
         |index: &IndexEntry| cx.proved_unique.lock().contains(&(part.job, span_in(&index.codec, part)));
     let unproved: Vec<_> =
@@ -203,6 +211,12 @@ async fn contested_key(
 pub async fn check_over_regions(db: &Db, conversion: &Conversion) -> SqlResult<()> {
     let reader = reader_at(db, db.clock().now().to_timestamp());
     for index in conversion.new_indexes() {
+        let table = &conversion.new.codec.table;
+        if index.is_searched
+            && table.descriptor.index(index.id).is_some_and(|own| own.is_unique_over_regions())
+        {
+            Box::pin(refuse_conflicts(&reader, table, index, None)).await?;
+        }
         if !index.over_regions {
             continue;
         }

@@ -6,6 +6,7 @@
 use super::changes::Suspects;
 use super::link::Scope;
 use super::verify::{Written, verify};
+use crate::compiled::exclusion::Commit;
 use crate::compiled::unsettled::{EntryList, Unsettled, Waiting, WaitingMark};
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::ForeignKey;
@@ -119,11 +120,12 @@ impl Deferred {
         lists: Vec<EntryList>,
         txn: &Transaction,
         ctx: &EvalContext,
+        commit: Commit,
     ) -> SqlResult<()> {
         let latest = self.latest_mark();
         for list in lists {
             match self.modes.is_due(&list) {
-                true => list.settle(txn, ctx).await?,
+                true => list.settle(txn, ctx, commit).await?,
                 false => self.entries.add(list, latest)?,
             }
         }
@@ -135,7 +137,7 @@ impl Deferred {
         let mut due = Unsettled::default();
         due.absorb(self.entries.lists().filter(|list| self.modes.is_due(list)).cloned().collect());
         for list in due.take() {
-            list.settle(&scope.txn, &scope.eval).await?;
+            list.settle(&scope.txn, &scope.eval, Commit::Later).await?;
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ use super::recheck;
 use super::regions;
 use super::task::{self, Work};
 use super::verify::{Written, refuse_children, verify};
+use crate::compiled::exclusion::Commit;
 use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
 use std::collections::VecDeque;
@@ -55,14 +56,6 @@ pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Requi
     }
     verify(scope, &rest, written, Hold::Prove).await?;
     Ok(required)
-}
-
-/// When the transaction of a statement commits.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Commit {
-    /// If that fails, the statement runs again unseen.
-    Next,
-    Later,
 }
 
 /// Runs all actions that follow from the changes, and gives the keys that are left to check.

@@ -157,7 +157,10 @@ impl Mirror {
 
             for (key, value) in new {
                 if has_key(&old, &key) || !index.unique {
-                    txn.put(key, value).await?;
+                    txn.put(key.clone(), value).await?;
+                    if index.is_searched && !has_key(&old, &key) {
+                        Box::pin(self.codec().search_now(txn, index, key)).await?;
+                    }
                     continue;
                 }
                 if index.over_regions {

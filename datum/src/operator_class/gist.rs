@@ -1,0 +1,73 @@
+//! The operator classes of GiST and SP-GiST. Such an index is stored as a btree, so a class only says which types the method takes,
+//! and which operators an exclusion constraint may name.
+
+use super::{OperatorClass, default, other};
+use crate::TypeId as T;
+
+/// The extension that gives GiST the types of btree.
+pub const BTREE_GIST: &str = "btree_gist";
+/// PostgreSQL numbers the classes of that extension when it is created. Here they are fixed, because indexes store them.
+const FIRST_OF_EXTENSION: u32 = 14_100;
+
+const fn of_extension(number: u32, name: &'static str, input: T) -> OperatorClass {
+    default(FIRST_OF_EXTENSION + number, name, FIRST_OF_EXTENSION + number, input)
+}
+
+pub static GIST_CLASSES: &[OperatorClass] = &[
+    other(10_017, "inet_ops", 3550, T::INET),
+    default(10_078, "range_ops", 3919, T::ANYRANGE),
+    default(10_082, "multirange_ops", 6158, T::ANYMULTIRANGE),
+    of_extension(0, "gist_bool_ops", T::BOOL),
+    of_extension(1, "gist_bpchar_ops", T::BPCHAR),
+    of_extension(2, "gist_bytea_ops", T::BYTEA),
+    of_extension(3, "gist_date_ops", T::DATE),
+    of_extension(4, "gist_enum_ops", T::ANYENUM),
+    of_extension(5, "gist_float4_ops", T::FLOAT4),
+    of_extension(6, "gist_float8_ops", T::FLOAT8),
+    of_extension(7, "gist_inet_ops", T::INET),
+    of_extension(8, "gist_int2_ops", T::INT2),
+    of_extension(9, "gist_int4_ops", T::INT4),
+    of_extension(10, "gist_int8_ops", T::INT8),
+    of_extension(11, "gist_interval_ops", T::INTERVAL),
+    of_extension(12, "gist_macaddr_ops", T::MACADDR),
+    of_extension(13, "gist_macaddr8_ops", T::MACADDR8),
+    of_extension(14, "gist_numeric_ops", T::NUMERIC),
+    of_extension(15, "gist_oid_ops", T::OID),
+    of_extension(16, "gist_text_ops", T::TEXT),
+    of_extension(17, "gist_timestamp_ops", T::TIMESTAMP),
+    of_extension(18, "gist_timestamptz_ops", T::TIMESTAMPTZ),
+    of_extension(19, "gist_uuid_ops", T::UUID),
+    of_extension(20, "gist_time_ops", T(1083)),
+    of_extension(21, "gist_timetz_ops", T(1266)),
+    of_extension(22, "gist_bit_ops", T(1560)),
+    of_extension(23, "gist_vbit_ops", T(1562)),
+    OperatorClass { is_default: false, ..of_extension(24, "gist_cidr_ops", T::INET) },
+];
+
+pub static SPGIST_CLASSES: &[OperatorClass] = &[
+    default(10_018, "inet_ops", 3794, T::INET),
+    default(10_079, "range_ops", 3474, T::ANYRANGE),
+    default(10_086, "text_ops", 4017, T::TEXT),
+];
+
+impl OperatorClass {
+    /// Whether it exists only where `BTREE_GIST` does.
+    pub fn is_of_btree_gist(&self) -> bool {
+        self.name.starts_with("gist_")
+    }
+
+    /// Of a class of this module: the name of its family.
+    pub fn tree_family(&self) -> &'static str {
+        if self.name == "inet_ops" { "network_ops" } else { self.name }
+    }
+
+    /// Of a class of this module: the commutative operators of its family.
+    pub fn exclusion_operators(&self) -> &'static [&'static str] {
+        match self.name {
+            "range_ops" | "multirange_ops" => &["=", "&&", "-|-"],
+            "inet_ops" => &["=", "<>", "&&"],
+            "text_ops" => &["="],
+            _ => &["=", "<>"],
+        }
+    }
+}

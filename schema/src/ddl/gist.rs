@@ -1,0 +1,99 @@
+//! The keys of GiST and SP-GiST indexes, and the operators of exclusion constraints.
+
+use crate::editor::Editor;
+use catalog::exclusion::Comparison;
+use catalog::index::Method;
+use catalog::{Feature, IndexColumn, IndexDescriptor, TableDescriptor};
+use datum::operator_class::OperatorClass;
+use datum::operator_class::gist::BTREE_GIST;
+use planner::bind::resolve::operator_of_type;
+use planner::parse::ast::OperatorName;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// Operators that commute, and that no operator class has.
+const COMMUTATIVE_ARITHMETIC: [&str; 5] = ["+", "*", "&", "|", "#"];
+
+/// Sees that the class of a new key exists in this database, and forgets it if it is the default one.
+///
+/// # Errors
+/// 42704; 0A000 during an upgrade.
+pub fn settle_class(
+    edit: &Editor<'_>,
+    table: &TableDescriptor,
+    key: &mut IndexColumn,
+    method: Method,
+) -> SqlResult<()> {
+    let Some(class) = key.tree_class(table, method) else { return Ok(()) };
+    edit.snapshot().cluster_version.require(Feature::RangeTypes)?;
+
+    if class.is_of_btree_gist() && edit.database()?.extension(BTREE_GIST).is_none() {
+        let text = match key.operator_class {
+            0 => format!("data type {} has no default operator class", key.sql_type(table).id),
+            _ => format!("operator class \"{}\" does not exist", class.name),
+        };
+        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{text} for access method \"gist\""))
+            .with_hint("Run CREATE EXTENSION btree_gist first."));
+    }
+    if class.is_default && class.is_native_to(key.sql_type(table).id) {
+        key.operator_class = 0;
+    }
+    Ok(())
+}
+
+/// Whether an index cannot be without an extension.
+pub fn needs_extension(table: &TableDescriptor, index: &IndexDescriptor, extension: &str) -> bool {
+    let mut classes = index.columns.iter().filter_map(|key| key.tree_class(table, index.method()));
+    extension == BTREE_GIST && classes.any(OperatorClass::is_of_btree_gist)
+}
+
+/// What a key of an exclusion constraint stores of its operator.
+///
+/// # Errors
+/// 42883: the key's type has no such operator; 42809: it does not commute, or the key's class lacks it.
+pub fn comparison(
+    table: &TableDescriptor,
+    key: &IndexColumn,
+    method: Method,
+    name: &OperatorName,
+) -> SqlResult<Comparison> {
+    let ty = key.declared().sql_type(table).id;
+    let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
+    let Some(operator) = operator_of_type(&name.name, ty).filter(|_| is_built_in) else {
+        let text = format!("operator does not exist: {ty} {name} {ty}");
+        return Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, text));
+    };
+
+    let refuse = |what: &str, detail: &str| {
+        let text = format!("operator {0}({1},{1}) is {what}", operator.name, operator.right);
+        SqlError::new(SqlState::WRONG_OBJECT_TYPE, text).with_detail(detail)
+    };
+    let known = Comparison::ALL.into_iter().find(|known| known.operator() == operator.name);
+    if known.is_none() && !COMMUTATIVE_ARITHMETIC.contains(&operator.name) {
+        return Err(refuse(
+            "not commutative",
+            "Only commutative operators can be used in exclusion constraints.",
+        ));
+    }
+
+    let (family, members) = match key.tree_class(table, method) {
+        Some(class) => (class.tree_family(), class.exclusion_operators()),
+        None => (OperatorClass::default_for(ty).map_or("", OperatorClass::family_name), &["="][..]),
+    };
+    known.filter(|_| members.contains(&operator.name)).ok_or_else(|| {
+        refuse(
+            &format!("not a member of operator family \"{family}\""),
+            "The exclusion operator must be related to the index operator class for the constraint.",
+        )
+    })
+}
+
+/// Checks the operator of a stored key against the type that the key has now.
+///
+/// # Errors
+/// As `comparison`.
+pub fn check_comparison(table: &TableDescriptor, key: &IndexColumn, method: Method) -> SqlResult<()> {
+    match key.comparison() {
+        Comparison::Equal => Ok(()),
+        other => comparison(table, key, method, &OperatorName::plain(other.operator())).map(drop),
+    }
+}

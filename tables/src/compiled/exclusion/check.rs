@@ -1,0 +1,220 @@
+//! What a writer does for its new entries in the index of an exclusion constraint: it searches for rivals, and waits for their fate.
+//!
+//! A transaction that goes on then sends its entries as intents, so that later rivals wait for it in turn. It does that only after
+//! the search, so two writers of single rows never wait for each other. If both search before either has sent, the second commit fails.
+
+use super::rule::{Entry, Others, Own, Rule};
+use super::search::{Rivals, Search};
+use crate::compiled::table::IndexEntry;
+use crate::error::SqlResult;
+use datum::EvalContext;
+use futures::future::{BoxFuture, join_all};
+use kv::Key;
+use kv::mvcc::LockStrength;
+use kv::request::WaitPolicy;
+use planner::TableRef;
+use std::slice::from_ref;
+use std::sync::Arc;
+use txn::{Recheck, Transaction, TxnError, Values};
+
+/// Entries whose rivals are searched for at the same time.
+const SEARCHED_TOGETHER: usize = 64;
+/// How often a search begins again because the rival that it found has gone.
+const ROUNDS_MAX: usize = 100;
+
+/// When the transaction of a statement commits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Commit {
+    /// If that fails, the statement runs again unseen.
+    Next,
+    Later,
+}
+
+/// How a commit below SERIALIZABLE proves a search.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    /// Any write to its spans fails the commit.
+    Spans,
+    /// After such a write it runs again, and only a rival fails the commit. All searches of the transaction must have a `Recheck` then.
+    Recheck,
+}
+
+pub struct Checker<'a> {
+    table: &'a TableRef,
+    rule: Rule<'a>,
+    txn: &'a Transaction,
+}
+
+impl<'a> Checker<'a> {
+    pub fn new(table: &'a TableRef, index: &'a IndexEntry, txn: &'a Transaction) -> SqlResult<Checker<'a>> {
+        Ok(Checker { table, rule: Rule::new(table, index)?, txn })
+    }
+
+    /// Checks all entries that the transaction has left unchecked, and gives the first one that has a rival, with that.
+    pub async fn settle(&self, keys: &[Key], commit: Commit) -> SqlResult<Option<(Key, Key)>> {
+        let proof = if commit == Commit::Later { Proof::Recheck } else { Proof::Spans };
+        let found = self.first_conflict(keys, Others::Checked, proof).await?;
+        if found.is_some() {
+            // A duplicate key is told first.
+            self.txn.end_statement().await?;
+        } else if commit == Commit::Later {
+            self.txn.flush().await?;
+        }
+
+        if proof == Proof::Recheck && self.txn.is_weak() {
+            let searched =
+                Searched { table: self.table.clone(), index_id: self.rule.index.id, keys: keys.to_vec() };
+            self.txn
+                .add_recheck(Arc::new(searched), keys.iter().map(|key| size_of::<Key>() + key.len()).sum());
+        }
+        Ok(found)
+    }
+
+    /// Checks entries that cannot wait for the end of a client's statement.
+    ///
+    /// # Errors
+    /// 23P01; as reads and writes of the transaction.
+    pub async fn check_now(&self, keys: &[Key]) -> SqlResult<()> {
+        let others = if self.rule.index.may_defer { Others::MayWait } else { Others::Checked };
+        let found = self.first_conflict(keys, others, Proof::Spans).await?;
+        found.map_or(Ok(()), |(own, rival)| Err(self.violation(&own, &rival, &EvalContext::default())))
+    }
+
+    /// Checks the entries of stored rows in a new index.
+    ///
+    /// # Errors
+    /// As `check_now`.
+    pub async fn check_stored(&self, keys: &[Key], ctx: &EvalContext) -> SqlResult<()> {
+        let found = self.first_conflict(keys, Others::Checked, Proof::Spans).await?;
+        found.map_or(Ok(()), |(own, rival)| Err(self.rule.unfit(&own, &rival, ctx)))
+    }
+
+    /// Whether an entry would have a rival if it were written. The statement must `settle` the index when it ends, whatever it writes.
+    pub async fn is_taken(&self, key: &Key) -> SqlResult<bool> {
+        let entries = Vec::from_iter(self.rule.entry(key));
+        let reader = self.txn.with_own_writes().for_search();
+        let search = self.search(&reader, Own::Proposed, Others::Checked);
+
+        self.take_turn(&entries).await?;
+        let Some((_, rival)) = self.lasting_rival(&search, &entries).await? else { return Ok(false) };
+        self.txn.require_seen(from_ref(&rival)).await?;
+        Ok(true)
+    }
+
+    pub fn violation(&self, own: &Key, rival: &Key, ctx: &EvalContext) -> crate::SqlError {
+        self.rule.violation(own, rival, ctx)
+    }
+
+    fn search<'s>(&'s self, txn: &'s Transaction, own: Own, others: Others) -> Search<'s> {
+        Search { rule: &self.rule, txn, own, others, rivals: Rivals::AlsoUncommitted }
+    }
+
+    fn first_conflict<'s>(
+        &'s self,
+        keys: &'s [Key],
+        others: Others,
+        proof: Proof,
+    ) -> BoxFuture<'s, SqlResult<Option<(Key, Key)>>> {
+        Box::pin(async move {
+            let reader = self.txn.with_own_writes();
+            let reader = if proof == Proof::Recheck { reader.for_search() } else { reader };
+            let search = self.search(&reader, Own::Written, others);
+
+            for lot in keys.chunks(SEARCHED_TOGETHER) {
+                let entries = written_entries(&search, lot).await?;
+                if proof == Proof::Recheck && keys.len() == 1 {
+                    self.take_turn(&entries).await?;
+                }
+                if let Some(found) = self.lasting_rival(&search, &entries).await? {
+                    return Ok(Some(found));
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    /// Lets writers who want the same slot at the same moment search one after the other.
+    async fn take_turn(&self, entries: &[Entry]) -> Result<(), TxnError> {
+        let keys: Vec<Key> = entries.iter().filter_map(|entry| self.rule.lock_key(entry)).collect();
+        self.txn.are_there(&keys, true).await.map(drop)
+    }
+
+    /// An entry and its rival, which is committed or the transaction's own, and locked.
+    fn lasting_rival<'s>(
+        &'s self,
+        search: &'s Search<'s>,
+        entries: &'s [Entry],
+    ) -> BoxFuture<'s, Result<Option<(Key, Key)>, TxnError>> {
+        Box::pin(async move {
+            for _ in 0..ROUNDS_MAX {
+                self.txn.look_at_present().await?;
+                let Some((own, rival)) = first_rival(search, entries).await? else { return Ok(None) };
+
+                // The wait may move the read timestamp, which the search must not hold back.
+                self.txn.look_at_present().await?;
+                let locked = search.txn.lock_many(
+                    from_ref(&rival),
+                    Values::None,
+                    LockStrength::Share,
+                    WaitPolicy::Block,
+                );
+                if locked.await?.iter().any(|reply| reply.value.is_some()) {
+                    return Ok(Some((own, rival)));
+                }
+            }
+            Err(self
+                .txn
+                .retry(format!("{ROUNDS_MAX} rows that conflicted with a new one have come and gone")))
+        })
+    }
+}
+
+/// The entries at those of the keys that the transaction has not deleted since.
+async fn written_entries(search: &Search<'_>, keys: &[Key]) -> Result<Vec<Entry>, TxnError> {
+    let there = keys.iter().zip(search.txn.are_there(keys, false).await?).filter(|(_, is_there)| *is_there);
+    Ok(there.filter_map(|(key, _)| search.rule.entry(key)).collect())
+}
+
+async fn first_rival(search: &Search<'_>, entries: &[Entry]) -> Result<Option<(Key, Key)>, TxnError> {
+    let rivals = join_all(entries.iter().map(|entry| search.rival_of(entry))).await;
+    let rivals = rivals.into_iter().collect::<Result<Vec<_>, _>>()?;
+
+    // As in PostgreSQL, of two rows of one statement the later one is at fault.
+    let found: Vec<_> =
+        entries.iter().zip(rivals).filter_map(|(entry, rival)| Some((entry.key.clone(), rival?))).collect();
+    let is_later = |at: usize| found[at + 1..].iter().all(|(own, _)| *own != found[at].1);
+    Ok((0..found.len()).find(|at| is_later(*at)).map(|at| found[at].clone()))
+}
+
+/// Entries whose rivals a statement has searched for.
+struct Searched {
+    table: TableRef,
+    index_id: u32,
+    keys: Vec<Key>,
+}
+
+impl Searched {
+    async fn have_rival(&self, txn: &Transaction) -> SqlResult<bool> {
+        let Some(index) = self.table.descriptor.written_indexes().find(|index| index.id == self.index_id)
+        else {
+            return Ok(true);
+        };
+        let index = IndexEntry::new(&self.table, index)?;
+        let rule = Rule::new(&self.table, &index)?;
+        let search =
+            Search { rule: &rule, txn, own: Own::Written, others: Others::Checked, rivals: Rivals::Visible };
+
+        for lot in self.keys.chunks(SEARCHED_TOGETHER) {
+            if first_rival(&search, &written_entries(&search, lot).await?).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+impl Recheck for Searched {
+    fn holds(&self, txn: Transaction) -> BoxFuture<'_, bool> {
+        Box::pin(async move { matches!(self.have_rival(&txn).await, Ok(false)) })
+    }
+}

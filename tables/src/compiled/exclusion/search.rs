@@ -1,0 +1,110 @@
+//! Searches the index of an exclusion constraint for a rival of one entry.
+//!
+//! A plain scan finds committed and own entries, and is what the commit proves. It pushes other writers out of its way, so it does not
+//! see what they have yet to commit. A locking scan of the *gaps* between the found entries does: it finds nothing to lock, and names
+//! the key of an intent instead of waiting for it. That key tells whether the writer is a rival, so nobody waits for one who is not.
+
+use super::rule::{Entry, Others, Own, Place, Rule};
+use futures::future::join_all;
+use kv::mvcc::LockStrength;
+use kv::request::WaitPolicy;
+use kv::{Key, Span, key::next};
+use txn::{ScanOptions, Transaction, TxnError, Values};
+
+const PAGE_KEYS: u64 = 1_000;
+/// Harmless intents that one look into gaps passes. A rival behind more is noticed only by the commit.
+const INTENTS_PASSED_MAX: usize = 16;
+
+/// Which rivals a search is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rivals {
+    Visible,
+    AlsoUncommitted,
+}
+
+pub(super) struct Search<'a> {
+    pub rule: &'a Rule<'a>,
+    pub txn: &'a Transaction,
+    pub own: Own,
+    pub others: Others,
+    pub rivals: Rivals,
+}
+
+impl Search<'_> {
+    /// The key of a rival.
+    pub async fn rival_of(&self, entry: &Entry) -> Result<Option<Key>, TxnError> {
+        let places = self.rule.places(entry, self.own, self.others);
+        // None is dropped half way, for a scan may be sending the transaction's writes.
+        let found = join_all(places.into_iter().map(|place| self.look_in(entry, place))).await;
+        found.into_iter().find_map(Result::transpose).transpose()
+    }
+
+    fn is_rival(&self, entry: &Entry, key: &Key) -> bool {
+        self.rule.entry(key).is_some_and(|other| self.rule.conflict(entry, &other))
+    }
+
+    async fn look_in(&self, entry: &Entry, place: Place) -> Result<Option<Key>, TxnError> {
+        let (span, reverse, keys_max) = match place {
+            Place::Anywhere(span) => (span, false, PAGE_KEYS),
+            Place::Last(span) => (span, true, 1),
+        };
+
+        let mut unread = Some(span).filter(|span| span.start < span.end);
+        while let Some(span) = unread.take() {
+            let options = ScanOptions { reverse, keys_max, values: Values::None, ..Default::default() };
+            let page = self.txn.scan(span.clone(), options).await?;
+            let keys = || page.rows.iter().map(|row| &row.key);
+            if let Some(rival) = keys().find(|key| self.is_rival(entry, key)) {
+                return Ok(Some(rival.clone()));
+            }
+
+            let read = match (reverse, keys().next(), &page.resume) {
+                (true, Some(last), _) => Span::new(last.clone(), span.end),
+                (true, None, Some(rest)) => Span::new(rest.end.clone(), span.end),
+                (false, _, Some(rest)) => Span::new(span.start, rest.start.clone()),
+                (_, _, None) => span,
+            };
+            if self.rivals == Rivals::AlsoUncommitted
+                && let Some(rival) = self.look_into_gaps(entry, gaps(read, keys())).await?
+            {
+                return Ok(Some(rival));
+            }
+            unread = page.resume.filter(|_| !reverse || page.rows.is_empty());
+        }
+        Ok(None)
+    }
+
+    async fn look_into_gaps(&self, entry: &Entry, mut spans: Vec<Span>) -> Result<Option<Key>, TxnError> {
+        for _ in 0..INTENTS_PASSED_MAX {
+            let (lock, wait) = (LockStrength::Share, WaitPolicy::Error);
+            let options = ScanOptions { lock, wait, values: Values::None, ..Default::default() };
+            match self.txn.scan_many(&spans, options).await {
+                Ok(pages) => {
+                    let mut keys = pages.into_iter().flat_map(|page| page.rows).map(|row| row.key);
+                    return Ok(keys.find(|key| self.is_rival(entry, key)));
+                }
+                Err(TxnError::LockNotAvailable { key, .. }) if self.is_rival(entry, &key) => {
+                    return Ok(Some(key));
+                }
+                Err(TxnError::LockNotAvailable { key, .. }) => {
+                    spans = spans.into_iter().flat_map(|span| gaps(span, [&key].into_iter())).collect();
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// A span without those of some ascending keys that lie in it.
+fn gaps<'k>(mut rest: Span, keys: impl Iterator<Item = &'k Key>) -> Vec<Span> {
+    let mut gaps = Vec::new();
+    for key in keys {
+        if rest.contains(key) {
+            gaps.push(Span { start: std::mem::replace(&mut rest.start, next(key)), end: key.clone() });
+        }
+    }
+    gaps.push(rest);
+    gaps.retain(|gap| gap.start < gap.end);
+    gaps
+}

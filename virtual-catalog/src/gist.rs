@@ -1,0 +1,51 @@
+//! The operator classes of GiST and SP-GiST, and the operators of exclusion constraints.
+
+use super::definition::{Rows, oids, row};
+use catalog::index::Method;
+use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
+use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
+use datum::Datum;
+use datum::operator_class::OperatorClass;
+use datum::operator_class::gist::BTREE_GIST;
+use planner::bind::resolve::operator_of_type;
+use tables::SessionCatalog;
+
+/// The classes that the session's database has, each with its method and its schema.
+fn classes(catalog: &SessionCatalog) -> Vec<(Method, &'static OperatorClass, u32)> {
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
+    let of_extension = database.and_then(|database| Some(database.extension(BTREE_GIST)?.schema_id));
+    let schema =
+        |class: &OperatorClass| if class.is_of_btree_gist() { of_extension } else { Some(PG_CATALOG_OID) };
+
+    let all = Method::ALL
+        .into_iter()
+        .flat_map(|method| method.tree_classes().iter().map(move |class| (method, class)));
+    all.filter_map(|(method, class)| Some((method, class, schema(class)?))).collect()
+}
+
+pub fn pg_opclass(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (method, class, schema_id) in classes(catalog) {
+        row!(rows, {
+            oid: class.oid, opcmethod: method.oid(), opcname: class.name, opcnamespace: schema_id, opcowner: ROOT_ROLE_ID,
+            opcfamily: class.family, opcintype: class.input, opcdefault: class.is_default,
+        });
+    }
+}
+
+pub fn pg_opfamily(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (method, class, schema_id) in classes(catalog) {
+        row!(rows, {
+            oid: class.family, opfmethod: method.oid(), opfname: class.tree_family(), opfnamespace: schema_id,
+            opfowner: ROOT_ROLE_ID,
+        });
+    }
+}
+
+/// `pg_constraint.conexclop`.
+pub fn exclusion_operators(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Datum> {
+    let oid = |key: &IndexColumn| {
+        operator_of_type(key.comparison().operator(), key.declared().sql_type(table).id)
+            .map_or(0, |operator| operator.oid)
+    };
+    index.is_exclusion.then(|| oids(index.columns.iter().map(oid)))
+}
