@@ -154,7 +154,10 @@ impl super::Executor {
             tokio::select! {
                 biased;
                 () = place.changed() => {}
-                asked = asking => asked?,
+                // The lock was resolved at the leaseholder. A replica that has been succeeded unawares would never hear of it.
+                fate = asking => if matches!(fate?, Fate::Gone) && self.replica.check_lease(Timestamp::ZERO).is_err() {
+                    return Ok(());
+                },
                 () = sleep_until(end) => {}
             }
         }
@@ -177,7 +180,7 @@ impl super::Executor {
         conflicts: &[Conflict],
         holder: &Holder,
         want: Want,
-    ) -> Result<(), KvError> {
+    ) -> Result<Fate, KvError> {
         if let (Some(txn), Want::Lock(_)) = (&passage.txn, want) {
             match self.pusher.look(txn.id, txn.start_ts, &place.blockers(want, BLOCKERS_MAX)).await {
                 Ok(Some(circle)) if circle.first() == Some(&txn.id) => {
@@ -189,13 +192,13 @@ impl super::Executor {
             }
         }
         if matches!(want, Want::Lock(_)) && !place.is_first(holder.txn_id) {
-            return Ok(());
+            return Ok(Fate::Pending);
         }
-        if let Err(error) = self.push(passage, conflicts, holder, place.key(), want).await {
+        self.push(passage, conflicts, holder, place.key(), want).await.or_else(|error| {
             // The lock stays; the next round asks again.
             tracing::debug!(%error, holder = %holder.txn_id, "the holder of a lock could not be asked");
-        }
-        Ok(())
+            Ok(Fate::Pending)
+        })
     }
 
     async fn push(

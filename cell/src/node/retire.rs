@@ -71,12 +71,12 @@ impl Inner {
         tracing::info!(%range, store = %self.config.store_id, "a replica that is no member any more is gone");
         Ok(())
     }
-    /// Asks for each replica without a leader whether its range has gone on without it. For the maintenance of the cell.
+    /// Asks for each replica without a leader, or without followers, whether its range has gone on without it. For the maintenance of the cell.
     pub(super) async fn retire_forgotten(&self) {
         let (Some(sender), Ok(_one)) = (self.sender(), self.asking.try_lock()) else { return };
         for slot in self.awake_slots() {
             let replica = &slot.replica;
-            if replica.is_raft_leader() || replica.is_asleep() || replica.silent_for() < FORGOTTEN_AFTER {
+            if replica.is_followed() || replica.is_asleep() || replica.silent_for() < FORGOTTEN_AFTER {
                 continue;
             }
             let (range, mine) = (replica.descriptor(), replica.replica_id());

@@ -63,6 +63,17 @@ pub(super) fn is_heard(metrics: &raft::Metrics, replica: &ReplicaDescriptor) -> 
 }
 
 impl Replica {
+    /// Whether it leads, and a majority of the voters has answered lately. A leader whose followers have all left is never deposed.
+    pub(crate) fn is_followed(&self) -> bool {
+        let Some(raft) = self.raft().filter(|raft| raft.is_leader()) else { return false };
+        let (range, metrics) = (self.descriptor(), raft.metrics());
+        let metrics = metrics.borrow_watched();
+        let voters = || range.replicas.iter().filter(|replica| replica.votes());
+        let following =
+            voters().filter(|voter| voter.replica() == self.replica_id || is_heard(&metrics, voter));
+        following.count() * 2 > voters().count()
+    }
+
     /// See `RangeReplica::check_lease`.
     pub(super) fn look_at_lease(&self, at: Timestamp) -> Result<Arc<Lease>, KvError> {
         self.shared.clock.check()?;

@@ -383,6 +383,7 @@ impl Replica {
     pub async fn stop(&self) {
         self.ended.store(true, Ordering::Release);
         self.granted.store(0, Ordering::Release);
+        self.concurrency.on_lease_end();
         self.shut_group_down().await;
         self.proposals.abandon();
         raft::machine::wait_until_gone(&self.alive).await;

@@ -1,15 +1,17 @@
 //! Replicas that come and go: snapshots, joint consensus, removal, with crashes on the way.
 
 use crate::raft_cluster::{Cluster, FIRST, key, until};
+use cell::transport::Verdict;
 use kv::{
     KvError, RangeDescriptor, ReplicaChange, ReplicaKind, Request, StoreId,
-    request::{AdminChangeReplicas, AdminSplit, AdminTransferLease},
+    request::{AdminChangeReplicas, AdminSplit, AdminTransferLease, WaitPolicy},
 };
 use std::{
     collections::BTreeSet,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
+use txn::{Db, DbOptions, SeededEntropy};
 
 /// A voter comes to one store, and the replica of another goes; 0: none.
 fn swap(n: u64, add: u64, remove: u64) -> AdminChangeReplicas {
@@ -137,6 +139,45 @@ async fn a_lost_disk_is_replaced() {
     c.start(2).await;
     c.start(3).await;
     until("it asked", 60, || lies_on(&c, 1, &[1, 2, 5])).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leaseholder_that_was_replaced_unawares_goes_and_lets_its_waiters_go() {
+    let mut c = Cluster::new();
+    c.plain = false;
+    let c = Arc::new(c);
+    c.begin().await;
+    for store in 4..=6 {
+        c.start(store).await;
+    }
+    let db = Db::new(c.distributor(9), c.clock(), Arc::new(SeededEntropy::new(9)), DbOptions::default());
+    let (holder, waiter) = (db.begin(Default::default()), db.begin(Default::default()));
+    holder.put(key(1), "held").await.unwrap();
+    holder.flush().await.unwrap();
+    let waiting =
+        tokio::spawn(async move { waiter.get_for_update(key(1), WaitPolicy::Block).await.map(drop) });
+    tokio::time::sleep(Duration::from_secs(1)).await;
+
+    let old = c.leaseholder(FIRST).unwrap();
+    let is_cut = move |from: StoreId, to: StoreId| (from.0 == old) != (to.0 == old);
+    c.peers.set_hook(Some(Arc::new(
+        move |from, to| if is_cut(from, to) { Verdict::Drop } else { Verdict::Deliver },
+    )));
+    *c.avoid.lock() = Some(old);
+    let mut on = vec![1, 2, 3];
+    on.sort_by_key(|store| *store != old);
+    for (place, new) in (4..=6).enumerate() {
+        change(&c, 1, new, on[place]).await.unwrap();
+        on[place] = new;
+        settled(&c, 1, &on).await;
+        c.peers.set_root_range(range(&c, 1));
+    }
+    until("only the cut cell has an old replica", 30, || lies_on(&c, 1, &[old, 4, 5, 6])).await;
+
+    c.peers.set_hook(None);
+    holder.rollback().await;
+    until("the old leaseholder has gone", 60, || lies_on(&c, 1, &on)).await;
+    until("the waiter has an answer", 60, || waiting.is_finished()).await;
 }
 
 #[tokio::test(start_paused = true)]
