@@ -121,7 +121,7 @@ impl Feature {
             Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::CompositeTypes => (ClusterVersion::V0_6, "domains and composite types"),
             Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
-            Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type"),
+            Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
             Feature::Collations => (ClusterVersion::V0_6, "collations"),
             Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
             Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
@@ -184,6 +184,10 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if crate::range_types::are_used_by(table) {
         used.push(Feature::RangeTypes);
     }
+    let converted = table.conversions().map(|assignment| &assignment.column);
+    if table.shapes().flat_map(|shape| &shape.columns).chain(converted).any(has_new_type_or_shape) {
+        used.push(Feature::TimeAndBitTypes);
+    }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
     }
@@ -209,6 +213,13 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::AlterColumnType);
     }
     used
+}
+
+fn has_new_type_or_shape(column: &crate::ColumnDescriptor) -> bool {
+    let missing =
+        column.missing_value.as_ref().and_then(|bytes| datum::value_format::decode(&mut &bytes[..]).ok());
+    datum::TypeId(column.type_oid).is_time_or_bit_type()
+        || matches!(missing, Some(datum::Datum::Array(array)) if array.is_multidimensional())
 }
 
 /// The gated feature that a job belongs to. Any router may adopt a job, so all of them must know its kind.

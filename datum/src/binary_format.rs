@@ -1,6 +1,7 @@
 //! The binary wire format of every type, as PostgreSQL's send and receive functions have it.
 
 use crate::array::{self, Dimension};
+use crate::datetime::time::{checked_time, round_time};
 use crate::network::mac;
 use crate::{Array, Datum, DatumError, EvalContext, Inet, Interval, Numeric, SqlType, TypeId, text_format};
 
@@ -29,6 +30,10 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
         Datum::Range(value) => crate::range_types::wire::send(out, value),
         Datum::Enum(v) => out.extend_from_slice(v.label().as_bytes()),
         Datum::Bytea(b) => out.extend_from_slice(b),
+        Datum::Time(v) | Datum::Money(v) => out.extend_from_slice(&v.to_be_bytes()),
+        Datum::Timetz(time) => time.send_into(out),
+        Datum::Bit(bits) | Datum::Varbit(bits) => bits.send_into(out),
+        Datum::PgLsn(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Interval(i) => {
             out.extend_from_slice(&i.micros.to_be_bytes());
             out.extend_from_slice(&i.days.to_be_bytes());
@@ -150,6 +155,14 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
             let v = crate::datetime::checked_timestamp(i64::from_be_bytes(exact(id, body)?))?;
             Datum::Timestamptz(crate::datetime::round_timestamp(v, ty.typmod))
         }
+        TypeId::TIME => {
+            Datum::Time(round_time(checked_time(i64::from_be_bytes(exact(id, body)?))?, ty.typmod))
+        }
+        TypeId::TIMETZ => Datum::Timetz(crate::Timetz::receive(exact(id, body)?)?.rounded(ty.typmod)),
+        TypeId::BIT => Datum::Bit(crate::Bits::receive(body, ty)?),
+        TypeId::VARBIT => Datum::Varbit(crate::Bits::receive(body, ty)?),
+        TypeId::MONEY => Datum::Money(i64::from_be_bytes(exact(id, body)?)),
+        TypeId::PG_LSN => Datum::PgLsn(u64::from_be_bytes(exact(id, body)?)),
         TypeId::INTERVAL => {
             let body: [u8; 16] = exact(id, body)?;
             let word = |at: usize| i32::from_be_bytes([body[at], body[at + 1], body[at + 2], body[at + 3]]);

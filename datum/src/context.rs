@@ -94,6 +94,10 @@ pub trait SessionInfo: Send + Sync {
         work();
         Ok(())
     }
+    /// Major and minor number of the cluster's version, if the session has a catalog.
+    fn cluster_version(&self) -> Option<(u32, u32)> {
+        None
+    }
     /// The region of the process that runs the statement; empty: it was not told.
     fn gateway_region(&self) -> String;
     /// A number that is no other row's in the cluster, roughly in order of time.

@@ -52,6 +52,9 @@ pub enum DatumError {
     /// 22001
     #[error("value too long for type {0}")]
     StringDataRightTruncation(String),
+    /// 22001
+    #[error("bit string too long for type bit varying({0})")]
+    BitStringTooLong(usize),
     /// 22026
     #[error("{0}")]
     StringDataLengthMismatch(String),

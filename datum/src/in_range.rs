@@ -26,6 +26,17 @@ pub fn in_range(
             let bound = if subtract { b.checked_sub(o)? } else { b.checked_add(o)? };
             Ok(holds(*v, bound, less))
         }
+        (Datum::Time(v), Datum::Time(b), Datum::Interval(o)) => {
+            not_negative(o.micros < 0)?;
+            Ok(holds(*v, b.saturating_add(if subtract { -o.micros } else { o.micros }), less))
+        }
+        (Datum::Timetz(v), Datum::Timetz(b), Datum::Interval(o)) => {
+            not_negative(o.micros < 0)?;
+            // No two times are so far apart, and the sum cannot overflow.
+            let distance = o.micros.min(i64::MAX / 4);
+            let micros = b.micros + if subtract { -distance } else { distance };
+            Ok(holds(*v, crate::Timetz { micros, ..*b }, less))
+        }
         (Datum::Date(v), Datum::Date(b), Datum::Interval(_)) => {
             let (v, b) = (Datum::Timestamp(date_to_timestamp(*v)?), Datum::Timestamp(date_to_timestamp(*b)?));
             in_range(ctx, &v, &b, offset, subtract, less)

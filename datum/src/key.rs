@@ -11,6 +11,9 @@
 //! numeric        class byte, then for finite non-zero values: decimal exponent, digit pairs + 1, 0x00
 //!                (complemented for negative values)
 //! interval       microseconds with months of 30 days, 10 bytes, sign bit flipped
+//! time, money    as int8                  pg_lsn  u64 big-endian
+//! timetz         as int8 the microseconds in UTC, then as int4 the complement of the seconds east
+//! bit, varbit    as bytea, then the number of bits, u32 big-endian
 //! inet, cidr     network, length of the mask, address (both addresses: 4 or 16, then so many bytes)
 //! macaddr(8)     6 or 8 bytes
 //! jsonb          see `jsonb`
@@ -180,6 +183,16 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
         Datum::Jsonb(document) => jsonb::put(out, document),
         Datum::Range(value) => range_value::put(out, value),
         Datum::Char(c) => out.push(*c),
+        Datum::Time(v) | Datum::Money(v) => encode_body(out, ty, &Datum::Int8(*v)),
+        Datum::Timetz(time) => {
+            encode_body(out, ty, &Datum::Int8(time.utc_micros()));
+            encode_body(out, ty, &Datum::Int4(!time.offset));
+        }
+        Datum::Bit(bits) | Datum::Varbit(bits) => {
+            put_bytes(out, bits.bytes());
+            out.extend_from_slice(&(bits.count() as u32).to_be_bytes());
+        }
+        Datum::PgLsn(v) => out.extend_from_slice(&v.to_be_bytes()),
         Datum::Interval(i) => {
             let v = i.comparison_value() ^ (1 << 79);
             out.extend_from_slice(&v.to_be_bytes()[6..]);
@@ -353,6 +366,16 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
         TypeId::BYTEA => Datum::Bytea(Arc::from(r.bytes()?)),
         TypeId::JSONB => Datum::Jsonb(jsonb::read(r)?),
         TypeId::CHAR => Datum::Char(r.byte()?),
+        TypeId::TIME => Datum::Time(i64_(r.array()?)),
+        TypeId::TIMETZ => {
+            let (utc, offset) = (i64_(r.array()?), !i32_(r.array()?));
+            let micros = utc.wrapping_add(i64::from(offset) * crate::datetime::SECOND_MICROS);
+            Datum::Timetz(crate::Timetz { micros, offset })
+        }
+        TypeId::BIT => Datum::Bit(read_bits(r)?),
+        TypeId::VARBIT => Datum::Varbit(read_bits(r)?),
+        TypeId::MONEY => Datum::Money(i64_(r.array()?)),
+        TypeId::PG_LSN => Datum::PgLsn(u64::from_be_bytes(r.array()?)),
         TypeId::INTERVAL => {
             let bytes: [u8; 10] = r.array()?;
             let mut wide = [0u8; 16];
@@ -396,6 +419,11 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
             None => range_value::read(ty.range_type().ok_or_else(|| corrupt("type has no key"))?, ty, r)?,
         },
     })
+}
+
+fn read_bits(r: &mut Reader<'_, '_>) -> Result<crate::Bits, DatumError> {
+    let (bytes, count) = (r.bytes()?, u32::from_be_bytes(r.array()?));
+    crate::Bits::from_bytes(&bytes, count as usize).ok_or_else(|| corrupt("bits do not fill their bytes"))
 }
 
 fn read_inet(r: &mut Reader<'_, '_>) -> Result<Inet, DatumError> {

@@ -6,6 +6,7 @@
 pub mod aggregates;
 pub mod array;
 pub mod binary_format;
+pub mod bits;
 pub mod cast;
 pub mod collation;
 pub mod compare;
@@ -39,7 +40,9 @@ pub mod value_format;
 pub mod window;
 
 pub use array::Array;
+pub use bits::Bits;
 pub use context::EvalContext;
+pub use datetime::Timetz;
 pub use enums::{EnumType, EnumTypes, EnumValue};
 pub use error::DatumError;
 pub use function::{Aggregate, Cast, CastContext, Function, Operator};

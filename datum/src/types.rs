@@ -97,6 +97,12 @@ types! {
     DATE 1082 "date" "date" 4 'D' false 1182 0;
     TIMESTAMP 1114 "timestamp" "timestamp without time zone" 8 'D' false 1115 0;
     TIMESTAMPTZ 1184 "timestamptz" "timestamp with time zone" 8 'D' true 1185 0;
+    TIME 1083 "time" "time without time zone" 8 'D' false 1183 0;
+    TIMETZ 1266 "timetz" "time with time zone" 12 'D' false 1270 0;
+    BIT 1560 "bit" "bit" -1 'V' false 1561 0;
+    VARBIT 1562 "varbit" "bit varying" -1 'V' true 1563 0;
+    MONEY 790 "money" "money" 8 'N' false 791 0;
+    PG_LSN 3220 "pg_lsn" "pg_lsn" 8 'U' false 3221 0;
     INTERVAL 1186 "interval" "interval" 16 'T' true 1187 0;
     NUMERIC 1700 "numeric" "numeric" -1 'N' false 1231 0;
     REGPROCEDURE 2202 "regprocedure" "regprocedure" 4 'N' false 2207 0;
@@ -142,6 +148,14 @@ types! {
     TIMESTAMP_ARRAY 1115 "_timestamp" "timestamp without time zone[]" -1 'A' false 0 1114;
     DATE_ARRAY 1182 "_date" "date[]" -1 'A' false 0 1082;
     TIMESTAMPTZ_ARRAY 1185 "_timestamptz" "timestamp with time zone[]" -1 'A' false 0 1184;
+    TIME_ARRAY 1183 "_time" "time without time zone[]" -1 'A' false 0 1083;
+    TIMETZ_ARRAY 1270 "_timetz" "time with time zone[]" -1 'A' false 0 1266;
+    BIT_ARRAY 1561 "_bit" "bit[]" -1 'A' false 0 1560;
+    VARBIT_ARRAY 1563 "_varbit" "bit varying[]" -1 'A' false 0 1562;
+    MONEY_ARRAY 791 "_money" "money[]" -1 'A' false 0 790;
+    PG_LSN_ARRAY 3221 "_pg_lsn" "pg_lsn[]" -1 'A' false 0 3220;
+    INT2VECTOR_ARRAY 1006 "_int2vector" "int2vector[]" -1 'A' false 0 22;
+    OIDVECTOR_ARRAY 1013 "_oidvector" "oidvector[]" -1 'A' false 0 30;
     INTERVAL_ARRAY 1187 "_interval" "interval[]" -1 'A' false 0 1186;
     NUMERIC_ARRAY 1231 "_numeric" "numeric[]" -1 'A' false 0 1700;
     REGCLASS_ARRAY 2210 "_regclass" "regclass[]" -1 'A' false 0 2205;
@@ -208,6 +222,16 @@ impl TypeId {
     pub fn has_order(self) -> bool {
         !matches!(self.element().unwrap_or(self), TypeId::JSON | TypeId::JSONPATH)
     }
+    /// Whether it is time, timetz, bit, varbit, money or pg_lsn, or an array of these or of vectors. Release 0.5 has none of them.
+    pub fn is_time_or_bit_type(self) -> bool {
+        use TypeId as T;
+        matches!(self, T::INT2VECTOR_ARRAY | T::OIDVECTOR_ARRAY)
+            || matches!(
+                self.element().unwrap_or(self),
+                T::TIME | T::TIMETZ | T::BIT | T::VARBIT | T::MONEY | T::PG_LSN
+            )
+    }
+
     /// Whether it is one of the reg* types: an OID that prints as a name.
     pub fn is_reg(self) -> bool {
         matches!(
@@ -261,6 +285,13 @@ impl fmt::Display for SqlType {
                 write!(f, "timestamp({}) without time zone", self.typmod)
             }
             TypeId::TIMESTAMPTZ if self.typmod >= 0 => write!(f, "timestamp({}) with time zone", self.typmod),
+            TypeId::TIME if self.typmod >= 0 => write!(f, "time({}) without time zone", self.typmod),
+            TypeId::TIMETZ if self.typmod >= 0 => write!(f, "time({}) with time zone", self.typmod),
+            TypeId::BIT | TypeId::VARBIT if self.typmod >= 0 => {
+                write!(f, "{}({})", info.sql_name, self.typmod)
+            }
+            // Without quotes it would be read as bit(1).
+            TypeId::BIT => write!(f, "\"bit\""),
             TypeId::INTERVAL if self.typmod >= 0 => {
                 write!(f, "interval{}", interval_fields(self.typmod >> 16))?;
                 match self.typmod & 0xFFFF {

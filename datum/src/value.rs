@@ -25,6 +25,14 @@ pub enum Datum {
     Timestamp(i64),
     /// Microseconds since 2000-01-01 00:00 UTC; infinities as above.
     Timestamptz(i64),
+    /// Microseconds since midnight, up to a whole day.
+    Time(i64),
+    Timetz(crate::Timetz),
+    Bit(crate::Bits),
+    Varbit(crate::Bits),
+    /// Cents.
+    Money(i64),
+    PgLsn(u64),
     Interval(Interval),
     Uuid([u8; 16]),
     Inet(Inet),
@@ -65,6 +73,12 @@ impl Datum {
             Datum::Date(_) => TypeId::DATE,
             Datum::Timestamp(_) => TypeId::TIMESTAMP,
             Datum::Timestamptz(_) => TypeId::TIMESTAMPTZ,
+            Datum::Time(_) => TypeId::TIME,
+            Datum::Timetz(_) => TypeId::TIMETZ,
+            Datum::Bit(_) => TypeId::BIT,
+            Datum::Varbit(_) => TypeId::VARBIT,
+            Datum::Money(_) => TypeId::MONEY,
+            Datum::PgLsn(_) => TypeId::PG_LSN,
             Datum::Interval(_) => TypeId::INTERVAL,
             Datum::Uuid(_) => TypeId::UUID,
             Datum::Inet(_) => TypeId::INET,
@@ -118,6 +132,7 @@ impl Datum {
         match self {
             Datum::Text(text) | Datum::Json(text) => text.len(),
             Datum::Bytea(bytes) => bytes.len(),
+            Datum::Bit(bits) | Datum::Varbit(bits) => bits.bytes().len(),
             Datum::Jsonb(document) => document.size(),
             Datum::JsonPath(path) => path.source().len(),
             Datum::Range(value) => value.size(),

@@ -5,6 +5,8 @@
 //!                floats, timestamps    fixed, little-endian             uuid          16 bytes
 //!                numeric               scale varint, then zigzag varint (small) or length varint and two's complement
 //!                interval              months, days, microseconds as zigzag varints
+//!                time, money           zigzag varint;   timetz   microseconds and seconds east, so too;   pg_lsn   varint
+//!                bit, varbit           number of bits varint, length varint, bytes
 //!                inet, cidr            length of the mask, 4 or 16, so many bytes;   macaddr(8)   6 or 8 bytes
 //!                jsonb                 length varint, version, value (`jsonb::node`);   jsonpath   as text, as it was written
 //!                range types           see `range_value`
@@ -63,6 +65,12 @@ const JSONB: u8 = 0x21;
 const RANGE_VALUE: u8 = 0x41;
 const JSONPATH: u8 = 0x22;
 const ARRAY_SHAPED: u8 = 0x60;
+const TIME: u8 = 0x61;
+const TIMETZ: u8 = 0x62;
+const BIT: u8 = 0x63;
+const VARBIT: u8 = 0x64;
+const MONEY: u8 = 0x65;
+const PG_LSN: u8 = 0x66;
 
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
@@ -125,6 +133,18 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
         Datum::Timestamptz(v) => {
             out.push(TIMESTAMPTZ);
             out.extend_from_slice(&v.to_le_bytes());
+        }
+        Datum::Time(v) => signed(out, TIME, *v),
+        Datum::Timetz(time) => {
+            signed(out, TIMETZ, time.micros);
+            put_varint(out, zigzag(time.offset.into()));
+        }
+        Datum::Bit(bits) => put_bits(out, BIT, bits),
+        Datum::Varbit(bits) => put_bits(out, VARBIT, bits),
+        Datum::Money(v) => signed(out, MONEY, *v),
+        Datum::PgLsn(v) => {
+            out.push(PG_LSN);
+            put_varint(out, *v);
         }
         Datum::Interval(i) => {
             signed(out, INTERVAL, i64::from(i.months));
@@ -323,6 +343,17 @@ fn take_scale(input: &mut &[u8]) -> Result<u16, DatumError> {
     Ok(scale as u16)
 }
 
+fn put_bits(out: &mut Vec<u8>, tag: u8, bits: &crate::Bits) {
+    out.push(tag);
+    put_varint(out, bits.count() as u64);
+    bytes(out, bits.bytes());
+}
+
+fn take_bits(input: &mut &[u8]) -> Result<crate::Bits, DatumError> {
+    let count = take_u32(input)? as usize;
+    crate::Bits::from_bytes(take_bytes(input)?, count).ok_or_else(|| corrupt("bits do not fill their bytes"))
+}
+
 fn put_dimensions(out: &mut Vec<u8>, array: &Array) {
     out.push(array.dimension_count() as u8);
     for dimension in array.dimensions() {
@@ -377,6 +408,12 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         DATE => Datum::Date(take_i32(input)?),
         TIMESTAMP => Datum::Timestamp(i64::from_le_bytes(fixed(input)?)),
         TIMESTAMPTZ => Datum::Timestamptz(i64::from_le_bytes(fixed(input)?)),
+        TIME => Datum::Time(take_signed(input)?),
+        TIMETZ => Datum::Timetz(crate::Timetz { micros: take_signed(input)?, offset: take_i32(input)? }),
+        BIT => Datum::Bit(take_bits(input)?),
+        VARBIT => Datum::Varbit(take_bits(input)?),
+        MONEY => Datum::Money(take_signed(input)?),
+        PG_LSN => Datum::PgLsn(take_varint(input)?),
         INTERVAL => {
             let (months, days) = (take_i32(input)?, take_i32(input)?);
             Datum::Interval(Interval { months, days, micros: take_signed(input)? })
@@ -424,7 +461,7 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
 fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
     match byte(input)? {
         NULL | FALSE | TRUE | NUMERIC_NAN | NUMERIC_INFINITY | NUMERIC_NEG_INFINITY | VOID => {}
-        INT2 | INT4 | INT8 | DATE | OID => {
+        INT2 | INT4 | INT8 | DATE | OID | TIME | MONEY | PG_LSN => {
             take_varint(input)?;
         }
         FLOAT4 => {
@@ -433,11 +470,11 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
         FLOAT8 | TIMESTAMP | TIMESTAMPTZ | MACADDR8 => {
             fixed::<8>(input)?;
         }
-        NUMERIC_SMALL => {
+        NUMERIC_SMALL | TIMETZ => {
             take_varint(input)?;
             take_varint(input)?;
         }
-        NUMERIC_LARGE => {
+        NUMERIC_LARGE | BIT | VARBIT => {
             take_varint(input)?;
             take_bytes(input)?;
         }

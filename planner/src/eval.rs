@@ -93,8 +93,11 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             if v.is_null() {
                 return Ok(v);
             }
-            let v = (cast.eval)(env.ctx, std::slice::from_ref(&v))?;
-            if ty.typmod < 0 { Ok(v) } else { datum::cast::coerce_typmod(v, *ty, *explicit) }
+            if ty.typmod < 0 {
+                (cast.eval)(env.ctx, std::slice::from_ref(&v))
+            } else {
+                datum::cast::apply(cast, env.ctx, &v, *ty, *explicit)
+            }
         }
         Scalar::Relabel { arg, .. } => go(arg),
         Scalar::CastViaText { arg, ty } => match go(arg)? {
@@ -111,8 +114,7 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
                     if v.is_null() {
                         return Ok(Datum::Null);
                     }
-                    let v = (cast.eval)(env.ctx, std::slice::from_ref(v))?;
-                    datum::cast::coerce_typmod(v, SqlType::new(element, ty.typmod), *explicit)
+                    datum::cast::apply(cast, env.ctx, v, SqlType::new(element, ty.typmod), *explicit)
                 });
                 let values = values.collect::<Result<Vec<_>>>()?;
                 Ok(a.with_values(element, values).into())

@@ -13,7 +13,10 @@ use crate::scalar::Scalar;
 use datum::TypeId;
 
 /// Types whose `<` is the order of their key encoding.
-const ORDERED_TYPES: [TypeId; 8] = [
+const ORDERED_TYPES: [TypeId; 11] = [
+    TypeId::TIME,
+    TypeId::TIMETZ,
+    TypeId::MONEY,
     TypeId::NUMERIC,
     TypeId::DATE,
     TypeId::TIMESTAMP,

@@ -401,7 +401,9 @@ impl From<DatumError> for SqlError {
             DatumError::NumericValueOutOfRange(_) => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
             DatumError::DivisionByZero => SqlState::DIVISION_BY_ZERO,
             DatumError::QueryCanceled(_) => SqlState::QUERY_CANCELED,
-            DatumError::StringDataRightTruncation(_) => SqlState::STRING_DATA_RIGHT_TRUNCATION,
+            DatumError::StringDataRightTruncation(_) | DatumError::BitStringTooLong(_) => {
+                SqlState::STRING_DATA_RIGHT_TRUNCATION
+            }
             DatumError::InvalidDatetimeFormat(_) => SqlState::INVALID_DATETIME_FORMAT,
             DatumError::DatetimeFieldOverflow(_) => SqlState::DATETIME_FIELD_OVERFLOW,
             DatumError::InvalidParameterValue(_) => SqlState::INVALID_PARAMETER_VALUE,

@@ -89,7 +89,10 @@ fn facets(ty: SqlType) -> Facets {
         }
         T::TEXT | T::VARCHAR => Facets { octets: Some(OCTETS_MAX), ..Facets::default() },
         T::DATE => time(0),
-        T::TIMESTAMP | T::TIMESTAMPTZ => time(if ty.typmod >= 0 { ty.typmod } else { 6 }),
+        T::BIT | T::VARBIT if ty.typmod >= 0 => Facets { characters: Some(ty.typmod), ..Facets::default() },
+        T::TIME | T::TIMETZ | T::TIMESTAMP | T::TIMESTAMPTZ => {
+            time(if ty.typmod >= 0 { ty.typmod } else { 6 })
+        }
         T::INTERVAL => {
             time(if ty.typmod >= 0 && ty.typmod & 0xFFFF != 0xFFFF { ty.typmod & 0xFFFF } else { 6 })
         }

@@ -89,18 +89,26 @@ fn or_bool(a: &Datum, b: &Datum) -> Result<Datum, DatumError> {
     }
 }
 macro_rules! bits {
-    ($($name:ident $op:tt;)*) => {
+    ($($name:ident $op:tt $of_strings:ident;)*) => {
         $(fn $name(a: &Datum, b: &Datum) -> Result<Datum, DatumError> {
             match (a, b) {
                 (Datum::Int2(a), Datum::Int2(b)) => Ok(Datum::Int2(a $op b)),
                 (Datum::Int4(a), Datum::Int4(b)) => Ok(Datum::Int4(a $op b)),
                 (Datum::Int8(a), Datum::Int8(b)) => Ok(Datum::Int8(a $op b)),
+                (Datum::Bit(a), Datum::Bit(b)) => crate::functions::bits::$of_strings(a, b).map(Datum::Bit),
                 _ => unexpected(),
             }
         })*
     };
 }
-bits! { bit_and &; bit_or |; bit_xor ^; }
+bits! { bit_and & and; bit_or | or; bit_xor ^ xor; }
+
+fn add_money(a: &Datum, b: &Datum) -> Result<Datum, DatumError> {
+    match (a, b) {
+        (Datum::Money(a), Datum::Money(b)) => crate::functions::money::checked(a.checked_add(*b)),
+        _ => unexpected(),
+    }
+}
 
 /// Keeps the smallest or greatest value; of several that are equal but print differently the last one, as PostgreSQL does
 /// (of bpchar the first).
@@ -154,6 +162,10 @@ pub static AGGREGATES: &[Aggregate] = &[
     aggregate(6164, "bit_xor", &[T::INT2], T::INT2, &[T::INT2], |_| Box::new(Fold::new(bit_xor))),
     aggregate(6165, "bit_xor", &[T::INT4], T::INT4, &[T::INT4], |_| Box::new(Fold::new(bit_xor))),
     aggregate(6166, "bit_xor", &[T::INT8], T::INT8, &[T::INT8], |_| Box::new(Fold::new(bit_xor))),
+    aggregate(2242, "bit_and", &[T::BIT], T::BIT, &[T::BIT], |_| Box::new(Fold::new(bit_and))),
+    aggregate(2243, "bit_or", &[T::BIT], T::BIT, &[T::BIT], |_| Box::new(Fold::new(bit_or))),
+    aggregate(6167, "bit_xor", &[T::BIT], T::BIT, &[T::BIT], |_| Box::new(Fold::new(bit_xor))),
+    aggregate(2112, "sum", &[T::MONEY], T::MONEY, &[T::MONEY], |_| Box::new(Fold::new(add_money))),
     aggregate(2517, "bool_and", &[T::BOOL], T::BOOL, &[T::BOOL], |_| Box::new(Fold::new(and_bool))),
     aggregate(2518, "bool_or", &[T::BOOL], T::BOOL, &[T::BOOL], |_| Box::new(Fold::new(or_bool))),
     aggregate(2147, "count", &[T::ANY], T::INT8, &[T::INT8], |_| Box::new(Count(0))),
@@ -194,6 +206,18 @@ pub static AGGREGATES: &[Aggregate] = &[
     }),
     aggregate(2127, "max", &[T::TIMESTAMPTZ], T::TIMESTAMPTZ, &[T::TIMESTAMPTZ], |types| {
         Box::new(Extreme::new(types, T::TIMESTAMPTZ, Ordering::Greater))
+    }),
+    aggregate(2123, "max", &[T::TIME], T::TIME, &[T::TIME], |types| {
+        Box::new(Extreme::new(types, T::TIME, Ordering::Greater))
+    }),
+    aggregate(2124, "max", &[T::TIMETZ], T::TIMETZ, &[T::TIMETZ], |types| {
+        Box::new(Extreme::new(types, T::TIMETZ, Ordering::Greater))
+    }),
+    aggregate(2125, "max", &[T::MONEY], T::MONEY, &[T::MONEY], |types| {
+        Box::new(Extreme::new(types, T::MONEY, Ordering::Greater))
+    }),
+    aggregate(4189, "max", &[T::PG_LSN], T::PG_LSN, &[T::PG_LSN], |types| {
+        Box::new(Extreme::new(types, T::PG_LSN, Ordering::Greater))
     }),
     aggregate(2128, "max", &[T::INTERVAL], T::INTERVAL, &[T::INTERVAL], |types| {
         Box::new(Extreme::new(types, T::INTERVAL, Ordering::Greater))
@@ -242,6 +266,18 @@ pub static AGGREGATES: &[Aggregate] = &[
     }),
     aggregate(2143, "min", &[T::TIMESTAMPTZ], T::TIMESTAMPTZ, &[T::TIMESTAMPTZ], |types| {
         Box::new(Extreme::new(types, T::TIMESTAMPTZ, Ordering::Less))
+    }),
+    aggregate(2139, "min", &[T::TIME], T::TIME, &[T::TIME], |types| {
+        Box::new(Extreme::new(types, T::TIME, Ordering::Less))
+    }),
+    aggregate(2140, "min", &[T::TIMETZ], T::TIMETZ, &[T::TIMETZ], |types| {
+        Box::new(Extreme::new(types, T::TIMETZ, Ordering::Less))
+    }),
+    aggregate(2141, "min", &[T::MONEY], T::MONEY, &[T::MONEY], |types| {
+        Box::new(Extreme::new(types, T::MONEY, Ordering::Less))
+    }),
+    aggregate(4190, "min", &[T::PG_LSN], T::PG_LSN, &[T::PG_LSN], |types| {
+        Box::new(Extreme::new(types, T::PG_LSN, Ordering::Less))
     }),
     aggregate(2144, "min", &[T::INTERVAL], T::INTERVAL, &[T::INTERVAL], |types| {
         Box::new(Extreme::new(types, T::INTERVAL, Ordering::Less))

@@ -56,6 +56,7 @@ static BY_TEXT: &[ByText] = by_text! {
     INT4MULTIRANGE_ARRAY NUMMULTIRANGE_ARRAY TSMULTIRANGE_ARRAY
     TSTZMULTIRANGE_ARRAY DATEMULTIRANGE_ARRAY INT8MULTIRANGE_ARRAY
     CITEXT CITEXT_ARRAY
+    TIME TIMETZ BIT VARBIT MONEY PG_LSN TIME_ARRAY TIMETZ_ARRAY BIT_ARRAY VARBIT_ARRAY MONEY_ARRAY PG_LSN_ARRAY
     INET CIDR MACADDR MACADDR8 INET_ARRAY CIDR_ARRAY MACADDR_ARRAY MACADDR8_ARRAY
     JSON JSONB JSONPATH JSON_ARRAY JSONB_ARRAY JSONPATH_ARRAY
 };
@@ -87,6 +88,8 @@ fn all() -> HashMap<(TypeId, TypeId), Cast> {
                 TypeId::DATE
                     | TypeId::TIMESTAMP
                     | TypeId::TIMESTAMPTZ
+                    | TypeId::TIME
+                    | TypeId::TIMETZ
                     | TypeId::INTERVAL
                     | TypeId::FLOAT4
                     | TypeId::FLOAT8
@@ -155,6 +158,10 @@ pub fn coerce_typmod(datum: Datum, ty: SqlType, explicit: bool) -> Result<Datum,
         (Datum::Timestamptz(v), TypeId::TIMESTAMPTZ) => {
             Datum::Timestamptz(crate::datetime::coerce_timestamp(v, ty.typmod)?)
         }
+        (Datum::Time(v), TypeId::TIME) => Datum::Time(crate::datetime::time::round_time(v, ty.typmod)),
+        (Datum::Timetz(time), TypeId::TIMETZ) => Datum::Timetz(time.rounded(ty.typmod)),
+        (Datum::Bit(bits), TypeId::BIT) => Datum::Bit(bits.fit(ty, explicit)?),
+        (Datum::Varbit(bits), TypeId::VARBIT) => Datum::Varbit(bits.fit(ty, explicit)?),
         (Datum::Interval(v), TypeId::INTERVAL) => Datum::Interval(v.coerce_typmod(ty.typmod)?),
         (Datum::Array(a), id) => match id.element() {
             None => Datum::Array(a),
@@ -184,7 +191,33 @@ pub fn cast(
     if datum.is_null() {
         return Ok(Datum::Null);
     }
-    coerce_typmod((cast.eval)(ctx, std::slice::from_ref(datum))?, to, explicit)
+    apply(cast, ctx, datum, to, explicit)
+}
+
+/// Runs a cast on a value that is not NULL, and applies the modifier of the target.
+///
+/// # Errors
+/// For the client.
+pub fn apply(
+    cast: &Cast,
+    ctx: &EvalContext,
+    datum: &Datum,
+    to: SqlType,
+    explicit: bool,
+) -> Result<Datum, DatumError> {
+    match (cast.from, cast.to, datum) {
+        // An integer gives its lowest bits, so the length is needed before they are made.
+        (TypeId::INT4 | TypeId::INT8, TypeId::BIT, _) => {
+            (cast.eval)(ctx, &[datum.clone(), Datum::Int4(to.typmod)])
+        }
+        (TypeId::INT4_ARRAY | TypeId::INT8_ARRAY, TypeId::BIT_ARRAY, Datum::Array(array)) => {
+            let bit = SqlType::new(TypeId::BIT, to.typmod);
+            let values =
+                array.values.iter().map(|value| self::cast(ctx, value, array.element, bit, explicit));
+            Ok(array.with_values(bit.id, values.collect::<Result<_, _>>()?).into())
+        }
+        _ => coerce_typmod((cast.eval)(ctx, std::slice::from_ref(datum))?, to, explicit),
+    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,10 @@ use super::convert::*;
 use super::json::*;
 use crate::function::CastContext::{Assignment, Explicit, Implicit};
 use crate::function::Volatility::{Immutable, Stable};
+use crate::functions::bits::{BIT_TO_INT4, BIT_TO_INT8, TO_BIT, TO_VARBIT, integer_to_bit};
+use crate::functions::money::{MONEY_TO_NUMERIC, to_money};
 use crate::functions::range_values::TO_MULTIRANGE;
+use crate::functions::time::{TIME_TO_INTERVAL, to_time, to_timetz};
 use crate::{Cast, TypeId as T};
 
 macro_rules! casts {
@@ -14,6 +17,9 @@ macro_rules! casts {
 }
 
 pub(super) static CASTS: &[Cast] = casts! {
+    BIT INT4 Explicit Immutable BIT_TO_INT4;
+    BIT INT8 Explicit Immutable BIT_TO_INT8;
+    BIT VARBIT Implicit Immutable TO_VARBIT;
     BOOL BPCHAR Assignment Immutable bool_to_text;
     BOOL CITEXT Assignment Immutable bool_to_text;
     BOOL INT4 Explicit Immutable to_int4;
@@ -37,6 +43,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     CITEXT VARCHAR Implicit Immutable same;
     DATE TIMESTAMP Implicit Immutable to_timestamp;
     DATE TIMESTAMPTZ Implicit Stable to_timestamptz;
+    DATERANGE DATEMULTIRANGE Explicit Immutable TO_MULTIRANGE;
     FLOAT4 FLOAT8 Implicit Immutable to_float8;
     FLOAT4 INT2 Assignment Immutable to_int2;
     FLOAT4 INT4 Assignment Immutable to_int4;
@@ -66,12 +73,14 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT2 REGPROCEDURE Implicit Immutable to_oid;
     INT2 REGROLE Implicit Immutable to_oid;
     INT2 REGTYPE Implicit Immutable to_oid;
+    INT4 BIT Explicit Immutable integer_to_bit;
     INT4 BOOL Explicit Immutable to_bool;
     INT4 CHAR Explicit Immutable to_char;
     INT4 FLOAT4 Implicit Immutable to_float4;
     INT4 FLOAT8 Implicit Immutable to_float8;
     INT4 INT2 Assignment Immutable to_int2;
     INT4 INT8 Implicit Immutable to_int8;
+    INT4 MONEY Assignment Stable to_money;
     INT4 NUMERIC Implicit Immutable to_numeric;
     INT4 OID Implicit Immutable to_oid;
     INT4 REGCLASS Implicit Immutable to_oid;
@@ -82,10 +91,13 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT4 REGPROCEDURE Implicit Immutable to_oid;
     INT4 REGROLE Implicit Immutable to_oid;
     INT4 REGTYPE Implicit Immutable to_oid;
+    INT4RANGE INT4MULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    INT8 BIT Explicit Immutable integer_to_bit;
     INT8 FLOAT4 Implicit Immutable to_float4;
     INT8 FLOAT8 Implicit Immutable to_float8;
     INT8 INT2 Assignment Immutable to_int2;
     INT8 INT4 Assignment Immutable to_int4;
+    INT8 MONEY Assignment Stable to_money;
     INT8 NUMERIC Implicit Immutable to_numeric;
     INT8 OID Implicit Immutable to_oid;
     INT8 REGCLASS Implicit Immutable to_oid;
@@ -96,12 +108,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     INT8 REGPROCEDURE Implicit Immutable to_oid;
     INT8 REGROLE Implicit Immutable to_oid;
     INT8 REGTYPE Implicit Immutable to_oid;
-    INT4RANGE INT4MULTIRANGE Explicit Immutable TO_MULTIRANGE;
-    NUMRANGE NUMMULTIRANGE Explicit Immutable TO_MULTIRANGE;
-    TSRANGE TSMULTIRANGE Explicit Immutable TO_MULTIRANGE;
-    TSTZRANGE TSTZMULTIRANGE Explicit Immutable TO_MULTIRANGE;
-    DATERANGE DATEMULTIRANGE Explicit Immutable TO_MULTIRANGE;
     INT8RANGE INT8MULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    INTERVAL TIME Assignment Immutable to_time;
     JSON JSONB Assignment Immutable JSON_TO_JSONB;
     JSONB BOOL Explicit Immutable JSONB_TO_BOOL;
     JSONB FLOAT4 Explicit Immutable JSONB_TO_FLOAT4;
@@ -113,6 +121,7 @@ pub(super) static CASTS: &[Cast] = casts! {
     JSONB NUMERIC Explicit Immutable JSONB_TO_NUMERIC;
     MACADDR MACADDR8 Implicit Immutable to_macaddr8;
     MACADDR8 MACADDR Implicit Immutable to_macaddr;
+    MONEY NUMERIC Assignment Stable MONEY_TO_NUMERIC;
     NAME BPCHAR Assignment Immutable same;
     NAME TEXT Implicit Immutable same;
     NAME CITEXT Assignment Immutable same;
@@ -122,6 +131,8 @@ pub(super) static CASTS: &[Cast] = casts! {
     NUMERIC INT2 Assignment Immutable to_int2;
     NUMERIC INT4 Assignment Immutable to_int4;
     NUMERIC INT8 Assignment Immutable to_int8;
+    NUMERIC MONEY Assignment Stable to_money;
+    NUMRANGE NUMMULTIRANGE Explicit Immutable TO_MULTIRANGE;
     OID INT4 Assignment Immutable oid_to_int4;
     OID INT8 Assignment Immutable oid_to_int8;
     OID REGCLASS Implicit Immutable same;
@@ -166,10 +177,19 @@ pub(super) static CASTS: &[Cast] = casts! {
     TEXT REGCLASS Implicit Stable text_to_regclass;
     TEXT CITEXT Assignment Immutable same;
     TEXT VARCHAR Implicit Immutable same;
+    TIME INTERVAL Implicit Immutable TIME_TO_INTERVAL;
+    TIME TIMETZ Implicit Stable to_timetz;
     TIMESTAMP DATE Assignment Immutable to_date;
+    TIMESTAMP TIME Assignment Immutable to_time;
     TIMESTAMP TIMESTAMPTZ Implicit Stable to_timestamptz;
     TIMESTAMPTZ DATE Assignment Stable to_date;
+    TIMESTAMPTZ TIME Assignment Stable to_time;
     TIMESTAMPTZ TIMESTAMP Assignment Stable to_timestamp;
+    TIMESTAMPTZ TIMETZ Assignment Stable to_timetz;
+    TIMETZ TIME Assignment Immutable to_time;
+    TSRANGE TSMULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    TSTZRANGE TSTZMULTIRANGE Explicit Immutable TO_MULTIRANGE;
+    VARBIT BIT Implicit Immutable TO_BIT;
     VARCHAR BPCHAR Implicit Immutable same;
     VARCHAR CHAR Assignment Immutable text_to_char;
     VARCHAR CITEXT Assignment Immutable same;

@@ -124,6 +124,11 @@ pub fn extract(unit: &str, v: &Datum, zone: &Zone) -> Result<Datum, DatumError> 
                 _ => civil_field(kind, &civil).map_or_else(|| Err(not_supported(unit, ty)), numeric),
             }
         }
+        Datum::Time(micros) => {
+            time_field(kind, *micros, None).map_or_else(|| Err(not_supported(unit, ty)), numeric)
+        }
+        Datum::Timetz(time) => time_field(kind, time.micros, Some(time.offset))
+            .map_or_else(|| Err(not_supported(unit, ty)), numeric),
         Datum::Interval(i) => {
             let p = IntervalParts::of(i);
             numeric(match kind {
@@ -151,6 +156,20 @@ pub fn extract(unit: &str, v: &Datum, zone: &Zone) -> Result<Datum, DatumError> 
         }
         _ => Err(DatumError::Internal("extract of a value that is no date, time or interval".to_string())),
     }
+}
+
+fn time_field(kind: Unit, micros: i64, offset: Option<i32>) -> Option<Numeric> {
+    Some(match kind {
+        Unit::Microsecond | Unit::Millisecond | Unit::Second | Unit::Minute => {
+            civil_field(kind, &Civil::from_micros(micros))?
+        }
+        Unit::Hour => Numeric::from(micros / HOUR_MICROS),
+        Unit::Epoch => scaled(micros - i64::from(offset.unwrap_or(0)) * SECOND_MICROS, 6),
+        Unit::Timezone => Numeric::from(offset?),
+        Unit::TimezoneHour => Numeric::from(offset? / 3600),
+        Unit::TimezoneMinute => Numeric::from(offset? / 60 % 60),
+        _ => return None,
+    })
 }
 
 /// Fields that follow from the calendar and the clock alone.

@@ -11,6 +11,7 @@ pub mod fields;
 mod interval_text;
 mod parse;
 mod print;
+pub(crate) mod time;
 mod words;
 pub mod zone;
 pub mod zone_list;
@@ -19,8 +20,10 @@ pub use arithmetic::*;
 pub use civil::*;
 pub use fields::*;
 pub use interval_text::{parse_interval, write_interval};
+pub use parse::time_of_day::{parse_time, parse_timetz};
 pub use parse::{parse_date, parse_timestamp, parse_timestamptz};
 pub use print::{DAYS, MONTHS, write_date, write_timestamp, write_timestamptz};
+pub use time::Timetz;
 pub use words::{Unit, unit_by_name};
 pub use zone::Zone;
 

@@ -3,6 +3,8 @@
 //! `Decoder` takes the fields of `words::split` one by one. `known` is the set of parts read; a part that comes twice is an
 //! error. Ambiguous numbers go by DateOrder.
 
+pub(super) mod time_of_day;
+
 use super::abbreviations::{self, Abbreviation};
 use super::civil::{
     Civil, DAY_MICROS, EPOCH_JULIAN, SECOND_MICROS, civil_from_days, days_from_civil, days_in_month,
@@ -558,29 +560,31 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    fn finish(mut self) -> Result<Decoded, DateError> {
-        self.check_date()?;
+    fn apply_meridiem(&mut self) -> Result<(), DateError> {
         if let Some(pm) = self.pm {
             if self.hour > 12 {
                 return Err(DateError::FieldOverflow);
             }
             self.hour = self.hour % 12 + if pm { 12 } else { 0 };
         }
+        Ok(())
+    }
+
+    fn civil(&self) -> Civil {
+        let Decoder { year, month, day, hour, minute, second, micros, .. } = *self;
+        Civil { year, month, day, hour, minute, second, micros }
+    }
+
+    fn finish(mut self) -> Result<Decoded, DateError> {
+        self.check_date()?;
+        self.apply_meridiem()?;
         if let Some(special) = self.special {
             return Ok(special);
         }
         if self.known & DATE != DATE || self.label.is_some() {
             return Err(DateError::Format);
         }
-        let civil = Civil {
-            year: self.year,
-            month: self.month,
-            day: self.day,
-            hour: self.hour,
-            minute: self.minute,
-            second: self.second,
-            micros: self.micros,
-        };
+        let civil = self.civil();
         let offset = match (&self.zone, self.offset) {
             (Some(_), _) if self.known & DAYLIGHT != 0 => return Err(DateError::Format),
             (Some(zone), _) => civil.to_micros().map_or(0, |local| zone.offset_for_local(local)),

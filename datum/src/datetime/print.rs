@@ -159,7 +159,7 @@ fn write(out: &mut String, local: i64, offset: Option<ZoneOffset>, ctx: &EvalCon
 }
 
 /// `+hh`, `+hh:mm` or `+hh:mm:ss`.
-fn displacement(out: &mut String, seconds: i32) {
+pub(super) fn displacement(out: &mut String, seconds: i32) {
     out.push(if seconds < 0 { '-' } else { '+' });
     let total = seconds.abs();
     pad(out, total / 3600, 2);

@@ -119,6 +119,11 @@ impl Zone {
             Zone::Abbreviated(zone, name) => abbreviated(zone, name, instant(utc_micros)),
         }
     }
+    /// Whether its rules have ever changed the offset, so that only a date tells which applies.
+    pub(super) fn needs_date(&self) -> bool {
+        matches!(self, Zone::Rules(zone) if zone.following(Timestamp::UNIX_EPOCH).next().is_some() || zone.preceding(Timestamp::UNIX_EPOCH).next().is_some())
+    }
+
     /// As `offset_at`, with the abbreviation in force.
     pub fn info_at(&self, utc_micros: i64) -> ZoneOffset {
         match self {

@@ -25,6 +25,15 @@ pub(crate) struct Timestamp(pub i64);
 /// Microseconds since 2000-01-01 UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Timestamptz(pub i64);
+/// Microseconds since midnight.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Time(pub i64);
+/// Cents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Money(pub i64);
+/// A value of pg_lsn.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Lsn(pub u64);
 /// An OID or reg* value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Oid(pub u32);
@@ -46,6 +55,7 @@ macro_rules! by_value {
 by_value! {
     bool, Bool; i16, Int2; i32, Int4; i64, Int8; f32, Float4; f64, Float8; u8, Char; Interval, Interval; [u8; 16], Uuid;
     Date, Date, Date; Timestamp, Timestamp, Timestamp; Timestamptz, Timestamptz, Timestamptz; Oid, Oid, Oid;
+    Time, Time, Time; crate::Timetz, Timetz; Money, Money, Money; Lsn, PgLsn, Lsn;
     [u8; 6], Macaddr; [u8; 8], Macaddr8;
 }
 impl FromDatum<'_> for Inet {
@@ -65,6 +75,14 @@ impl<'a> FromDatum<'a> for &'a [u8] {
     fn from_datum(datum: &'a Datum) -> Option<Self> {
         match datum {
             Datum::Bytea(b) => Some(b),
+            _ => None,
+        }
+    }
+}
+impl<'a> FromDatum<'a> for &'a crate::Bits {
+    fn from_datum(datum: &'a Datum) -> Option<Self> {
+        match datum {
+            Datum::Bit(bits) | Datum::Varbit(bits) => Some(bits),
             _ => None,
         }
     }
@@ -134,6 +152,11 @@ into_datum! {
     Date, v => Datum::Date(v.0);
     Timestamp, v => Datum::Timestamp(v.0);
     Timestamptz, v => Datum::Timestamptz(v.0);
+    Time, v => Datum::Time(v.0);
+    crate::Timetz, v => Datum::Timetz(v);
+    crate::Bits, v => Datum::Bit(v);
+    Money, v => Datum::Money(v.0);
+    Lsn, v => Datum::PgLsn(v.0);
     Oid, v => Datum::Oid(v.0);
     Inet, v => Datum::Inet(v);
     [u8; 6], v => Datum::Macaddr(v);

@@ -8,6 +8,7 @@ pub(crate) mod args;
 pub mod advisory;
 pub mod array;
 pub mod array_syntax;
+pub mod bits;
 pub mod cluster;
 pub mod datetime;
 pub(crate) mod encode;
@@ -17,8 +18,10 @@ pub mod formatting;
 pub mod json;
 pub mod json_access;
 pub mod json_path;
+pub mod lsn;
 pub mod math;
 pub mod math_numeric;
+pub mod money;
 pub mod network;
 pub(crate) mod output;
 pub mod pattern;
@@ -28,6 +31,7 @@ pub mod session;
 pub mod string;
 pub mod string_any;
 pub mod text;
+pub mod time;
 pub mod uuid;
 
 use crate::TypeId;
@@ -89,6 +93,10 @@ static CHAPTERS: &[&[Function]] = &[
     pattern::FUNCTIONS,
     formatting::FUNCTIONS,
     datetime::FUNCTIONS,
+    time::FUNCTIONS,
+    bits::FUNCTIONS,
+    money::FUNCTIONS,
+    lsn::FUNCTIONS,
     network::FUNCTIONS,
     uuid::FUNCTIONS,
     enums::FUNCTIONS,
@@ -153,6 +161,7 @@ pub fn parameters(name: &str) -> &'static [Parameter] {
             ("secs", ZERO),
         ],
         "make_date" => &[("year", None), ("month", None), ("day", None)],
+        "make_time" => &[("hour", None), ("min", None), ("sec", None)],
         "make_timestamp" => {
             &[("year", None), ("month", None), ("mday", None), ("hour", None), ("min", None), ("sec", None)]
         }

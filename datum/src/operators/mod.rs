@@ -7,6 +7,7 @@ pub mod arithmetic;
 pub mod comparison;
 pub mod datetime;
 pub mod numeric;
+mod ordered;
 pub mod range_values;
 pub mod text;
 
@@ -48,6 +49,16 @@ static CHAPTERS: &[&[Operator]] = &[
     range_values::OPERATORS,
     text::OPERATORS,
     datetime::OPERATORS,
+    &ordered::TIME,
+    &ordered::TIMETZ,
+    &ordered::BIT,
+    &ordered::VARBIT,
+    &ordered::MONEY,
+    &ordered::PG_LSN,
+    crate::functions::time::OPERATORS,
+    crate::functions::bits::OPERATORS,
+    crate::functions::money::OPERATORS,
+    crate::functions::lsn::OPERATORS,
     crate::functions::array::OPERATORS,
     crate::functions::enums::OPERATORS,
     crate::functions::json_access::OPERATORS,

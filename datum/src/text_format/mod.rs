@@ -6,6 +6,7 @@ mod array;
 mod array_literal;
 mod bytes;
 mod float;
+mod money;
 mod scalar;
 
 pub use float::{padded_seconds, parse_f32, parse_f64, write_f32, write_f64};
@@ -46,6 +47,12 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
             datetime::parse_timestamptz(text, ctx)?,
             ty.typmod,
         )?),
+        TypeId::TIME => Datum::Time(datetime::time::round_time(datetime::parse_time(text, ctx)?, ty.typmod)),
+        TypeId::TIMETZ => Datum::Timetz(datetime::parse_timetz(text, ctx)?.rounded(ty.typmod)),
+        TypeId::BIT => Datum::Bit(crate::Bits::parse(text)?.fit(ty, false)?),
+        TypeId::VARBIT => Datum::Varbit(crate::Bits::parse(text)?.fit(ty, false)?),
+        TypeId::MONEY => Datum::Money(money::parse(text)?),
+        TypeId::PG_LSN => Datum::PgLsn(crate::functions::lsn::parse(text)?),
         TypeId::INTERVAL => Datum::Interval(datetime::parse_interval(text, ty.typmod, ctx)?),
         TypeId::NUMERIC => Datum::Numeric(text.parse::<Numeric>()?.coerce_typmod(ty.typmod)?),
         TypeId::UUID => Datum::Uuid(scalar::parse_uuid(text)?),
@@ -103,6 +110,11 @@ pub fn output_into(out: &mut String, datum: &Datum, ty: TypeId, ctx: &EvalContex
         Datum::Date(v) => datetime::write_date(out, *v, ctx),
         Datum::Timestamp(v) => datetime::write_timestamp(out, *v, ctx),
         Datum::Timestamptz(v) => datetime::write_timestamptz(out, *v, ctx),
+        Datum::Time(v) => datetime::time::write_time(out, *v),
+        Datum::Timetz(time) => time.write_into(out),
+        Datum::Bit(bits) | Datum::Varbit(bits) => bits.write_into(out),
+        Datum::Money(cents) => money::write(out, *cents),
+        Datum::PgLsn(v) => out.push_str(&crate::functions::lsn::text(*v)),
         Datum::Interval(v) => datetime::write_interval(out, v, ctx.interval_style),
         Datum::Uuid(u) => scalar::write_uuid(out, u),
         Datum::Inet(inet) => out.push_str(&inet.to_string()),

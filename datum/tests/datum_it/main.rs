@@ -5,3 +5,4 @@ mod json;
 mod network;
 mod patterns;
 mod range_values;
+mod shapes;

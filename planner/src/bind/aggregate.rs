@@ -401,9 +401,12 @@ impl Binder<'_> {
                             return error(PlanErrorKind::WindowingError(what.into()), e.at);
                         };
                         match key.expr.ty().id {
-                            TypeId::DATE | TypeId::TIMESTAMP | TypeId::TIMESTAMPTZ | TypeId::INTERVAL => {
-                                TypeId::INTERVAL
-                            }
+                            TypeId::DATE
+                            | TypeId::TIME
+                            | TypeId::TIMETZ
+                            | TypeId::TIMESTAMP
+                            | TypeId::TIMESTAMPTZ
+                            | TypeId::INTERVAL => TypeId::INTERVAL,
                             TypeId::INT2 | TypeId::INT4 | TypeId::INT8 => TypeId::INT8,
                             TypeId::NUMERIC => TypeId::NUMERIC,
                             TypeId::FLOAT4 | TypeId::FLOAT8 => TypeId::FLOAT8,

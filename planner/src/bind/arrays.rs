@@ -40,9 +40,22 @@ fn element_type(array: SqlType, at: usize) -> Result<SqlType> {
     Ok(SqlType::new(element, array.typmod))
 }
 
+/// Whether an array made of such values has a dimension more. int2vector and oidvector are elements instead.
+pub(super) fn is_stacked(ty: TypeId) -> bool {
+    ty.element().is_some() && ty.array().is_none()
+}
+
 /// The type itself, but `smallint[]` for int2vector and `oid[]` for oidvector: these have one dimension that begins at 0.
-pub(super) fn proper_array(ty: SqlType) -> SqlType {
+fn proper_array(ty: SqlType) -> SqlType {
     SqlType::new(ty.id.element().and_then(TypeId::array).unwrap_or(ty.id), ty.typmod)
+}
+
+/// The type of what is assigned to a column, or to a part of it.
+pub(super) fn part_type(column: SqlType, part: Option<&Expr>) -> SqlType {
+    match part {
+        Some(part) if !has_slice(&brackets(part).1) => element_type(column, part.at).unwrap_or(column),
+        _ => column,
+    }
 }
 
 /// `ARRAY(query)` of arrays, from the subquery that collects them as if they were elements.
@@ -65,7 +78,7 @@ impl Binder<'_> {
 
         let (items, item_type) = match element {
             Some(element) => {
-                let has_arrays = bound.iter().any(|item| item.ty().id.element().is_some());
+                let has_arrays = bound.iter().any(|item| is_stacked(item.ty().id));
                 let ty = if has_arrays {
                     SqlType::new(array_of(element.id, at)?, element.typmod)
                 } else {
@@ -85,7 +98,7 @@ impl Binder<'_> {
             None => self.unify(bound, "ARRAY", &ats)?,
         };
 
-        let element = item_type.id.element().unwrap_or(item_type.id);
+        let element = item_type.id.element().filter(|_| is_stacked(item_type.id)).unwrap_or(item_type.id);
         let ty = SqlType::new(array_of(element, at)?, item_type.typmod);
         let array = Scalar::Array { element, items, ty };
         Ok(if element == item_type.id { array } else { call(&STACK, vec![array], ty) })

@@ -97,8 +97,30 @@ impl Binder<'_> {
             })
             .map(|x| x.scalar());
         let array = old.or(own).ok_or_else(|| PlanError::internal("a column outside its table"))?;
+        if matches!(value.kind, ExprKind::Default) {
+            return Err(no_default_for_part(value.at));
+        }
         let new = self.plain_expr(value, "UPDATE")?;
         self.with_part(array, part, (new, value.location()), &c.name)
+    }
+
+    /// The value of a column after one target of an INSERT. Its parts begin from NULL, and add to the `earlier` ones.
+    pub(super) fn inserted(
+        &mut self,
+        earlier: Option<Scalar>,
+        part: Option<&Expr>,
+        (value, at): (Scalar, usize),
+        c: &ColumnDescriptor,
+    ) -> Result<Scalar> {
+        match part {
+            None => self.assign(value, c, at),
+            Some(part) => self.with_part(
+                earlier.unwrap_or_else(|| Scalar::null(c.sql_type())),
+                part,
+                (value, at),
+                &c.name,
+            ),
+        }
     }
 
     /// `whole` with the part that the subscripts of `part` name replaced by a value, which comes with its position.
@@ -166,6 +188,10 @@ impl Binder<'_> {
         Err(PlanError::new(PlanErrorKind::GeneratedAlways(what))
             .with_detail(format!("Column \"{name}\" is {kind}.")))
     }
+}
+
+pub(super) fn no_default_for_part(at: usize) -> PlanError {
+    PlanError::new(PlanErrorKind::FeatureNotSupported("cannot set an array element to DEFAULT".into())).at(at)
 }
 
 fn table_column(columns: &[ColumnDescriptor], i: usize, name: &str) -> bool {

@@ -205,7 +205,8 @@ impl Binder<'_> {
         }
         for (name, at) in &s.columns {
             let c = self.writable(&table, name, *at)?;
-            if targets.iter().any(|(t, _)| t.id == c.id) {
+            let are_parts = |earlier: usize| s.part(earlier).is_some() && s.part(targets.len()).is_some();
+            if targets.iter().enumerate().any(|(earlier, (t, _))| t.id == c.id && !are_parts(earlier)) {
                 let what = format!("column \"{name}\" specified more than once");
                 return error(PlanErrorKind::DuplicateColumn(what), *at);
             }
@@ -311,15 +312,18 @@ impl Binder<'_> {
         for row in rows {
             Self::too_many(row.len(), targets, s, row.get(targets.len()).map_or(0, |e| e.at))?;
             let mut given: Vec<Option<Scalar>> = vec![None; columns.len()];
-            for (e, (c, _)) in row.iter().zip(targets) {
+            for (place, (e, (c, _))) in row.iter().zip(targets).enumerate() {
+                if s.part(place).is_some() && matches!(e.kind, ExprKind::Default) {
+                    return Err(super::assign::no_default_for_part(e.at));
+                }
                 if matches!(e.kind, ExprKind::Default) || (c.identity != 0 && s.overriding == Some(false)) {
                     continue;
                 }
                 Self::check_insertable(c, s)?;
                 let value = self.plain_expr(e, "VALUES")?;
-                let value = self.assign(value, c, e.location())?;
                 if let Some(i) = columns.iter().position(|x| x.id == c.id) {
-                    given[i] = Some(value);
+                    given[i] =
+                        Some(self.inserted(given[i].take(), s.part(place), (value, e.location()), c)?);
                 }
             }
             let mut full = Vec::with_capacity(columns.len());
@@ -343,19 +347,28 @@ impl Binder<'_> {
         self.untyped = true;
         let rel = self.query(q)?;
         Self::too_many(rel.columns.len(), targets, s, q.at)?;
-        let types: Vec<SqlType> = targets.iter().map(|(c, _)| c.sql_type()).collect();
+        let types: Vec<SqlType> = targets
+            .iter()
+            .enumerate()
+            .map(|(place, (c, _))| super::arrays::part_type(c.sql_type(), s.part(place)))
+            .collect();
         let rel = self.give_types(rel, &types, q.at)?;
         let mut exprs = Vec::new();
         for c in columns {
-            let given = targets.iter().position(|(t, _)| t.id == c.id).and_then(|i| rel.columns.get(i));
-            exprs.push(match given {
-                Some(col) if !(c.identity != 0 && s.overriding == Some(false)) => {
+            let mut given = None;
+            let is_overridden = c.identity != 0 && s.overriding == Some(false);
+            for (place, ((target, _), col)) in targets.iter().zip(&rel.columns).enumerate() {
+                if target.id == c.id && !is_overridden {
                     Self::check_insertable(c, s)?;
-                    let value = Scalar::column(col.id, col.ty);
-                    self.assign(value, c, q.at)?
+                    given = Some(self.inserted(
+                        given,
+                        s.part(place),
+                        (Scalar::column(col.id, col.ty), q.at),
+                        c,
+                    )?);
                 }
-                _ => self.default_value(c)?,
-            });
+            }
+            exprs.push(given.map_or_else(|| self.default_value(c), Ok)?);
         }
         let mut out: Vec<Column> = Vec::new();
         for (e, c) in exprs.iter().zip(columns) {

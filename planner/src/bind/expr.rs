@@ -23,7 +23,10 @@ impl Binder<'_> {
             }
             ExprKind::Number(text) => number(text, at),
             ExprKind::String(text) => Ok(Scalar::constant(Datum::text(text), TypeId::UNKNOWN)),
-            ExprKind::BitString(_) => Err(PlanError::not_supported("type bit").at(at)),
+            ExprKind::BitString(text) => {
+                let bits = datum::Bits::parse(text).map_err(|e| PlanError::from(e).at(at))?;
+                Ok(Scalar::constant(Datum::Bit(bits), TypeId::BIT))
+            }
             ExprKind::Null => Ok(Scalar::null(TypeId::UNKNOWN)),
             ExprKind::Bool(b) => Ok(Scalar::bool(*b)),
             ExprKind::Param(n) => {
@@ -149,9 +152,8 @@ impl Binder<'_> {
             ExprKind::ArrayQuery(query) => {
                 let rel = self.subquery(query)?;
                 let ty = one_column(&rel, at)?;
-                if ty.id.element().is_some() {
-                    let arrays =
-                        self.subquery_value(SubqueryKind::Array, rel, super::arrays::proper_array(ty));
+                if super::arrays::is_stacked(ty.id) {
+                    let arrays = self.subquery_value(SubqueryKind::Array, rel, ty);
                     return Ok(super::arrays::accumulated(arrays));
                 }
                 let array = array_of(ty.id, at)?;

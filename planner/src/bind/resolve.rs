@@ -367,8 +367,13 @@ fn input_is_immutable(ty: TypeId, text: &str) -> bool {
             && b[4] == b'-'
             && b.iter().all(|c| c.is_ascii_digit() || b"-:. ".contains(c))
     };
+    let is_clock = |t: &str| t.bytes().all(|c| c.is_ascii_digit() || b":. ".contains(&c));
     match ty {
         TypeId::DATE | TypeId::TIMESTAMP => iso(text),
+        TypeId::TIME => is_clock(text.trim_end_matches(['a', 'p', 'm', 'A', 'P', 'M'])),
+        TypeId::TIMETZ => text
+            .split_once(['+', '-'])
+            .is_some_and(|(time, offset)| time.contains(':') && is_clock(time) && is_clock(offset)),
         TypeId::TIMESTAMPTZ => iso(text.trim_end_matches("+00")) && text.ends_with("+00"),
         _ if ty.is_reg() => text.bytes().all(|b| b.is_ascii_digit()) && !text.is_empty(),
         _ if ty.range_type().is_some() && category(ty.innermost()) == 'D' => {
@@ -461,7 +466,9 @@ impl Binder<'_> {
                     let text = meant.unwrap_or(&text);
                     let value = datum::text_format::input(ty, text, &ctx).map_err(|e| match e {
                         // The length is looked at after the input function, which alone knows the place.
-                        DatumError::StringDataRightTruncation(_) => PlanError::from(e),
+                        DatumError::StringDataRightTruncation(_)
+                        | DatumError::BitStringTooLong(_)
+                        | DatumError::StringDataLengthMismatch(_) => PlanError::from(e),
                         DatumError::InvalidEnumLabel { .. } if self.is_region(to) => {
                             let known: Vec<&str> = ctx.enums.get(to.id).map_or(Vec::new(), |regions| {
                                 regions.members().iter().map(|region| region.label()).collect()

@@ -30,7 +30,9 @@ impl Printer<'_> {
         match (&expr.kind, self.bind(expr)?) {
             (ExprKind::Null, _) => Some(format!("NULL::{wanted}")),
             (ExprKind::Bool(value), _) => Some(value.to_string()),
-            (ExprKind::Number(text), bound) => Some(literal(&value_text(&bound, text), bound.ty())),
+            (ExprKind::Number(text) | ExprKind::BitString(text), bound) => {
+                Some(literal(&value_text(&bound, text), bound.ty()))
+            }
             (ExprKind::String(text), bound) => {
                 let typed = self.binder.coerce(bound, wanted, CastContext::Explicit, 0).ok()?;
                 Some(literal(&value_text(&typed, text), wanted))
@@ -65,7 +67,7 @@ impl Printer<'_> {
     fn array(&mut self, items: &[Expr], ty: SqlType) -> Option<String> {
         let has_arrays = items.iter().any(|item| {
             matches!(item.kind, ExprKind::Array(_))
-                || self.bind(item).is_some_and(|item| item.ty().id.element().is_some())
+                || self.bind(item).is_some_and(|item| super::arrays::is_stacked(item.ty().id))
         });
         let element = if has_arrays { ty } else { SqlType::new(ty.id.element()?, ty.typmod) };
         let items: Vec<String> = items.iter().map(|item| self.cast(item, element)).collect::<Option<_>>()?;

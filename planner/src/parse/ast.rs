@@ -468,6 +468,8 @@ pub struct Insert {
     pub table: ObjectName,
     pub alias: Option<String>,
     pub columns: Vec<(String, usize)>,
+    /// Of those that are written `a[1]`: the place in `columns`, and the subscripts over the column.
+    pub parts: Vec<(usize, Expr)>,
     /// `None`: DEFAULT VALUES.
     pub source: Option<Query>,
     /// OVERRIDING SYSTEM (true) or USER (false) VALUE.
@@ -560,6 +562,11 @@ impl Query {
 }
 
 impl Insert {
+    /// The part of a column that the target at this place names, if not all of it.
+    pub fn part(&self, place: usize) -> Option<&Expr> {
+        self.parts.iter().find(|(at, _)| *at == place).map(|(_, part)| part)
+    }
+
     /// INSERT INTO table DEFAULT VALUES.
     pub fn new(table: ObjectName, at: usize) -> Insert {
         Insert {
@@ -567,6 +574,7 @@ impl Insert {
             table,
             alias: None,
             columns: vec![],
+            parts: vec![],
             source: None,
             overriding: None,
             on_conflict: None,

@@ -14,14 +14,7 @@ impl Parser<'_> {
         let alias = if self.eat("as") { Some(self.name()?) } else { None };
         let mut insert = Insert { with, alias, ..Insert::new(table, at) };
         if self.is_punct('(') && !self.is_query_ahead_in_parens() {
-            insert.columns = self.paren_list(|p| {
-                let at = p.at();
-                let name = p.name()?;
-                if matches!(p.peek(), Tok::Punct('.' | '[')) {
-                    return Err(PlanError::not_supported("assignment to a part of a column").at(p.at()));
-                }
-                Ok((name, at))
-            })?;
+            self.insert_targets(&mut insert)?;
         }
         insert.overriding = self.overriding()?;
         if !self.eat_all(&["default", "values"]) {
@@ -51,6 +44,27 @@ impl Parser<'_> {
         insert.returning = self.returning()?;
         Ok(insert)
     }
+    pub(super) fn insert_targets(&mut self, insert: &mut Insert) -> Result<()> {
+        let targets = self.paren_list(|p| {
+            let (at, name) = (p.at(), p.name()?);
+            let part = if p.is_punct('[') {
+                Some(p.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?)
+            } else {
+                None
+            };
+            if p.is_punct('.') {
+                return Err(PlanError::not_supported("assignment to a field of a column").at(p.at()));
+            }
+            Ok(((name, at), part))
+        })?;
+
+        for (column, part) in targets {
+            insert.parts.extend(part.map(|part| (insert.columns.len(), part)));
+            insert.columns.push(column);
+        }
+        Ok(())
+    }
+
     pub(super) fn overriding(&mut self) -> Result<Option<bool>> {
         if !self.eat("overriding") {
             return Ok(None);

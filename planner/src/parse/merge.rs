@@ -110,10 +110,7 @@ impl Parser<'_> {
         }
 
         if *self.peek() == Tok::Punct('(') {
-            insert.columns = self.paren_list(|p| {
-                let at = p.at();
-                Ok((p.name()?, at))
-            })?;
+            self.insert_targets(&mut insert)?;
         }
         insert.overriding = self.overriding()?;
         self.expect("values")?;

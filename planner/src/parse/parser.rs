@@ -346,7 +346,13 @@ impl Parser<'_> {
                 TypeName { modifiers, ..plain(name) }
             }
             "bit" => {
-                return Err(PlanError::not_supported("type bit").at(at));
+                let name = if self.eat("varying") { "varbit" } else { "bit" };
+                let mut modifiers = self.type_modifiers()?;
+                // In `bit '101'` the literal has the length.
+                if name == "bit" && modifiers.is_empty() && !matches!(self.peek(), Tok::String(_)) {
+                    modifiers.push(1);
+                }
+                TypeName { modifiers, ..plain(name) }
             }
             "time" | "timestamp" => {
                 let modifiers = self.type_modifiers()?;

@@ -3,8 +3,9 @@
 //! Its functions are listed, so a function that is added later is noticed without another line here. New types,
 //! operators and overloads of old functions are named below.
 
-use super::ast::{Call, ExprKind};
-use datum::TypeId;
+use super::ast::{Call, Expr, ExprKind};
+use catalog::TableDescriptor;
+use datum::{Datum, EvalContext, TypeId};
 
 static FUNCTIONS: &str = include_str!("release_0_5.txt");
 
@@ -18,6 +19,7 @@ const NEW_OVERLOADS: [(&str, usize); 2] = [("array_to_json", 2), ("row_to_json",
 pub(super) fn is_unknown_to_0_5(kind: &ExprKind) -> bool {
     match kind {
         ExprKind::Cast { ty, .. } => super::types::resolve_type(ty).is_ok_and(|ty| is_new_type(ty.id)),
+        ExprKind::BitString(_) | ExprKind::ValueFunction { name: "current_time" | "localtime", .. } => true,
         ExprKind::Call(call) => is_new_call(call),
         ExprKind::Collate { collation, .. } => !collation
             .last()
@@ -29,8 +31,40 @@ pub(super) fn is_unknown_to_0_5(kind: &ExprKind) -> bool {
     }
 }
 
+/// Whether an expression spells an array of several dimensions. `is_of_array`: it gives the value of an array column.
+pub(super) fn has_several_dimensions(expr: &Expr, is_of_array: bool, table: &TableDescriptor) -> bool {
+    let is_array = |e: &Expr| match &e.kind {
+        ExprKind::Array(_) | ExprKind::Slice { .. } => true,
+        ExprKind::Cast { ty, .. } => ty.array,
+        ExprKind::Column(parts) => {
+            table.columns.iter().any(|c| Some(&c.name) == parts.last() && c.sql_type().id.element().is_some())
+        }
+        _ => false,
+    };
+
+    // A literal has no type yet. It counts as an array if the expression has one.
+    let (mut has_array, mut has_literal, mut has_syntax) = (is_of_array, false, false);
+    expr.walk(&mut |e| {
+        has_array |= is_array(e);
+        match &e.kind {
+            ExprKind::String(text) => {
+                let read =
+                    datum::text_format::input(TypeId::TEXT_ARRAY.plain(), text, &EvalContext::default());
+                has_literal |= matches!(read, Ok(Datum::Array(array)) if array.is_multidimensional());
+            }
+            ExprKind::Array(items) => has_syntax |= items.iter().any(is_array),
+            ExprKind::Subscript { expr, .. } | ExprKind::Slice { expr, .. } => {
+                has_syntax |= matches!(expr.kind, ExprKind::Subscript { .. } | ExprKind::Slice { .. })
+                    && !expr.is_enclosed;
+            }
+            _ => {}
+        }
+    });
+    has_syntax || has_array && has_literal
+}
+
 fn is_new_type(ty: TypeId) -> bool {
-    ty.holds_range_values() || NEW_TYPES.contains(&ty.element().unwrap_or(ty))
+    ty.holds_range_values() || ty.is_time_or_bit_type() || NEW_TYPES.contains(&ty.element().unwrap_or(ty))
 }
 
 fn is_new_call(call: &Call) -> bool {

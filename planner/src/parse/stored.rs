@@ -3,7 +3,7 @@
 
 use super::ast::{Expr, ExprKind};
 use super::lexer::{Tok, Token, tokenize};
-use super::release_0_5::is_unknown_to_0_5;
+use super::release_0_5::{has_several_dimensions, is_unknown_to_0_5};
 use crate::error::Result;
 use catalog::{Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -40,7 +40,12 @@ pub fn expression_features(table: &TableDescriptor) -> Vec<Feature> {
     let texts = of_columns.chain(of_checks).chain(table.conversions().map(|assignment| &assignment.sql));
 
     let mut used = Vec::new();
-    for expr in texts.filter_map(|sql| super::parse_expr(sql).ok()) {
+    for (sql, expr) in texts.filter_map(|sql| Some((sql, super::parse_expr(sql).ok()?))) {
+        let is_of_array = table.columns.iter().any(|c| {
+            c.sql_type().id.element().is_some()
+                && c.default_sql.iter().chain(&c.generated_sql).any(|own| own == sql)
+        });
+        used.extend(has_several_dimensions(&expr, is_of_array, table).then_some(Feature::TimeAndBitTypes));
         expr.walk(&mut |e| {
             used.extend(names_network_addresses(&e.kind).then_some(Feature::NetworkTypes));
             used.extend(is_new_expression(&e.kind, table).then_some(Feature::NewExpressions));

@@ -3,6 +3,7 @@
 use super::ast::{ExprKind, TypeName};
 use super::lexer::{self, Tok};
 use crate::error::{PlanError, PlanErrorKind, Result};
+use datum::bits::BITS_MAX;
 use datum::{Datum, EvalContext, SqlType, TypeId, text_format, types::TYPES};
 use std::sync::Arc;
 
@@ -111,10 +112,8 @@ fn resolve_scalar(name: &TypeName) -> Result<SqlType> {
         Some(info) => info,
         None => {
             return Err(match name.name.as_str() {
-                "xml" | "money" | "time" | "timetz" | "bit" | "varbit" | "point" | "line" | "lseg"
-                | "box" | "path" | "polygon" | "circle" | "tsvector" | "tsquery" | "hstore" | "pg_lsn" => {
-                    PlanError::not_supported(format!("type {}", name.name))
-                }
+                "xml" | "point" | "line" | "lseg" | "box" | "path" | "polygon" | "circle" | "tsvector"
+                | "tsquery" | "hstore" => PlanError::not_supported(format!("type {}", name.name)),
                 _ => undefined(),
             });
         }
@@ -156,6 +155,24 @@ fn typmod(id: TypeId, name: &TypeName) -> Result<i32> {
             [] => Ok(-1),
             [p] if *p < 0 => Err(invalid(format!("TIMESTAMP({p}) precision must not be negative"))),
             [p] => Ok((*p).min(6) as i32),
+            _ => Err(invalid("invalid type modifier".into())),
+        },
+        TypeId::TIME | TypeId::TIMETZ => match m.as_slice() {
+            [] => Ok(-1),
+            [p] if *p < 0 => {
+                let zone = if id == TypeId::TIMETZ { " WITH TIME ZONE" } else { "" };
+                Err(invalid(format!("TIME({p}){zone} precision must not be negative")))
+            }
+            [p] => Ok((*p).min(6) as i32),
+            _ => Err(invalid("invalid type modifier".into())),
+        },
+        TypeId::BIT | TypeId::VARBIT => match m.as_slice() {
+            [] => Ok(-1),
+            [n] if *n < 1 => Err(invalid(format!("length for type {} must be at least 1", name.name))),
+            [n] if *n as usize > BITS_MAX => {
+                Err(invalid(format!("length for type {} cannot exceed {BITS_MAX}", name.name)))
+            }
+            [n] => Ok(*n as i32),
             _ => Err(invalid("invalid type modifier".into())),
         },
         TypeId::INTERVAL => {

@@ -104,6 +104,8 @@ fn is_about_value(error: &DatumError) -> bool {
             | E::NumericFieldOverflow { .. }
             | E::InvalidTextRepresentation { .. }
             | E::StringDataRightTruncation(_)
+            | E::StringDataLengthMismatch(_)
+            | E::BitStringTooLong(_)
             | E::DatetimeFieldOverflow(_)
             | E::SubstringError(_)
             | E::InvalidArgumentForLogarithm(_)

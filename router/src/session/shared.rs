@@ -249,6 +249,11 @@ impl SessionInfo for SessionShared {
         self.compute_unless_interrupted(work)
             .map_err(|error| DatumError::QueryCanceled(error.0.message.clone()))
     }
+    fn cluster_version(&self) -> Option<(u32, u32)> {
+        let version = self.catalog().snapshot.cluster_version;
+        Some((version.major, version.minor))
+    }
+
     fn gateway_region(&self) -> String {
         self.services.upgrade().map_or_else(String::new, |s| s.options.region.clone())
     }

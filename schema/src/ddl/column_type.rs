@@ -71,9 +71,11 @@ fn keeps_rows(old: SqlType, new: SqlType) -> bool {
         (TypeId::NUMERIC, TypeId::NUMERIC) => {
             new.typmod < 0 || is_wider && old.typmod & NUMERIC_SCALE_MASK == new.typmod & NUMERIC_SCALE_MASK
         }
-        (TypeId::TIMESTAMP, TypeId::TIMESTAMP) | (TypeId::TIMESTAMPTZ, TypeId::TIMESTAMPTZ) => {
-            is_wider || new.typmod >= TIMESTAMP_DIGITS
-        }
+        (TypeId::VARBIT, TypeId::VARBIT) => is_wider,
+        (TypeId::TIME, TypeId::TIME)
+        | (TypeId::TIMETZ, TypeId::TIMETZ)
+        | (TypeId::TIMESTAMP, TypeId::TIMESTAMP)
+        | (TypeId::TIMESTAMPTZ, TypeId::TIMESTAMPTZ) => is_wider || new.typmod >= TIMESTAMP_DIGITS,
         _ => old == new,
     }
 }

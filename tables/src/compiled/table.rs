@@ -149,6 +149,16 @@ impl IndexEntry {
     }
 }
 
+/// Release 0.5 cannot read an array of several dimensions, though it knows the column's type.
+fn check_shapes(row: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
+    if row.iter().any(|value| matches!(value, Datum::Array(array) if array.is_multidimensional()))
+        && let Some((major, minor)) = ctx.session.as_ref().and_then(|session| session.cluster_version())
+    {
+        catalog::version::ClusterVersion { major, minor }.require(catalog::Feature::TimeAndBitTypes)?;
+    }
+    Ok(())
+}
+
 /// See the module. Made once for each plan.
 pub struct TableCodec {
     pub table: TableRef,
@@ -285,6 +295,7 @@ impl TableCodec {
     /// 23502, 23514.
     pub fn check_row(&self, checks: &[Check], seen: &[Datum], row: &[Datum], env: Env<'_>) -> SqlResult<()> {
         self.check_not_null(row, env.ctx)?;
+        check_shapes(row, env.ctx)?;
         for check in checks {
             if let Datum::Bool(false) = eval(&check.condition, seen, env)? {
                 return Err(self.check_violation(&check.name, row, env.ctx));

@@ -126,7 +126,8 @@ fn number(value: &Datum) -> Option<f64> {
         Datum::Float8(x) => Some(*x),
         Datum::Numeric(x) => Some(x.to_f64_lossy()),
         Datum::Date(days) => Some(f64::from(*days) * DAY_MICROS),
-        Datum::Timestamp(micros) | Datum::Timestamptz(micros) => Some(*micros as f64),
+        Datum::Money(cents) => Some(*cents as f64),
+        Datum::Time(micros) | Datum::Timestamp(micros) | Datum::Timestamptz(micros) => Some(*micros as f64),
         _ => value.as_i64().map(|x| x as f64),
     }
 }

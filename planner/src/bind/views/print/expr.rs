@@ -58,7 +58,7 @@ impl Printer<'_> {
                 let bound = self.binder.expr(e)?;
                 self.named(&bound)
             }
-            ExprKind::Number(written) => {
+            ExprKind::Number(written) | ExprKind::BitString(written) => {
                 let bound = self.binder.expr(e)?;
                 closed(literal(&value_text(&bound, written), bound.ty()))
             }
@@ -165,7 +165,7 @@ impl Printer<'_> {
                 Ok(parentheses
                     .around(format!("{} COLLATE {name}", self.expr(expr)?.operand()), Shape::Operator))
             }
-            ExprKind::BitString(_) | ExprKind::Param(_) | ExprKind::Default => {
+            ExprKind::Param(_) | ExprKind::Default => {
                 Err(PlanError::internal("an expression that no view can hold"))
             }
         }
@@ -298,7 +298,7 @@ impl Printer<'_> {
     fn array_items(&mut self, items: &[Expr], array: TypeId) -> Result<String> {
         let mut is_array = |item: &Expr| {
             matches!(item.kind, ExprKind::Array(_))
-                || self.binder.expr(item).is_ok_and(|item| item.ty().id.element().is_some())
+                || self.binder.expr(item).is_ok_and(|item| crate::bind::arrays::is_stacked(item.ty().id))
         };
         if !items.iter().any(&mut is_array) {
             return self.list(items, array.element());
