@@ -160,11 +160,11 @@ impl Session {
         if !created || !create.with_data {
             return Ok(TAG.to_owned());
         }
+        // The table went to the first schema of the path; the name alone might find another one.
         let schema = create.name.schema.clone().or_else(|| catalog.schemas(false).into_iter().next());
         // Only the statement's own WITH may hold writes.
         let mut query = (**query).clone();
         let insert = Insert {
-            parts: vec![],
             with: query.with.take(),
             table: ObjectName { schema, ..create.name.clone() },
             alias: None,
