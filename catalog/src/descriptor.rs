@@ -284,7 +284,8 @@ pub struct RoleDescriptor {
     pub default_isolation: String,
 }
 
-/// An enum type. Its id is even, and the next one is that of the type of its arrays (`datum::types`).
+/// A type: an enum type, unless it has a `definition`. Its id tells its kind, and the next one is that of the type of its arrays
+/// (`datum::catalog_types`).
 #[derive(Clone, PartialEq, Message)]
 pub struct EnumDescriptor {
     #[prost(string, tag = "1")]
@@ -298,6 +299,21 @@ pub struct EnumDescriptor {
     /// In order.
     #[prost(message, repeated, tag = "5")]
     pub members: Vec<EnumMember>,
+    #[prost(message, optional, tag = "400")]
+    pub definition: Option<TypeDefinition>,
+}
+
+/// What a type other than an enum type consists of. `types` reads it.
+#[derive(Clone, PartialEq, Message)]
+pub struct TypeDefinition {
+    /// Of a composite type: its attributes. Of a domain: one column with its base type, its default and NOT NULL.
+    #[prost(message, repeated, tag = "1")]
+    pub columns: Vec<ColumnDescriptor>,
+    /// Of a domain: conditions over `value`.
+    #[prost(message, repeated, tag = "2")]
+    pub checks: Vec<ConstraintDescriptor>,
+    #[prost(uint32, tag = "3")]
+    pub next_column_id: u32,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -309,13 +325,15 @@ pub struct EnumMember {
     pub label: String,
 }
 
-/// An enum type that a table needs, with its members as the type has them: rows can be read by the table's descriptor alone.
-#[derive(Clone, PartialEq, Eq, Message)]
+/// A copy of a type that a table needs, itself or through another: rows can be read and checked by the table's descriptor alone.
+#[derive(Clone, PartialEq, Message)]
 pub struct UsedEnum {
     #[prost(uint32, tag = "1")]
     pub type_id: u32,
     #[prost(message, repeated, tag = "2")]
     pub members: Vec<EnumMember>,
+    #[prost(message, optional, tag = "400")]
+    pub definition: Option<TypeDefinition>,
 }
 
 /// Where a column or index stands on its way in or out.
@@ -351,6 +369,9 @@ pub struct ColumnDescriptor {
     /// 0: that of its type.
     #[prost(uint32, tag = "430")]
     pub collation_id: u32,
+    /// `SqlType::domain`.
+    #[prost(uint32, tag = "400")]
+    pub domain_oid: u32,
     #[prost(bool, tag = "5")]
     pub not_null: bool,
     /// SQL text of the default, as bound and printed back.
@@ -545,6 +566,12 @@ pub struct TableDescriptor {
     /// The collations of CREATE COLLATION that it names, and the database's if that has a locale.
     #[prost(message, repeated, tag = "430")]
     pub collations: Vec<crate::collation::Rules>,
+    /// Another object has used its row type, and so may hold a copy of its columns.
+    #[prost(bool, tag = "400")]
+    pub lends_row_type: bool,
+    /// CREATE TABLE ... OF: the composite type whose attributes are its columns; 0: none.
+    #[prost(uint32, tag = "401")]
+    pub of_type: u32,
     /// SET RESIDENCY ... MODE MONITOR: the call of a policy that is looked at and not followed.
     #[prost(string, optional, tag = "21")]
     pub watched_residency: Option<String>,
@@ -658,7 +685,7 @@ impl ColumnDescriptor {
         Some(ty.element().unwrap_or(ty)).filter(|t| t.is_enum()).map(|t| t.0)
     }
     pub fn sql_type(&self) -> SqlType {
-        SqlType::new(TypeId(self.type_oid), self.typmod)
+        SqlType::new(TypeId(self.type_oid), self.typmod).in_domain(TypeId(self.domain_oid))
     }
     pub fn element_state(&self) -> ElementState {
         ElementState::try_from(self.state).unwrap_or(ElementState::DeleteOnly)

@@ -9,6 +9,7 @@ pub mod together;
 pub mod view;
 pub mod descriptor;
 pub mod collation;
+pub mod types;
 pub mod extension;
 pub mod scaffold;
 pub mod rewrite;

@@ -116,6 +116,9 @@ pub struct IndexCodec {
     missing: Vec<(usize, Datum)>,
     /// Enum columns by position.
     enums: Vec<(usize, Arc<EnumType>)>,
+    /// Columns of other types of the catalog by position, and the types that give their values meaning.
+    defined: Vec<(usize, TypeId)>,
+    types: Option<datum::EnumTypes>,
     is_primary: bool,
 }
 
@@ -168,7 +171,7 @@ impl IndexCodec {
             false => Some(position(index.region_column_id)?),
         };
         let mut enums = Vec::new();
-        for used in &table.enums {
+        for used in table.enums.iter().filter(|used| used.definition.is_none()) {
             let of = |(_, c): &(usize, &ColumnDescriptor)| c.enum_id() == Some(used.type_id);
             let ty = Arc::new(used.enum_type());
             enums.extend(table.columns.iter().enumerate().filter(of).map(|(p, _)| (p, ty.clone())));
@@ -176,6 +179,12 @@ impl IndexCodec {
             let of_type = computed.filter(|k| k.ty.element().unwrap_or(k.ty).0 == used.type_id);
             enums.extend(of_type.map(|k| (k.position, ty.clone())));
         }
+        let stored = table.columns.iter().map(|column| TypeId(column.type_oid)).enumerate();
+        let computed =
+            key_columns.iter().filter(|k| k.position >= table.columns.len()).map(|k| (k.position, k.ty));
+        let is_defined = |(_, ty): &(usize, TypeId)| ty.catalog_type().is_some_and(|ty| !ty.is_enum());
+        let defined: Vec<_> = stored.chain(computed).filter(is_defined).collect();
+        let types = (!defined.is_empty()).then(|| table.used_types());
         let part = |domicile: u32, region: Datum, closed: bool| Part {
             prefix: kv::key::index_prefix(DomicileId(domicile), table_id, index.id),
             region,
@@ -245,6 +254,8 @@ impl IndexCodec {
             value_columns,
             missing,
             enums,
+            defined,
+            types,
             is_primary,
         })
     }
@@ -288,6 +299,7 @@ impl IndexCodec {
             if let Some((_, ty)) = self.enums.iter().find(|used| used.0 == column.position) {
                 ty.name(&mut value).ok()?;
             }
+            self.restore(column.position, &mut value).ok()?;
             values.push(value);
         }
         let place =
@@ -464,7 +476,18 @@ impl IndexCodec {
         for (position, ty) in self.enums.iter().filter(|e| wanted.get(e.0) == Some(&true)) {
             ty.name(&mut out[*position])?;
         }
+        for (position, _) in self.defined.iter().filter(|column| wanted.get(column.0) == Some(&true)) {
+            self.restore(*position, &mut out[*position])?;
+        }
         Ok(())
+    }
+
+    /// As `name_enums`, for a value of another type of the catalog.
+    fn restore(&self, position: usize, datum: &mut Datum) -> Result<(), CatalogError> {
+        match (&self.types, self.defined.iter().find(|column| column.0 == position)) {
+            (Some(types), Some((_, ty))) => Ok(types.restore(*ty, datum)?),
+            _ => Ok(()),
+        }
     }
 
     fn needs_key(&self, wanted: &[bool]) -> bool {
@@ -744,7 +767,7 @@ mod tests {
     fn rows_hold_places_of_enum_members_and_read_the_labels_of_today() {
         const MOOD: TypeId = TypeId(16_400);
         let member = |place: &str, label: &str| EnumMember { place: place.into(), label: label.into() };
-        let used = |members| vec![UsedEnum { type_id: MOOD.0, members }];
+        let used = |members| vec![UsedEnum { type_id: MOOD.0, members, definition: None }];
         let mut table = table();
         table.columns[1].type_oid = MOOD.0;
         table.columns[3].type_oid = MOOD.array().unwrap().0;

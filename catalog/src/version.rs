@@ -136,6 +136,7 @@ impl Feature {
 pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     let mut used = match kind {
         DescriptorKind::Table(table) => table_features(table),
+        DescriptorKind::Enum(ty) if ty.definition.is_some() => vec![Feature::CompositeTypes],
         DescriptorKind::Role(role) if rights::has_admin_option(role) => vec![Feature::AdminOption],
         _ => Vec::new(),
     };
@@ -165,6 +166,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     let mut used = Vec::new();
     if !table.index_comments.is_empty() || !table.constraint_comments.is_empty() {
         used.push(Feature::IndexComments);
+    }
+    if table.lends_row_type || table.enums.iter().any(|used| used.definition.is_some()) {
+        used.push(Feature::CompositeTypes);
     }
     if table.has_references() {
         used.push(Feature::ForeignKeys);

@@ -61,10 +61,10 @@ pub fn output_into(out: &mut Vec<u8>, datum: &Datum, ty: TypeId) {
         }
         Datum::Record(fields) => {
             out.extend_from_slice(&(fields.len() as i32).to_be_bytes());
-            for v in fields.iter() {
-                let ty = v.natural_type();
-                out.extend_from_slice(&ty.0.to_be_bytes());
-                element_into(out, v, ty);
+            for (index, v) in fields.iter().enumerate() {
+                let ty = fields.field_type(index);
+                out.extend_from_slice(&field_oid(ty).to_be_bytes());
+                element_into(out, v, ty.id);
             }
         }
     }
@@ -181,6 +181,7 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         TypeId::OID => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_reg() => Datum::Oid(u32::from_be_bytes(exact(id, body)?)),
         _ if id.is_enum() => ctx.enums.get(id)?.value(utf8(body)?)?,
+        _ if id.is_composite() => receive_row(id, body, ctx)?,
         TypeId::VOID => Datum::Void,
         _ => match id.element() {
             Some(element) => receive_array(id, SqlType::new(element, ty.typmod), body, ctx)?,
@@ -191,6 +192,50 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
             }
         },
     })
+}
+
+/// Drivers compare it with `pg_attribute.atttypid`.
+fn field_oid(ty: SqlType) -> u32 {
+    ty.declared().id.0
+}
+
+fn receive_row(id: TypeId, mut rest: &[u8], ctx: &EvalContext) -> Result<Datum, DatumError> {
+    let short = || invalid(id, "insufficient data left in message");
+    let word = |rest: &mut &[u8]| -> Result<i32, DatumError> {
+        let (head, tail) = rest.split_first_chunk::<4>().ok_or_else(short)?;
+        *rest = tail;
+        Ok(i32::from_be_bytes(*head))
+    };
+    let row_type = ctx.enums.composite(id)?;
+    let (count, wanted) = (word(&mut rest)?, row_type.types.len());
+    if usize::try_from(count) != Ok(wanted) {
+        let text = format!("wrong number of columns: {count}, expected {wanted}");
+        return Err(DatumError::DatatypeMismatch(text));
+    }
+
+    let mut values = Vec::with_capacity(wanted);
+    for ty in &row_type.types {
+        let (oid, len) = (word(&mut rest)? as u32, word(&mut rest)?);
+        if oid != ty.id.0 && oid != field_oid(*ty) {
+            let (own, column) = (field_oid(*ty), values.len() + 1);
+            let text =
+                format!("binary data has type {oid} instead of expected {own} in record column {column}");
+            return Err(DatumError::DatatypeMismatch(text));
+        }
+        if len == -1 {
+            values.push(Datum::Null);
+            continue;
+        }
+        let body;
+        (body, rest) =
+            usize::try_from(len).ok().and_then(|len| rest.split_at_checked(len)).ok_or_else(short)?;
+        values.push(input(*ty, body, ctx)?);
+    }
+
+    if !rest.is_empty() {
+        return Err(invalid(id, "bytes left over"));
+    }
+    Ok(Datum::Record(crate::Record::typed(row_type, values)))
 }
 
 fn receive_array(id: TypeId, element: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, DatumError> {

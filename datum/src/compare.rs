@@ -44,8 +44,8 @@ pub fn compare(ty: TypeId, a: &Datum, b: &Datum) -> Ordering {
         (Datum::Oid(a), Datum::Oid(b)) => a.cmp(b),
         (Datum::Array(a), Datum::Array(b)) => compare_arrays(a, b),
         (Datum::Record(a), Datum::Record(b)) => {
-            for (x, y) in a.iter().zip(b.iter()) {
-                match compare(TypeId::UNKNOWN, x, y) {
+            for (index, (x, y)) in a.iter().zip(b.iter()).enumerate() {
+                match compare(a.field_type(index).id, x, y) {
                     Ordering::Equal => {}
                     other => return other,
                 }

@@ -7,7 +7,6 @@
 //! another, so that a new member changes no row either. Places are on disk.
 
 use crate::{Datum, DatumError, TypeId};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The lowest digit of a place, which none ends in: above `a` and below `a!` there would be no room.
@@ -92,26 +91,6 @@ impl EnumType {
                 Arc::make_mut(array).values.iter_mut().try_for_each(|element| self.name(element))
             }
             _ => Ok(()),
-        }
-    }
-}
-
-/// The enum types of a catalog. Cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub struct EnumTypes(Arc<BTreeMap<u32, Arc<EnumType>>>);
-
-impl EnumTypes {
-    /// # Errors
-    /// `UndefinedObject`: the catalog has no such type (any more).
-    pub fn get(&self, ty: TypeId) -> Result<&Arc<EnumType>, DatumError> {
-        self.0.get(&ty.0).ok_or_else(|| DatumError::UndefinedObject(format!("type {ty} does not exist")))
-    }
-    pub fn insert(&mut self, ty: EnumType) {
-        Arc::make_mut(&mut self.0).insert(ty.id.0, Arc::new(ty));
-    }
-    pub fn remove(&mut self, ty: TypeId) {
-        if self.0.contains_key(&ty.0) {
-            Arc::make_mut(&mut self.0).remove(&ty.0);
         }
     }
 }

@@ -14,6 +14,15 @@ pub enum DatumError {
     #[error("{0}")]
     MalformedText(String),
     /// 22P02
+    #[error("malformed record literal: \"{text}\"")]
+    MalformedRecord { text: String, why: &'static str },
+    /// 23502
+    #[error("domain {0} does not allow null values")]
+    DomainNotNull(TypeId),
+    /// 23514
+    #[error("value for domain {domain} violates check constraint \"{constraint}\"")]
+    DomainCheck { domain: TypeId, constraint: String },
+    /// 22P02
     #[error("invalid input value for enum {ty}: \"{label}\"")]
     InvalidEnumLabel { ty: TypeId, label: String },
     /// 22P02
@@ -221,6 +230,7 @@ impl DatumError {
             DatumError::CidrWithHostBits(_) => Some("Value has bits set to right of mask.".into()),
             DatumError::MalformedRangeText { detail, .. } => Some((*detail).to_owned()),
             DatumError::Json(error) => error.detail.clone(),
+            DatumError::MalformedRecord { why, .. } => Some((*why).into()),
             _ => None,
         }
     }

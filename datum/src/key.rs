@@ -18,6 +18,7 @@
 //! macaddr(8)     6 or 8 bytes
 //! jsonb          see `jsonb`
 //! range types    see `range_value`
+//! composite      see `composite`
 //! enum           the member's place, 0x00
 //! array          elements as columns, 0x00, shape (`array`)    record  fields as columns, 0x00
 //! ```
@@ -25,6 +26,7 @@
 //! pins them.
 
 mod array;
+mod composite;
 mod jsonb;
 mod range_value;
 
@@ -67,6 +69,7 @@ pub fn type_is_lossy(ty: TypeId) -> bool {
         | TypeId::JSONB
         | TypeId::RECORD
         | TypeId::ANYARRAY => true,
+        _ if ty.is_composite() => true,
         _ => ty.element().or_else(|| ty.range_type().map(|kind| kind.subtype)).is_some_and(type_is_lossy),
     }
 }
@@ -137,7 +140,7 @@ pub fn encode_descending(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
 /// # Errors
 /// `CorruptEncoding`: the data is damaged or not of this type.
 pub fn decode(ty: TypeId, input: &mut &[u8]) -> Result<Datum, DatumError> {
-    read(ty, &mut Reader { input, mask: 0 })
+    read(ty, &mut Reader { input, mask: 0, depth: 0 })
 }
 
 /// As `decode`, of a column written by `encode_descending`.
@@ -145,7 +148,7 @@ pub fn decode(ty: TypeId, input: &mut &[u8]) -> Result<Datum, DatumError> {
 /// # Errors
 /// As `decode`.
 pub fn decode_descending(ty: TypeId, input: &mut &[u8]) -> Result<Datum, DatumError> {
-    read(ty, &mut Reader { input, mask: 0xFF })
+    read(ty, &mut Reader { input, mask: 0xFF, depth: 0 })
 }
 
 /// The number in the body of an ascending column of an integer type, a date or a timestamp: 2, 4 or 8 bytes.
@@ -218,9 +221,11 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
             out.push(END);
             array::put_shape(out, a);
         }
+        Datum::Record(row) if ty.is_composite() => composite::put(out, row),
         Datum::Record(fields) => {
-            for v in fields.iter() {
-                encode(out, TypeId::UNKNOWN, v);
+            for (index, v) in fields.iter().enumerate() {
+                let ty = fields.field_type(index).id;
+                encode(out, if ty.is_composite() { TypeId::RECORD } else { ty }, v);
             }
             out.push(END);
         }
@@ -287,6 +292,8 @@ fn put_digits(out: &mut Vec<u8>, sign: Sign, text: &[u8], scale: u16) {
 struct Reader<'a, 'b> {
     input: &'b mut &'a [u8],
     mask: u8,
+    /// The rows that are open around the place.
+    depth: u8,
 }
 
 impl Reader<'_, '_> {
@@ -392,6 +399,7 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
         TypeId::MACADDR8 => Datum::Macaddr8(r.array()?),
         TypeId::OID => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_reg() => Datum::Oid(u32::from_be_bytes(r.array()?)),
+        _ if ty.is_composite() => composite::read(r)?,
         _ if ty.is_enum() => {
             let mut place = String::new();
             loop {
@@ -446,7 +454,7 @@ fn read_numeric(r: &mut Reader<'_, '_>) -> Result<Numeric, DatumError> {
         NUMERIC_NEGATIVE => true,
         _ => return Err(corrupt("unknown class of numeric")),
     };
-    let mut r = Reader { input: &mut *r.input, mask: if negative { !r.mask } else { r.mask } };
+    let mut r = Reader { input: &mut *r.input, mask: if negative { !r.mask } else { r.mask }, depth: 0 };
     let exponent = match r.byte()? {
         EXPONENT_LOW | EXPONENT_HIGH => i64::from((u32::from_be_bytes(r.array()?) ^ (1 << 31)) as i32),
         b => i64::from(b) - 0x80,

@@ -117,6 +117,7 @@ fn input_type(ty: T) -> T {
         _ if ty.is_multirange() => T::ANYMULTIRANGE,
         _ if ty.is_reg() => T::OID,
         _ if ty.is_enum() => T::ANYENUM,
+        _ if ty.is_composite() => T::RECORD,
         _ if ty.element().is_some() && ty != T::OIDVECTOR => T::ANYARRAY,
         _ => ty,
     }

@@ -1,9 +1,36 @@
 //! A row as one value.
 
-use crate::Datum;
+use crate::{Datum, SqlType, TypeId};
 use std::sync::Arc;
 
 pub type FieldNames = Arc<[Arc<str>]>;
+
+/// The names and types of the fields of a row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RowType {
+    /// A composite type, or `record`.
+    pub id: TypeId,
+    pub names: FieldNames,
+    pub types: Vec<SqlType>,
+    /// `attnum` of each field, from 1. A number is never given out again.
+    pub numbers: Vec<u32>,
+}
+
+impl RowType {
+    /// The fields of a row that has no composite type.
+    pub fn anonymous(names: FieldNames, types: Vec<SqlType>) -> RowType {
+        RowType { id: TypeId::RECORD, names, numbers: (1..=types.len() as u32).collect(), types }
+    }
+
+    /// As `anonymous`, with the names that ROW gives.
+    pub fn unnamed(types: Vec<SqlType>) -> RowType {
+        RowType::anonymous((1..=types.len()).map(|number| Arc::from(format!("f{number}"))).collect(), types)
+    }
+
+    pub fn position(&self, name: &str) -> Option<usize> {
+        self.names.iter().position(|own| **own == *name)
+    }
+}
 
 /// The fields of a row value. A table's row has their names too; these show in JSON and play no part in comparisons.
 #[derive(Clone, Debug)]
@@ -13,12 +40,43 @@ pub struct Record(Arc<Fields>);
 struct Fields {
     values: Vec<Datum>,
     names: Option<FieldNames>,
+    row_type: Option<Arc<RowType>>,
 }
 
 impl Record {
     pub fn named(names: FieldNames, values: Vec<Datum>) -> Record {
         debug_assert_eq!(names.len(), values.len());
-        Record(Arc::new(Fields { values, names: Some(names) }))
+        Record(Arc::new(Fields { values, names: Some(names), row_type: None }))
+    }
+
+    pub fn typed(row_type: Arc<RowType>, values: Vec<Datum>) -> Record {
+        debug_assert_eq!(row_type.types.len(), values.len());
+        Record(Arc::new(Fields { values, names: Some(row_type.names.clone()), row_type: Some(row_type) }))
+    }
+
+    pub fn row_type(&self) -> Option<&Arc<RowType>> {
+        self.0.row_type.as_ref()
+    }
+
+    pub fn type_id(&self) -> TypeId {
+        self.row_type().map_or(TypeId::RECORD, |row_type| row_type.id)
+    }
+
+    /// The type of a field. Unless the row knows it, the value tells.
+    pub fn field_type(&self, index: usize) -> SqlType {
+        self.row_type().map_or_else(|| self[index].natural_type().plain(), |row_type| row_type.types[index])
+    }
+
+    /// The stored form of a value of a composite type: for each attribute number, the position of its field, or `None` for NULL and
+    /// for a dropped attribute. NULLs at the end are left out. So no added or dropped attribute changes a stored value.
+    pub(crate) fn slots(&self) -> Vec<Option<usize>> {
+        let mut slots = Vec::with_capacity(self.len());
+        for index in (0..self.len()).filter(|index| !self[*index].is_null()) {
+            let slot = self.row_type().map_or(index, |row_type| row_type.numbers[index] as usize - 1);
+            slots.resize(slots.len().max(slot + 1), None);
+            slots[slot] = Some(index);
+        }
+        slots
     }
 
     pub fn names(&self) -> Option<&[Arc<str>]> {
@@ -28,7 +86,7 @@ impl Record {
 
 impl From<Vec<Datum>> for Record {
     fn from(values: Vec<Datum>) -> Record {
-        Record(Arc::new(Fields { values, names: None }))
+        Record(Arc::new(Fields { values, names: None, row_type: None }))
     }
 }
 

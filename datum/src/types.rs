@@ -13,6 +13,9 @@ pub struct SqlType {
     pub id: TypeId,
     /// As in `pg_attribute.atttypmod`.
     pub typmod: i32,
+    /// The domain that was declared, or the type of arrays of one; 0: none. `id` and `typmod` are then those of the base type, so only
+    /// the binder, which checks the constraints, looks at this.
+    pub domain: TypeId,
 }
 
 /// One row of the table of types.
@@ -161,7 +164,8 @@ types! {
     REGCLASS_ARRAY 2210 "_regclass" "regclass[]" -1 'A' false 0 2205;
     REGTYPE_ARRAY 2211 "_regtype" "regtype[]" -1 'A' false 0 2206;
     UUID_ARRAY 2951 "_uuid" "uuid[]" -1 'A' false 0 2950;
-    RECORD 2249 "record" "record" -1 'P' false 0 0;
+    RECORD 2249 "record" "record" -1 'P' false 2287 0;
+    RECORD_ARRAY 2287 "_record" "record[]" -1 'P' false 0 2249;
     CSTRING 2275 "cstring" "cstring" -2 'P' false 0 0;
     ANY 2276 "any" "\"any\"" 4 'P' false 0 0;
     ANYARRAY 2277 "anyarray" "anyarray" -1 'P' false 0 0;
@@ -175,7 +179,7 @@ types! {
     ANYCOMPATIBLEARRAY 5078 "anycompatiblearray" "anycompatiblearray" -1 'P' false 0 0;
 }
 
-/// From this number on types are those of the catalog: enum types, which are even, each with the type of its arrays at the
+/// From this number on types are those of the catalog: those that `catalog_types` describes are even, each with the type of its arrays at the
 /// next number.
 pub const FIRST_CATALOG_TYPE: u32 = 16_384;
 
@@ -186,21 +190,21 @@ impl TypeId {
     }
     /// Whether it is an enum type.
     pub const fn is_enum(self) -> bool {
-        self.0 >= FIRST_CATALOG_TYPE && self.0 & 1 == 0
+        matches!(self.kind(), Some(crate::TypeKind::Enum))
     }
-    const fn is_enum_array(self) -> bool {
-        self.0 >= FIRST_CATALOG_TYPE && self.0 & 1 == 1
+    const fn is_catalog_array(self) -> bool {
+        self.0 & 1 == 1 && TypeId(self.0 - 1).kind().is_some()
     }
     /// The element type of an array type.
     pub fn element(self) -> Option<TypeId> {
-        if self.is_enum_array() {
+        if self.is_catalog_array() {
             return Some(TypeId(self.0 - 1));
         }
         self.info().map(|i| i.element).filter(|e| e.0 != 0)
     }
     /// The type of arrays of this type.
     pub fn array(self) -> Option<TypeId> {
-        if self.is_enum() {
+        if self.kind().is_some() {
             return Some(TypeId(self.0 + 1));
         }
         self.info().map(|i| i.array).filter(|a| a.0 != 0 && a.info().is_some())
@@ -210,7 +214,8 @@ impl TypeId {
         match self.info() {
             Some(info) => info.category,
             None if self.is_enum() => 'E',
-            None if self.is_enum_array() => 'A',
+            None if self.is_composite() => 'C',
+            None if self.is_catalog_array() => 'A',
             None => 'X',
         }
     }
@@ -247,13 +252,37 @@ impl TypeId {
         )
     }
     pub const fn plain(self) -> SqlType {
-        SqlType { id: self, typmod: -1 }
+        SqlType::new(self, -1)
     }
 }
 
 impl SqlType {
     pub const fn new(id: TypeId, typmod: i32) -> SqlType {
-        SqlType { id, typmod }
+        SqlType { id, typmod, domain: TypeId(0) }
+    }
+
+    pub const fn in_domain(self, domain: TypeId) -> SqlType {
+        SqlType { domain, ..self }
+    }
+
+    /// The same without its domain.
+    pub const fn base(self) -> SqlType {
+        self.in_domain(TypeId(0))
+    }
+
+    /// The type as the catalog lists it: its domain, if it has one.
+    pub const fn declared(self) -> SqlType {
+        if self.domain.0 == 0 { self } else { self.domain.plain() }
+    }
+
+    /// The type of arrays of it.
+    pub fn array(self) -> Option<SqlType> {
+        Some(SqlType { id: self.id.array()?, domain: self.domain.array().unwrap_or(TypeId(0)), ..self })
+    }
+
+    /// The type of its elements.
+    pub fn element(self) -> Option<SqlType> {
+        Some(SqlType { id: self.id.element()?, domain: self.domain.element().unwrap_or(TypeId(0)), ..self })
     }
 }
 
@@ -266,6 +295,9 @@ impl From<TypeId> for SqlType {
 /// As `format_type` prints it, with the modifier.
 impl fmt::Display for SqlType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.domain.0 != 0 {
+            return fmt::Display::fmt(&self.domain, f);
+        }
         if let (Some(element), true) =
             (self.id.element(), self.id != TypeId::INT2VECTOR && self.id != TypeId::OIDVECTOR)
         {
@@ -325,8 +357,8 @@ impl fmt::Display for TypeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.info() {
             Some(info) => write!(f, "{}", info.sql_name),
-            None if self.is_enum() => write!(f, "{MARK}{}{MARK_END}", self.0),
-            None if self.is_enum_array() => write!(f, "{}[]", TypeId(self.0 - 1)),
+            None if self.kind().is_some() => write!(f, "{MARK}{}{MARK_END}", self.0),
+            None if self.is_catalog_array() => write!(f, "{}[]", TypeId(self.0 - 1)),
             None => write!(f, "???"),
         }
     }
@@ -341,14 +373,14 @@ impl TypeId {
     /// The type that a mark stands for.
     pub fn from_mark(mark: &str) -> Option<TypeId> {
         let number = mark.strip_prefix(MARK)?.strip_suffix(MARK_END)?;
-        number.parse::<u32>().ok().map(TypeId).filter(|t| t.is_enum())
+        number.parse::<u32>().ok().map(TypeId).filter(|t| t.kind().is_some())
     }
 }
 
 /// The types that have a mark in a text.
 pub fn marked(text: &str) -> impl Iterator<Item = TypeId> + '_ {
     let ended = text.split(MARK).skip(1).filter_map(|rest| rest.split_once(MARK_END));
-    ended.filter_map(|(number, _)| number.parse::<u32>().ok()).map(TypeId).filter(|t| t.is_enum())
+    ended.filter_map(|(number, _)| number.parse::<u32>().ok()).map(TypeId).filter(|t| t.kind().is_some())
 }
 
 /// Puts names in the place of marks, in a message or in SQL text.

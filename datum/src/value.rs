@@ -92,7 +92,7 @@ impl Datum {
             Datum::Oid(_) => TypeId::OID,
             Datum::Array(a) => a.element.array().unwrap_or(TypeId::ANYARRAY),
             Datum::Enum(v) => v.ty,
-            Datum::Record(_) => TypeId::RECORD,
+            Datum::Record(row) => row.type_id(),
             Datum::Void => TypeId::VOID,
         }
     }

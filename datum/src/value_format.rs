@@ -16,6 +16,7 @@
 //! ```
 //! A form never changes under its tag: a new form gets a new tag. The bytes are on disk: a golden test pins them.
 
+mod composite;
 pub mod peek;
 mod range_value;
 
@@ -61,6 +62,8 @@ const MACADDR: u8 = 0x1E;
 const MACADDR8: u8 = 0x1F;
 /// Never stored.
 const RECORD_NAMED: u8 = 0x20;
+/// Never stored.
+const RECORD_TYPED: u8 = 0x40;
 const JSONB: u8 = 0x21;
 const RANGE_VALUE: u8 = 0x41;
 const JSONPATH: u8 = 0x22;
@@ -204,7 +207,11 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
                 write(out, v, named);
             }
         }
+        Datum::Record(row) if !named && row.type_id().is_composite() => composite::write_stored(out, row),
         Datum::Record(fields) => {
+            if let Some(row_type) = fields.row_type().filter(|_| named) {
+                return composite::write_typed(out, row_type, fields);
+            }
             let names = fields.names().filter(|_| named);
             out.push(if names.is_some() { RECORD_NAMED } else { RECORD });
             put_varint(out, fields.len() as u64);
@@ -424,7 +431,10 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         MACADDR => Datum::Macaddr(fixed(input)?),
         MACADDR8 => Datum::Macaddr8(fixed(input)?),
         OID => Datum::Oid(take_u32(input)?),
-        ARRAY | ARRAY_SHAPED | RECORD | RECORD_NAMED if depth == 0 => return Err(corrupt("nested too deep")),
+        ARRAY | ARRAY_SHAPED | RECORD | RECORD_NAMED | RECORD_TYPED if depth == 0 => {
+            return Err(corrupt("nested too deep"));
+        }
+        RECORD_TYPED => composite::read_typed(input, depth)?,
         ARRAY => {
             let element = TypeId(take_u32(input)?);
             let lower_bound = take_i32(input)?;

@@ -125,6 +125,9 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             Datum::Null => Ok(Datum::Null),
             v => datum::cast::coerce_typmod(v, *ty, *explicit),
         },
+        Scalar::Checked { arg, rules, .. } => {
+            go(arg).and_then(|value| rules.check(&value, env).map(|()| value))
+        }
         Scalar::And(args) => {
             let mut unknown = false;
             for a in args {
@@ -256,11 +259,13 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
                 .cloned()
                 .unwrap_or(Datum::Null))
         }
-        Scalar::Row(items) => Ok(Datum::Record(items.iter().map(go).collect::<Result<Vec<_>>>()?.into())),
+        Scalar::Row(items) => {
+            Ok(Datum::Record(anonymous_row(items, items.iter().map(go).collect::<Result<_>>()?)))
+        }
         Scalar::WholeRow { witness: Some(witness), .. } if go(witness)?.is_null() => Ok(Datum::Null),
-        Scalar::WholeRow { names, fields, .. } => {
+        Scalar::WholeRow { row_type, fields, .. } => {
             let values = fields.iter().map(go).collect::<Result<_>>()?;
-            Ok(Datum::Record(datum::Record::named(names.clone(), values)))
+            Ok(Datum::Record(datum::Record::typed(row_type.clone(), values)))
         }
         Scalar::Field { arg, index, .. } => Ok(match go(arg)? {
             Datum::Record(fields) => fields.get(*index).cloned().unwrap_or(Datum::Null),
@@ -296,6 +301,15 @@ pub fn eval_in(scalar: &Scalar, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
             Err(DatumError::Internal("an expression of an unfinished plan".into()))
         }
     }
+}
+
+/// The row keeps the types of its fields only where a value alone would print or compare otherwise.
+fn anonymous_row(items: &[Scalar], values: Vec<Datum>) -> datum::Record {
+    if !items.iter().map(|item| item.ty().id).any(|ty| ty.is_reg() || ty == TypeId::BPCHAR) {
+        return values.into();
+    }
+    let row_type = datum::record::RowType::unnamed(items.iter().map(Scalar::ty).collect());
+    datum::Record::typed(row_type.into(), values)
 }
 
 fn call(

@@ -5,8 +5,10 @@
 //! ```
 
 pub mod bind;
+pub mod checked;
 pub mod distribute;
 pub mod error;
+
 pub mod eval;
 pub mod explain;
 pub mod interval;

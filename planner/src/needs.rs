@@ -12,6 +12,7 @@ use crate::parse::ddl::{
 };
 use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
+use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
 use crate::plan::{Access, Plan, PlanKind};
 use Requirement::*;
@@ -209,6 +210,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::CreateSequence { name, options, .. } => and(Create(name), of_sequence(options)),
         Ddl::AlterSequence { name, options, .. } => and(Own(Relation(name)), of_sequence(options)),
 
+        Ddl::Type(statement) => of_type(statement),
         Ddl::CreateEnum { name, .. } => vec![Create(name)],
         Ddl::AlterType { name, action } => and(Own(Type(name)), of_type_action(action)),
         Ddl::DropType { names, .. } => names.iter().map(|name| Remove(Type(name))).collect(),
@@ -278,6 +280,18 @@ fn of_view(statement: &ViewStatement) -> Vec<Requirement<'_>> {
         ViewStatement::SetOptions { name, .. } | ViewStatement::Refresh { name, .. } => {
             vec![Own(Relation(name))]
         }
+    }
+}
+
+fn of_type(statement: &TypeStatement) -> Vec<Requirement<'_>> {
+    match statement {
+        TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. } => {
+            vec![Create(name)]
+        }
+        TypeStatement::AlterDomain { name, action } => and(Own(Type(name)), of_action(Type(name), action)),
+        TypeStatement::AlterComposite { name, .. } => vec![Own(Type(name))],
+        TypeStatement::DropDomain { names, .. } => names.iter().map(|name| Remove(Type(name))).collect(),
+        TypeStatement::SetTableType { table, .. } => vec![Own(Relation(table))],
     }
 }
 

@@ -4,9 +4,11 @@
 //! statement, so that rules move expressions freely; the last pass (`rules::number_columns`) turns it into the position in
 //! the input row. Whoever executes a plan sees positions only.
 
+use crate::checked::Rules;
 use crate::plan::Rel;
-use datum::record::FieldNames;
+use datum::record::RowType;
 use datum::{Cast, Datum, Function, Operator, SqlType, TypeId};
+use std::sync::Arc;
 
 /// One bound expression. Clone is deep; plans are built once and shared.
 #[derive(Clone)]
@@ -79,6 +81,12 @@ pub enum Scalar {
         arg: Box<Scalar>,
         ty: SqlType,
         explicit: bool,
+    },
+    /// A value that must meet the constraints of a domain: that of `ty`, or those of its elements or fields.
+    Checked {
+        arg: Box<Scalar>,
+        rules: Arc<Rules>,
+        ty: SqlType,
     },
     And(Vec<Scalar>),
     Or(Vec<Scalar>),
@@ -162,9 +170,9 @@ pub enum Scalar {
     },
     /// ROW(...).
     Row(Vec<Scalar>),
-    /// A table's row with the names of its columns. It is NULL where `witness` is: an outer join found no row there.
+    /// A row that knows its type: a table's, or one that was cast. It is NULL where `witness` is: an outer join found no row there.
     WholeRow {
-        names: FieldNames,
+        row_type: Arc<RowType>,
         fields: Vec<Scalar>,
         witness: Option<Box<Scalar>>,
     },
@@ -243,6 +251,17 @@ impl Scalar {
     pub fn column(index: usize, ty: impl Into<SqlType>) -> Scalar {
         Scalar::Column { index, ty: ty.into() }
     }
+    /// Whether a value itself is NULL, or is not. Unlike IS NULL, this does not look at the fields of a row.
+    pub fn is_absent(value: Scalar, negated: bool) -> Scalar {
+        const RECORD_EQUAL: u32 = 2988;
+        let (ty, left) = (value.ty(), Box::new(value));
+        match ty.id.is_row().then(|| datum::operators::by_oid(RECORD_EQUAL)).flatten() {
+            Some(equal) => {
+                Scalar::IsDistinct { equal, left, right: Box::new(Scalar::null(ty)), negated: !negated }
+            }
+            None => Scalar::IsNull { arg: left, negated },
+        }
+    }
     /// The type of its value, with modifier.
     pub fn ty(&self) -> SqlType {
         match self {
@@ -258,6 +277,7 @@ impl Scalar {
             | Scalar::CastViaText { ty, .. }
             | Scalar::CastArray { ty, .. }
             | Scalar::Typmod { ty, .. }
+            | Scalar::Checked { ty, .. }
             | Scalar::Case { ty, .. }
             | Scalar::Coalesce { ty, .. }
             | Scalar::NullIf { ty, .. }
@@ -269,7 +289,8 @@ impl Scalar {
             | Scalar::Placeholder { ty, .. } => *ty,
             Scalar::Let { body, .. } => body.ty(),
             Scalar::Subquery(s) => s.ty,
-            Scalar::Row(_) | Scalar::WholeRow { .. } => TypeId::RECORD.plain(),
+            Scalar::Row(_) => TypeId::RECORD.plain(),
+            Scalar::WholeRow { row_type, .. } => row_type.id.plain(),
             Scalar::And(_)
             | Scalar::Or(_)
             | Scalar::Not(_)
@@ -315,6 +336,7 @@ impl Scalar {
             | Scalar::CastViaText { arg, .. }
             | Scalar::CastArray { arg, .. }
             | Scalar::Typmod { arg, .. }
+            | Scalar::Checked { arg, .. }
             | Scalar::Not(arg)
             | Scalar::IsNull { arg, .. }
             | Scalar::Field { arg, .. }
@@ -368,6 +390,7 @@ impl Scalar {
             | Scalar::CastViaText { arg, .. }
             | Scalar::CastArray { arg, .. }
             | Scalar::Typmod { arg, .. }
+            | Scalar::Checked { arg, .. }
             | Scalar::Not(arg)
             | Scalar::IsNull { arg, .. }
             | Scalar::Field { arg, .. }

@@ -117,6 +117,18 @@ pub trait CatalogView {
     fn enum_named(&self, _schema: Option<&str>, _name: &str) -> Option<TypeId> {
         None
     }
+    /// As `enum_named`, which finds the types of all kinds that have a descriptor; then the row type of a table or a view.
+    fn type_named(&self, schema: Option<&str>, name: &str) -> Option<TypeId> {
+        let of_rows = |name: &str| match self.relation(schema, name)? {
+            Relation::Table(table) | Relation::View(table) => {
+                Some(datum::TypeKind::TableRow.type_id(table.id))
+            }
+            Relation::Virtual(_) | Relation::Sequence { .. } => None,
+        };
+        self.enum_named(schema, name)
+            .or_else(|| of_rows(name))
+            .or_else(|| of_rows(name.strip_prefix('_')?)?.array())
+    }
     /// The sequence that `name` means in the stored default of `column`.
     fn sequence_of_default(&self, _column: &ColumnDescriptor, _name: &str) -> Option<u32> {
         None

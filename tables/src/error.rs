@@ -396,6 +396,9 @@ impl From<DatumError> for SqlError {
                 SqlState::INVALID_TEXT_REPRESENTATION
             }
             DatumError::Json(error) => json_state(error.condition),
+            DatumError::MalformedRecord { .. } => SqlState::INVALID_TEXT_REPRESENTATION,
+            DatumError::DomainNotNull(_) => SqlState::NOT_NULL_VIOLATION,
+            DatumError::DomainCheck { .. } => SqlState::CHECK_VIOLATION,
             DatumError::UnknownEnumPlace(_) => SqlState::SERIALIZATION_FAILURE,
             DatumError::InvalidBinaryRepresentation { .. } => SqlState::INVALID_BINARY_REPRESENTATION,
             DatumError::NumericValueOutOfRange(_) => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
@@ -478,6 +481,7 @@ impl From<DatumError> for SqlError {
             DatumError::SequenceEmpty(id) => error
                 .with_hint("A query gets no more values once it has sent rows. Ask for fewer rows.")
                 .with_retry(Retry::Sequence(id)),
+            DatumError::DomainCheck { constraint, .. } => error.with_constraint(constraint),
             DatumError::Sleep(micros) => error.with_retry(Retry::Sleep(micros)),
             DatumError::LockWanted(lock, patience) => error.with_retry(Retry::Lock(lock, patience)),
             DatumError::UnknownEnumPlace(_) => error.with_hint(RETRY_HINT).with_retry(Retry::NewCatalog),

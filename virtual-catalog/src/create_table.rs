@@ -61,6 +61,9 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         policies::clause(catalog, table, Purpose::Region),
     ];
     out.push(format!("CREATE TABLE {name} (\n  {}\n){}", elements.join(",\n  "), place.concat()));
+    if table.of_type != 0 {
+        out.push(format!("ALTER TABLE {name} OF {}", TypeId(table.of_type)));
+    }
     if let Some(call) = policies::watched(catalog, table) {
         out.push(format!("ALTER TABLE {name} SET RESIDENCY {call} MODE MONITOR"));
     }

@@ -149,6 +149,9 @@ fn index_definition(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
     Datum::text(print::index_definition(catalog, &name, t, index, style))
 }
 fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Option<String> {
+    if let Some(of_domain) = super::user_types::constraint_definition(catalog, oid, Style::of(pretty)) {
+        return Some(of_domain);
+    }
     if let Some((t, index)) = catalog.snapshot.index_by_oid(oid) {
         return Some(print::key_constraint(catalog, &t.descriptor, index, Style::of(pretty)));
     }

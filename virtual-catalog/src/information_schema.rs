@@ -1,7 +1,7 @@
 //! The SQL standard's views of the catalog. They show what the current role owns or has a privilege on.
 
 use super::definition::{self, Definition, Rows, count, row};
-use super::{names, print, privileges, relations, roles, views};
+use super::{names, print, privileges, relations, roles, user_types, views};
 use catalog::descriptor::privilege;
 use catalog::foreign_key::Timing;
 use catalog::rights::{self, Need};
@@ -46,24 +46,27 @@ pub fn tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
     for (id, schema, t) in seen_with_ids(catalog) {
+        let (type_schema, type_name) = udt(catalog, T(t.of_type));
         row!(rows, {
             table_catalog: &catalog.database, table_schema: schema, table_name: &t.name, table_type: if t.view.is_some() { "VIEW" } else { "BASE TABLE" },
-            is_insertable_into: yes(views::is_writable(catalog, id)), is_typed: NO,
+            is_insertable_into: yes(views::is_writable(catalog, id)), is_typed: yes(t.of_type != 0),
+            user_defined_type_catalog: (t.of_type != 0).then_some(&catalog.database),
+            user_defined_type_schema: type_schema, user_defined_type_name: type_name,
         });
     }
 }
 
 /// What the standard tells of a type.
 #[derive(Default)]
-struct Facets {
-    characters: Option<i32>,
-    octets: Option<i32>,
-    precision: Option<i32>,
-    radix: Option<i32>,
-    scale: Option<i32>,
-    datetime: Option<i32>,
+pub struct Facets {
+    pub characters: Option<i32>,
+    pub octets: Option<i32>,
+    pub precision: Option<i32>,
+    pub radix: Option<i32>,
+    pub scale: Option<i32>,
+    pub datetime: Option<i32>,
 }
-fn facets(ty: SqlType) -> Facets {
+pub fn facets(ty: SqlType) -> Facets {
     let number = |precision, radix, scale| Facets {
         precision: Some(precision),
         radix: Some(radix),
@@ -99,25 +102,29 @@ fn facets(ty: SqlType) -> Facets {
         _ => Facets::default(),
     }
 }
-fn type_name(ty: T) -> String {
+pub fn type_name(ty: T) -> String {
     if ty.element().is_some() && ty != T::INT2VECTOR && ty != T::OIDVECTOR {
         return "ARRAY".to_owned();
     }
-    if ty.is_enum() || ty == T::CITEXT {
+    if ty.kind().is_some() || ty == T::CITEXT {
         return "USER-DEFINED".to_owned();
     }
     SqlType::new(ty, -1).to_string()
 }
 /// Schema and name in pg_type.
-fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) {
+pub fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) {
     if let Some(info) = ty.info() {
         let of_extension = planner::CatalogView::extension_schema(catalog, info.name.trim_start_matches('_'))
             .filter(|_| ty.is_of_citext());
         return (of_extension.or(Some("pg_catalog".to_owned())), Some(info.name.to_owned()));
     }
-    let Some(d) = catalog.snapshot.enum_by_id(ty.element().unwrap_or(ty).0) else { return (None, None) };
-    let name = if ty.is_enum() { d.name.clone() } else { format!("_{}", d.name) };
-    (catalog.snapshot.schema_name(d.schema_id), Some(name))
+    let Some((name, schema_id, _)) = user_types::identity(catalog, ty.element().unwrap_or(ty)) else {
+        return (None, None);
+    };
+    (
+        catalog.snapshot.schema_name(schema_id),
+        Some(if ty.element().is_none() { name } else { format!("_{name}") }),
+    )
 }
 
 /// Of the owned sequence of an identity column: start, increment, maximum, minimum, cycle.
@@ -136,7 +143,10 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let assignable = views::assignable_columns(catalog, id).unwrap_or_default();
         // PostgreSQL tells attnum, with holes where columns were dropped.
         for c in t.visible_columns() {
-            let (ty, f) = (c.sql_type(), facets(c.sql_type()));
+            let value = user_types::domain_value(catalog, c.sql_type());
+            let ty = value.unwrap_or(c).sql_type().declared();
+            let (f, (domain_schema, domain_name)) =
+                (facets(ty), value.map(|_| udt(catalog, T(c.domain_oid))).unwrap_or_default());
             let sequence = identity(catalog, c);
             let s = sequence.as_ref();
             let (udt_schema, udt_name) = udt(catalog, ty.id);
@@ -148,7 +158,8 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             row!(rows, {
                 table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name, column_name: &c.name,
                 ordinal_position: i32::from(definition::attnum(c.id)), column_default: default,
-                is_nullable: yes(!c.not_null), data_type: type_name(ty.id), character_maximum_length: f.characters,
+                is_nullable: yes(!c.not_null && value.is_none_or(|value| !value.not_null)), data_type: type_name(ty.id),
+                domain_catalog: value.map(|_| &catalog.database), domain_schema: domain_schema, domain_name: domain_name, character_maximum_length: f.characters,
                 character_octet_length: f.octets, numeric_precision: f.precision, numeric_precision_radix: f.radix,
                 numeric_scale: f.scale, datetime_precision: f.datetime, udt_catalog: &catalog.database,
                 collation_catalog: collation.as_ref().map(|_| &catalog.database),

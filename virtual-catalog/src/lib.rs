@@ -10,6 +10,7 @@
 //! cluster             meridian_catalog: what the cluster tells
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
+//! user_types          domains, composite types and the row types of tables
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
 //! plain_dump          tables with localities and hidden columns, as pg_dump gets them
@@ -65,6 +66,7 @@ mod statements;
 mod time_zones;
 mod together;
 mod types;
+mod user_types;
 mod views;
 
 #[cfg(test)]
@@ -122,6 +124,7 @@ impl VirtualCatalog for Virtuals {
             "information_schema" => {
                 standard(&mut rows, name, catalog);
                 foreign_keys::standard(&mut rows, name, catalog);
+                user_types::standard(&mut rows, name, catalog);
             }
             _ => match name {
                 "cells" => cluster::cells(&mut rows, self.cluster.cells().await?),

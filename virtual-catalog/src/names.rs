@@ -35,6 +35,9 @@ pub fn relation(catalog: &SessionCatalog, oid: u32) -> Option<(u32, String)> {
     if let Some(d) = definition::by_oid(oid) {
         return Some((virtual_schema_oid(&d.table.schema), d.table.name.to_string()));
     }
+    if let Some(ty) = super::user_types::of_relation(catalog, oid) {
+        return Some((ty.schema_id, ty.name.clone()));
+    }
     let snapshot = &catalog.snapshot;
     match snapshot.entry(oid).map(|e| &e.object) {
         Some(Object::Table(t)) if t.database_id == catalog.database_id => Some((t.schema_id, t.name.clone())),
@@ -52,6 +55,9 @@ fn relation_in(catalog: &SessionCatalog, schema: &str, name: &str) -> Option<u32
         return definition::find(schema, name).map(|d| d.table.oid);
     }
     let (schema, _) = catalog.snapshot.schema(catalog.database_id, schema)?;
+    if let Some(ty) = catalog.snapshot.enum_named(schema, name).map(T).filter(|ty| ty.is_composite()) {
+        return Some(ty.relation_id());
+    }
     let relation = catalog.snapshot.relation(catalog.database_id, schema, name).map(|e| e.id);
     relation.or_else(|| {
         let (t, index) = catalog.snapshot.index(catalog.database_id, schema, name)?;
@@ -153,21 +159,21 @@ fn find_enum(catalog: &SessionCatalog, text: &str) -> Option<T> {
         return find_enum(catalog, element)?.array();
     }
     match split_name(text).ok()?.as_slice() {
-        [name] => catalog.enum_named(None, name),
-        [schema, name] => catalog.enum_named(Some(schema), name),
+        [name] => catalog.type_named(None, name),
+        [schema, name] => catalog.type_named(Some(schema), name),
         _ => None,
     }
 }
-/// The name of an enum type or of the type of its arrays, with its schema unless the name alone finds it.
+/// The name of a type of the catalog or of the type of its arrays, with its schema unless the name alone finds it.
 fn enum_name(catalog: &SessionCatalog, ty: T) -> Option<String> {
-    if !ty.is_enum() {
+    if ty.kind().is_none() {
         return Some(enum_name(catalog, ty.element()?)? + "[]");
     }
-    let d = catalog.snapshot.enum_by_id(ty.0).filter(|d| d.database_id == catalog.database_id)?;
-    if catalog.enum_named(None, &d.name) == Some(ty) {
-        return Some(quote_ident(&d.name));
+    let (name, schema_id, _) = super::user_types::identity(catalog, ty)?;
+    if catalog.type_named(None, &name) == Some(ty) {
+        return Some(quote_ident(&name));
     }
-    Some(print::qualified(&catalog.snapshot.schema_name(d.schema_id).unwrap_or_default(), &d.name))
+    Some(print::qualified(&catalog.snapshot.schema_name(schema_id).unwrap_or_default(), &name))
 }
 /// Whether the name alone finds the type; `None`: no such type.
 pub fn type_is_visible(catalog: &SessionCatalog, ty: T) -> Option<bool> {
@@ -178,8 +184,8 @@ pub fn type_is_visible(catalog: &SessionCatalog, ty: T) -> Option<bool> {
         return Some(true);
     }
     let element = ty.element().unwrap_or(ty);
-    let name = &catalog.snapshot.enum_by_id(element.0)?.name;
-    Some(catalog.enum_named(None, name) == Some(element))
+    let name = &super::user_types::identity(catalog, element)?.0;
+    Some(catalog.type_named(None, name) == Some(element))
 }
 /// `name(type, type)` split; types are `None` for NONE.
 fn signature<'t>(

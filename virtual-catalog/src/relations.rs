@@ -38,6 +38,7 @@ fn default_oid(table: u32, column: u32) -> u32 {
 }
 
 pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::user_types::pg_class(rows, catalog);
     let snapshot = &catalog.snapshot;
     for d in definition::all() {
         row!(rows, {
@@ -53,6 +54,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.temporary.is_some());
         row!(rows, {
             oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner,
+            reltype: datum::TypeKind::TableRow.type_id(id), reloftype: t.of_type,
             relam: if t.is_plain_view() { 0 } else { AM_HEAP }, relfilenode: if t.is_plain_view() { 0 } else { id },
 
             relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
@@ -85,19 +87,19 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// What one row of pg_attribute tells beyond its type.
 #[derive(Default)]
-struct Attribute<'a> {
-    relation: u32,
-    name: &'a str,
-    number: i16,
-    not_null: bool,
-    has_default: bool,
-    identity: u8,
-    generated: u8,
+pub struct Attribute<'a> {
+    pub relation: u32,
+    pub name: &'a str,
+    pub number: i16,
+    pub not_null: bool,
+    pub has_default: bool,
+    pub identity: u8,
+    pub generated: u8,
     /// 0: that of its type.
-    collation: u32,
+    pub collation: u32,
 }
-fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
-    let layout = types::layout(ty.id);
+pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
+    let (layout, ty) = (types::layout(ty.id), ty.declared());
     row!(rows, {
         attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: -1, attlen: layout.len, attnum: a.number,
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
@@ -107,7 +109,7 @@ fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
 }
 
 /// Fills the number of a dropped or hidden column: clients rely on numbers without gaps.
-fn dropped_attribute(rows: &mut Rows<'_>, relation: u32, number: u32) {
+pub fn dropped_attribute(rows: &mut Rows<'_>, relation: u32, number: u32) {
     row!(rows, {
         attrelid: relation, attname: format!("........pg.dropped.{number}........"), attlen: -1i16, attnum: attnum(number),
         attcacheoff: -1, atttypmod: -1, attalign: b'i', attstorage: b'p', attisdropped: true, attislocal: true,
@@ -125,7 +127,8 @@ fn identity(column: &ColumnDescriptor) -> u8 {
 
 /// As in PostgreSQL, an identity column shows no default, and DEFAULT NULL is none unless the type has a modifier.
 fn has_default(column: &ColumnDescriptor) -> bool {
-    let is_kept = |sql: &String| !sql.eq_ignore_ascii_case("null") || column.typmod >= 0;
+    let is_kept =
+        |sql: &String| !sql.eq_ignore_ascii_case("null") || column.typmod >= 0 || column.domain_oid != 0;
     column.identity == 0 && column.default_sql.as_ref().is_some_and(is_kept)
 }
 
@@ -139,6 +142,7 @@ fn shown_expression(catalog: &SessionCatalog, column: &ColumnDescriptor) -> Opti
 }
 
 pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::user_types::pg_attribute(rows, catalog);
     for d in definition::all() {
         for (i, (name, ty)) in d.table.columns.iter().enumerate() {
             let (relation, not_null) = (d.table.oid, d.not_null[i]);
@@ -277,6 +281,7 @@ pub fn check_columns<'a>(table: &'a TableDescriptor, sql: &str) -> Vec<&'a Colum
 }
 
 pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::user_types::pg_constraint(rows, catalog);
     for (id, t) in tables(catalog) {
         for index in key_constraints(t) {
             let kind = match index.is_exclusion {
@@ -329,6 +334,7 @@ pub fn sequence_type(s: &SequenceDescriptor) -> T {
 }
 
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    super::user_types::pg_depend(rows, catalog);
     super::built_in::pg_depend(rows);
     super::collations::pg_depend(rows, catalog);
     for (id, s) in catalog.sequences() {

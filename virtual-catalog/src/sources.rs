@@ -47,7 +47,7 @@ const OF_NOTHING: [&str; 16] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 18] = [
+const OF_OUTLINE: [&str; 17] = [
     "pg_auth_members",
     "pg_authid",
     "pg_available_extension_versions",
@@ -64,6 +64,5 @@ const OF_OUTLINE: [&str; 18] = [
     "pg_roles",
     "pg_shadow",
     "pg_stat_database",
-    "pg_type",
     "pg_user",
 ];

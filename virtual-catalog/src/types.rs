@@ -24,7 +24,7 @@ pub struct Layout {
     pub storage: u8,
     pub collation: u32,
     /// subscript, input, output, receive, send, modifier in, modifier out, analyze.
-    functions: [u32; 8],
+    pub functions: [u32; 8],
 }
 
 fn parse(line: &str) -> Option<(u32, Layout)> {
@@ -61,8 +61,14 @@ const ENUM_ARRAY: Layout = Layout {
     functions: [6179, 750, 751, 2400, 2401, 0, 0, 3816],
 };
 
+const COMPOSITE: Layout =
+    Layout { align: b'd', functions: [0, 2290, 2291, 2402, 2403, 0, 0, 0], ..ENUM_ARRAY };
+
 /// The layout of a type; of an unknown one: that of a varying type.
 pub fn layout(ty: T) -> Layout {
+    if ty.is_composite() {
+        return COMPOSITE;
+    }
     if ty.is_of_citext() {
         return layout(if ty == T::CITEXT { T::TEXT } else { T::TEXT_ARRAY });
     }
@@ -76,40 +82,35 @@ pub fn layout(ty: T) -> Layout {
 }
 
 /// What a row of pg_type tells that only the catalog knows.
-struct Named<'a> {
-    name: &'a str,
-    schema: u32,
-    owner: u32,
-    kind: u8,
+pub struct Named<'a> {
+    pub name: &'a str,
+    pub schema: u32,
+    pub owner: u32,
+    pub kind: u8,
 }
-fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
+pub fn type_row(rows: &mut Rows<'_>, ty: T, n: &Named<'_>) {
     let l = layout(ty);
     let [subscript, input, output, receive, send, modin, modout, analyze] = l.functions;
     let (element, array) = match ty.info() {
-        Some(t) => (t.element, listed_array(t)),
+        Some(t) => (t.element, t.array),
         None => (ty.element().unwrap_or(T(0)), ty.array().unwrap_or(T(0))),
     };
     row!(rows, {
         oid: ty, typname: n.name, typnamespace: n.schema, typowner: n.owner, typlen: ty.width(),
         typbyval: l.by_value, typtype: n.kind, typcategory: ty.category() as u8,
         typispreferred: ty.info().is_some_and(|t| t.preferred), typisdefined: true, typdelim: b',',
+        typrelid: if ty.is_composite() { ty.relation_id() } else { 0 },
         typsubscript: subscript, typelem: element, typarray: array, typinput: input, typoutput: output,
         typreceive: receive, typsend: send, typmodin: modin, typmodout: modout, typanalyze: analyze,
         typalign: l.align, typstorage: l.storage, typtypmod: -1, typcollation: l.collation,
     });
 }
 
-/// `pg_type.typarray`.
-fn listed_array(ty: &TypeInfo) -> T {
-    const RECORD_ARRAY: T = T(2287);
-    if ty.id == T::RECORD { RECORD_ARRAY } else { ty.array }
-}
-
 /// Lists an array type that no value has here. Drivers follow `typarray` of every type when they connect.
 fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo, kind: u8) {
     let [subscript, input, output, receive, send, _, _, analyze] = ENUM_ARRAY.functions;
     row!(rows, {
-        oid: listed_array(element), typname: format!("_{}", element.name), typnamespace: PG_CATALOG_OID,
+        oid: element.array, typname: format!("_{}", element.name), typnamespace: PG_CATALOG_OID,
         typowner: ROOT_ROLE_ID, typlen: ENUM_ARRAY.len, typtype: kind, typcategory: if kind == b'p' { b'P' } else { b'A' },
         typisdefined: true, typdelim: b',', typsubscript: subscript, typelem: element.id, typinput: input,
         typoutput: output, typreceive: receive, typsend: send, typanalyze: analyze, typalign: layout(element.id).align,
@@ -119,7 +120,11 @@ fn array_without_values(rows: &mut Rows<'_>, element: &TypeInfo, kind: u8) {
 
 /// The enum types of the session's database.
 fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)> {
-    catalog.snapshot.enum_descriptors(catalog.database_id).map(|(id, d)| (T(id), &**d))
+    catalog
+        .snapshot
+        .enum_descriptors(catalog.database_id)
+        .map(|(id, d)| (T(id), &**d))
+        .filter(|(ty, _)| ty.is_enum())
 }
 pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for t in TYPES {
@@ -131,7 +136,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         };
         let named = Named { name: t.name, schema: PG_CATALOG_OID, owner: ROOT_ROLE_ID, kind };
         type_row(rows, t.id, &named);
-        if listed_array(t).0 != 0 && t.id.array().is_none() {
+        if t.array.0 != 0 && t.id.array().is_none() {
             array_without_values(rows, t, kind);
         }
     }
@@ -146,10 +151,13 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
     for (ty, d) in enums(catalog) {
         type_row(rows, ty, &Named { name: &d.name, schema: d.schema_id, owner: d.owner, kind: b'e' });
-        let name = format!("_{}", d.name);
-        let array = Named { name: &name, schema: d.schema_id, owner: d.owner, kind: b'b' };
-        type_row(rows, T(ty.0 + 1), &array);
+        array_row(rows, ty, &d.name, d.schema_id, d.owner);
     }
+    super::user_types::pg_type(rows, catalog);
+}
+/// The type of the arrays of a type of the catalog.
+pub fn array_row(rows: &mut Rows<'_>, element: T, name: &str, schema: u32, owner: u32) {
+    type_row(rows, T(element.0 + 1), &Named { name: &format!("_{name}"), schema, owner, kind: b'b' });
 }
 pub fn pg_enum(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (ty, d) in enums(catalog) {

@@ -56,12 +56,13 @@ impl IndexCodec {
         if let Some(ty) = self.enum_type(position) {
             ty.name(&mut datum)?;
         }
+        self.restore(position, &mut datum)?;
         Ok(datum)
     }
 
     /// Whether the column's stored bytes say all there is to say, so that no enum needs its label.
     pub fn is_plain(&self, position: usize) -> bool {
-        self.enum_type(position).is_none()
+        self.enum_type(position).is_none() && self.defined.iter().all(|column| column.0 != position)
     }
 
     /// Where a column of a whole number lies in every key, if it and all before it are such columns and none of them is NULL.

@@ -58,9 +58,12 @@ impl Layout {
                 ..Default::default()
             });
         let columns: Vec<_> = columns.collect();
-        let enums =
-            table.enums.iter().filter(|used| columns.iter().any(|c| c.enum_id() == Some(used.type_id)));
-        let enums = enums.cloned().collect();
+        // A composite type may need any other type but a domain.
+        let has_rows = columns.iter().filter_map(ColumnDescriptor::declared_type).any(|ty| !ty.is_enum());
+        let is_needed = |id: u32| {
+            has_rows && !datum::TypeId(id).is_domain() || columns.iter().any(|c| c.enum_id() == Some(id))
+        };
+        let enums = table.enums.iter().filter(|used| is_needed(used.type_id)).cloned().collect();
         Layout { table_id, table: TableDescriptor { columns, primary, indexes, enums, ..Default::default() } }
     }
 

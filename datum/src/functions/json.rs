@@ -6,7 +6,7 @@ use crate::function::Function;
 use crate::json::convert::{self, to_jsonb, to_jsonb_array, to_jsonb_object, write_array, write_json};
 use crate::json::error::Condition;
 use crate::json::part::Part;
-use crate::json::populate::RowType;
+use crate::record::RowType;
 use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
 use std::borrow::Cow;
 

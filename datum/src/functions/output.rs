@@ -39,7 +39,7 @@ pub(crate) fn type_of(datum: &Datum) -> T {
         Datum::Oid(_) => T::OID,
         Datum::Array(array) => array.element.array().unwrap_or(T::TEXT_ARRAY),
         Datum::Enum(value) => value.ty,
-        Datum::Record(_) => T::RECORD,
+        Datum::Record(row) => row.type_id(),
         Datum::Void => T::VOID,
     }
 }

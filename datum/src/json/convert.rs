@@ -58,6 +58,16 @@ fn field_name(row: &Record, index: usize) -> Cow<'_, str> {
     }
 }
 
+/// A field of a row. A reg* value becomes its name, which by itself it would not know.
+fn field_value<'a>(ctx: &EvalContext, row: &'a Record, index: usize) -> Cow<'a, Datum> {
+    match (&row[index], row.field_type(index).id) {
+        (value @ Datum::Oid(_), ty) if ty.is_reg() => {
+            Cow::Owned(Datum::text(crate::text_format::output(value, ty, ctx)))
+        }
+        (value, _) => Cow::Borrowed(value),
+    }
+}
+
 /// Appends a value as JSON text. `separator` stands between its own elements or fields.
 pub(crate) fn write_json(
     ctx: &EvalContext,
@@ -73,11 +83,11 @@ pub(crate) fn write_json(
         Datum::Array(array) => write_array(ctx, out, &array.values, separator)?,
         Datum::Record(row) => {
             out.push('{');
-            for (index, field) in row.iter().enumerate() {
+            for index in 0..row.len() {
                 out.push_str(if index > 0 { separator } else { "" });
                 quote(out, &field_name(row, index));
                 out.push(':');
-                write_json(ctx, out, field, ",")?;
+                write_json(ctx, out, &field_value(ctx, row, index), ",")?;
             }
             out.push('}');
         }
@@ -123,7 +133,8 @@ pub(crate) fn to_jsonb(ctx: &EvalContext, value: &Datum) -> Result<Jsonb, DatumE
         Datum::Array(array) if array.is_multidimensional() => to_jsonb_array(ctx, &rows(array))?,
         Datum::Array(array) => to_jsonb_array(ctx, &array.values)?,
         Datum::Record(row) => {
-            let members = row.iter().enumerate().map(|(index, field)| (field_name(row, index), field));
+            let fields: Vec<_> = (0..row.len()).map(|index| field_value(ctx, row, index)).collect();
+            let members = fields.iter().enumerate().map(|(index, field)| (field_name(row, index), &**field));
             to_jsonb_object(ctx, members)?
         }
         Datum::Numeric(number) if number.is_finite() => build::number(number.clone()),

@@ -6,36 +6,24 @@ use super::Kind;
 use super::error::{Condition, invalid};
 
 use super::part::Part;
-use crate::record::FieldNames;
+use crate::record::RowType;
 use crate::{Datum, DatumError, EvalContext, Record, SqlType, TypeId, text_format};
-
-/// The names and types of the fields of a row.
-#[derive(Clone)]
-pub struct RowType {
-    pub names: FieldNames,
-    pub types: Vec<SqlType>,
-}
+use std::sync::Arc;
 
 impl RowType {
-    /// A row with these names, each of whose fields holds a type and its modifier.
+    /// A row of NULLs that has this type.
     pub fn to_datum(&self) -> Datum {
-        let field = |ty: &SqlType| Datum::Record([Datum::Oid(ty.id.0), Datum::Int4(ty.typmod)].into());
-        Datum::Record(Record::named(self.names.clone(), self.types.iter().map(field).collect()))
+        Datum::Record(Record::typed(Arc::new(self.clone()), vec![Datum::Null; self.types.len()]))
     }
 
     /// Reads what `to_datum` has made.
-    pub fn from_datum(datum: &Datum) -> Option<RowType> {
-        let Datum::Record(fields) = datum else { return None };
-        let ty = |field: &Datum| {
-            let Datum::Record(pair) = field else { return None };
-            let [Datum::Oid(id), Datum::Int4(typmod)] = &pair[..] else { return None };
-            Some(SqlType::new(TypeId(*id), *typmod))
-        };
-        Some(RowType { names: fields.names()?.into(), types: fields.iter().map(ty).collect::<Option<_>>()? })
+    pub fn from_datum(datum: &Datum) -> Option<Arc<RowType>> {
+        let Datum::Record(row) = datum else { return None };
+        row.row_type().cloned()
     }
 
     /// The row type that the binder has put among the arguments of a call.
-    pub(crate) fn of_call(argument: Option<&Datum>) -> Result<RowType, DatumError> {
+    pub(crate) fn of_call(argument: Option<&Datum>) -> Result<Arc<RowType>, DatumError> {
         argument
             .and_then(RowType::from_datum)
             .ok_or_else(|| DatumError::Internal("a call has no row type".into()))
@@ -43,7 +31,7 @@ impl RowType {
 
     /// Fills a row from an object. A field that the object does not name is that of `base`, a row or NULL.
     pub(crate) fn populate(
-        &self,
+        self: &Arc<Self>,
         ctx: &EvalContext,
         base: &Datum,
         object: Part<'_>,
@@ -58,12 +46,15 @@ impl RowType {
         let mut values = Vec::with_capacity(self.types.len());
         for (index, (name, ty)) in self.names.iter().zip(&self.types).enumerate() {
             values.push(match (members.iter().rfind(|(key, _)| **key == **name), base) {
+                (Some((_, value)), Datum::Record(base)) if ty.id.is_composite() => {
+                    nested(ctx, *ty, base.get(index).unwrap_or(&Datum::Null), *value)?
+                }
                 (Some((_, value)), _) => field(ctx, name, *ty, *value)?,
                 (None, Datum::Record(base)) => base.get(index).cloned().unwrap_or(Datum::Null),
                 (None, _) => Datum::Null,
             });
         }
-        Ok(Record::named(self.names.clone(), values))
+        Ok(Record::typed(self.clone(), values))
     }
 }
 
@@ -82,7 +73,18 @@ fn field(ctx: &EvalContext, name: &str, ty: SqlType, value: Part<'_>) -> Result<
     }
 }
 
+/// A field of a composite type. A string may hold its literal.
+fn nested(ctx: &EvalContext, ty: SqlType, base: &Datum, value: Part<'_>) -> Result<Datum, DatumError> {
+    match value.kind() {
+        Kind::Null | Kind::String => scalar(ctx, ty, value),
+        _ => ctx.enums.composite(ty.id)?.populate(ctx, base, value).map(Datum::Record),
+    }
+}
+
 fn scalar(ctx: &EvalContext, ty: SqlType, value: Part<'_>) -> Result<Datum, DatumError> {
+    if ty.id.is_composite() && !matches!(value.kind(), Kind::Null | Kind::String) {
+        return nested(ctx, ty, &Datum::Null, value);
+    }
     let text = match (ty.id, value) {
         _ if value.kind() == Kind::Null => None,
         (TypeId::JSONB, Part::Jsonb(node)) => return Ok(Datum::Jsonb(node.into())),

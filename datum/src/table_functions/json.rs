@@ -7,7 +7,7 @@ use crate::json::Kind;
 use crate::json::error::invalid;
 use crate::json::lexer::Escapes;
 use crate::json::part::Part;
-use crate::json::populate::RowType;
+use crate::record::RowType;
 use crate::{Datum, DatumError, EvalContext, TypeId as T};
 
 type Opened = Result<Box<dyn Rows>, DatumError>;

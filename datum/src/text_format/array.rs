@@ -81,7 +81,7 @@ fn write_braces(out: &mut String, values: &[Datum], inner: &[Dimension], element
     out.push('}');
 }
 
-pub(super) fn write_record(out: &mut String, fields: &[Datum], ctx: &EvalContext) {
+pub(super) fn write_record(out: &mut String, fields: &crate::Record, ctx: &EvalContext) {
     out.push('(');
     for (i, v) in fields.iter().enumerate() {
         if i > 0 {
@@ -91,7 +91,7 @@ pub(super) fn write_record(out: &mut String, fields: &[Datum], ctx: &EvalContext
             continue;
         }
         let start = out.len();
-        output_into(out, v, v.natural_type(), ctx);
+        output_into(out, v, fields.field_type(i).id, ctx);
         let item = &out[start..];
         let quote = item.is_empty()
             || item

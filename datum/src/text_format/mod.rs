@@ -5,6 +5,7 @@
 mod array;
 mod array_literal;
 mod bytes;
+mod composite;
 mod float;
 mod money;
 mod scalar;
@@ -66,6 +67,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
         TypeId::INT2VECTOR | TypeId::OIDVECTOR => array::parse_vector(ty.id, text)?,
         _ if ty.id.is_reg() => Datum::Oid(scalar::parse_reg(ty.id, text, ctx)?),
         _ if ty.id.is_enum() => ctx.enums.get(ty.id)?.value(text)?,
+        _ if ty.id.is_composite() => composite::parse(ty.id, text, ctx)?,
         TypeId::RECORD => {
             let text = "input of anonymous composite types is not implemented".to_string();
             return Err(DatumError::FeatureNotSupported(text));

@@ -70,7 +70,11 @@ fn table() -> TableDescriptor {
         columns: COLUMNS.iter().zip(1..).map(column).collect(),
         primary: IndexDescriptor { stored_column_ids: vec![], ..index(1, &[1]) },
         indexes: keys.zip(2..).map(|(keys, id)| index(id, &keys)).collect(),
-        enums: vec![UsedEnum { type_id: MOOD.0, members: vec![member("8", "sad"), member("P", "ok")] }],
+        enums: vec![UsedEnum {
+            type_id: MOOD.0,
+            members: vec![member("8", "sad"), member("P", "ok")],
+            definition: None,
+        }],
         ..Default::default()
     }
 }

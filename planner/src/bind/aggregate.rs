@@ -12,7 +12,7 @@ use crate::plan::{
     WindowCall, WindowFrame, WindowFunction,
 };
 use crate::scalar::Scalar;
-use datum::json::populate::RowType;
+use datum::record::RowType;
 use datum::{Aggregate, CastContext, SqlType, TypeId};
 
 /// What one SELECT has met so far. Ids are those of the columns that will carry the values.
@@ -243,12 +243,13 @@ impl Binder<'_> {
         let (id, ty) = (self.fresh(), set.value_type());
         if let (SetFunction::Table(function), TypeId::RECORD) = (set.function, ty.id) {
             let names = function.columns.iter().map(|(name, _)| (*name).into()).collect();
-            let declared = RowType { names, types: set.types.clone() };
+            let declared = RowType::anonymous(names, set.types.clone());
             self.record_fields.insert(id, json::row_type_of(name, &set.args).unwrap_or(declared));
         }
         self.note_result(id, &set.args);
         self.state().sets.push((id, set));
-        Ok(Scalar::Placeholder { index: id, ty })
+        let value = Scalar::Placeholder { index: id, ty };
+        if json::makes_rows(name) { self.checked(value, ty) } else { Ok(value) }
     }
 
     pub(super) fn window_call(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {

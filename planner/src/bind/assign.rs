@@ -27,7 +27,8 @@ impl Binder<'_> {
                 let old = earlier.map(|e| out.remove(e).1);
                 let (i, c) = self.assigned(table, columns, &out, name, *at)?;
                 Self::check_updatable(&c)?;
-                out.push((i, self.set_part(part, &a.value, &c, old)?));
+                let value = self.set_part(part, &a.value, &c, old)?;
+                out.push((i, self.checked(value, c.sql_type())?));
                 parts.push(i);
                 continue;
             }

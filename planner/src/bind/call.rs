@@ -96,7 +96,7 @@ impl Binder<'_> {
     ) -> Result<Scalar> {
         // the type of an expression is known here, and only here
         if let ("pg_typeof", [arg]) = (name, args.as_slice()) {
-            return Ok(Scalar::constant(datum::Datum::Oid(arg.ty().id.0), TypeId::REGTYPE));
+            return Ok(Scalar::constant(datum::Datum::Oid(arg.ty().declared().id.0), TypeId::REGTYPE));
         }
         if let ("pg_collation_for", [arg]) = (name, args.as_slice()) {
             return self.name_of_collation(arg, at);
@@ -147,6 +147,20 @@ impl Binder<'_> {
                         || info.category == 'S')
                 {
                     return self.coerce(arg.clone(), info.id.plain(), CastContext::Explicit, at);
+                }
+                // `f(row)` is its field, and `d(x)` a cast to a domain.
+                if let [arg] = args.as_slice() {
+                    if let Some(field) = self.named_field(arg, name) {
+                        return Ok(field);
+                    }
+                    if let Some(domain) = self
+                        .view
+                        .enum_named(None, name)
+                        .filter(|ty| ty.is_domain() && !self.is_stored && !self.views.binds_definition())
+                    {
+                        let ty = self.view.enums().sql_type(domain)?;
+                        return self.coerce(arg.clone(), ty, CastContext::Explicit, at);
+                    }
                 }
                 Err(no_function(name, &actual, ambiguous, at))
             }

@@ -65,7 +65,7 @@ impl Binder<'_> {
             let next = Scalar::Call { function, args, spread: false, ty: TypeId::INT8.plain() };
             return self.coerce(next, ty, CastContext::Assignment, 0);
         }
-        if let Some(sql) = &c.default_sql {
+        if let Some(sql) = &self.default_of(c)? {
             let by_id = |name: &str| self.view.sequence_of_default(c, name).map(|id| id.to_string());
             let sql = &crate::parse::stored::rename_relations(sql, by_id);
             let scopes = std::mem::take(&mut self.scopes);
@@ -86,7 +86,8 @@ impl Binder<'_> {
         if !can_coerce(from, to.id, CastContext::Assignment) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
                 "column \"{}\" is of type {} but expression is of type {from}",
-                c.name, to.id
+                c.name,
+                to.declared().id
             )))
             .with_hint("You will need to rewrite or cast the expression.")
             .at(at));
@@ -667,7 +668,7 @@ impl Binder<'_> {
         let mut values = Vec::new();
         for (i, c) in columns.iter().enumerate() {
             values.push(match input.iter().position(|x| *x == i) {
-                Some(at) => Scalar::column(at, c.sql_type()),
+                Some(at) => self.checked(Scalar::column(at, c.sql_type()), c.sql_type())?,
                 None => self.default_value(c)?,
             });
         }

@@ -32,7 +32,10 @@ impl Binder<'_> {
             ExprKind::Param(n) => {
                 let index = *n as usize - 1;
                 match self.parameters.get(index) {
-                    Some(ty) => Ok(Scalar::Param { index, ty: ty.unwrap_or(TypeId::UNKNOWN.plain()) }),
+                    Some(ty) => {
+                        let ty = ty.unwrap_or(TypeId::UNKNOWN.plain());
+                        self.checked(Scalar::Param { index, ty }, ty)
+                    }
                     None => error(PlanErrorKind::UndefinedParameter(*n), at),
                 }
             }
@@ -43,7 +46,8 @@ impl Binder<'_> {
                 let target = self.resolve_type(ty)?;
                 // ARRAY[...]::t[] types the elements, as PostgreSQL does
                 if let (ExprKind::Array(items), Some(element)) = (&expr.kind, target.id.element()) {
-                    return self.array(items, Some(SqlType::new(element, target.typmod)), at);
+                    let array = self.array(items, Some(SqlType::new(element, target.typmod)), at)?;
+                    return self.coerce(array, target, CastContext::Explicit, at);
                 }
                 let arg = self.expr(expr)?;
                 // a literal's input error points at the literal, a missing cast at the cast
@@ -138,7 +142,7 @@ impl Binder<'_> {
                     self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
                 let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, left.at)?);
                 let right = Box::new(self.coerce(r, s.args[1].plain(), CastContext::Implicit, right.at)?);
-                self.collated(Scalar::NullIf { equal, ty: left.ty(), left, right }, at)
+                self.collated(Scalar::NullIf { equal, ty: left.ty().base(), left, right }, at)
             }
             ExprKind::Exists(query) => {
                 let rel = self.subquery(query)?;
@@ -185,6 +189,7 @@ impl Binder<'_> {
         }
         if let ExprKind::Column(parts) | ExprKind::Star(parts) = &expr.kind
             && self.scope_table(None, parts.last().map_or("", String::as_str), at).is_ok()
+            && (matches!(expr.kind, ExprKind::Star(_)) || !self.names_column(parts))
         {
             let parts: Vec<String> = parts.iter().cloned().chain([name.to_string()]).collect();
             return self.column(&parts, at);
@@ -200,7 +205,7 @@ impl Binder<'_> {
                     }
                 }
             }
-            other if other.ty().id == TypeId::RECORD => self.record_field(other, name, at),
+            other if other.ty().id.is_row() => self.record_field(other, name, at),
             other => {
                 let ty = other.ty().id;
                 let what =
@@ -210,19 +215,23 @@ impl Binder<'_> {
         }
     }
 
-    /// A field of a record that a function has made.
-    fn record_field(&self, record: Scalar, name: &str, at: usize) -> Result<Scalar> {
-        let Some(fields) = self.row_type(&record) else {
-            return Err(
-                PlanError::not_supported(format!("selection of field \"{name}\" of a row value")).at(at)
-            );
-        };
-
-        let Some(index) = fields.names.iter().position(|field| **field == *name) else {
-            let what = format!("could not identify column \"{name}\" in record data type");
-            return error(PlanErrorKind::UndefinedColumn(what), at);
-        };
-        Ok(Scalar::Field { arg: Box::new(record), index, ty: fields.types[index] })
+    /// A field of a row value, or else the function of that name.
+    fn record_field(&mut self, record: Scalar, name: &str, at: usize) -> Result<Scalar> {
+        if let Some(field) = self.named_field(&record, name) {
+            return Ok(field);
+        }
+        let (ty, is_known) = (record.ty(), self.row_type(&record).is_some());
+        self.scalar_call(name, vec![record], false, &[], at).map_err(|_| {
+            let what = match ty.id {
+                TypeId::RECORD if !is_known => {
+                    return PlanError::not_supported(format!("selection of field \"{name}\" of a row value"))
+                        .at(at);
+                }
+                TypeId::RECORD => format!("could not identify column \"{name}\" in record data type"),
+                _ => format!("column \"{name}\" not found in data type {ty}"),
+            };
+            PlanError::new(PlanErrorKind::UndefinedColumn(what)).at(at)
+        })
     }
 
     /// The fields that an item of a select list stands for, with their names, if it is `(row).*` of no table.
@@ -232,13 +241,16 @@ impl Binder<'_> {
             ExprKind::Field { expr, name } if name == "*" => self.expr(expr)?,
             ExprKind::Star(parts) if !parts.is_empty() && self.starred_table(parts, at).is_err() => {
                 match self.column(parts, at) {
-                    Ok(column) if column.ty().id == TypeId::RECORD => column,
+                    Ok(column) if column.ty().id.is_row() => column,
                     _ => return Ok(None),
                 }
             }
             _ => return Ok(None),
         };
 
+        if !row.ty().id.is_row() {
+            return error(PlanErrorKind::WrongObjectType(format!("type {} is not composite", row.ty())), 0);
+        }
         let fields = self.row_type(&row).ok_or_else(|| no_expansion(at))?;
         let mut out = Vec::with_capacity(fields.types.len());
         for (index, (name, ty)) in fields.names.iter().zip(fields.types).enumerate() {
@@ -324,6 +336,7 @@ impl Binder<'_> {
         self.operator_between(op, Some(l), r, at, [left_at, right.at])
     }
     fn distinct(&mut self, l: Scalar, r: Scalar, negated: bool, at: usize) -> Result<Scalar> {
+        let (l, r) = self.align_rows(l, r, at)?;
         let (equal, s) = self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
         let left = Box::new(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
         let right = Box::new(self.coerce(r, s.args[1].plain(), CastContext::Implicit, at)?);
@@ -449,7 +462,13 @@ impl Binder<'_> {
                 }
             },
         };
-        let (operator, s) = self.find_operator(op, Some(arg.ty().id), element, at)?;
+        let (operator, mut s) = self.find_operator(op, Some(arg.ty().id), element, at)?;
+        // The operators of rows take any composite type.
+        if let Some(row) = [element, arg.ty().id].into_iter().find(|ty| ty.is_composite())
+            && s.args == [TypeId::RECORD; 2]
+        {
+            s.args = vec![row; 2];
+        }
         if s.result != TypeId::BOOL {
             let what = "op ANY/ALL (array) requires operator to yield boolean".to_string();
             return error(PlanErrorKind::WrongObjectType(what), at);
@@ -488,9 +507,7 @@ impl Binder<'_> {
     ) -> Result<Scalar> {
         let lefts = match left {
             Scalar::Row(items) => items,
-            Scalar::WholeRow { fields, .. } if !matches!(&rel.columns[..], [c] if c.ty.id == TypeId::RECORD) => {
-                fields
-            }
+            Scalar::WholeRow { fields, .. } if !matches!(&rel.columns[..], [c] if c.ty.id.is_row()) => fields,
             one => vec![one],
         };
         check_width(&rel, lefts.len(), at)?;
@@ -570,7 +587,7 @@ fn no_expansion(at: usize) -> PlanError {
 pub(super) fn array_of(element: TypeId, at: usize) -> Result<TypeId> {
     match element.array() {
         Some(array) => Ok(array),
-        None if element == TypeId::RECORD => Err(PlanError::not_supported("an array of rows").at(at)),
+
         None => {
             let what = format!("could not find array type for data type {element}");
             error(PlanErrorKind::UndefinedObject(what), at)

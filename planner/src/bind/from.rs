@@ -1,6 +1,7 @@
 //! Binds the FROM clause: tables, joins, subqueries, functions.
 
 use super::call::in_position;
+use super::composites::Finish;
 use super::json::makes_rows;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
 use super::whole_row::{Presence, stand_for_value};
@@ -346,6 +347,7 @@ impl Binder<'_> {
         let mut columns = Vec::new();
         let mut first_name = String::new();
         let mut is_scalar = false;
+        let mut todo = Vec::new();
         for item in items {
             let mut name = String::from("function");
             let mut call = None;
@@ -356,7 +358,11 @@ impl Binder<'_> {
                 let c = positional.as_ref().unwrap_or(c);
                 if makes_rows(&name) {
                     let (call, names) = self.rows_in_from(&name, c, &item.column_types, item.expr.at)?;
+                    let first = columns.len();
                     columns.extend(names.iter().zip(&call.types).map(|(n, ty)| self.function_column(n, *ty)));
+                    let finish =
+                        if item.column_types.is_empty() { Finish::CheckAndOpen } else { Finish::Check };
+                    todo.extend(columns[first..].iter().map(|column: &Column| (column.id, finish)));
                     if calls.is_empty() {
                         first_name = name;
                     }
@@ -374,6 +380,7 @@ impl Binder<'_> {
                         for (a, e) in args.into_iter().zip(&exprs) {
                             let one = self.set_call("unnest", vec![a], &[e], e.at)?;
                             columns.push(self.function_column("unnest", one.types[0]));
+                            todo.extend(columns.last().map(|column| (column.id, Finish::Open)));
                             calls.push(one);
                         }
                         first_name = name;
@@ -396,7 +403,8 @@ impl Binder<'_> {
             if !item.column_types.is_empty() {
                 return Err(needless_definitions(&call).at(at));
             }
-            is_scalar = items.len() == 1 && call.types.len() == 1 && !ordinality;
+            is_scalar =
+                items.len() == 1 && call.types.len() == 1 && !ordinality && !call.types[0].id.is_composite();
             for (i, ty) in call.types.iter().enumerate() {
                 let label = match call.function {
                     SetFunction::Table(f) if !f.columns.is_empty() => f.columns[i].0,
@@ -407,6 +415,9 @@ impl Binder<'_> {
                     },
                 };
                 columns.push(self.function_column(label, *ty));
+                todo.extend(
+                    columns.last().filter(|_| call.types.len() == 1).map(|column| (column.id, Finish::Open)),
+                );
             }
             if first_name.is_empty() {
                 first_name = name;
@@ -418,11 +429,13 @@ impl Binder<'_> {
         if ordinality {
             columns.push(self.function_column("ordinality", TypeId::INT8.plain()));
         }
-        let mut scope = alias_scope(&columns, alias, &first_name, at)?;
+        let rel =
+            self.finish_functions(Rel::new(RelKind::TableFunction { calls, ordinality }, columns), &todo)?;
+        let mut scope = alias_scope(&rel.columns, alias, &first_name, at)?;
         if is_scalar {
             stand_for_value(&mut scope.tables[0]);
         }
-        Ok((Rel::new(RelKind::TableFunction { calls, ordinality }, columns), scope))
+        Ok((rel, scope))
     }
     fn function_column(&mut self, name: &str, ty: datum::SqlType) -> Column {
         Column { id: self.fresh(), name: name.into(), ty, source: None }
@@ -435,6 +448,7 @@ fn needless_definitions(call: &SetCall) -> PlanError {
         [only] if only.id == TypeId::RECORD => {
             return PlanError::not_supported("this column definition list");
         }
+        [only] if only.id.is_composite() => "redundant for a function returning a named composite type",
         [_] => "only allowed for functions returning \"record\"",
         _ => "redundant for a function with OUT parameters",
     };

@@ -160,7 +160,7 @@ pub fn check(
 fn goes_by_changing_text(expr: &Scalar) -> bool {
     let changes = |ty: TypeId| {
         let ty = ty.innermost();
-        ty.is_enum() || ty.is_reg() || ty == TypeId::RECORD || matches!(ty.category(), 'D' | 'T')
+        ty.is_enum() || ty.is_reg() || ty.is_row() || matches!(ty.category(), 'D' | 'T')
     };
     matches!(expr, Scalar::CastViaText { arg, ty } if changes(arg.ty().id) || changes(ty.id))
 }

@@ -1,6 +1,6 @@
 //! Binds what JSON needs beyond plain calls: subscripts of `jsonb`, and the functions that make rows of documents.
 //!
-//! There are no composite types. So a call such as `jsonb_populate_record(NULL::items, ...)` finds its row type here, and
+//! A NULL does not know its type. So a call such as `jsonb_populate_record(NULL::items, ...)` finds its row type here, and
 //! gets it as one more argument.
 
 use super::resolve::can_coerce;
@@ -9,9 +9,8 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Call, Expr, ExprKind, OperatorName, TypeName};
 use crate::plan::{SetCall, SetFunction};
 use crate::scalar::Scalar;
-use crate::view::Relation;
-use datum::json::populate::RowType;
-use datum::record::FieldNames;
+
+use datum::record::{FieldNames, RowType};
 use datum::{CastContext, TypeId};
 use std::sync::Arc;
 
@@ -24,7 +23,7 @@ pub(super) fn makes_rows(name: &str) -> bool {
 /// The row type that a bound call of such a function has among its arguments.
 pub(super) fn row_type_of(name: &str, args: &[Scalar]) -> Option<RowType> {
     let argument = args.get(written_arguments(name)).filter(|_| makes_rows(name))?;
-    RowType::from_datum(argument.as_const()?)
+    RowType::from_datum(argument.as_const()?).map(Arc::unwrap_or_clone)
 }
 
 /// The arguments that count: the document, and before it the row to populate.
@@ -99,10 +98,21 @@ impl Binder<'_> {
     pub(super) fn recordset_in_list(&mut self, name: &str, call: &Call, at: usize) -> Result<SetCall> {
         let arguments = self.row_arguments(name, call, None, at)?;
         let row_type = arguments.row_type.ok_or_else(|| no_row_type(name))?;
-        let mut set = self.set_call(name, arguments.values, &[], at)?;
-        pass_row_type(name, &mut set.args, &row_type);
+        self.set_of_records(name, arguments.values, &row_type, at)
+    }
+
+    fn set_of_records(
+        &mut self,
+        name: &str,
+        args: Vec<Scalar>,
+        row_type: &RowType,
+        at: usize,
+    ) -> Result<SetCall> {
+        let ty = result_type(&args, row_type);
+        let mut set = self.set_call(name, args, &[], at)?;
+        pass_row_type(name, &mut set.args, row_type);
         set.args.push(Scalar::bool(true));
-        Ok(set)
+        Ok(SetCall { types: vec![ty], ..set })
     }
 
     /// A call in FROM with its column definition list, which may be empty. Gives the names of the columns too.
@@ -134,6 +144,17 @@ impl Binder<'_> {
             (Some(only), None) | (None, Some(only)) => (only.names.clone(), only),
         };
 
+        // A value of a composite type is checked as a whole before it is opened.
+        if row_type.id.is_composite() {
+            let call = if name.ends_with("set") {
+                self.set_of_records(name, arguments.values, &row_type, at)?
+            } else {
+                let record = self.one_record(name, arguments.values, &row_type, at)?;
+                SetCall { function: SetFunction::Scalar, types: vec![record.ty()], args: vec![record] }
+            };
+            return Ok((call, [Arc::from(name)].into()));
+        }
+
         let (function, args) = if name.ends_with("set") {
             let mut set = self.set_call(name, arguments.values, &[], at)?;
             pass_row_type(name, &mut set.args, &row_type);
@@ -152,11 +173,12 @@ impl Binder<'_> {
     }
 
     fn one_record(&mut self, name: &str, args: Vec<Scalar>, row_type: &RowType, at: usize) -> Result<Scalar> {
+        let ty = result_type(&args, row_type);
         let mut call = self.scalar_call(name, args, false, &[], at)?;
         if let Scalar::Call { args, .. } = &mut call {
             pass_row_type(name, args, row_type);
         }
-        Ok(call)
+        self.checked(call, ty)
     }
 
     fn defined_row_type(&self, definitions: &[(String, TypeName)]) -> Result<Option<RowType>> {
@@ -174,7 +196,7 @@ impl Binder<'_> {
             types.push(ty);
         }
         let names = definitions.iter().map(|(name, _)| Arc::from(name.as_str())).collect();
-        Ok((!types.is_empty()).then_some(RowType { names, types }))
+        Ok((!types.is_empty()).then(|| RowType::anonymous(names, types)))
     }
 
     /// `place`: where the call stands, if that allows no aggregates.
@@ -216,15 +238,8 @@ impl Binder<'_> {
         base: &Expr,
         place: Option<&'static str>,
     ) -> Result<(Scalar, Option<RowType>)> {
-        if let ExprKind::Cast { expr, ty } = &base.kind
-            && let Some(row_type) = self.table_row_type(ty)?
-        {
-            let row = self.expr_in(expr, place)?;
-            return Ok((self.cast_row(row, &row_type, ty)?, Some(row_type)));
-        }
-
         let mut row = self.expr_in(base, place)?;
-        if row.ty().id != TypeId::RECORD {
+        if !row.ty().id.is_row() {
             let what = format!("first argument of {name} must be a row type");
             return error(PlanErrorKind::DatatypeMismatch(what), base.at);
         }
@@ -239,70 +254,25 @@ impl Binder<'_> {
         }
     }
 
-    /// The columns of the table that a type's name means, if it means one.
-    fn table_row_type(&mut self, name: &TypeName) -> Result<Option<RowType>> {
-        if name.array || self.resolve_type(name).is_ok() {
-            return Ok(None);
-        }
-        self.use_schema(name.schema.as_deref(), name.at)?;
-        let Some(Relation::Table(table)) = self.view.relation(name.schema.as_deref(), &name.name) else {
-            return Ok(None);
-        };
-        // A view would find the table by its reader's search path, and change its columns with the table's.
-        if self.views.binds_definition() {
-            let what = format!("the row type of table \"{}\" in a view", name.name);
-            let hint = "Call jsonb_to_record or jsonb_to_recordset with a column definition list.";
-            return Err(PlanError::not_supported(what).with_hint(hint).at(name.at));
-        }
-        self.uses(table.id, table.version);
-
-        let columns =
-            || table.descriptor.columns.iter().filter(|column| column.is_public() && !column.hidden);
-        let names = columns().map(|column| Arc::from(column.name.as_str())).collect();
-        Ok(Some(RowType { names, types: columns().map(|column| column.sql_type()).collect() }))
-    }
-
-    fn cast_row(&mut self, row: Scalar, to: &RowType, name: &TypeName) -> Result<Scalar> {
-        let given = match row {
-            Scalar::Const { value: datum::Datum::Null, .. } => return Ok(Scalar::null(TypeId::RECORD)),
-            Scalar::Row(fields) if fields.len() == to.types.len() => fields,
-            Scalar::Row(_) => {
-                let what = format!("cannot cast type record to {}", name.name);
-                return error(PlanErrorKind::CannotCoerce(what), name.at);
-            }
-            _ => {
-                return Err(
-                    PlanError::not_supported("a cast to a row type of anything but NULL and ROW").at(name.at)
-                );
-            }
-        };
-        let fields = given.into_iter().zip(&to.types);
-        let fields = fields.map(|(field, ty)| self.coerce(field, *ty, CastContext::Explicit, name.at));
-        Ok(Scalar::WholeRow {
-            names: to.names.clone(),
-            fields: fields.collect::<Result<_>>()?,
-            witness: None,
-        })
-    }
-
     /// The names and types of the fields of a row value, where they are known.
     pub(super) fn row_type(&self, row: &Scalar) -> Option<RowType> {
         let types = |fields: &[Scalar]| fields.iter().map(Scalar::ty).collect();
         match row {
+            _ if row.ty().id.is_composite() => self.composite(row.ty().id).ok().map(Arc::unwrap_or_clone),
             Scalar::Column { index, .. } | Scalar::Placeholder { index, .. } => {
                 self.record_fields.get(index).cloned()
             }
             Scalar::Call { function, args, .. } => row_type_of(function.name, args),
-            Scalar::WholeRow { names, fields, .. } => {
-                Some(RowType { names: names.clone(), types: types(fields) })
-            }
-            Scalar::Row(fields) => {
-                let names = (1..=fields.len()).map(|number| Arc::from(format!("f{number}"))).collect();
-                Some(RowType { names, types: types(fields) })
-            }
+            Scalar::WholeRow { row_type, .. } => Some((**row_type).clone()),
+            Scalar::Row(fields) => Some(RowType::unnamed(types(fields))),
             _ => None,
         }
     }
+}
+
+/// The type of the rows that a call makes: that of its first argument, if it is a composite type or a domain over one.
+fn result_type(args: &[Scalar], row_type: &RowType) -> datum::SqlType {
+    args.first().filter(|_| row_type.id.is_composite()).map_or(TypeId::RECORD.plain(), Scalar::ty)
 }
 
 /// Puts the row type in the place of an obsolete flag that `json_populate_record` accepts and ignores.

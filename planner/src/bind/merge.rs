@@ -121,8 +121,7 @@ impl Binder<'_> {
 
         let mut whens = Vec::new();
         for (at, clause) in s.clauses.iter().enumerate() {
-            let arg = Box::new(Scalar::column(key.id, key.ty));
-            let mut conditions = vec![Scalar::IsNull { arg, negated: clause.is_matched }];
+            let mut conditions = vec![Scalar::is_absent(Scalar::column(key.id, key.ty), clause.is_matched)];
             if let Some(condition) = &clause.condition {
                 let scope = if clause.is_matched { &matches.both } else { &matches.source };
                 conditions.push(self.condition_in(scope, condition, "MERGE WHEN conditions")?);

@@ -7,11 +7,13 @@ pub(crate) mod arrays;
 mod assign;
 mod call;
 pub mod collate;
+mod composites;
 pub mod conversion;
 mod copy_filter;
 mod deparse;
 mod direct_arguments;
 mod dml;
+pub mod domains;
 mod expr;
 mod extensions;
 mod from;
@@ -33,6 +35,7 @@ mod shown_default;
 mod statement;
 pub(crate) mod steps;
 mod target_reads;
+mod type_statements;
 mod types;
 pub mod views;
 mod whole_row;
@@ -76,9 +79,10 @@ pub struct Binder<'a> {
     /// IS NULL does not make text of a parameter without a type.
     null_tests_untyped: bool,
     /// Names and types of the fields of columns that hold a function's records, by the column's identity.
-    record_fields: HashMap<usize, datum::json::populate::RowType>,
+    record_fields: HashMap<usize, datum::record::RowType>,
     /// Direct arguments of ordered-set aggregates with their positions in the text, by the number of their placeholder.
     direct_arguments: HashMap<usize, (Scalar, usize)>,
+    rules: domains::BoundRules,
     markers: whole_row::Markers,
     views: views::Views,
     collations: collate::Collations,
@@ -117,6 +121,7 @@ impl<'a> Binder<'a> {
             null_tests_untyped: false,
             record_fields: HashMap::new(),
             direct_arguments: HashMap::new(),
+            rules: domains::BoundRules::default(),
             markers: whole_row::Markers::Off,
             views: views::Views::default(),
             collations: collate::Collations::new(view),

@@ -90,6 +90,7 @@ pub fn can_coerce(from: TypeId, to: TypeId, context: CastContext) -> bool {
         TypeId::ANYENUM => from.is_enum(),
         TypeId::ANYRANGE => from.is_range(),
         TypeId::ANYMULTIRANGE => from.is_multirange(),
+        _ if from.is_row() && to.is_row() => from == TypeId::RECORD || to == TypeId::RECORD,
         TypeId::ANYARRAY | TypeId::ANYCOMPATIBLEARRAY => is_array_like(from),
         _ => find_path(from, to, context).is_some(),
     }
@@ -376,6 +377,8 @@ fn input_is_immutable(ty: TypeId, text: &str) -> bool {
             .is_some_and(|(time, offset)| time.contains(':') && is_clock(time) && is_clock(offset)),
         TypeId::TIMESTAMPTZ => iso(text.trim_end_matches("+00")) && text.ends_with("+00"),
         _ if ty.is_reg() => text.bytes().all(|b| b.is_ascii_digit()) && !text.is_empty(),
+        // A field may be a date, or a name.
+        _ if ty.catalog_type().is_some_and(TypeId::is_composite) => false,
         _ if ty.range_type().is_some() && category(ty.innermost()) == 'D' => {
             super::range_types::written_bounds(text).all(|bound| input_is_immutable(ty.innermost(), bound))
         }
@@ -396,11 +399,17 @@ fn depends_on_interval_style(ty: SqlType, text: &str) -> bool {
 }
 
 impl Binder<'_> {
-    /// Gives an expression a type. `at`: where to point in errors.
+    /// As `coerce`, to a type without its domain. `at`: where to point in errors.
     ///
     /// # Errors
     /// `CannotCoerce` (explicit), `DatatypeMismatch` never: callers check first where PostgreSQL words it otherwise.
-    pub fn coerce(&mut self, expr: Scalar, to: SqlType, context: CastContext, at: usize) -> Result<Scalar> {
+    pub(super) fn coerce_base(
+        &mut self,
+        expr: Scalar,
+        to: SqlType,
+        context: CastContext,
+        at: usize,
+    ) -> Result<Scalar> {
         let from = expr.ty();
         let explicit = context == CastContext::Explicit;
         if from.id == UNKNOWN {
@@ -478,6 +487,11 @@ impl Binder<'_> {
                         _ => PlanError::from(e).at(at),
                     })?;
                     return Ok(typmod(Scalar::Const { value, ty }));
+                }
+                if to.id.catalog_type().is_some_and(TypeId::is_composite)
+                    && let Some(value) = self.row_literal(to.id, &text, at)?
+                {
+                    return Ok(value);
                 }
                 self.views.note_literal(to.id, &text);
                 let arg = Box::new(Scalar::Const { value: Datum::Text(text), ty });
@@ -653,6 +667,12 @@ impl Binder<'_> {
             Some(left) if matches!(&*name.name, "=" | "<>") => {
                 let (l, r) = (left.ty(), right.ty());
                 (Some(self.as_region(left, r, at)?), self.as_region(right, l, at)?)
+            }
+            left => (left, right),
+        };
+        let (left, right) = match left {
+            Some(left) if matches!(&*name.name, "=" | "<>" | "<" | "<=" | ">" | ">=") => {
+                self.align_rows(left, right, at).map(|(left, right)| (Some(left), right))?
             }
             left => (left, right),
         };

@@ -94,6 +94,16 @@ impl Binder<'_> {
         self.scopes.last().is_some_and(|scope| crate::rules::used_by(e).into_iter().any(|id| scope.holds(id)))
     }
 
+    /// Whether a name means a column, and so no table.
+    pub(super) fn names_column(&self, parts: &[String]) -> bool {
+        let has = |columns: &[ScopeColumn], name: &str| columns.iter().any(|c| *c.column.name == *name);
+        self.scopes.iter().filter(|scope| !scope.blocked).any(|scope| match parts {
+            [name] => has(&scope.columns, name),
+            [.., table, name] => scope.tables.iter().any(|t| *t.alias == **table && has(&t.columns, name)),
+            [] => false,
+        })
+    }
+
     pub(super) fn column(&mut self, parts: &[String], at: usize) -> Result<Scalar> {
         let found = self.column_as_named(parts, at);
         match (&found, parts.split_last()) {

@@ -104,6 +104,7 @@ pub(super) fn value_text(bound: &Scalar, written: &str) -> String {
 pub(super) fn literal(text: &str, ty: SqlType) -> String {
     let is_unsigned = text.starts_with(|c: char| c.is_ascii_digit());
     match ty.id {
+        _ if ty.domain.0 != 0 => format!("'{}'::{ty}", text.replace('\'', "''")),
         TypeId::BOOL => (text == "t").to_string(),
         TypeId::INT4 if is_unsigned => text.to_owned(),
         TypeId::NUMERIC if is_unsigned && text.contains('.') && ty.typmod < 0 => text.to_owned(),

@@ -228,6 +228,7 @@ impl Binder<'_> {
                 Ok(())
             }
             Ddl::View(ViewStatement::Alter { as_table, .. }) => self.check_ddl(as_table),
+            Ddl::Type(statement) => self.check_type_statement(statement),
             Ddl::CreateTableAs(CreateTableAs { query, .. }) => self.parameters_of(query),
             Ddl::CreatePolicyModule { source, .. } | Ddl::ReplacePolicyModule { source, .. } => {
                 if let PolicyCode::Parameter(index) = source.code {
@@ -244,7 +245,7 @@ impl Binder<'_> {
         self.parameters = bind(query, self.view, &types)?.parameters.into_iter().map(Some).collect();
         Ok(())
     }
-    fn check_constraints(
+    pub(super) fn check_constraints(
         &mut self,
         table: &str,
         columns: &[NamedColumn],
@@ -266,7 +267,7 @@ impl Binder<'_> {
         Ok(())
     }
     /// `columns`: all of the table's, `c` too.
-    fn check_column(&mut self, table: &str, columns: &[NamedColumn], c: &ColumnDef) -> Result<()> {
+    pub(super) fn check_column(&mut self, table: &str, columns: &[NamedColumn], c: &ColumnDef) -> Result<()> {
         if let Some(generation) = &c.generated {
             return self.check_generation(table, columns, c, generation);
         }

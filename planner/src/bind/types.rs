@@ -16,6 +16,15 @@ impl Binder<'_> {
     /// # Errors
     /// `UndefinedObject`, `InvalidSchemaName`; others of `parse::types::resolve_type`.
     pub(super) fn resolve_type(&self, name: &TypeName) -> Result<SqlType> {
+        let ty = self.named_type(name)?;
+        self.load_row_type(ty.id);
+        match ty.id.catalog_type().is_some_and(TypeId::is_domain) {
+            true => self.view.enums().sql_type(ty.id).map_err(|e| PlanError::from(e).at(name.at)),
+            false => Ok(ty),
+        }
+    }
+
+    fn named_type(&self, name: &TypeName) -> Result<SqlType> {
         if let Some(id) = self.views.type_named(name) {
             return Ok(id.plain());
         }
@@ -27,7 +36,7 @@ impl Binder<'_> {
         if let Some(id) = self.citext_named(name)? {
             return Ok(id.plain());
         }
-        let Some(id) = self.view.enum_named(name.schema.as_deref(), &name.name) else {
+        let Some(id) = self.view.type_named(name.schema.as_deref(), &name.name) else {
             return match &name.schema {
                 Some(s) if !self.view.schema_exists(s) => {
                     error(PlanErrorKind::InvalidSchemaName(s.clone()), name.at)
@@ -49,32 +58,41 @@ impl Binder<'_> {
     /// Finds the types that the parser left to the catalog. Expressions that will be kept as text get marks for them.
     pub(super) fn resolve_ddl(&self, d: &mut Ddl) -> Result<()> {
         match d {
+            Ddl::Type(statement) => self.resolve_type_statement(statement),
             Ddl::CreateTable(t) => {
+                self.take_attributes(t)?;
                 t.columns.iter_mut().try_for_each(|c| self.resolve_column(c))?;
                 t.constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
             }
             Ddl::View(ViewStatement::Alter { as_table, .. }) => self.resolve_ddl(as_table),
-            Ddl::AlterTable { actions, .. } => actions.iter_mut().try_for_each(|action| match action {
-                AlterTable::AddColumn { column, constraints, .. } => {
-                    self.resolve_column(column)?;
-                    constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
-                }
-                AlterTable::AlterColumnType { ty, type_name, collate, using_sql, .. } => {
-                    if let Some(name) = type_name {
-                        *ty = self.resolve_type(name)?;
-                    }
-                    self.resolve_collate(collate, Some(ty.id))?;
-                    using_sql.iter_mut().try_for_each(|sql| self.mark_types(sql))
-                }
-                AlterTable::SetDefault { sql, .. } => self.mark_types(sql),
-                AlterTable::AddConstraint(c) => self.mark_constraint(c),
-                _ => Ok(()),
-            }),
+            Ddl::AlterTable { actions, .. } => {
+                actions.iter_mut().try_for_each(|action| self.resolve_action(action))
+            }
             Ddl::CreateIndex(index) => self.mark_index(index),
             _ => Ok(()),
         }
     }
-    fn resolve_column(&self, c: &mut ColumnDef) -> Result<()> {
+
+    pub(super) fn resolve_action(&self, action: &mut AlterTable) -> Result<()> {
+        match action {
+            AlterTable::AddColumn { column, constraints, .. } => {
+                self.resolve_column(column)?;
+                constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
+            }
+            AlterTable::AlterColumnType { ty, type_name, collate, using_sql, .. } => {
+                if let Some(name) = type_name {
+                    *ty = self.resolve_type(name)?;
+                }
+                self.resolve_collate(collate, Some(ty.id))?;
+                using_sql.iter_mut().try_for_each(|sql| self.mark_types(sql))
+            }
+            AlterTable::SetDefault { sql, .. } => self.mark_types(sql),
+            AlterTable::AddConstraint(c) => self.mark_constraint(c),
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn resolve_column(&self, c: &mut ColumnDef) -> Result<()> {
         if let Some(name) = &c.type_name {
             c.ty = self.resolve_type(name)?;
         }
@@ -104,7 +122,7 @@ impl Binder<'_> {
         });
         keys.chain(&mut index.predicate).try_for_each(|written| self.mark_types(&mut written.sql))
     }
-    fn mark_constraint(&self, c: &mut TableConstraint) -> Result<()> {
+    pub(super) fn mark_constraint(&self, c: &mut TableConstraint) -> Result<()> {
         match c {
             TableConstraint::Check { sql, .. } => self.mark_types(sql),
             TableConstraint::Exclude { index, .. } => self.mark_index(index),
@@ -126,7 +144,7 @@ impl Binder<'_> {
 
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };
-            let ty = self.resolve_type(&plain).ok()?.id;
+            let ty = self.named_type(&plain).ok()?.id;
             (ty.0 >= datum::types::FIRST_CATALOG_TYPE || ty.is_of_citext()).then(|| ty.to_string())
         })?;
         Ok(())
@@ -146,6 +164,7 @@ impl Binder<'_> {
             name: column.to_owned(),
             type_oid: ty.id.0,
             typmod: ty.typmod,
+            domain_oid: ty.domain.0,
             default_sql,
             ..Default::default()
         };

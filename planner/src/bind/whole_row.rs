@@ -11,6 +11,7 @@ use crate::parse::ast::{Expr, ExprKind};
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use datum::TypeId;
+use datum::record::RowType;
 use std::sync::Arc;
 
 /// Whether outer joins get markers.
@@ -104,7 +105,13 @@ impl Binder<'_> {
                 .map(|c| Arc::<str>::from(c.name.as_str()))
         };
         let names = visible().map(|c| own_name(&c.column).unwrap_or_else(|| c.column.name.clone())).collect();
-        Scalar::WholeRow { names, fields: visible().map(|c| c.scalar()).collect(), witness }
+        let fields: Vec<Scalar> = visible().map(|c| c.scalar()).collect();
+        let own = stored.as_ref().map(|stored| stored.descriptor.row_type(stored.id));
+        let own =
+            own.filter(|own| own.types.iter().map(|ty| ty.id).eq(fields.iter().map(|field| field.ty().id)));
+        let row_type =
+            own.unwrap_or_else(|| RowType::anonymous(names, fields.iter().map(Scalar::ty).collect()));
+        Scalar::WholeRow { row_type: Arc::new(row_type), fields, witness }
     }
 
     /// The table of `table.*`.
@@ -122,6 +129,9 @@ impl Binder<'_> {
             ExprKind::Star(parts) if !parts.is_empty() => {
                 let columns = self.starred_table(parts, item.at)?.columns;
                 Ok(Some(columns.iter().filter(|c| !c.hidden).map(|c| c.scalar()).collect()))
+            }
+            ExprKind::Field { name, .. } if name == "*" => {
+                Ok(self.expanded(item)?.map(|fields| fields.into_iter().map(|(_, field)| field).collect()))
             }
             _ => Ok(None),
         }

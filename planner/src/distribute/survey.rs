@@ -169,5 +169,5 @@ pub(super) fn domiciles_of(scan: &Scan) -> Vec<DomicileId> {
 /// An aggregate may print such values, and without a session they would print as numbers.
 fn needs_catalog(ty: SqlType) -> bool {
     let ty = ty.id.element().unwrap_or(ty.id);
-    ty.is_reg() || ty == TypeId::RECORD
+    ty.is_reg() || ty.is_row()
 }

@@ -2,7 +2,7 @@
 
 use crate::scalar::{RowComparison, Scalar};
 use datum::EvalContext;
-use datum::json::populate::RowType;
+use datum::record::RowType;
 use std::fmt::Write;
 
 pub(super) fn list(items: &[String]) -> String {
@@ -44,6 +44,7 @@ pub fn show(e: &Scalar, row: &[String]) -> String {
         | Scalar::CastViaText { arg, ty }
         | Scalar::CastArray { arg, ty, .. }
         | Scalar::Typmod { arg, ty, .. }
+        | Scalar::Checked { arg, ty, .. }
         | Scalar::Relabel { arg, ty } => format!("{}::{ty}", s(arg)),
         Scalar::And(args) => format!("({})", args.iter().map(s).collect::<Vec<_>>().join(" AND ")),
         Scalar::Or(args) => format!("({})", args.iter().map(s).collect::<Vec<_>>().join(" OR ")),

@@ -233,6 +233,7 @@ pub enum Ddl {
         if_exists: bool,
         to: String,
     },
+    Type(super::type_statements::TypeStatement),
     CreateEnum {
         name: ObjectName,
         labels: Vec<String>,
@@ -352,6 +353,8 @@ pub struct CreateTable {
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDef>,
     pub likes: Vec<Like>,
+    /// OF: the composite type. Until the binder has run, `columns` holds only the options of some attributes.
+    pub of_type: Option<ObjectName>,
     /// Constraints of columns and of the table alike, in order of appearance.
     pub constraints: Vec<TableConstraint>,
     /// `WITH (fillfactor = 100)`: accepted storage parameters, of no effect.

@@ -58,6 +58,16 @@ impl Parser<'_> {
                     left = Expr::new(at, ExprKind::Cast { expr: boxed(left), ty });
                 }
                 Tok::Punct('[') => left = self.subscript(left)?,
+                Tok::Punct('.')
+                    if matches!(
+                        left.kind,
+                        ExprKind::Subscript { .. } | ExprKind::Slice { .. } | ExprKind::Field { .. }
+                    ) =>
+                {
+                    self.pos += 1;
+                    let name = if self.eat_op("*") { "*".to_owned() } else { self.label()? };
+                    left = Expr::new(left.at, ExprKind::Field { expr: boxed(left), name });
+                }
                 Tok::Op(op) => {
                     let power = match op.as_str() {
                         "<" | ">" | "=" | "<=" | ">=" | "<>" => COMPARISON,

@@ -34,6 +34,7 @@ mod session;
 mod show;
 pub mod stored;
 mod table;
+pub mod type_statements;
 pub mod types;
 mod unsupported;
 pub mod view;
@@ -291,7 +292,7 @@ mod tests {
         );
         assert_eq!(error_at("select 'é', )"), ("syntax error at or near \")\"".into(), Some(13)));
         assert_eq!(error_at("select 1 < 2 < 3").1, Some(14));
-        assert_eq!(error_at("create domain d as int").0, "CREATE DOMAIN is not supported");
+        assert_eq!(error_at("create cast (int as text) with inout").0, "CREATE CAST is not supported");
     }
 
     #[test]

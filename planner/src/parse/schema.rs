@@ -190,6 +190,9 @@ impl Parser<'_> {
         if self.eat("type") {
             return self.create_type(at);
         }
+        if self.eat("domain") {
+            return self.create_domain();
+        }
         let unique = self.eat("unique");
         if self.eat("index") {
             return self.create_index(unique);
@@ -202,7 +205,7 @@ impl Parser<'_> {
         }
         Err(self.refuse("CREATE", at))
     }
-    /// `CREATE DOMAIN is not supported` and the like; a syntax error for what PostgreSQL does not know either.
+    /// `CREATE TRIGGER is not supported` and the like; a syntax error for what PostgreSQL does not know either.
     fn refuse(&self, verb: &str, at: usize) -> PlanError {
         const KNOWN: &[&str] = &[
             "or",
@@ -210,7 +213,6 @@ impl Parser<'_> {
             "function",
             "procedure",
             "trigger",
-            "domain",
             "aggregate",
             "operator",
             "cast",
@@ -254,10 +256,13 @@ impl Parser<'_> {
 
     fn create_type(&mut self, at: usize) -> Result<Ddl> {
         let name = self.object_name()?;
+        if *self.peek_at(1) == Tok::Punct('(') && self.eat("as") {
+            return self.create_composite(name);
+        }
         if !self.eat_all(&["as", "enum"]) {
             let what = match (self.eat("as"), self.word()) {
                 (true, Some("range")) => "CREATE TYPE ... AS RANGE",
-                (true, _) => "CREATE TYPE ... AS (composite type)",
+                (true, _) => return self.unexpected(),
                 _ => "CREATE TYPE of a base type",
             };
             return Err(PlanError::not_supported(what).at(at));
@@ -271,6 +276,9 @@ impl Parser<'_> {
         let name = self.object_name()?;
         if self.eat_all(&["owner", "to"]) {
             return Ok(Ddl::Owner { object: OwnedObject::Type(name), owner: self.role()? });
+        }
+        if self.is_at(1, "attribute") {
+            return self.alter_composite(name);
         }
         let action = if self.eat_all(&["add", "value"]) {
             let if_not_exists = self.eat_if_not_exists();
@@ -488,6 +496,9 @@ impl Parser<'_> {
             let if_exists = self.eat_if_exists();
             return Ok(Ddl::DropSequence { names: self.object_names()?, if_exists, cascade: self.cascade() });
         }
+        if self.eat("domain") {
+            return self.drop_domain();
+        }
         if self.eat("type") {
             let if_exists = self.eat_if_exists();
             return Ok(Ddl::DropType { names: self.object_names()?, if_exists, cascade: self.cascade() });
@@ -529,6 +540,9 @@ impl Parser<'_> {
         self.eat("only");
         let name = self.object_name()?;
         self.eat_op("*");
+        if self.is("of") || self.are(&["not", "of"]) {
+            return self.set_table_type(name, if_exists);
+        }
         let actions = if self.eat("rename") {
             vec![self.rename_action()?]
         } else if self.eat_all(&["set", "schema"]) {
@@ -565,6 +579,9 @@ impl Parser<'_> {
         }
         if self.eat("type") {
             return self.alter_type(at);
+        }
+        if self.eat("domain") {
+            return self.alter_domain();
         }
         if self.eat("schema") {
             let name = self.name()?;
@@ -702,7 +719,7 @@ impl Parser<'_> {
         }
         self.unexpected()
     }
-    fn alter_column(&mut self, column: String) -> Result<AlterTable> {
+    pub(super) fn alter_column(&mut self, column: String) -> Result<AlterTable> {
         if self.eat_all(&["set", "default"]) {
             let start = self.start();
             self.expr()?;

@@ -31,16 +31,20 @@ impl Parser<'_> {
         if self.eat("as") {
             return self.create_table_as(name, if_not_exists, vec![]);
         }
-        if self.is_any(&["of", "partition"]) {
+        if self.is("partition") {
             return Err(PlanError::not_supported(format!(
                 "CREATE TABLE {}",
                 self.word().unwrap_or("").to_uppercase()
             ))
             .at(self.at()));
         }
-        self.expect_punct('(')?;
+        let of_type = if self.eat("of") { Some(self.object_name()?) } else { None };
+        let has_list = of_type.is_none() || self.is_punct('(');
+        if has_list {
+            self.expect_punct('(')?;
+        }
         // `CREATE TABLE t (a, b) AS`: names only
-        if self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
+        if of_type.is_none() && self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
             let column_names = self.name_list()?;
             self.expect_punct(')')?;
             self.storage_parameters()?;
@@ -52,6 +56,7 @@ impl Parser<'_> {
             if_not_exists,
             columns: vec![],
             likes: vec![],
+            of_type,
             constraints: vec![],
             storage_parameters: vec![],
             on_commit: OnCommit::PreserveRows,
@@ -60,10 +65,11 @@ impl Parser<'_> {
             shard_by: None,
             layout: TableLayout::default(),
         };
-        if !self.is_punct(')') {
+        if has_list && !self.is_punct(')') {
             loop {
                 match self.table_constraint()? {
                     Some(constraint) => table.constraints.push(constraint),
+                    None if table.of_type.is_some() => self.typed_column(&mut table)?,
                     None if self.eat("like") => table.likes.push(self.like_clause(table.columns.len())?),
                     None => {
                         let (column, constraints) = self.column_def(&table.name.name)?;
@@ -76,7 +82,9 @@ impl Parser<'_> {
                 }
             }
         }
-        self.expect_punct(')')?;
+        if has_list {
+            self.expect_punct(')')?;
+        }
         self.trailing_primary_key(&mut table)?;
         for (word, what) in [("inherits", "INHERITS"), ("partition", "PARTITION BY"), ("using", "USING")] {
             if self.is(word) && !(word == "using" && self.is_at(1, "heap")) {
@@ -221,6 +229,17 @@ impl Parser<'_> {
         let at = self.at();
         let name = self.name()?;
         let ty_name = self.type_name()?;
+        self.column_options(table, name, ty_name, at)
+    }
+
+    /// What follows the type of a column.
+    pub(super) fn column_options(
+        &mut self,
+        table: &str,
+        name: String,
+        ty_name: TypeName,
+        at: usize,
+    ) -> Result<(ColumnDef, Vec<TableConstraint>)> {
         let serial = match (ty_name.schema.as_deref(), ty_name.name.as_str()) {
             (None, "smallserial" | "serial2") => Some(TypeId::INT2),
             (None, "serial" | "serial4") => Some(TypeId::INT4),

@@ -33,6 +33,9 @@ pub fn resolve_or_defer(name: TypeName) -> Result<(SqlType, Option<TypeName>)> {
         Err(e) if matches!(e.kind(), PlanErrorKind::UndefinedObject(_)) => {
             Ok((TypeId::UNKNOWN.plain(), Some(name)))
         }
+        Ok(ty) if ty.id.catalog_type().is_some_and(TypeId::is_domain) => {
+            Ok((TypeId::UNKNOWN.plain(), Some(name)))
+        }
         known => known.map(|ty| (ty, None)),
     }
 }

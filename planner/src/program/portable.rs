@@ -47,7 +47,7 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
     let is_known = match scalar {
         Scalar::Const { .. } | Scalar::Column { .. } => return true,
         Scalar::Call { function, .. } => is_self_contained(function),
-        Scalar::CastViaText { ty, .. } => !ty.id.element().unwrap_or(ty.id).is_enum(),
+        Scalar::CastViaText { ty, .. } => ty.id.catalog_type().is_none(),
         Scalar::Operator { .. }
         | Scalar::Cast { .. }
         | Scalar::Relabel { .. }
@@ -73,6 +73,7 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         Scalar::Outer { .. }
         | Scalar::Param { .. }
         | Scalar::Slot { .. }
+        | Scalar::Checked { .. }
         | Scalar::Row(_)
         | Scalar::WholeRow { .. }
         | Scalar::Field { .. }
@@ -90,5 +91,5 @@ fn is_self_contained(function: &Function) -> bool {
 /// Without a session these print as numbers, and nothing fails.
 fn may_print_names(ty: TypeId) -> bool {
     let ty = ty.element().unwrap_or(ty);
-    ty.is_reg() || ty == TypeId::RECORD
+    ty.is_reg() || ty.is_row()
 }

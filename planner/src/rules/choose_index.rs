@@ -370,7 +370,9 @@ impl Rules<'_, '_> {
                     let constraint = ColumnConstraint::InArray((**array).clone());
                     listed = Some(Found { constraint, used: vec![i] });
                 }
-                Scalar::IsNull { arg, negated: false } if column_of(arg) == Some(id) && listed.is_none() => {
+                Scalar::IsNull { arg, negated: false }
+                    if column_of(arg) == Some(id) && listed.is_none() && !arg.ty().id.is_row() =>
+                {
                     listed = Some(Found { constraint: ColumnConstraint::IsNull, used: vec![i] });
                 }
                 Scalar::Column { index, .. } if *index == id => {
@@ -469,8 +471,7 @@ fn narrowing(index: &IndexDescriptor, span: &IndexSpan) -> i64 {
 
 /// Conditions, by position, that say IS NOT NULL of a column. Whatever else a span says of it but IS NULL proves them.
 fn not_null(id: usize, conditions: &[Scalar]) -> impl Iterator<Item = usize> {
-    let is_it =
-        move |c: &Scalar| matches!(c, Scalar::IsNull { arg, negated: true } if column_of(arg) == Some(id));
+    let is_it = move |c: &Scalar| matches!(c, Scalar::IsNull { arg, negated: true } if column_of(arg) == Some(id) && !arg.ty().id.is_row());
     conditions.iter().enumerate().filter(move |(_, c)| is_it(c)).map(|(at, _)| at)
 }
 

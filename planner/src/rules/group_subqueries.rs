@@ -119,8 +119,7 @@ impl Rules<'_, '_> {
             return Ok(None);
         }
         let source = self.unnest(source)?;
-        let found =
-            |key: Column| Scalar::IsNull { arg: Box::new(Scalar::column(key.id, key.ty)), negated: true };
+        let found = |key: Column| Scalar::is_absent(Scalar::column(key.id, key.ty), true);
         Ok(self.join_groups(outer, source, &[], &[]).map(|(joined, key)| (joined, found(key))))
     }
 

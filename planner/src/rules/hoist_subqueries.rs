@@ -114,7 +114,7 @@ impl Rules<'_, '_> {
             }
             Scalar::Coalesce { args, .. } => args.iter_mut().try_for_each(|arg| {
                 self.hoist_from(input, arg, state)?;
-                state.guards.push(Scalar::IsNull { arg: Box::new(arg.clone()), negated: false });
+                state.guards.push(Scalar::is_absent(arg.clone(), false));
                 Ok(())
             }),
             Scalar::And(args) | Scalar::Or(args) => args.iter_mut().try_for_each(|arg| {

@@ -91,7 +91,7 @@ impl<'a> Claim<'a> {
             Scalar::Or(args) => joined(false, each(args)),
             Scalar::Not(arg) => Claim::of(arg, !outcome),
             // A record may be neither NULL nor NOT NULL.
-            Scalar::IsNull { arg, negated } if arg.ty().id != TypeId::RECORD => match *negated == outcome {
+            Scalar::IsNull { arg, negated } if !arg.ty().id.is_row() => match *negated == outcome {
                 true => Claim::IsNotNull(arg),
                 false => Claim::IsNull(arg),
             },

@@ -70,7 +70,7 @@ pub fn cannot_fail(expr: &Scalar) -> bool {
     let compares = |name: &str| matches!(name, "=" | "<>" | "<" | "<=" | ">" | ">=");
     !expr.any(&mut |part| {
         // Comparing these depends on their elements' types.
-        let is_composite = part.ty().id == TypeId::RECORD || part.ty().id.element().is_some();
+        let is_composite = part.ty().id.is_row() || part.ty().id.element().is_some();
         let is_safe = match part {
             Scalar::Const { .. } | Scalar::Column { .. } | Scalar::Param { .. } | Scalar::Slot { .. } => {
                 !is_composite

@@ -143,6 +143,7 @@ impl Session {
             });
         }
         let table = CreateTable {
+            of_type: None,
             name: create.name.clone(),
             if_not_exists: create.if_not_exists,
             columns,

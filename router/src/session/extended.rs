@@ -244,7 +244,14 @@ impl Session {
         };
         let compiled = self.plan(&prepared).await?;
         if !portal {
-            backend::parameter_description(&mut wire.out, compiled.plan.parameters.iter().map(|t| t.id.0));
+            backend::parameter_description(
+                &mut wire.out,
+                compiled
+                    .plan
+                    .parameters
+                    .iter()
+                    .map(|t| if t.domain.is_domain() { t.domain.0 } else { t.id.0 }),
+            );
         }
         let shown = self.shown(&compiled).await?;
         if !portal {
@@ -365,7 +372,7 @@ fn declared_type(oid: u32) -> SqlResult<Option<SqlType>> {
         return Ok(None);
     }
     // Whether the catalog has a type, `planning::plan` asks.
-    if TypeId(oid).category() == 'X' {
+    if TypeId(oid).category() == 'X' && TypeId(oid).catalog_type().is_none() {
         let text = format!("type with OID {oid} does not exist");
         return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
     }

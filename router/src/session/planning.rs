@@ -22,10 +22,17 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 /// # Errors
 /// For the client.
 pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
-    for ty in declared.iter().flatten().map(|t| t.id.element().unwrap_or(t.id)).filter(|t| t.is_enum()) {
-        catalog.enums().get(ty)?;
-    }
-    planner::bind(statement, catalog, declared)
+    // A client names a type of the catalog by its number alone.
+    let known = |ty: SqlType| -> Result<SqlType> {
+        let Some(own) = ty.id.catalog_type() else { return Ok(ty) };
+        if let Some(table_id) = own.table_id() {
+            catalog.table_by_id(table_id);
+        }
+        catalog.enums().find(own)?;
+        Ok(if own.is_domain() { catalog.enums().sql_type(ty.id)? } else { ty })
+    };
+    let declared = declared.iter().map(|ty| ty.map(known).transpose()).collect::<Result<Vec<_>>>()?;
+    planner::bind(statement, catalog, &declared)
 }
 
 /// For a statement that gets no values.

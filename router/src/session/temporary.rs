@@ -4,6 +4,7 @@
 use super::Session;
 use super::transaction::Block;
 use planner::parse::ddl::{CreateTable, Ddl, ObjectName, OnCommit, TEMPORARY_SCHEMA};
+use planner::parse::type_statements::TypeStatement;
 use planner::parse::view::ViewStatement;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +24,10 @@ impl Session {
         let (name, drop_at_commit) = match ddl {
             Ddl::CreateTable(CreateTable { name, on_commit, .. }) => (name, *on_commit == OnCommit::Drop),
             Ddl::View(ViewStatement::Create(view)) => (&view.name, false),
+            Ddl::CreateEnum { name, .. }
+            | Ddl::Type(
+                TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. },
+            ) => (name, false),
             _ => return Ok(catalog.clone()),
         };
         if name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {

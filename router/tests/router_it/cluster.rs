@@ -215,8 +215,15 @@ pub fn with_moods(labels: &[(&str, &str)]) -> [Descriptor; 2] {
     let members: Vec<EnumMember> = labels.iter().map(member).collect();
     let columns = vec![column(1, "id", TypeId::INT4, true), column(2, "mood", TypeId(MOOD), false)];
     let mut diary = table("diary", columns, index(1, "diary_pkey", true, &[1]));
-    diary.enums = vec![UsedEnum { type_id: MOOD, members: members.clone() }];
-    let mood = EnumDescriptor { name: "mood".into(), database_id: 100, schema_id: 101, owner: 10, members };
+    diary.enums = vec![UsedEnum { type_id: MOOD, members: members.clone(), definition: None }];
+    let mood = EnumDescriptor {
+        name: "mood".into(),
+        database_id: 100,
+        schema_id: 101,
+        owner: 10,
+        members,
+        ..Default::default()
+    };
     [Descriptor::new(106, DescriptorKind::Table(diary)), Descriptor::new(MOOD, DescriptorKind::Enum(mood))]
 }
 

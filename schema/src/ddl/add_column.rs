@@ -33,7 +33,7 @@ impl Filling {
             return Ok(Filling::Generated);
         }
 
-        let default = bind(edit, &[], def, def.default_sql.as_deref())?;
+        let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
         Ok(
             if default.any(&mut |s| matches!(s, Scalar::Call { function, .. } if function.name == "nextval"))
             {
@@ -45,6 +45,10 @@ impl Filling {
             },
         )
     }
+}
+
+fn default_of(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<String>> {
+    Ok(planner::bind::domains::default_sql(&edit.catalog, def.ty, def.default_sql.as_ref())?)
 }
 
 /// Binds an expression over `inputs` as the value of the new column.
@@ -59,6 +63,7 @@ fn bind(
         name: def.name.clone(),
         type_oid: def.ty.id.0,
         typmod: def.ty.typmod,
+        domain_oid: def.ty.domain.0,
         ..Default::default()
     };
     assigned_value(&edit.catalog, "", inputs, &Assignment { column, sql: sql.to_owned() })
@@ -88,6 +93,22 @@ pub async fn add(
     }
 
     let filling = Filling::of(edit, def)?;
+    let missing = match filling == Filling::Constant && !table.is_draft() {
+        true => missing_value(edit, def),
+        false => Ok(None),
+    };
+    // A default that the column's domain refuses harms no empty table.
+    let missing = match missing {
+        Err(error) if [SqlState::NOT_NULL_VIOLATION, SqlState::CHECK_VIOLATION].contains(&error.code()) => {
+            if Box::pin(super::types::has_rows(edit, id)).await? {
+                return Err(error);
+            }
+            table = edit.table_to_edit(id)?;
+            None
+        }
+        other => other?,
+    };
+
     let column_id = create_table::add_column(edit, id, &mut table, def, ElementState::Public).await?;
     if table.is_draft() {
         draft::fill_column(edit, &mut table, column_id)?;
@@ -95,9 +116,7 @@ pub async fn add(
     }
 
     let column = table.columns.last_mut().expect("the column was just added");
-    if filling == Filling::Constant {
-        column.missing_value = missing_value(edit, def)?;
-    }
+    column.missing_value = missing;
     let needs_no_rows = column.not_null && column.missing_value.is_none();
 
     if in_steps::is_needed(edit, id, &table) || filling == Filling::Generated && !attached::owns(edit, id) {
@@ -114,7 +133,7 @@ pub async fn add(
 
 /// What rows from before the column hold: the default, evaluated once.
 fn missing_value(edit: &Editor<'_>, def: &ColumnDef) -> SqlResult<Option<Bytes>> {
-    let default = bind(edit, &[], def, def.default_sql.as_deref())?;
+    let default = bind(edit, &[], def, default_of(edit, def)?.as_deref())?;
     let value = planner::eval(&default, &[], &[], &[], &edit.session.eval)?;
     Ok((!value.is_null()).then(|| {
         let mut bytes = Vec::new();
@@ -131,7 +150,7 @@ async fn compute(edit: &mut Editor<'_>, id: u32, table: TableDescriptor, def: &C
             edit,
             &table.columns,
             def,
-            column.generated_sql.as_deref().or(column.default_sql.as_deref()),
+            column.generated_sql.clone().or(default_of(edit, def)?).as_deref(),
         )?,
         sequence => next_value(edit, def, sequence)?,
     };

@@ -60,6 +60,7 @@ pub async fn alter(
     edit.covered(id)?;
     edit.let_jobs_end(id)?;
 
+    super::types::check_actions(&table, actions)?;
     views::check_new_types(edit, id, &table, actions)?;
     let actions = in_order(&table, actions);
     if !computes_in_place(edit, id, &actions)? {
@@ -143,7 +144,7 @@ fn computes_in_place(edit: &Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlR
 }
 
 /// Runs actions, with one rewrite for all that need it.
-async fn run_together(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
+pub async fn run_together(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
     let table = edit.table_to_edit(id)?;
     for action in actions {
         if needs_rewrite(edit, id, &table, action, actions).await? {

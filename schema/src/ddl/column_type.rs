@@ -67,6 +67,8 @@ fn is_integer(ty: TypeId) -> bool {
 fn keeps_rows(old: SqlType, new: SqlType) -> bool {
     let is_wider = new.typmod < 0 || (old.typmod >= 0 && new.typmod >= old.typmod);
     match (old.id, new.id) {
+        // The rewrite checks the constraints.
+        _ if new.domain.0 != 0 => old == new,
         (TypeId::VARCHAR | TypeId::TEXT, TypeId::VARCHAR | TypeId::TEXT) => is_wider,
         (TypeId::NUMERIC, TypeId::NUMERIC) => {
             new.typmod < 0 || is_wider && old.typmod & NUMERIC_SCALE_MASK == new.typmod & NUMERIC_SCALE_MASK
@@ -75,8 +77,7 @@ fn keeps_rows(old: SqlType, new: SqlType) -> bool {
         (TypeId::TIME, TypeId::TIME)
         | (TypeId::TIMETZ, TypeId::TIMETZ)
         | (TypeId::TIMESTAMP, TypeId::TIMESTAMP)
-        | (TypeId::TIMESTAMPTZ, TypeId::TIMESTAMPTZ) => is_wider || new.typmod >= TIMESTAMP_DIGITS,
-        _ => old == new,
+        | (TypeId::TIMESTAMPTZ, TypeId::TIMESTAMPTZ) => is_wider || new.typmod >= TIMESTAMP_DIGITS, _ => old.base() == new,
     }
 }
 
@@ -106,10 +107,8 @@ pub async fn change(
         }
 
         let mut new = ColumnDescriptor {
-            type_oid: change.ty.id.0,
-            typmod: change.ty.typmod,
             collation_id: stored_id(edit, change.collate),
-            ..old.clone()
+            ..old.clone().with_type(change.ty)
         };
         check_use(&table, &new)?;
         if rewrites {

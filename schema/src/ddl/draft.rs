@@ -113,7 +113,9 @@ pub fn fill_column(edit: &Editor<'_>, draft: &mut TableDescriptor, column_id: u3
     let Some(column) = draft.column(column_id).filter(|column| column.owned_sequence == 0).cloned() else {
         return Ok(());
     };
-    let Some(sql) = column.generated_sql.clone().or_else(|| column.default_sql.clone()) else {
+    let default =
+        planner::bind::domains::default_sql(&edit.catalog, column.sql_type(), column.default_sql.as_ref())?;
+    let Some(sql) = column.generated_sql.clone().or(default) else {
         return Ok(());
     };
     let columns = draft.columns.clone();

@@ -19,7 +19,7 @@ const LABEL_BYTES_MAX: usize = 63;
 
 /// CREATE TYPE ... AS ENUM.
 pub async fn create_named(edit: &mut Editor<'_>, name: &ObjectName, labels: &[String]) -> SqlResult<()> {
-    let (schema_id, _) = edit.catalog.creation_schema(name)?;
+    let schema_id = super::types::schema_for(edit, name).await?;
     let owner = edit.session.role_id;
     create(edit, schema_id, &name.name, labels, owner).await.map(|_| ())
 }
@@ -50,9 +50,15 @@ pub async fn create(
     let places = enums::places(labels.len());
     let members =
         places.into_iter().zip(labels).map(|(place, label)| EnumMember { place, label: label.clone() });
-    let ty =
-        EnumDescriptor { name: name.to_owned(), database_id, schema_id, owner, members: members.collect() };
-    let id = edit.new_type_id().await?;
+    let ty = EnumDescriptor {
+        name: name.to_owned(),
+        database_id,
+        schema_id,
+        owner,
+        members: members.collect(),
+        ..Default::default()
+    };
+    let id = edit.new_type_id(datum::TypeKind::Enum).await?;
     edit.put(id, DescriptorKind::Enum(ty)).await?;
     Ok(id)
 }
@@ -65,7 +71,7 @@ fn check_length(label: &str) -> SqlResult<()> {
         .with_detail(format!("Labels must be {LABEL_BYTES_MAX} bytes or less.")))
 }
 /// A table has a type of its name, so neither may be there.
-fn check_free(edit: &Editor<'_>, database_id: u32, schema_id: u32, name: &str) -> SqlResult<()> {
+pub fn check_free(edit: &Editor<'_>, database_id: u32, schema_id: u32, name: &str) -> SqlResult<()> {
     let relation = edit.snapshot().relation(database_id, schema_id, name);
     let is_table = relation.is_some_and(|e| matches!(e.object, Object::Table(_)));
     if is_table || edit.snapshot().enum_named(schema_id, name).is_some() {
@@ -73,7 +79,7 @@ fn check_free(edit: &Editor<'_>, database_id: u32, schema_id: u32, name: &str) -
     }
     Ok(())
 }
-fn undefined(name: &ObjectName) -> SqlError {
+pub fn undefined(name: &ObjectName) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist"))
 }
 fn not_a_label(label: &str) -> SqlError {
@@ -89,6 +95,12 @@ fn find(edit: &Editor<'_>, name: &ObjectName) -> Option<(u32, Arc<EnumDescriptor
     Some((id, edit.snapshot().enum_by_id(id)?.clone()))
 }
 
+/// Whether a type of any kind has the name.
+pub fn exists(edit: &Editor<'_>, name: &ObjectName) -> bool {
+    builtin(name).is_some()
+        || planner::CatalogView::type_named(&edit.catalog, name.schema.as_deref(), &name.name).is_some()
+}
+
 /// As SQL spells a built-in type of that name.
 fn builtin(name: &ObjectName) -> Option<&'static str> {
     let fits = name.schema.as_deref().is_none_or(|s| s == "pg_catalog");
@@ -99,6 +111,10 @@ fn builtin(name: &ObjectName) -> Option<&'static str> {
 pub fn named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<(u32, Arc<EnumDescriptor>)> {
     find(edit, name).ok_or_else(|| match builtin(name) {
         Some(other) => SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{other} is not an enum")),
+        None if exists(edit, name) => {
+            SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{name} is a table's row type"))
+                .with_hint("Use ALTER TABLE instead.")
+        }
         None => undefined(name),
     })
 }
@@ -107,6 +123,9 @@ pub async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterType)
     let (id, ty) = named(edit, name)?;
     must_not_name_regions(edit, id, &ty.name)?;
     match action {
+        AlterType::AddValue { .. } | AlterType::RenameValue { .. } if !TypeId(id).is_enum() => {
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{name} is not an enum")))
+        }
         AlterType::AddValue { label, if_not_exists: true, .. }
             if ty.members.iter().any(|m| m.label == *label) =>
         {
@@ -174,6 +193,7 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
     ty.members[at].label = to.to_owned();
     put(edit, id, ty).await?;
     super::views::relabel(edit, id, from, to).await?;
+    relabel_domains(edit, &Renamed { id, from, to }).await?;
     let renamed = Renamed { id, from, to };
     for (table_id, mut table) in users(edit, id) {
         no_policy_knows(&table, id, from)?;
@@ -199,6 +219,35 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
         }
         table.indexes = indexes;
         edit.put_table(table_id, table).await?;
+    }
+    Ok(())
+}
+
+/// Puts a new label into the defaults and constraints of domains.
+async fn relabel_domains(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlResult<()> {
+    let all =
+        edit.snapshot().enum_descriptors(edit.session.database_id).filter(|(id, _)| TypeId(*id).is_domain());
+    for (id, old) in all.map(|(id, ty)| (id, ty.clone())).collect::<Vec<_>>() {
+        let mut ty = (*old).clone();
+        let Some(definition) = &mut ty.definition else { continue };
+        for value in &mut definition.columns {
+            let base = value.sql_type().base();
+            if let Some(sql) = &mut value.default_sql {
+                renamed.apply(edit, sql, "SELECT CAST(", &format!(" AS {base})"))?;
+            }
+            for check in &mut definition.checks {
+                renamed.apply(
+                    edit,
+                    &mut check.check_sql,
+                    "SELECT (",
+                    &format!(") FROM (SELECT NULL::{base}) AS domain (value)"),
+                )?;
+            }
+        }
+        if ty != *old {
+            edit.cascade_to(id);
+            put(edit, id, ty).await?;
+        }
     }
     Ok(())
 }
@@ -254,13 +303,14 @@ impl Renamed<'_> {
 }
 
 /// Writes a type, and anew the tables that hold its members.
-async fn put(edit: &mut Editor<'_>, id: u32, ty: EnumDescriptor) -> SqlResult<()> {
+pub async fn put(edit: &mut Editor<'_>, id: u32, ty: EnumDescriptor) -> SqlResult<()> {
     let old = edit.snapshot().enum_by_id(id);
     let renames_label =
         old.is_some_and(|old| old.members.len() == ty.members.len() && old.members != ty.members);
+    let is_redefined = old.is_some_and(|old| old.definition != ty.definition);
     edit.put(id, DescriptorKind::Enum(ty)).await?;
     for (table_id, table) in users(edit, id) {
-        if renames_label {
+        if renames_label || is_redefined {
             rewrite_must_rest(&table)?; // its conversion may read or write the label
         }
         edit.put_table(table_id, table).await?;
@@ -271,48 +321,13 @@ fn users(edit: &Editor<'_>, id: u32) -> Vec<(u32, TableDescriptor)> {
     edit.snapshot().tables_using_enum(id).map(|(id, table)| (id, (**table).clone())).collect()
 }
 
-/// What would be left without its type, as PostgreSQL words it; tables of `except` do not count.
-pub fn dependents(edit: &Editor<'_>, id: u32, except: Option<u32>) -> Vec<String> {
-    let name = |ty: TypeId| edit.catalog.name_types(&ty.to_string()).into_owned();
-    let marked = |sql: &str| types::marked(sql).any(|t| t.0 == id);
-    let mut out = Vec::new();
-    for (_, table) in users(edit, id).into_iter().filter(|(_, t)| Some(t.schema_id) != except) {
-        let table_name = &table.name;
-        if table.rewrite.is_some() && !table.is_draft() {
-            out.push(format!(
-                "the running rewrite of table {table_name} depends on type {}",
-                name(TypeId(id))
-            ));
-        }
-        for c in table.columns.iter().filter(|c| !c.is_leaving()) {
-            if c.enum_id() == Some(id) {
-                let ty = name(TypeId(c.type_oid));
-                out.push(format!("column {} of table {table_name} depends on type {ty}", c.name));
-            } else if c.default_sql.as_deref().is_some_and(marked) {
-                let ty = name(TypeId(id));
-                out.push(format!(
-                    "default value for column {} of table {table_name} depends on type {ty}",
-                    c.name
-                ));
-            }
-        }
-        for index in table.indexes.iter().filter(|index| index.expressions().any(|e| marked(&e.sql))) {
-            out.push(format!("index {} depends on type {}", index.name, name(TypeId(id))));
-        }
-        for check in table.checks.iter().filter(|c| marked(&c.check_sql)) {
-            let ty = name(TypeId(id));
-            out.push(format!("constraint {} on table {table_name} depends on type {ty}", check.name));
-        }
-    }
-    out
-}
-
 pub async fn drop_all(
     edit: &mut Editor<'_>,
     names: &[ObjectName],
     if_exists: bool,
     cascade: bool,
 ) -> SqlResult<()> {
+    let mut ids = Vec::new();
     for name in names {
         let Some((id, _)) = find(edit, name) else {
             if let Some(system) = builtin(name) {
@@ -321,38 +336,37 @@ pub async fn drop_all(
                     format!("cannot drop type {system} because it is required by the database system"),
                 ));
             }
+            if let Some((_, table)) = edit.find_relation(name).ok().flatten() {
+                let (kind, name) = (table.kind_name(), &table.name);
+                let text = format!("cannot drop type {name} because {kind} {name} requires it");
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+                    .with_hint(format!("You can drop {kind} {name} instead.")));
+            }
             if if_exists {
                 edit.notice(format!("type \"{name}\" does not exist, skipping"));
                 continue;
             }
             return Err(undefined(name));
         };
-        drop_one(edit, id, Dependents::of(cascade)).await?;
+        if !ids.contains(&id) {
+            ids.push(id);
+        }
     }
-    Ok(())
+    drop_by_ids(edit, &ids, Dependents::of(cascade)).await
 }
 
-/// Drops a type that nothing uses.
+/// Drops a type, and under CASCADE what needs it.
 pub async fn drop_one(edit: &mut Editor<'_>, id: u32, users: Dependents) -> SqlResult<()> {
-    must_not_name_regions(edit, id, &by_id(edit, id)?.name)?;
-    super::views::release(edit, super::views::Going::Objects(&[id]), users).await?;
-    let dependents = dependents(edit, id, None);
-    if dependents.is_empty() {
-        return edit.remove(id).await;
-    }
+    drop_by_ids(edit, &[id], users).await
+}
 
-    let shown = edit.catalog.name_types(&TypeId(id).to_string()).into_owned();
-    if users == Dependents::Cascade {
-        return Err(SqlError::unsupported(format!(
-            "DROP TYPE ... CASCADE is not supported while columns use type {shown}"
-        ))
-        .with_detail(dependents.join("\n"))
-        .with_hint("Drop these columns first, or the tables."));
+async fn drop_by_ids(edit: &mut Editor<'_>, ids: &[u32], users: Dependents) -> SqlResult<()> {
+    for id in ids {
+        must_not_name_regions(edit, *id, &by_id(edit, *id)?.name)?;
     }
-    Err(SqlError::new(
-        SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-        format!("cannot drop type {shown} because other objects depend on it"),
-    )
-    .with_detail(dependents.join("\n"))
-    .with_hint("Use DROP ... CASCADE to drop the dependent objects too."))
+    super::views::release(edit, super::views::Going::Objects(ids), users).await?;
+    for id in ids {
+        super::table::forget(edit, *id).await?;
+    }
+    Ok(())
 }

@@ -36,6 +36,7 @@ mod region;
 pub use region::come_home;
 mod sequence;
 pub mod enums;
+mod types;
 mod views;
 
 mod membership;
@@ -196,6 +197,7 @@ pub async fn execute(
             sequence::rename(edit, name, *if_exists, to).await?;
             "ALTER SEQUENCE"
         }
+        Ddl::Type(statement) => Box::pin(types::execute(edit, statement)).await?,
         Ddl::CreateEnum { name, labels } => {
             enums::create_named(edit, name, labels).await?;
             "CREATE TYPE"
@@ -319,6 +321,7 @@ pub async fn execute(
             return Err(SqlError::internal("this statement does not change the catalog"));
         }
     };
+    Box::pin(types::follow(edit)).await?;
     defaults::check_names(edit, ddl)?;
     foreign_key_regions::check_confinement(edit)?;
     views::check_copies(edit)?;

@@ -37,7 +37,11 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
         (edit.snapshot().table(*id).is_none(), edit.snapshot().schema_by_id(*id).is_some())
     });
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
-    views::release(edit, views::Going::Objects(&owned[..tables]), dependents).await?;
+    // Types and tables may need each other.
+    let is_type = |id: &&u32| edit.snapshot().enum_by_id(**id).is_some();
+    let going: Vec<u32> =
+        owned[..tables].iter().chain(owned[tables..].iter().filter(is_type)).copied().collect();
+    views::release(edit, views::Going::Objects(&going), dependents).await?;
     references::release_tables(edit, &owned[..tables], dependents).await?;
     defaults::release(edit, Dropped::Relations(&owned[..tables]), dependents).await?;
     for &id in &owned[..tables] {
@@ -86,7 +90,8 @@ async fn drop_one(edit: &mut Editor<'_>, id: u32, dependents: Dependents) -> Sql
             sequence::detach(edit, id, &found.name, dependents).await?;
             table::forget(edit, id).await
         }
-        Object::Enum(_) => enums::drop_one(edit, id, dependents).await,
+        // All that needs it is about to go as well.
+        Object::Enum(_) => enums::drop_one(edit, id, Dependents::Cascade).await,
         Object::PolicyModule(found) => {
             policy::drop_all(edit, std::slice::from_ref(&found.descriptor.name), false).await
         }

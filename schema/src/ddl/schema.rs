@@ -2,7 +2,7 @@
 
 use super::defaults::{self, Dropped};
 use super::references;
-use super::{enums, table, views};
+use super::{table, views};
 use crate::editor::Editor;
 use catalog::rights::Dependents;
 use catalog::{DescriptorKind, SchemaDescriptor, reserved};
@@ -78,17 +78,6 @@ pub async fn drop_all(
         }
         let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
         views::release(edit, views::Going::Objects(&ids), Dependents::Cascade).await?;
-        for (object, what) in &inside {
-            let users = enums::dependents(edit, *object, Some(id));
-            if !users.is_empty() {
-                return Err(SqlError::unsupported(format!(
-                    "DROP SCHEMA ... CASCADE is not supported while tables of other schemas use {what}"
-                ))
-                .with_detail(users.join("\n"))
-                .with_hint("Drop these columns first, or the tables."));
-            }
-        }
-
         references::release_tables(edit, &ids, Dependents::Cascade).await?;
         defaults::release(edit, Dropped::Relations(&ids), Dependents::Cascade).await?;
         for (object, what) in inside {

@@ -42,6 +42,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         owner: edit.session.role_id,
         next_column_id: 1,
         next_index_id: 1,
+        of_type: super::types::type_of_table(edit, create.of_type.as_ref())?,
         ..Default::default()
     };
     edit.schema.created.insert(id);
@@ -157,7 +158,9 @@ fn check_width(columns: usize) -> SqlResult<()> {
 
 /// Refuses a name for a new table or view that a relation or a type has.
 pub fn check_name(edit: &Editor<'_>, schema_id: u32, name: &str) -> SqlResult<()> {
-    if edit.name_taken(schema_id, name) {
+    if edit.name_taken(schema_id, name)
+        || edit.snapshot().enum_named(schema_id, name).is_some_and(|id| TypeId(id).is_composite())
+    {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
     }
     if edit.snapshot().enum_named(schema_id, name).is_some() {
@@ -183,6 +186,7 @@ pub async fn add_column(
         type_oid: def.ty.id.0,
         typmod: def.ty.typmod,
         collation_id: super::collation::stored_id(edit, &def.collate),
+        domain_oid: def.ty.domain.0,
         not_null: def.not_null || def.serial || def.identity.is_some(),
         default_sql: def.default_sql.clone(),
         generated_sql: def.generated.as_ref().map(|g| g.sql.clone()),
@@ -293,11 +297,15 @@ pub async fn drop_all(
         }
     }
 
-    views::release(edit, views::Going::Objects(&ids), dependents).await?;
-    references::release_tables(edit, &ids, dependents).await?;
-    defaults::release(edit, Dropped::Relations(&ids), dependents).await?;
+    drop_by_ids(edit, &ids, dependents).await
+}
+
+pub async fn drop_by_ids(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
+    views::release(edit, views::Going::Objects(ids), dependents).await?;
+    references::release_tables(edit, ids, dependents).await?;
+    defaults::release(edit, Dropped::Relations(ids), dependents).await?;
     for id in ids {
-        forget(edit, id).await?;
+        forget(edit, *id).await?;
     }
     Ok(())
 }

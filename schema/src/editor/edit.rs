@@ -179,9 +179,14 @@ impl<'a> Editor<'a> {
         self.desk.ids.take(self.db, 1).await.inspect(|id| self.run.loads.lacks.exempt(*id))
     }
 
-    /// An id for an enum type; the next one is that of the type of its arrays.
-    pub async fn new_type_id(&self) -> SqlResult<u32> {
-        self.desk.ids.take(self.db, 2).await.inspect(|id| self.run.loads.lacks.exempt(*id))
+    /// An id for a type; the next one is that of the type of its arrays.
+    pub async fn new_type_id(&self, kind: datum::TypeKind) -> SqlResult<u32> {
+        self.desk
+            .ids
+            .take(self.db, 2)
+            .await
+            .map(|id| kind.type_id(id).0)
+            .inspect(|id| self.run.loads.lacks.exempt(*id))
     }
 
     /// Writes a new or changed descriptor; a changed one gets the next version.

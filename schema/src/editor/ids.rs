@@ -1,6 +1,7 @@
 //! The id allocator of a router. It takes blocks from the cluster's counter ahead of need, and its ids only rise.
 
 use catalog::reserved;
+use datum::catalog_types::OBJECT_IDS_END;
 use std::ops::Range;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tokio::sync::Mutex;
@@ -48,8 +49,11 @@ impl IdAllocator {
 
 async fn fetch(db: Db) -> SqlResult<Range<u32>> {
     let last = db.increment(reserved::id_counter_key(), i64::from(BLOCK_IDS)).await?;
-    let end = u32::try_from(last + 1).map_err(|_| {
-        SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("object id {last} exceeds {}", u32::MAX - 1))
+    let end = u32::try_from(last + 1).ok().filter(|end| *end <= OBJECT_IDS_END).ok_or_else(|| {
+        SqlError::new(
+            SqlState::PROGRAM_LIMIT_EXCEEDED,
+            format!("object id {last} exceeds {}", OBJECT_IDS_END - 1),
+        )
     })?;
     Ok(end - BLOCK_IDS..end)
 }

@@ -7,7 +7,7 @@ use catalog::descriptor::UsedEnum;
 use catalog::{ColumnDescriptor, DescriptorKind, TableDescriptor};
 use datum::collation::{self, predefined};
 use datum::{TypeId, types};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Entry;
 
@@ -40,22 +40,50 @@ impl Editor<'_> {
         let texts =
             texts.chain(table.indexes.iter().flat_map(|index| index.expressions()).map(|e| e.sql.as_str()));
         let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
-        ids.extend(table.columns.iter().filter_map(ColumnDescriptor::enum_id));
+        let computed = table.indexes.iter().flat_map(|index| index.expressions());
+        ids.extend(computed.filter_map(|key| TypeId(key.type_oid).catalog_type()).map(|ty| ty.0));
+        ids.extend(table.columns.iter().filter_map(ColumnDescriptor::declared_type).map(|ty| ty.0));
+        ids.extend(Some(table.of_type).filter(|id| *id != 0));
         ids.extend(table.view.iter().flat_map(|view| view.enum_ids()));
         if let Some(rewrite) = &table.rewrite {
             ids.extend(table.enums.iter().map(|used| used.type_id));
             ids.extend(rewrite.assignments().flat_map(|a| types::marked(&a.sql)).map(|t| t.0));
         }
-        let used =
-            |id: u32| match self.snapshot().enum_by_id(id).filter(|t| t.database_id == table.database_id) {
-                Some(t) => Ok(UsedEnum { type_id: id, members: t.members.clone() }),
-                // A column that is on its way out outlives its type.
-                None => table.enums.iter().find(|u| u.type_id == id).cloned().ok_or_else(|| {
-                    let text = format!("type {} does not exist", TypeId(id));
-                    SqlError::new(SqlState::UNDEFINED_OBJECT, text)
-                }),
+
+        // A type brings along those that it is made of.
+        let (mut pending, mut used) = (Vec::from_iter(ids), BTreeMap::new());
+        while let Some(id) = pending.pop() {
+            if used.contains_key(&id) {
+                continue;
+            }
+            // A column that is on its way out outlives its type.
+            let kept = || table.enums.iter().find(|used| used.type_id == id).cloned();
+            let Some(copy) = self.copy_of_type(TypeId(id), table.database_id).or_else(kept) else {
+                let text = format!("type {} does not exist", TypeId(id));
+                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
             };
-        ids.into_iter().map(used).collect()
+            pending.extend(copy.definition.iter().flat_map(|own| own.named_types()).map(|ty| ty.0));
+            used.insert(id, copy);
+        }
+        Ok(used.into_values().collect())
+    }
+
+    /// A type of a database as it is now.
+    pub fn copy_of_type(&self, ty: TypeId, database_id: u32) -> Option<UsedEnum> {
+        let Some(table_id) = ty.table_id() else {
+            return self
+                .snapshot()
+                .enum_by_id(ty.0)
+                .filter(|own| own.database_id == database_id)
+                .map(|own| own.used(ty.0));
+        };
+        let table = self.snapshot().table(table_id)?.descriptor;
+        let definition = Some(table.row_definition());
+        (table.database_id == database_id).then(|| UsedEnum {
+            type_id: ty.0,
+            members: Vec::new(),
+            definition,
+        })
     }
 
     fn used_collations(&self, table: &TableDescriptor) -> SqlResult<Vec<Rules>> {

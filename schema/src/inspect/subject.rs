@@ -96,7 +96,7 @@ async fn descriptors(reader: &Transaction, table_id: u32) -> SqlResult<Vec<Descr
             let descriptor = Descriptor::decode_checked(id, &bytes)?;
             if let Some(DescriptorKind::Table(table)) = &descriptor.kind {
                 wanted.push(table.database_id);
-                wanted.extend(table.enums.iter().map(|used| used.type_id));
+                wanted.extend(table.enums.iter().map(|used| datum::TypeId(used.type_id).descriptor_id()));
                 wanted.extend(policy::all_uses(table).map(|used| used.module));
                 wanted.extend(table.foreign_keys.iter().filter(|_| id == table_id).map(|key| key.parent_id));
             }

@@ -118,7 +118,8 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
         table.used_by_views.clear();
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
-        table.enums.clear();
+        table.enums.retain(|used| used.definition.is_some());
+        table.lends_row_type = false;
     }
     if both[0] == both[1] {
         return Conflict::None;
@@ -130,6 +131,8 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         table.indexes.retain(|index| old.indexes.iter().any(|was| was.id == index.id && was.is_public()));
         (table.checks, table.job_ids, table.next_index_id, table.next_column_id) = Default::default();
         (table.foreign_keys, table.referenced_by) = Default::default();
+        // Only writers check the constraints of a domain.
+        table.enums.retain(|used| !datum::TypeId(used.type_id).is_domain());
     }
     if both[0] == both[1] { Conflict::Writers } else { Conflict::All }
 }

@@ -105,7 +105,7 @@ pub fn needed_for(change: &DescriptorChange) -> BTreeSet<Lock> {
 
     let mut needed = needed_by(after);
     if let DescriptorKind::Table(table) = after {
-        needed.extend(table.enums.iter().map(|used| used.type_id));
+        needed.extend(table.enums.iter().map(|used| datum::TypeId(used.type_id).descriptor_id()));
         needed.extend(checked_parents(before, table));
     }
     locks.extend(needed.into_iter().map(|id| Lock::Rely(Fact::Object(id))));
@@ -127,7 +127,7 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
     use DescriptorKind as Kind;
     match (before, after) {
         // The first foreign key to a table changes the table's own descriptor.
-        (Kind::Table(old), _) => !old.referenced_by.is_empty(),
+        (Kind::Table(old), _) => !old.referenced_by.is_empty() || old.lends_row_type,
         (_, None) | (Kind::PolicyModule(_), _) => true,
         (Kind::Database(old), Some(Kind::Database(new))) => {
             (&old.regions, &old.primary_region, old.restricted)
@@ -135,7 +135,9 @@ fn concerns_dependents(before: &DescriptorKind, after: Option<&DescriptorKind>) 
                 || old.collations.iter().any(|collation| new.collation(collation.rules.oid).is_none())
                 || old.extensions.iter().any(|extension| new.extension(&extension.name).is_none())
         }
-        (Kind::Enum(old), Some(Kind::Enum(new))) => old.members != new.members,
+        (Kind::Enum(old), Some(Kind::Enum(new))) => {
+            old.members != new.members || old.definition != new.definition
+        }
         // Defaults name a sequence with its schema.
         (Kind::Schema(_) | Kind::Sequence(_), Some(after)) => names::of(before) != names::of(after),
         _ => false,

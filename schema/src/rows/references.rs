@@ -2,6 +2,7 @@
 
 use catalog::rights::{self, predefined};
 use catalog::{Descriptor, DescriptorKind, reserved};
+use datum::TypeId;
 use std::collections::BTreeSet;
 
 /// The object of a descriptor, unless it is dropped.
@@ -29,11 +30,17 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
         DescriptorKind::Sequence(d) => add(rights::Object::sequence(d), &[d.database_id, d.schema_id]),
         DescriptorKind::Table(d) => {
             add(rights::Object::table(d), &[d.database_id, d.schema_id]);
-            ids.extend(d.columns.iter().filter(|c| !c.is_leaving()).filter_map(|c| c.enum_id()));
+            let types = d.columns.iter().filter(|c| !c.is_leaving()).filter_map(|c| c.declared_type());
+            ids.extend(types.map(TypeId::descriptor_id).chain([d.of_type]));
             ids.extend(tables::policy::all_uses(d).map(|used| used.module));
-            ids.extend(d.view.iter().flat_map(|view| view.relation_ids().chain(view.enum_ids())));
+            for view in d.view.iter() {
+                ids.extend(view.relation_ids().chain(view.enum_ids().map(|id| TypeId(id).descriptor_id())));
+            }
         }
-        DescriptorKind::Enum(d) => ids.extend([d.database_id, d.schema_id, d.owner]),
+        DescriptorKind::Enum(d) => {
+            ids.extend([d.database_id, d.schema_id, d.owner]);
+            ids.extend(d.definition.iter().flat_map(|own| own.named_types()).map(TypeId::descriptor_id));
+        }
         DescriptorKind::PolicyModule(d) => ids.extend([d.database_id, d.owner]),
         DescriptorKind::Role(d) => ids.extend(d.member_of.iter().copied()),
         DescriptorKind::Cluster(_) => {}

@@ -56,7 +56,7 @@ fn name_faults(objects: &Objects<'_>, rows: Vec<Row>) -> Vec<String> {
 fn table_faults(objects: &Objects<'_>, id: u32, table: &TableDescriptor) -> Vec<String> {
     let mut faults = Vec::new();
     for used in &table.enums {
-        if matches!(objects.get(&used.type_id), Some(DescriptorKind::Enum(ty)) if ty.members != used.members)
+        if matches!(objects.get(&used.type_id), Some(DescriptorKind::Enum(ty)) if ty.used(used.type_id) != *used)
         {
             faults.push(format!("table {id} has other labels than type {}", used.type_id));
         }

@@ -46,14 +46,19 @@ impl CatalogView for OneTable<'_> {
 }
 
 pub fn enums(table: &TableDescriptor) -> EnumTypes {
-    let mut out = EnumTypes::default();
-    table.enums.iter().for_each(|used| out.insert(used.enum_type()));
-    out
+    table.used_types()
 }
 
 /// How writers compute and check a row, and where in the descriptor the columns of that row are.
 pub fn bound_insert(table: &TableRef) -> SqlResult<(Insert, Vec<usize>)> {
     let unbound = || SqlError::internal(format!("an insertion into table {} was not bound", table.id));
+    // Nobody inserts into a materialised view, but a domain has its rows checked.
+    let as_table = |_| TableRef {
+        descriptor: Arc::new(TableDescriptor { view: None, ..(*table.descriptor).clone() }),
+        ..*table
+    };
+    let as_table = table.descriptor.view.as_ref().map(as_table);
+    let table = as_table.as_ref().unwrap_or(table);
     let statements = planner::parse("INSERT INTO t DEFAULT VALUES")?;
     let plan = planner::bind(statements.first().ok_or_else(unbound)?, &OneTable(table), &[])?;
     let PlanKind::Insert(insert) = plan.kind else { return Err(unbound()) };

@@ -89,6 +89,11 @@ impl CatalogSnapshot {
         of_kind!(Table, self.filed(Key::UsesEnum(id)))
     }
 
+    /// Whether a table in memory uses a type.
+    pub fn is_used_by_loaded(&self, type_id: u32) -> bool {
+        self.index.ids(Key::UsesEnum(type_id)).next().is_some()
+    }
+
     pub fn tables_with_constraint(
         &self,
         schema: u32,
@@ -157,7 +162,7 @@ impl CatalogSnapshot {
     /// The enum types that a session in this database knows. A client can name any type by its OID.
     pub fn enums_of(&self, database: u32) -> EnumTypes {
         self.need(Lack::Outline(database));
-        self.enums.get(&database).map(|enums| enums.types.clone()).unwrap_or_default()
+        self.with_row_types(self.enums.get(&database).map(|enums| enums.types.clone()).unwrap_or_default())
     }
 
     /// The enum types of the database in which the snapshot's user works; without one, all that are loaded.
@@ -168,9 +173,20 @@ impl CatalogSnapshot {
 
         let mut all = EnumTypes::default();
         for (id, ty) in self.enums.keys().flat_map(|database| self.enum_descriptors(*database)) {
-            all.insert(catalog::descriptor::enum_type(id, &ty.members));
+            all.define(datum::TypeId(id), ty.catalog_type(id));
         }
-        all
+        self.with_row_types(all)
+    }
+
+    /// Adds the row types of the loaded tables.
+    fn with_row_types(&self, types: EnumTypes) -> EnumTypes {
+        let (entries, home) = (self.by_id.clone(), self.home);
+        types.with_tables(Arc::new(move |id| match &entries.get(&id)?.object {
+            Object::Table(table) if home.is_none_or(|home| home == table.database_id) => {
+                Some(table.row_type(id))
+            }
+            _ => None,
+        }))
     }
 
     /// Stays the same allocation until an enum type of the database changes or goes. `None`: it has none.

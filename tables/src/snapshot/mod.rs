@@ -126,7 +126,7 @@ impl CatalogSnapshot {
         }
         if let Some(Object::Enum(ty)) = new.as_ref().map(|entry| &entry.object) {
             let enums = self.enums.entry(ty.database_id).or_default();
-            enums.types.insert(catalog::descriptor::enum_type(id, &ty.members));
+            enums.types.define(TypeId(id), ty.catalog_type(id));
         }
     }
 

@@ -17,7 +17,7 @@ mod lock;
 mod print;
 
 pub use lock::locked_below;
-pub use names::{Described, check_view, describe_view};
+pub use names::{Described, check_view, describe_view, view_holds};
 pub use print::{Parentheses, print_view};
 pub(super) use write::WriteTarget;
 pub use write::{updatable_columns, why_not_updatable};

@@ -71,6 +71,14 @@ pub fn check_view(view: &TableRef, catalog: &dyn CatalogView) -> Result<()> {
     Binder::describing(view, catalog).query(&parse_query(&definition(view)?.sql)?).map(drop)
 }
 
+/// Whether the stored query of a view still gives its columns, after a type has changed.
+pub fn view_holds(view: &TableRef, catalog: &dyn CatalogView) -> bool {
+    let query = definition(view).and_then(|definition| parse_query(&definition.sql));
+    let own = view.descriptor.visible_columns().map(|column| column.sql_type());
+    let rel = query.and_then(|query| Binder::describing(view, catalog).query(&query));
+    rel.is_ok_and(|rel| rel.columns.iter().map(|column| column.ty).eq(own))
+}
+
 fn is_named(source: &Source, name: &ObjectName) -> bool {
     source.name == name.name && source.qualifier == name.schema.as_deref().unwrap_or_default()
 }

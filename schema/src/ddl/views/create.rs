@@ -91,8 +91,7 @@ fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDesc
             let text = format!("column \"{name}\" has pseudo-type {}", column.ty);
             return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
         }
-        let (type_oid, typmod) = (column.ty.id.0, column.ty.typmod);
-        columns.push(ColumnDescriptor { id, name, type_oid, typmod, ..Default::default() });
+        columns.push(ColumnDescriptor::of_type(id, &name, column.ty));
     }
     Ok(columns)
 }

@@ -54,13 +54,26 @@ fn described(edit: &Editor<'_>, id: u32) -> String {
     format!("{kind} {}", edit.catalog.virtuals.reg_out(&edit.catalog, names.0, id).unwrap_or_default())
 }
 
+/// The views that name a type, or have a column of it.
+fn naming_type(edit: &Editor<'_>, ty: TypeId) -> Vec<u32> {
+    let names_it = |table: &TableDescriptor| {
+        holds(table, |view| {
+            view.enum_ids().any(|id| id == ty.0)
+                || table.columns.iter().any(|column| column.declared_type() == Some(ty))
+        })
+    };
+    edit.snapshot().tables_using_enum(ty.0).filter(|(_, table)| names_it(table)).map(|(id, _)| id).collect()
+}
+
 fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
     let (catalog, mut of_sequences) = (edit.snapshot(), Vec::new());
     let views: Vec<u32> = match catalog.entry(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => {
             of_sequences
                 .extend(table.columns.iter().flat_map(|column| needing_object(edit, column.owned_sequence)));
-            views_of(edit, id).iter().map(|view| view.id).collect()
+            let of_rows =
+                table.lends_row_type.then(|| naming_type(edit, datum::TypeKind::TableRow.type_id(id)));
+            views_of(edit, id).iter().map(|view| view.id).chain(of_rows.into_iter().flatten()).collect()
         }
         // A sequence lists no views. Its lock keeps new ones away.
         Some(Object::Sequence(sequence)) => {
@@ -76,11 +89,7 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
                 .filter(|view| catalog.table(*view).as_ref().is_some_and(names_it))
                 .collect()
         }
-        Some(Object::Enum(_)) => catalog
-            .tables_using_enum(id)
-            .filter(|(_, table)| table.view.is_some())
-            .map(|(id, _)| id)
-            .collect(),
+        Some(Object::Enum(_)) => naming_type(edit, TypeId(id)),
         _ => Vec::new(),
     };
     views.into_iter().map(|view| (view, described(edit, id))).chain(of_sequences).collect()
@@ -137,6 +146,9 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
 /// # Errors
 /// 2BP01 without CASCADE.
 pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Dependents) -> SqlResult<()> {
+    if let Going::Objects(ids) = going {
+        Box::pin(crate::ddl::types::release(edit, ids, dependents)).await?;
+    }
     let (what, mut pending) = needing(edit, going)?;
     let goes_anyway = |view: &u32| matches!(going, Going::Objects(ids) if ids.contains(view));
     let mut found: Vec<Dependent> = Vec::new();
@@ -170,6 +182,8 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
         _ => SqlError::notice(format!("drop cascades to {} other objects", lines.len()))
             .with_detail(lines.join("\n")),
     });
+    let views: Vec<u32> = found.iter().map(|(view, _)| *view).collect();
+    Box::pin(crate::ddl::types::release(edit, &views, dependents)).await?;
     for (view, _) in found {
         edit.cascade_to(view);
         table::forget(edit, view).await?;

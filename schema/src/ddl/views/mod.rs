@@ -15,7 +15,7 @@ mod alter;
 mod residency;
 
 pub use alter::{alter_as_table, relabel};
-pub use dependents::{Going, check_new_types, release};
+pub use dependents::{Going, check_new_types, release, views_of};
 pub use residency::check_copies;
 
 use super::defaults::{self, Dropped};

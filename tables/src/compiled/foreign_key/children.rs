@@ -140,6 +140,7 @@ fn follow(
         } else {
             Datum::Null
         };
+        rules.check_domain(at, &new[at], &scope.eval)?;
     }
 
     rules.complete(&mut new, &scope.links.catalog, &scope.eval)?;

@@ -2,12 +2,13 @@
 
 use crate::compiled::eval::{Env, eval};
 use crate::compiled::generate::compute_by;
-use crate::compiled::stored::bound_insert;
+use crate::compiled::stored::{OneTable, bound_insert};
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{self, NEW_SHARD_KEY};
 use crate::snapshot::CatalogSnapshot;
 use datum::{Datum, DatumError, EvalContext};
+use planner::bind::domains::checked_value;
 use planner::plan::{Insert, RelKind};
 
 pub struct RowRules<'c> {
@@ -16,6 +17,8 @@ pub struct RowRules<'c> {
     insert: Insert,
     /// Where each column of that insertion stands in the descriptor.
     positions: Vec<usize>,
+    /// The columns of domains by position, each with what checks a value.
+    domains: Vec<(usize, planner::Scalar)>,
 }
 
 impl RowRules<'_> {
@@ -23,7 +26,22 @@ impl RowRules<'_> {
     /// The descriptor holds an expression that does not bind.
     pub fn of(codec: &TableCodec) -> SqlResult<RowRules<'_>> {
         let (insert, positions) = bound_insert(&codec.table)?;
-        Ok(RowRules { codec, insert, positions })
+        let mut domains = Vec::new();
+        for (at, column) in codec.descriptor().columns.iter().enumerate().filter(|(_, c)| c.domain_oid != 0) {
+            domains.push((at, checked_value(&OneTable(&codec.table), column.sql_type())?));
+        }
+        Ok(RowRules { codec, insert, positions, domains })
+    }
+
+    /// Checks a new value of the column at this position against its domain.
+    ///
+    /// # Errors
+    /// 23502, 23514.
+    pub fn check_domain(&self, position: usize, value: &Datum, ctx: &EvalContext) -> SqlResult<()> {
+        for (_, checked) in self.domains.iter().filter(|(at, _)| *at == position) {
+            eval(checked, std::slice::from_ref(value), Env { ctx, params: &[], slots: &[] })?;
+        }
+        Ok(())
     }
 
     /// The default of the column at this position of the descriptor.

@@ -181,7 +181,11 @@ impl Printer<'_> {
                 Text::closed(literal(&text, to))
             }
             (ExprKind::Array(items), Some(_)) => {
-                let cast = if items.is_empty() || to.typmod >= 0 { format!("::{to}") } else { String::new() };
+                let cast = if items.is_empty() || to.typmod >= 0 || to.domain.0 != 0 {
+                    format!("::{to}")
+                } else {
+                    String::new()
+                };
                 Text::closed(format!("ARRAY[{}]{cast}", self.array_items(items, to.id)?))
             }
             _ if self.binder.expr(e)?.ty() == to => self.expr(e)?,
@@ -284,6 +288,9 @@ impl Printer<'_> {
         for item in items {
             match self.binder.spread(item)? {
                 Some(columns) => {
+                    if matches!(item.kind, ExprKind::Field { .. }) {
+                        return Err(PlanError::not_supported("(row).* within ROW in a view"));
+                    }
                     for column in &columns {
                         fields.push(self.named(column)?.sql);
                     }

@@ -188,7 +188,7 @@ fn descriptors(catalog: &CatalogSnapshot, tables: &BTreeSet<u32>) -> Vec<Descrip
     let mut ids = tables.clone();
     for table in tables.iter().filter_map(|id| catalog.table(*id)) {
         ids.insert(table.descriptor.database_id);
-        ids.extend(table.descriptor.enums.iter().map(|used| used.type_id));
+        ids.extend(table.descriptor.enums.iter().map(|used| datum::TypeId(used.type_id).descriptor_id()));
         ids.extend(policy::all_uses(&table.descriptor).map(|used| used.module));
     }
 

@@ -1,0 +1,200 @@
+//! Domains in expressions. A value has the base type of its domain, and gets checked wherever it is cast or assigned to that.
+
+use super::Binder;
+use super::deparse::{Style, deparse};
+use super::generated::NamedColumn;
+use crate::checked::Rules;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::parse_expr;
+use crate::rules::number_scalar;
+use crate::scalar::Scalar;
+use crate::view::CatalogView;
+use catalog::ColumnDescriptor;
+use datum::{CastContext, SqlType, TypeId};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// What the constraints of a domain call its value.
+pub const VALUE: &str = "value";
+/// How many types may lie within one another: as base type, as attribute, or named by a constraint.
+pub const TYPE_DEPTH_MAX: usize = 24;
+
+/// The rules that a statement has bound, by declared type. `None`: the type has none.
+#[derive(Default)]
+pub(super) struct BoundRules {
+    known: HashMap<TypeId, Option<Arc<Rules>>>,
+    depth: usize,
+}
+
+/// Binds all constraints that the values of a type must meet.
+///
+/// # Errors
+/// One does not bind, or names the type itself.
+pub fn check_type(view: &dyn CatalogView, ty: TypeId) -> Result<()> {
+    Binder::new(view, Vec::new()).rules_of(view.enums().sql_type(ty)?).map(drop)
+}
+
+/// Over a row that holds only a value of the base type of `ty`: that value, checked.
+///
+/// # Errors
+/// As `check_type`.
+pub fn checked_value(view: &dyn CatalogView, ty: SqlType) -> Result<Scalar> {
+    Binder::new(view, Vec::new()).checked(Scalar::column(0, ty.base()), ty)
+}
+
+/// A condition of a domain as PostgreSQL prints it; `None` if it is to be shown as written.
+pub fn shown_domain_check(view: &dyn CatalogView, base: SqlType, sql: &str, style: Style) -> Option<String> {
+    let bound = Binder::new(view, Vec::new()).domain_check(base, sql).ok()?;
+    deparse(&bound, &[VALUE.to_uppercase()], style)
+}
+
+/// The text of the value that a column gets if none is given: its own default, or that of its domain. A NULL is spelled out for a
+/// domain, which may refuse it.
+///
+/// # Errors
+/// The domain is gone.
+pub fn default_sql(view: &dyn CatalogView, ty: SqlType, own: Option<&String>) -> Result<Option<String>> {
+    if own.is_some() || !ty.domain.is_domain() {
+        return Ok(own.cloned());
+    }
+    Ok(Some(view.enums().domain(ty.domain)?.default_sql.clone().unwrap_or_else(|| "NULL".to_owned())))
+}
+
+fn has_rows(ty: SqlType) -> bool {
+    ty.id.catalog_type().is_some_and(TypeId::is_composite)
+}
+
+/// The same value under another type.
+fn relabeled(value: Scalar, ty: SqlType) -> Scalar {
+    match value {
+        _ if value.ty() == ty => value,
+        Scalar::Const { value, .. } => Scalar::Const { value, ty },
+        _ => Scalar::Relabel { arg: Box::new(value), ty },
+    }
+}
+
+impl Binder<'_> {
+    /// Gives an expression a type. `at`: where to point in errors.
+    ///
+    /// # Errors
+    /// As `coerce_base`.
+    pub fn coerce(&mut self, expr: Scalar, to: SqlType, context: CastContext, at: usize) -> Result<Scalar> {
+        let from = expr.ty();
+        if from.id.is_composite() && to.id == TypeId::RECORD {
+            return Ok(expr);
+        }
+        if to.domain.0 == 0 && !has_rows(to) {
+            let value = self.coerce_base(expr, to, context, at)?;
+            let leaves_domain = context == CastContext::Explicit && value.ty().domain.0 != 0;
+            return Ok(if leaves_domain { relabeled(value, to) } else { value });
+        }
+        if from == to && matches!(expr, Scalar::Checked { .. } | Scalar::Column { .. }) {
+            return Ok(expr);
+        }
+
+        // Text is read by the types that the catalog has at hand.
+        self.load_row_type(to.id);
+        let parameter = if let Scalar::Param { index, .. } = expr { Some(index) } else { None };
+        let value = match from.id == TypeId::RECORD && to.id.is_composite() {
+            true => self.cast_row(expr, to.id, context, at)?,
+            false => self.coerce_base(expr, to.base(), context, at)?,
+        };
+        if let Some(index) = parameter.filter(|_| from.id == TypeId::UNKNOWN) {
+            self.parameters[index] = Some(SqlType { typmod: -1, ..to });
+        }
+
+        let has_checked_fields = from.id == to.id || from.id == TypeId::RECORD;
+        if to.domain.0 == 0 && has_checked_fields {
+            Ok(relabeled(value, to))
+        } else {
+            self.checked(value, to)
+        }
+    }
+
+    /// A value of the base type of `ty` that nobody has checked yet, as one of `ty`.
+    pub(super) fn checked(&mut self, value: Scalar, ty: SqlType) -> Result<Scalar> {
+        Ok(match self.rules_of(ty)? {
+            Some(rules) => Scalar::Checked { arg: Box::new(value), rules, ty },
+            None => relabeled(value, ty),
+        })
+    }
+
+    /// The default of a column that a statement does not give, if it has one or its domain does.
+    pub(super) fn default_of(&self, column: &ColumnDescriptor) -> Result<Option<String>> {
+        if column.generated_sql.is_some() || !column.is_public() {
+            return Ok(column.default_sql.clone());
+        }
+        default_sql(self.view, column.sql_type(), column.default_sql.as_ref())
+    }
+
+    fn rules_of(&mut self, ty: SqlType) -> Result<Option<Arc<Rules>>> {
+        if ty.domain.0 == 0 && !has_rows(ty) {
+            return Ok(None);
+        }
+        let declared = ty.declared().id;
+        if let Some(known) = self.rules.known.get(&declared) {
+            return Ok(known.clone());
+        }
+        // An array adds a level here, but no type.
+        if self.rules.depth > 2 * TYPE_DEPTH_MAX {
+            let what =
+                format!("type {ty} contains itself, or more than {TYPE_DEPTH_MAX} levels of other types");
+            return Err(PlanError::new(PlanErrorKind::StatementTooComplex(what)));
+        }
+
+        self.rules.depth += 1;
+        let rules = match ty.element() {
+            _ if ty.domain.is_domain() => self.rules_of_domain(ty.domain),
+            Some(element) => self.rules_of(element).map(|rules| rules.map(Rules::Elements)),
+            None => self.rules_of_fields(ty.id),
+        };
+        self.rules.depth -= 1;
+
+        let rules = rules?.map(Arc::new);
+        self.rules.known.insert(declared, rules.clone());
+        Ok(rules)
+    }
+
+    fn rules_of_domain(&mut self, id: TypeId) -> Result<Option<Rules>> {
+        let domain = self.view.enums().domain(id)?;
+        let below = self.rules_of(domain.base)?;
+        let (parts, not_null, mut checks) = match below.as_deref() {
+            Some(Rules::Domain { parts, not_null, checks, .. }) => (parts.clone(), *not_null, checks.clone()),
+            _ => (below.clone(), false, Vec::new()),
+        };
+        for (name, sql) in &domain.checks {
+            checks.push((name.clone(), self.domain_check(domain.base, sql)?));
+        }
+
+        let not_null = not_null || domain.not_null;
+        let has_rules = not_null || parts.is_some() || !checks.is_empty();
+        Ok(has_rules.then_some(Rules::Domain { id, parts, not_null, checks }))
+    }
+
+    fn rules_of_fields(&mut self, id: TypeId) -> Result<Option<Rules>> {
+        let mut fields = Vec::new();
+        for (at, ty) in self.composite(id)?.types.iter().enumerate() {
+            fields.extend(self.rules_of(*ty)?.map(|rules| (at, rules)));
+        }
+        Ok((!fields.is_empty()).then_some(Rules::Fields(fields)))
+    }
+
+    /// Binds a condition over a row that holds only the value. It sees no name of the statement, nor of a view.
+    fn domain_check(&mut self, base: SqlType, sql: &str) -> Result<Scalar> {
+        let mut binder =
+            Binder { rules: std::mem::take(&mut self.rules), ..Binder::new(self.view, Vec::new()) };
+        let value = NamedColumn::from(&ColumnDescriptor::of_type(1, VALUE, base));
+        let (scope, ids) = binder.definition_scope("", &[value]);
+        binder.scopes.push(scope);
+        let bound = parse_expr(sql).and_then(|expr| binder.stored_expr(&expr, "check constraints"));
+        self.rules = binder.rules;
+
+        let without_position = |mut error: PlanError| {
+            error.0.position = None;
+            error
+        };
+        let mut condition = self.coerce_bool(bound.map_err(without_position)?, "CHECK", 0)?;
+        number_scalar(&mut condition, &ids)?;
+        Ok(condition)
+    }
+}

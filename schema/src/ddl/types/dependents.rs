@@ -1,0 +1,178 @@
+//! What needs a type, apart from views: it refuses the drop of the type, or goes with it.
+
+use super::shown;
+use crate::ddl::{alter_statement, enums, index, table};
+use crate::editor::{Editor, rewrite_must_rest};
+use catalog::rights::Dependents;
+use catalog::{DescriptorKind, EnumDescriptor, TableDescriptor};
+use datum::{TypeId, TypeKind, types};
+use planner::parse::ddl::AlterTable;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::Object;
+
+/// What of an object needs the type.
+enum Part {
+    Whole,
+    Column(String),
+    Default(String),
+    Check(String),
+    Index(u32),
+    Rewrite,
+}
+
+struct Dependent {
+    id: u32,
+    part: Part,
+    /// As PostgreSQL describes it, and the type that it needs.
+    what: String,
+    on: TypeId,
+}
+
+fn names(sql: &str, ty: TypeId) -> bool {
+    types::marked(sql).any(|marked| marked == ty)
+}
+
+fn of_type(edit: &Editor<'_>, id: u32, other: &EnumDescriptor, ty: TypeId) -> Vec<Dependent> {
+    let Some(definition) = other.definition.as_ref().filter(|own| own.named_types().any(|named| named == ty))
+    else {
+        return Vec::new();
+    };
+    let (name, mut found) = (shown(edit, TypeId(id)), Vec::new());
+    let mut add = |part, what, on| found.push(Dependent { id, part, what, on });
+    for column in &definition.columns {
+        let on = column.sql_type().declared().id;
+        if column.declared_type() == Some(ty) && TypeId(id).is_composite() {
+            add(
+                Part::Column(column.name.clone()),
+                format!("column {} of composite type {name}", column.name),
+                on,
+            );
+        } else if column.declared_type() == Some(ty) {
+            return vec![Dependent { id, part: Part::Whole, what: format!("type {name}"), on }];
+        } else if column.default_sql.as_ref().is_some_and(|sql| names(sql, ty)) {
+            add(Part::Default(column.name.clone()), format!("default value for type {name}"), ty);
+        }
+    }
+    for check in definition.checks.iter().filter(|check| names(&check.check_sql, ty)) {
+        add(Part::Check(check.name.clone()), format!("constraint {}", check.name), ty);
+    }
+    found
+}
+
+fn of_table(id: u32, table: &TableDescriptor, ty: TypeId) -> Vec<Dependent> {
+    let (name, mut found) = (&table.name, Vec::new());
+    let mut add = |part, what, on| found.push(Dependent { id, part, what, on });
+    if table.of_type == ty.0 {
+        add(Part::Whole, format!("table {name}"), ty);
+        return found;
+    }
+    if table.rewrite.is_some() && !table.is_draft() {
+        add(Part::Rewrite, format!("the running rewrite of table {name}"), ty);
+    }
+
+    let is_named = |sql: &Option<String>| sql.as_ref().is_some_and(|sql| names(sql, ty));
+    for column in table.columns.iter().filter(|column| !column.is_leaving()) {
+        let what = format!("column {} of table {name}", column.name);
+        if column.declared_type() == Some(ty) {
+            add(Part::Column(column.name.clone()), what, column.sql_type().declared().id);
+        } else if is_named(&column.generated_sql) {
+            add(Part::Column(column.name.clone()), what, ty);
+        } else if is_named(&column.default_sql) {
+            add(Part::Default(column.name.clone()), format!("default value for {what}"), ty);
+        }
+    }
+    for index in table.indexes.iter().filter(|index| index.expressions().any(|key| names(&key.sql, ty))) {
+        add(Part::Index(index.id), format!("index {}", index.name), ty);
+    }
+    for check in table.checks.iter().filter(|check| names(&check.check_sql, ty)) {
+        add(Part::Check(check.name.clone()), format!("constraint {} on table {name}", check.name), ty);
+    }
+    found
+}
+
+/// Drops, under CASCADE, what needs one of these types or the row type of one of these tables, whoever owns it.
+///
+/// # Errors
+/// 2BP01 without CASCADE.
+pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
+    let (mut found, mut going) = (Vec::new(), String::new());
+    for id in ids {
+        let (ty, kind) = match edit.snapshot().entry(*id).map(|entry| &entry.object) {
+            Some(Object::Enum(_)) => (TypeId(*id), "type"),
+            Some(Object::Table(table)) if table.lends_row_type => {
+                (TypeKind::TableRow.type_id(*id), table.kind_name())
+            }
+            _ => continue,
+        };
+        going = format!("{kind} {}", shown(edit, ty));
+        let others = edit.snapshot().enum_descriptors(edit.session.database_id);
+        found.extend(others.flat_map(|(id, other)| of_type(edit, id, other, ty)));
+        let tables = edit.snapshot().tables_using_enum(ty.0).filter(|(_, table)| table.view.is_none());
+        found.extend(tables.flat_map(|(id, table)| of_table(id, table, ty)));
+    }
+    found.retain(|dependent| !ids.contains(&dependent.id));
+
+    if dependents == Dependents::Restrict && !found.is_empty() {
+        let text = match ids {
+            [_] => format!("cannot drop {going} because other objects depend on it"),
+            _ => "cannot drop desired object(s) because other objects depend on them".to_owned(),
+        };
+        let lines: Vec<_> =
+            found.iter().map(|one| format!("{} depends on type {}", one.what, shown(edit, one.on))).collect();
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+            .with_detail(lines.join("\n"))
+            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+    }
+
+    for Dependent { id, part, what, .. } in found {
+        // An earlier one may have taken it along.
+        let Some(object) = edit.snapshot().loaded(id).map(|entry| entry.object.clone()) else { continue };
+        edit.notice(format!("drop cascades to {what}"));
+        edit.cascade_to(id);
+        match object {
+            Object::Enum(ty) => Box::pin(drop_of_type(edit, id, (*ty).clone(), part)).await?,
+            Object::Table(table) => Box::pin(drop_of_table(edit, id, (*table).clone(), part)).await?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+async fn drop_of_type(edit: &mut Editor<'_>, id: u32, mut ty: EnumDescriptor, part: Part) -> SqlResult<()> {
+    let definition = ty.definition.get_or_insert_default();
+    match part {
+        Part::Column(name) => {
+            definition.columns.retain(|column| column.name != name);
+            edit.put(id, DescriptorKind::Enum(ty)).await?;
+            return super::follow::refresh_users(edit, TypeId(id)).await;
+        }
+        Part::Default(_) => definition.columns.iter_mut().for_each(|column| column.default_sql = None),
+        Part::Check(name) => definition.checks.retain(|check| check.name != name),
+        Part::Whole | Part::Index(_) | Part::Rewrite => {
+            return enums::drop_one(edit, id, Dependents::Cascade).await;
+        }
+    }
+    enums::put(edit, id, ty).await
+}
+
+async fn drop_of_table(edit: &mut Editor<'_>, id: u32, own: TableDescriptor, part: Part) -> SqlResult<()> {
+    edit.let_jobs_end(id)?;
+    let has_column = |name: &String| own.column_by_name(name).is_some();
+    let action = match part {
+        Part::Whole => return table::drop_by_ids(edit, &[id], Dependents::Cascade).await,
+        Part::Rewrite => return rewrite_must_rest(&own),
+        Part::Index(index_id) if own.index(index_id).is_some() => {
+            return index::remove(edit, id, own, index_id).await;
+        }
+        Part::Column(name) if has_column(&name) => {
+            AlterTable::DropColumn { name, if_exists: false, cascade: true }
+        }
+        Part::Default(column) if has_column(&column) => AlterTable::DropDefault { column },
+        Part::Check(name) if own.checks.iter().any(|check| check.name == name) => {
+            AlterTable::DropConstraint { name, if_exists: false, cascade: true }
+        }
+        // It has gone with a column.
+        _ => return Ok(()),
+    };
+    alter_statement::run_together(edit, id, &[action]).await
+}

@@ -1,0 +1,208 @@
+//! What each statement ends with: tables hold copies of the row types that they use, and those may have changed.
+//!
+//! Expressions are kept as text. So a change of attributes is refused while an expression would no longer bind.
+
+use super::{nesting, shown};
+use crate::ddl::views;
+use crate::editor::{Editor, rewrite_must_rest};
+use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::{TypeId, TypeKind};
+use planner::TableRef;
+use planner::bind::domains::check_type;
+use planner::bind::index::BoundIndex;
+use planner::bind::views::view_holds;
+use tables::compiled::stored::bound_insert;
+use tables::error::{SqlError, SqlResult, SqlState};
+use tables::snapshot::Object;
+
+pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
+    for id in edit.touched.clone() {
+        let (own, schema_id, named): (_, _, Vec<TypeId>) =
+            match edit.snapshot().loaded(id).map(|entry| &entry.object) {
+                Some(Object::Table(table)) => {
+                    check_keys(edit, table)?;
+                    let named = table.enums.iter().map(|used| TypeId(used.type_id)).collect();
+                    (TypeKind::TableRow.type_id(id), table.schema_id, named)
+                }
+                Some(Object::Enum(ty)) => (
+                    TypeId(id),
+                    ty.schema_id,
+                    ty.definition.iter().flat_map(|own| own.named_types()).collect(),
+                ),
+                _ => continue,
+            };
+
+        if !named.is_empty() {
+            nesting::check_depth(edit, own)?;
+        }
+        for ty in named {
+            check_lifetime(edit, ty, schema_id)?;
+            if let Some(table) = ty
+                .table_id()
+                .and_then(|id| edit.snapshot().table(id))
+                .filter(|t| !t.descriptor.lends_row_type)
+            {
+                edit.put_table(
+                    table.id,
+                    TableDescriptor { lends_row_type: true, ..(*table.descriptor).clone() },
+                )
+                .await?;
+            }
+        }
+
+        let lends = own
+            .table_id()
+            .and_then(|id| edit.snapshot().table(id))
+            .map(|table| table.descriptor.lends_row_type);
+        // Listing the users would load the whole database, which a new type needs not.
+        if lends.unwrap_or(own.is_composite()) && (!edit.schema.has_made(id) || is_used(edit, own)) {
+            refresh_users(edit, own).await?;
+            check_expressions(edit, own)?;
+        }
+    }
+    Ok(())
+}
+
+/// A temporary type goes with its session, and nobody asks what depends on it then.
+fn check_lifetime(edit: &Editor<'_>, ty: TypeId, user_schema_id: u32) -> SqlResult<()> {
+    let schema_id = edit.snapshot().loaded(ty.descriptor_id()).and_then(|entry| entry.schema_id());
+    if schema_id.is_some_and(|id| id != user_schema_id && edit.snapshot().is_temporary(id)) {
+        return Err(SqlError::unsupported(format!(
+            "only temporary objects can use the temporary type {}",
+            shown(edit, ty)
+        )));
+    }
+    Ok(())
+}
+
+/// The types of the keys of a table's indexes.
+fn key_types(table: &TableDescriptor) -> impl Iterator<Item = (&str, TypeId)> {
+    table.all_indexes().flat_map(move |index| {
+        index.columns.iter().map(move |key| (index.name.as_str(), key.sql_type(table).id))
+    })
+}
+
+/// The key of a row consists of those of its fields.
+fn check_keys(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
+    for (_, ty) in key_types(table).filter(|(_, ty)| ty.catalog_type().is_some_and(TypeId::is_composite)) {
+        if let Some(field) = nesting::within(edit, ty).into_iter().find(|field| !field.has_order()) {
+            let text = format!("could not identify a comparison function for type {field}");
+            return Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, text));
+        }
+    }
+    Ok(())
+}
+
+/// Gives the tables that use a composite type its new attributes.
+///
+/// # Errors
+/// 0A000: their stored values or keys would have to change.
+pub async fn refresh_users(edit: &mut Editor<'_>, ty: TypeId) -> SqlResult<()> {
+    let new = edit.copy_of_type(ty, edit.session.database_id);
+    let users: Vec<_> =
+        edit.snapshot().tables_using_enum(ty.0).map(|(id, table)| (id, table.clone())).collect();
+    for (id, user) in users {
+        let old =
+            user.enums.iter().find(|used| used.type_id == ty.0).and_then(|used| used.definition.as_ref());
+        let Some(old) = old else { continue };
+        if !user.is_plain_view() {
+            check_values(edit, ty, &old.columns, &user)?;
+        }
+        if new.as_ref().is_some_and(|new| !user.enums.contains(new)) {
+            if !user.is_draft() {
+                rewrite_must_rest(&user)?;
+            }
+            edit.put_table(id, edit.table_to_edit(id)?).await?;
+            nesting::check_depth(edit, TypeKind::TableRow.type_id(id))?;
+            check_keys(edit, &user)?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks that the values of a type which a table stores are still values of it.
+fn check_values(
+    edit: &Editor<'_>,
+    ty: TypeId,
+    old: &[ColumnDescriptor],
+    user: &TableDescriptor,
+) -> SqlResult<()> {
+    let table = ty.table_id().and_then(|id| edit.snapshot().table(id));
+    let new = match &table {
+        Some(table) => {
+            table.descriptor.columns.iter().filter(|c| !c.hidden && !c.is_leaving()).cloned().collect()
+        }
+        None => nesting::columns_of(edit, ty),
+    };
+    let needs_rewrite = |column: &ColumnDescriptor| match old.iter().find(|old| old.id == column.id) {
+        Some(old) => old.sql_type() != column.sql_type(),
+        None => column.default_sql.is_some() || column.generated_sql.is_some(),
+    };
+
+    let name = shown(edit, ty);
+    let indexed = key_types(user).find(|(_, key)| nesting::within(edit, *key).contains(&ty));
+    if new.iter().any(needs_rewrite)
+        && let Some(column) = user.columns.iter().find(|column| nesting::holds(edit, column, ty))
+    {
+        let (kind, used) = if table.is_some() { ("table", "its row type") } else { ("type", "it") };
+        let text = format!(
+            "cannot alter {kind} \"{name}\" because column \"{}.{}\" uses {used}",
+            user.name, column.name
+        );
+        return Err(SqlError::unsupported(text));
+    }
+
+    let loses_field = old.iter().any(|old| new.iter().all(|column| column.id != old.id));
+    match indexed.filter(|_| loses_field || new.iter().any(needs_rewrite)) {
+        Some((index, _)) => {
+            let text = format!(
+                "cannot drop or change a field of type {name}, because index \"{index}\" is ordered by it"
+            );
+            Err(SqlError::unsupported(text)
+                .with_hint("Drop the index first, and create it again afterwards."))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Checks that all that is stored as text and may name a field of the type still binds.
+fn check_expressions(edit: &Editor<'_>, ty: TypeId) -> SqlResult<()> {
+    let refusal = |kind: &str, name: &str| {
+        let text = format!("cannot alter type {} because other objects depend on it", shown(edit, ty));
+        Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+            .with_detail(format!("An expression of {kind} {name} depends on its attributes."))
+            .with_hint("Drop that first, and create it again afterwards."))
+    };
+
+    for (id, domain) in edit.snapshot().enum_descriptors(edit.session.database_id) {
+        if TypeId(id).is_domain() && check_type(&edit.catalog, TypeId(id)).is_err() {
+            return refusal("domain", &domain.name);
+        }
+    }
+    for user in edit.snapshot().tables_using_enum(ty.0).filter_map(|(id, _)| edit.snapshot().table(id)) {
+        for relation in views::views_of(edit, user.id).into_iter().chain([user]) {
+            if !binds(edit, &relation) {
+                return refusal(relation.descriptor.kind_name(), &relation.descriptor.name);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Whether something names a type that this transaction has made. Only what the transaction has written can.
+fn is_used(edit: &Editor<'_>, ty: TypeId) -> bool {
+    let mut types = edit.snapshot().enum_descriptors(edit.session.database_id);
+    types.any(|(_, other)| other.definition.iter().flat_map(|own| own.named_types()).any(|named| named == ty))
+        || edit.snapshot().is_used_by_loaded(ty.0)
+}
+
+fn binds(edit: &Editor<'_>, relation: &TableRef) -> bool {
+    let table = &relation.descriptor;
+    let has_indexes = table.indexes.iter().all(|index| BoundIndex::new(&edit.catalog, table, index).is_ok());
+    has_indexes
+        && if table.view.is_some() {
+            view_holds(relation, &edit.catalog)
+        } else {
+            bound_insert(relation).is_ok()
+        }
+}
