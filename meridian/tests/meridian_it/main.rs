@@ -50,6 +50,7 @@ mod table_locks;
 mod together;
 mod turns;
 mod two_phase;
+mod user_types;
 mod views;
 
 use std::cell::RefCell;

@@ -94,7 +94,8 @@ async fn a_whole_row_gains_the_new_columns_of_its_table(s: Scene) {
     assert_eq!(rows(&s.one, "table v").await, r#"{"id":1,"v":10,"secret":"1","w":null}"#);
 
     let typed = "create view w as select * from jsonb_populate_record(null::t, '{}')";
-    refused(&s.one, typed, "0A000", "row type").await;
+    run(&s.one, typed).await;
+    refused(&s.one, "alter table t add x int", "2BP01", "depend").await;
 }
 
 async fn a_schema_is_made_with_its_views(s: Scene) {

@@ -33,11 +33,11 @@ fn has_slice(brackets: &[&Expr]) -> bool {
 }
 
 fn element_type(array: SqlType, at: usize) -> Result<SqlType> {
-    let Some(element) = array.id.element() else {
+    let Some(element) = array.element() else {
         let what = format!("cannot subscript type {} because it does not support subscripting", array.id);
         return error(PlanErrorKind::DatatypeMismatch(what), at);
     };
-    Ok(SqlType::new(element, array.typmod))
+    Ok(element)
 }
 
 /// Whether an array made of such values has a dimension more. int2vector and oidvector are elements instead.
@@ -47,7 +47,7 @@ pub(super) fn is_stacked(ty: TypeId) -> bool {
 
 /// The type itself, but `smallint[]` for int2vector and `oid[]` for oidvector: these have one dimension that begins at 0.
 fn proper_array(ty: SqlType) -> SqlType {
-    SqlType::new(ty.id.element().and_then(TypeId::array).unwrap_or(ty.id), ty.typmod)
+    ty.element().and_then(SqlType::array).unwrap_or(ty.base())
 }
 
 /// The type of what is assigned to a column, or to a part of it.
@@ -100,14 +100,20 @@ impl Binder<'_> {
 
         let element = item_type.id.element().filter(|_| is_stacked(item_type.id)).unwrap_or(item_type.id);
         let ty = SqlType::new(array_of(element, at)?, item_type.typmod);
+        let ty = item_type.array().filter(|own| own.id == ty.id).unwrap_or(ty);
         let array = Scalar::Array { element, items, ty };
         Ok(if element == item_type.id { array } else { call(&STACK, vec![array], ty) })
     }
 
     /// An expression that ends in subscripts or slices.
     pub(super) fn subscripted(&mut self, e: &Expr) -> Result<Scalar> {
-        let (container, brackets) = brackets(e);
-        let array = self.expr(container)?;
+        let array = self.expr(brackets(e).0)?;
+        self.subscripted_value(array, e)
+    }
+
+    /// Applies the brackets at the end of `e` to a value.
+    pub(super) fn subscripted_value(&mut self, array: Scalar, e: &Expr) -> Result<Scalar> {
+        let (_, brackets) = brackets(e);
         match (array.ty().id, &brackets[..]) {
             (TypeId::JSONB, _) => {
                 return brackets.iter().try_fold(array, |document, bracket| match &bracket.kind {

@@ -27,8 +27,7 @@ impl Binder<'_> {
                 let old = earlier.map(|e| out.remove(e).1);
                 let (i, c) = self.assigned(table, columns, &out, name, *at)?;
                 Self::check_updatable(&c)?;
-                let value = self.set_part(part, &a.value, &c, old)?;
-                out.push((i, self.checked(value, c.sql_type())?));
+                out.push((i, self.set_part(part, &a.value, &c, old)?));
                 parts.push(i);
                 continue;
             }
@@ -125,7 +124,7 @@ impl Binder<'_> {
     }
 
     /// `whole` with the part that the subscripts of `part` name replaced by a value, which comes with its position.
-    pub(super) fn with_part(
+    pub(super) fn with_subscripts(
         &mut self,
         whole: Scalar,
         part: &Expr,

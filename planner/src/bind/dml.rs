@@ -351,7 +351,7 @@ impl Binder<'_> {
         let types: Vec<SqlType> = targets
             .iter()
             .enumerate()
-            .map(|(place, (c, _))| super::arrays::part_type(c.sql_type(), s.part(place)))
+            .map(|(place, (c, _))| self.type_of_part(c.sql_type(), s.part(place)))
             .collect();
         let rel = self.give_types(rel, &types, q.at)?;
         let mut exprs = Vec::new();

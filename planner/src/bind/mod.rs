@@ -24,6 +24,7 @@ pub mod index;
 mod json;
 mod reg_names;
 mod merge;
+mod parts;
 mod query;
 mod range_types;
 mod recursive;

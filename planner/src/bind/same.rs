@@ -96,7 +96,6 @@ fn scalar_form(a: &Scalar, b: &Scalar) -> bool {
 
         (S::RowCompare { comparison: x, .. }, S::RowCompare { comparison: y, .. }) => x == y,
         (S::WholeRow { row_type: x, .. }, S::WholeRow { row_type: y, .. }) => x == y,
-        (S::Field { index: x, .. }, S::Field { index: y, .. }) => x == y,
         (
             S::Cast { .. }
             | S::Relabel { .. }

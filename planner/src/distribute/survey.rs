@@ -5,7 +5,7 @@ use crate::program::is_portable;
 use crate::rules::node_scalars_mut;
 use crate::scalar::Scalar;
 use catalog::DatabaseDescriptor;
-use datum::{SqlType, TypeId};
+use datum::SqlType;
 use kv::{DomicileId, Span, key};
 
 /// How deep the operators of a fragment may nest.

@@ -47,14 +47,12 @@ impl Parser<'_> {
     pub(super) fn insert_targets(&mut self, insert: &mut Insert) -> Result<()> {
         let targets = self.paren_list(|p| {
             let (at, name) = (p.at(), p.name()?);
-            let part = if p.is_punct('[') {
+            let part = if matches!(p.peek(), Tok::Punct('[' | '.')) {
                 Some(p.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?)
             } else {
                 None
             };
-            if p.is_punct('.') {
-                return Err(PlanError::not_supported("assignment to a field of a column").at(p.at()));
-            }
+
             Ok(((name, at), part))
         })?;
 
@@ -102,13 +100,11 @@ impl Parser<'_> {
             let is_list = p.is_punct('(');
             let columns = if is_list {
                 p.paren_list(column)?
-            } else if *p.peek_at(1) == Tok::Punct('[') {
+            } else if matches!(p.peek_at(1), Tok::Punct('[' | '.')) {
                 let at = p.at();
                 let name = p.name()?;
                 part = Some(p.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?);
-                if p.is_punct('.') {
-                    return Err(PlanError::not_supported("assignment to a field of an element").at(p.at()));
-                }
+
                 vec![(name, at)]
             } else {
                 vec![column(p)?]
@@ -119,10 +115,17 @@ impl Parser<'_> {
             Ok(Assignment { columns, is_list, part, value: p.expr()? })
         })
     }
-    /// All the subscripts that follow `target`.
+    /// All the subscripts and fields that follow `target`.
     fn subscripts(&mut self, target: Expr) -> Result<Expr> {
-        let part = self.subscript(target)?;
-        if self.is_punct('[') { self.nested(|p| p.subscripts(part)) } else { Ok(part) }
+        let part = match self.eat_punct('.') {
+            true => Expr::new(target.at, ExprKind::Field { expr: Box::new(target), name: self.label()? }),
+            false => self.subscript(target)?,
+        };
+        if matches!(self.peek(), Tok::Punct('[' | '.')) {
+            self.nested(|p| p.subscripts(part))
+        } else {
+            Ok(part)
+        }
     }
     /// The alias of a target table; SET is not reserved but never one.
     pub(super) fn target_alias(&mut self) -> Result<Option<String>> {

@@ -77,7 +77,8 @@ fn keeps_rows(old: SqlType, new: SqlType) -> bool {
         (TypeId::TIME, TypeId::TIME)
         | (TypeId::TIMETZ, TypeId::TIMETZ)
         | (TypeId::TIMESTAMP, TypeId::TIMESTAMP)
-        | (TypeId::TIMESTAMPTZ, TypeId::TIMESTAMPTZ) => is_wider || new.typmod >= TIMESTAMP_DIGITS, _ => old.base() == new,
+        | (TypeId::TIMESTAMPTZ, TypeId::TIMESTAMPTZ) => is_wider || new.typmod >= TIMESTAMP_DIGITS,
+        _ => old.base() == new,
     }
 }
 
