@@ -426,7 +426,7 @@ impl LockTable {
         !self.stored_by(&Span::point(key.clone()), txn, 1).is_empty()
     }
 
-    /// Lets others pass the lock that an ended transaction has on `key`, even if the store still has it.
+    /// Lets others pass the lock that an ended transaction has on a row, even if the store still has it. The caller holds its latch.
     pub fn dismiss(&self, key: &Key, txn: TxnId) {
         self.with(|state| {
             state.stored.make_void(key, txn);

@@ -106,9 +106,10 @@ impl StoredLocks {
         own.take(count_max).map(|known| known.lock.clone()).collect()
     }
 
-    /// Lets others pass the locks that an ended transaction has on `key`.
+    /// Lets others pass the lock that an ended transaction has on a row.
     pub fn make_void(&mut self, key: &Key, txn: TxnId) {
-        let spans = self.spans.iter_mut().filter(|known| known.holder == txn);
-        spans.chain(self.rows.get_mut(&(key.clone(), txn))).for_each(|known| known.is_void = true);
+        if let Some(known) = self.rows.get_mut(&(key.clone(), txn)) {
+            known.is_void = true;
+        }
     }
 }

@@ -88,8 +88,8 @@ pub enum LockChange {
     LockedRun(std::sync::Arc<SortedKeys>, LockStrength),
     /// A stored lock was written.
     Stored(Box<kv::stored_lock::StoredLock>),
-    /// A stored lock was deleted.
-    Deleted(Box<kv::stored_lock::StoredLock>),
+    /// A stored lock was deleted; with the timestamp if its transaction has committed.
+    Deleted(Box<kv::stored_lock::StoredLock>, Option<Timestamp>),
     /// An intent lies at the timestamp.
     Intent(Key, Timestamp, LockStrength),
     /// The transaction holds nothing in the span any more.

@@ -116,7 +116,7 @@ impl Evaluator<'_> {
         Ok(())
     }
 
-    /// Deletes the stored locks in `span` that a resolution ends. Returns the key from which on some are left.
+    /// Deletes the stored locks in `span` that a resolution ends, and that its latch covers whole. Returns the key from which on some are left.
     pub(super) fn delete_locks(
         &mut self,
         r: &ResolveIntent,
@@ -128,7 +128,8 @@ impl Evaluator<'_> {
         }
         let locks =
             self.input.locks.stored_by(span, txn_id, SPANS_MAX + self.resolves_left / DELETION_BYTES + 2);
-        if !locks.is_empty() && r.status() == TxnStatus::Committed && r.commit_ts > self.input.now {
+        let commit_ts = (r.status() == TxnStatus::Committed).then_some(r.commit_ts);
+        if !locks.is_empty() && commit_ts.is_some_and(|at| at > self.input.now) {
             // The next holder must see what this one has written, also in the future of a GLOBAL table.
             return Err(Stop::Later(r.commit_ts));
         }
@@ -141,12 +142,19 @@ impl Evaluator<'_> {
                 self.resolves_left =
                     self.resolves_left.saturating_sub(lock.span.start.len() + DELETION_BYTES);
             }
-            if !r.is_partial_rollback() || lock.generation <= r.lock_generation {
+            let is_ended = !r.is_partial_rollback() || lock.generation <= r.lock_generation;
+            if is_ended && self.covers(&r.span, &lock.span) {
                 self.workspace.delete(Keyspace::Markers, &lock.marker_key(), lock.marker_len());
-                self.out.locks.push(LockChange::Deleted(Box::new(lock)));
+                self.out.locks.push(LockChange::Deleted(Box::new(lock), commit_ts));
             }
         }
         Ok(None)
+    }
+
+    /// Whether `span` has all of `locked` that lies in this range. A split may just have cut the rest off.
+    fn covers(&self, span: &Span, locked: &Span) -> bool {
+        span.contains_span(locked)
+            || locked.intersect(&(self.input.info)().range.span).is_some_and(|own| span.contains_span(&own))
     }
 }
 

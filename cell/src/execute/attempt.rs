@@ -89,6 +89,7 @@ impl Executor {
             Ok(evaluation) => {
                 self.note_reads(&evaluation.reads, passage);
                 self.note_presences(&evaluation.presences, passage);
+                self.note_deleted_locks(&evaluation.locks);
                 self.free_abandoned(&evaluation.skipped);
                 self.finish(passage, lease, guard, tracked, evaluation)
             }

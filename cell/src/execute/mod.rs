@@ -14,6 +14,7 @@ pub mod validate;
 mod invariants;
 mod passage;
 mod timestamps;
+mod stored_locks;
 mod wait;
 mod skipped;
 mod replicate;

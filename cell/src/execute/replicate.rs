@@ -153,7 +153,7 @@ pub(super) fn apply_locks(locks: &LockTable, changes: &[LockChange], txn: Option
                 }
             }
             LockChange::Stored(lock) => locks.note_stored(lock),
-            LockChange::Deleted(lock) => locks.note_deleted(lock),
+            LockChange::Deleted(lock, _) => locks.note_deleted(lock),
             LockChange::Staged(key, holder) => locks.acquired(key, holder.clone()),
             LockChange::Concluded(key, id, commit_ts) => locks.conclude(key, *id, *commit_ts),
             LockChange::Released(span, id) => locks.release_span(span, *id),

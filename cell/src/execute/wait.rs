@@ -252,13 +252,8 @@ impl super::Executor {
         if ended {
             locks.note_finished(holder.txn_id, record);
         }
-        let is_stored = |conflict: &Conflict| locks.is_stored(&conflict.key, holder.txn_id);
-        if record.txn_status() == TxnStatus::Committed
-            && !holder.replicated
-            && conflicts.iter().any(is_stored)
-        {
-            // The next holder must see what this one has written, also in the future of a GLOBAL table.
-            self.until(passage.deadline, "the time of a commit", self.clock.reach(record.write_ts)).await?;
+        if let Some(first) = conflicts.first().filter(|_| ended && !holder.replicated) {
+            self.pass_stored_locks(passage, &first.key, holder.txn_id, record).await?;
         }
 
         let of_holder = |c: &&Conflict| c.holder.as_ref().is_some_and(|h| h.txn_id == holder.txn_id);
@@ -267,7 +262,7 @@ impl super::Executor {
             if conflict.holder.as_ref().is_some_and(|h| h.replicated) {
                 spans.push(Span::point(conflict.key.clone()));
             } else if ended {
-                locks.dismiss(&conflict.key, holder.txn_id);
+                locks.release(&conflict.key, holder.txn_id);
             }
         }
         // While this request waited, the lock may have become an intent, or another holder may have moved up.
@@ -275,7 +270,7 @@ impl super::Executor {
             Some(first) if holder.replicated && spans.is_empty() => {
                 spans.push(Span::point(first.key.clone()))
             }
-            Some(first) if !holder.replicated && ended => locks.dismiss(&first.key, holder.txn_id),
+            Some(first) if !holder.replicated && ended => locks.release(&first.key, holder.txn_id),
             _ => {}
         }
         if spans.is_empty() {

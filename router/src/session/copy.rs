@@ -67,6 +67,7 @@ impl Session {
             attempt += 1;
             self.use_tables(&compiled.plan, &catalog.snapshot).await?;
             let txn = self.transaction().for_checks();
+            self.store_locks_in_block(&txn, catalog);
             txn.begin_statement();
             txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;

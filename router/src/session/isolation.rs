@@ -118,6 +118,13 @@ impl Session {
         }
     }
 
+    /// A statement outside of a block runs again if it has lost a lock, so only a block pays for stored ones.
+    pub(super) fn store_locks_in_block(&self, txn: &Transaction, catalog: &tables::SessionCatalog) {
+        if self.in_block() && catalog.snapshot.cluster_version.allows(catalog::Feature::ReplicatedLocks) {
+            txn.store_locks();
+        }
+    }
+
     /// Says that the statement has ended whose snapshot is open, if there is one.
     pub(super) fn fix_snapshot(&self) {
         self.txn.txn.iter().for_each(Transaction::fix_snapshot);

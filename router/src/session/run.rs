@@ -568,9 +568,7 @@ impl Session {
         if catalog.snapshot.cluster_version.allows(catalog::Feature::LockStrengths) {
             txn.allow_weak_locks();
         }
-        if self.in_block() && catalog.snapshot.cluster_version.allows(catalog::Feature::ReplicatedLocks) {
-            txn.store_locks();
-        }
+        self.store_locks_in_block(&txn, catalog);
         if !plan.read_only && matches!(plan.kind, PlanKind::Query(_)) {
             txn.await_release_at_end(); // it may lock rows that nothing will write
         }

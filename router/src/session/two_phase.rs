@@ -107,7 +107,7 @@ impl Session {
 
     async fn hand_over(&mut self, catalog: &SessionCatalog, name: &str) -> SqlResult<()> {
         let txn = self.transaction();
-        let details = PreparedDetails::new(catalog.user_id, self.database_id, &self.txn.uses);
+        let details = self.txn.uses.to_prepared(catalog.user_id, self.database_id);
         self.txn.uses.bound(&txn);
         let locker = self.shared.locks.lock().locker();
         locker.iter().for_each(|locker| txn.set_commit_below(locker.expiration()));

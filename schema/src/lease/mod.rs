@@ -10,10 +10,10 @@
 //! promise   the lease of releases before 0.4
 //! mailbox   carries questions in rows while the relay fails
 //! holder    keeps this router's lease, and answers
+//! prepared  the uses of prepared transactions
 //! ask       asks every router of the roster
 //! waiter    tells for whom a change waits, and breaks deadlocks
 //! uses      what one transaction holds
-//! prepared  the uses of prepared transactions
 //! locker    takes and gives up the locks of one session
 //! lock_wait waits for them
 //! ```
@@ -29,10 +29,10 @@ mod lock_rows;
 pub(crate) mod promise;
 mod mailbox;
 mod holder;
+mod prepared;
 pub(crate) mod ask;
 mod waiter;
 mod uses;
-mod prepared;
 mod locker;
 mod lock_wait;
 

@@ -8,7 +8,7 @@
 use super::holder::Lease;
 use super::message::{Question, Use, User};
 use super::roster;
-use super::uses::Uses;
+
 use prost::Message;
 use tables::error::{SqlError, SqlResult};
 use txn::{PreparedTxn, Progress};
@@ -28,10 +28,9 @@ pub struct PreparedDetails {
 }
 
 impl PreparedDetails {
-    pub fn new(owner_id: u32, database_id: u32, uses: &Uses) -> PreparedDetails {
-        let mut held = uses.held();
-        held.push(Use::read(database_id));
-        PreparedDetails { owner_id, database_id, uses: held, version: uses.oldest_version() }
+    pub(super) fn new(owner_id: u32, database_id: u32, mut uses: Vec<Use>, version: u64) -> PreparedDetails {
+        uses.push(Use::read(database_id));
+        PreparedDetails { owner_id, database_id, uses, version }
     }
 
     /// # Errors

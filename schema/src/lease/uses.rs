@@ -2,6 +2,7 @@
 
 use super::holder::{Lease, Term};
 use super::message::{Access, Use};
+use super::prepared::PreparedDetails;
 use super::waiter::{StatementWaits, Waiter};
 use catalog::locks::Modes;
 use kv::Timestamp;
@@ -84,12 +85,11 @@ impl Uses {
         self.0.as_ref().map(held).unwrap_or_default()
     }
 
-    /// The oldest version of the catalog by which it uses anything; 0 if it uses nothing.
-    pub(super) fn oldest_version(&self) -> u64 {
-        self.0
-            .as_ref()
-            .and_then(|own| own.lease.state.lock().registry.oldest_version(own.number))
-            .unwrap_or(0)
+    /// What keeps these uses once the transaction is prepared.
+    pub fn to_prepared(&self, owner_id: u32, database_id: u32) -> PreparedDetails {
+        let version =
+            self.0.as_ref().and_then(|own| own.lease.state.lock().registry.oldest_version(own.number));
+        PreparedDetails::new(owner_id, database_id, self.held(), version.unwrap_or(0))
     }
 
     /// The locks that PostgreSQL would have on a table for these uses.
