@@ -129,9 +129,7 @@ impl Session {
             }
             Command::Commit { chain } => self.end(wire, true, *chain).await,
             Command::Rollback { chain } => self.end(wire, false, *chain).await,
-            Command::PrepareTransaction { name } => {
-                tag(Box::pin(self.prepare_transaction(catalog, name)).await?)
-            }
+            Command::PrepareTransaction { name } => tag(Box::pin(self.prepare_transaction(name)).await?),
             Command::CommitPrepared { name } => {
                 tag(Box::pin(self.end_prepared(catalog, name, txn::Verdict::Commit)).await?)
             }

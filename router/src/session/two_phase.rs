@@ -24,11 +24,7 @@ impl Session {
     ///
     /// # Errors
     /// As a commit; 0A000, 22023, 42710, 53200.
-    pub(super) async fn prepare_transaction(
-        &mut self,
-        catalog: &SessionCatalog,
-        name: &str,
-    ) -> SqlResult<&'static str> {
+    pub(super) async fn prepare_transaction(&mut self, name: &str) -> SqlResult<&'static str> {
         if self.txn.block != Block::Explicit {
             let text = "there is no transaction in progress";
             self.notice(SqlError::warning(SqlState::NO_ACTIVE_SQL_TRANSACTION, text));
@@ -43,11 +39,11 @@ impl Session {
         shield.raise();
         let held = tokio::select! {
             biased;
-            held = self.hold_for_prepare(catalog, name) => held,
+            held = self.hold_for_prepare(name) => held,
             cause = shield.interrupted() => Err(cause),
         };
         let prepared = match held {
-            Ok(()) => self.hand_over(catalog, name).await,
+            Ok(()) => self.hand_over(name).await,
             Err(error) => Err(shield.lower(error)),
         };
 
@@ -60,14 +56,16 @@ impl Session {
     }
 
     /// All that may wait for others.
-    async fn hold_for_prepare(&mut self, catalog: &SessionCatalog, name: &str) -> SqlResult<()> {
+    async fn hold_for_prepare(&mut self, name: &str) -> SqlResult<()> {
+        // The end of a block is planned by the catalog and the role of the statement before.
+        let catalog = Box::pin(self.load_catalog(None)).await?;
         catalog.snapshot.cluster_version.require(Feature::PreparedTransactions)?;
         if name.len() > NAME_BYTES_MAX {
             let text = format!("transaction identifier \"{name}\" is too long");
             let hint = format!("Use at most {NAME_BYTES_MAX} bytes.");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text).with_hint(hint));
         }
-        if let Some(what) = self.obstacle_to_prepare(catalog) {
+        if let Some(what) = self.obstacle_to_prepare(&catalog) {
             return Err(cannot_prepare(what));
         }
 
@@ -105,9 +103,9 @@ impl Session {
         Some(if tag.table_id().is_some() { "has run LOCK TABLE" } else { "holds an advisory lock" })
     }
 
-    async fn hand_over(&mut self, catalog: &SessionCatalog, name: &str) -> SqlResult<()> {
+    async fn hand_over(&mut self, name: &str) -> SqlResult<()> {
         let txn = self.transaction();
-        let details = self.txn.uses.to_prepared(catalog.user_id, self.database_id);
+        let details = self.txn.uses.to_prepared(self.user_id, self.database_id);
         self.txn.uses.bound(&txn);
         let locker = self.shared.locks.lock().locker();
         locker.iter().for_each(|locker| txn.set_commit_below(locker.expiration()));
