@@ -174,7 +174,8 @@ impl Cluster {
     }
     pub async fn send(self: &Arc<Self>, request: Request) -> Result<Reply, KvError> {
         let route = Route(Arc::downgrade(self));
-        let reply = route.send(BatchRequest::new(Header::default(), [request])).await?;
+        let header = Header { version: kv::WIRE_VERSION, ..Default::default() };
+        let reply = route.send(BatchRequest::new(header, [request])).await?;
         Ok(reply.replies.into_iter().next().unwrap().reply.unwrap())
     }
 }
@@ -216,6 +217,7 @@ impl Sender for Route {
                     continue;
                 };
                 batch.header.range_id = range.descriptor.range_id;
+                batch.header.range_generation = range.descriptor.generation;
                 match cluster.peers.send(cell.store_id(), batch.clone()).await {
                     Ok(reply) => return Ok(reply),
                     Err(KvError::NotLeaseholder(e)) => {
