@@ -537,6 +537,9 @@ pub struct TableDescriptor {
     /// REGIONAL BY TABLE: the domicile of its rows.
     #[prost(uint32, tag = "12")]
     pub domicile_id: u32,
+    /// See `statistics_objects`.
+    #[prost(message, repeated, tag = "410")]
+    pub defined_statistics: Vec<crate::statistics_object::StatisticsObject>,
     /// Set by DROP; the rows are collected by a job.
     #[prost(bool, tag = "13")]
     pub dropped: bool,

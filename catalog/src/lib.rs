@@ -16,6 +16,7 @@ pub mod rewrite;
 pub mod index;
 pub mod exclusion;
 mod range_types;
+pub mod statistics_object;
 pub mod group;
 mod legacy;
 pub mod names;

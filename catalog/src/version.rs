@@ -69,6 +69,7 @@ pub enum Feature {
     CompositeTypes,
 
     RangeTypes,
+    StatisticsObjects,
 
     TimeAndBitTypes,
 
@@ -120,6 +121,7 @@ impl Feature {
             Feature::Extensions => (ClusterVersion::V0_6, "this extension"),
             Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::CompositeTypes => (ClusterVersion::V0_6, "domains and composite types"),
+            Feature::StatisticsObjects => (ClusterVersion::V0_6, "CREATE STATISTICS"),
             Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
             Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
             Feature::Collations => (ClusterVersion::V0_6, "collations"),
@@ -185,6 +187,7 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     {
         used.push(Feature::Jsonb);
     }
+    used.extend((!table.defined_statistics.is_empty()).then_some(Feature::StatisticsObjects));
     if crate::range_types::are_used_by(table) {
         used.push(Feature::RangeTypes);
     }

@@ -12,6 +12,7 @@ use crate::parse::ddl::{
 };
 use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
+use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
 use crate::plan::{Access, Plan, PlanKind};
@@ -26,6 +27,7 @@ pub enum Target<'a> {
     /// A table or a sequence, or else an index.
     Relation(&'a ObjectName),
     Index(&'a ObjectName),
+    Statistics(&'a ObjectName),
     Type(&'a ObjectName),
     Schema(&'a str),
     Database(&'a str),
@@ -206,6 +208,13 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
         Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
             vec![Own(Relation(name)), CreateBeside(Relation(name))]
+        }
+        Ddl::Statistics(StatisticsStatement::Create(create)) => {
+            vec![Own(Relation(&create.table)), CreateBeside(Relation(&create.table))]
+        }
+        Ddl::Statistics(StatisticsStatement::Alter { name, .. }) => vec![Own(Statistics(name))],
+        Ddl::Statistics(StatisticsStatement::Drop { names, .. }) => {
+            names.iter().map(|name| Remove(Statistics(name))).collect()
         }
         Ddl::CreateSequence { name, options, .. } => and(Create(name), of_sequence(options)),
         Ddl::AlterSequence { name, options, .. } => and(Own(Relation(name)), of_sequence(options)),

@@ -84,6 +84,28 @@ impl SessionCatalog {
         self.search_path.iter().map(String::as_str).filter(|s| self.use_schema(s).is_ok())
     }
 
+    /// The id of the table of a statistics object, and the object's OID.
+    pub fn find_statistics(&self, name: &ObjectName) -> SqlResult<Option<(u32, u32)>> {
+        self.check_database(name)?;
+        self.use_schema_of(name)?;
+        let look = |schema: &str| {
+            let (schema_id, _) = self.snapshot.schema(self.database_id, self.real_schema(schema))?;
+            self.statistics_in(schema_id, &name.name)
+        };
+        Ok(match &name.schema {
+            Some(schema) => look(schema),
+            None => self.path().find_map(look),
+        })
+    }
+
+    /// As `find_statistics`, in one schema.
+    pub fn statistics_in(&self, schema_id: u32, name: &str) -> Option<(u32, u32)> {
+        self.snapshot.in_schema(schema_id).find_map(|entry| {
+            let crate::snapshot::Object::Table(table) = &entry.object else { return None };
+            Some((entry.id, table.statistics_objects().find(|object| object.name == name)?.oid))
+        })
+    }
+
     /// Table id, table, and the index's number within it.
     pub fn find_index(&self, name: &ObjectName) -> SqlResult<Option<(u32, Arc<TableDescriptor>, u32)>> {
         self.check_database(name)?;

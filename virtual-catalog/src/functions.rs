@@ -51,6 +51,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         }
         "pg_get_indexdef" => index_definition(catalog, args),
         "pg_get_constraintdef" => text(constraint_definition(catalog, first, arg_bool(args, 1))),
+        "pg_get_statisticsobjdef" => text(super::statistics_objects::definition(catalog, first)),
+        "pg_get_statisticsobjdef_columns" => text(super::statistics_objects::columns(catalog, first)),
+        "pg_statistics_obj_is_visible" => {
+            super::statistics_objects::is_visible(catalog, first).map_or(Datum::Null, Datum::Bool)
+        }
         "pg_get_serial_sequence" => return serial_sequence(catalog, arg_text(args, 0), arg_text(args, 1)),
         "pg_table_is_visible" => names::is_visible(catalog, first).map_or(Datum::Null, Datum::Bool),
         "pg_type_is_visible" => names::type_is_visible(catalog, T(first)).map_or(Datum::Null, Datum::Bool),
@@ -82,14 +87,12 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             false => r.result.to_string(),
         })),
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
-        // Rules, triggers, statistics and functions of users do not exist, nor do comments on shared objects.
+        // Rules, triggers and functions of users do not exist, nor do comments on shared objects.
         "pg_get_ruledef"
         | "pg_get_triggerdef"
         | "pg_get_functiondef"
         | "pg_get_partkeydef"
         | "pg_get_partition_constraintdef"
-        | "pg_get_statisticsobjdef"
-        | "pg_get_statisticsobjdef_columns"
         | "pg_get_function_arg_default"
         | "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"
@@ -98,7 +101,6 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_relation_filepath"
         | "pg_relation_filenode"
         | "pg_conversion_is_visible"
-        | "pg_statistics_obj_is_visible"
         | "pg_ts_config_is_visible"
         | "pg_ts_dict_is_visible"
         | "pg_ts_parser_is_visible"

@@ -62,6 +62,7 @@ mod sequences;
 mod sessions;
 mod sources;
 mod statistics;
+mod statistics_objects;
 mod statements;
 mod time_zones;
 mod together;
@@ -227,6 +228,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_cast" => types::pg_cast(rows),
         "pg_aggregate" => types::pg_aggregate(rows),
         "pg_am" => types::pg_am(rows),
+        "pg_statistic_ext" => statistics_objects::pg_statistic_ext(rows, catalog),
         "pg_range" => range_types::pg_range(rows),
         "pg_collation" => collations::pg_collation(rows, catalog),
         "pg_opclass" => {

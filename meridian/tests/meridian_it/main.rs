@@ -18,6 +18,7 @@ mod demo;
 mod drawing;
 mod drivers;
 mod exchanges;
+mod exclusions;
 mod extensions;
 mod foreign_key_regions;
 mod foreign_keys;

@@ -272,7 +272,9 @@ impl Binder<'_> {
         }
         self.state().in_window = true;
         let out = self.bind_window(name, call, at);
-        self.state().in_window = false;
+        // No window call is bound where one is forbidden, so nothing was forbidden before.
+        let state = self.state();
+        (state.in_window, state.no_windows) = (false, None);
         out
     }
     fn bind_window(&mut self, name: &str, call: &Call, at: usize) -> Result<Scalar> {
@@ -319,6 +321,7 @@ impl Binder<'_> {
             }
             None => None,
         };
+        self.state().no_windows = Some("window definitions");
         let mut spec = match &call.over {
             Some(Over::Spec(s)) => s.clone(),
             Some(Over::Name(n)) => self.named_window(n, at)?,

@@ -201,6 +201,7 @@ pub enum Ddl {
         cascade: bool,
     },
     View(super::view::ViewStatement),
+    Statistics(super::statistics_object::StatisticsStatement),
     CreateIndex(CreateIndex),
     DropIndex {
         names: Vec<ObjectName>,

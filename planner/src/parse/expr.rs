@@ -898,11 +898,10 @@ impl Parser<'_> {
         if self.eat_all(&["current", "row"]) {
             return Ok(Bound::CurrentRow);
         }
-        if self.eat("unbounded") {
-            if self.eat("preceding") {
-                return Ok(Bound::UnboundedPreceding);
-            }
-            self.expect("following")?;
+        if self.eat_all(&["unbounded", "preceding"]) {
+            return Ok(Bound::UnboundedPreceding);
+        }
+        if self.eat_all(&["unbounded", "following"]) {
             return Ok(Bound::UnboundedFollowing);
         }
         let offset = self.expr()?;

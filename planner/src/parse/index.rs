@@ -50,7 +50,7 @@ impl Parser<'_> {
         Ok(IndexColumnDef { key, collate, operator_class, operator: None, descending, nulls_first })
     }
 
-    fn index_key(&mut self) -> Result<(IndexKey, Collate)> {
+    pub(super) fn index_key(&mut self) -> Result<(IndexKey, Collate)> {
         let start = self.start();
         let expr = self.restricted_expr()?;
         let sql = self.text_since(start);

@@ -13,9 +13,10 @@ pub enum Included {
     Generated,
     Identity,
     Indexes,
+    Statistics,
 }
 
-/// Tables have nothing of the last three that could be copied.
+/// Tables have nothing of the last two that could be copied.
 const OPTIONS: [(&str, Option<Included>); 9] = [
     ("comments", Some(Included::Comments)),
     ("constraints", Some(Included::Constraints)),
@@ -23,8 +24,8 @@ const OPTIONS: [(&str, Option<Included>); 9] = [
     ("generated", Some(Included::Generated)),
     ("identity", Some(Included::Identity)),
     ("indexes", Some(Included::Indexes)),
+    ("statistics", Some(Included::Statistics)),
     ("compression", None),
-    ("statistics", None),
     ("storage", None),
 ];
 

@@ -32,6 +32,7 @@ mod release_0_5;
 mod schema;
 mod session;
 mod show;
+pub mod statistics_object;
 pub mod stored;
 mod table;
 pub mod type_statements;

@@ -203,6 +203,9 @@ impl Parser<'_> {
         if self.eat("extension") {
             return self.create_extension();
         }
+        if self.eat("statistics") {
+            return self.create_statistics();
+        }
         Err(self.refuse("CREATE", at))
     }
     /// `CREATE TRIGGER is not supported` and the like; a syntax error for what PostgreSQL does not know either.
@@ -225,7 +228,6 @@ impl Parser<'_> {
             "event",
             "conversion",
             "language",
-            "statistics",
             "tablespace",
             "text",
             "transform",
@@ -532,6 +534,9 @@ impl Parser<'_> {
             let names = self.name_list()?;
             return Ok(Ddl::DropExtension { names, if_exists, cascade: self.cascade() });
         }
+        if self.eat("statistics") {
+            return self.drop_statistics();
+        }
         Err(self.refuse("DROP", at))
     }
 
@@ -644,6 +649,9 @@ impl Parser<'_> {
         }
         if self.eat_all(&["policy", "module"]) {
             return self.alter_policy_module();
+        }
+        if self.eat("statistics") {
+            return self.alter_statistics();
         }
         Err(self.refuse("ALTER", at))
     }

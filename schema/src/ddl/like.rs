@@ -6,6 +6,7 @@ use super::{index, index_keys, keys, locality, sequence};
 use crate::editor::{Editor, undefined_table};
 use catalog::descriptor::Comment;
 use catalog::index::IndexExpression;
+use catalog::statistics_object::StatisticsObject;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor,
     TableDescriptor,
@@ -174,6 +175,14 @@ impl Copied<'_> {
             let index = self.index(edit, table, old, suffix).await?;
             table.indexes.push(index);
         }
+
+        if self.like.includes(Included::Statistics) {
+            for old in self.source.statistics_objects() {
+                let copy =
+                    StatisticsObject { oid: edit.new_id().await?, ..self.statistics(edit, table, old)? };
+                table.defined_statistics.push(copy);
+            }
+        }
         Ok(())
     }
 
@@ -218,6 +227,31 @@ impl Copied<'_> {
         locality::place(&database, &table.locality, table, &mut index)?;
         self.copy_comments(table, old.oid, index.oid);
         Ok(index)
+    }
+
+    fn statistics(
+        &self,
+        edit: &Editor<'_>,
+        table: &TableDescriptor,
+        old: &StatisticsObject,
+    ) -> SqlResult<StatisticsObject> {
+        let (mut keys, mut names) = (old.keys.clone(), Vec::new());
+        for key in &mut keys {
+            names.push(self.source.column(key.column_id).map_or("expr", |column| &column.name));
+            match &mut key.expression {
+                Some(expression) => self.renumber(expression)?,
+                None => key.column_id = self.new_id(key.column_id)?,
+            }
+        }
+
+        let mut taken: Vec<String> = table.statistics_objects().map(|object| object.name.clone()).collect();
+        loop {
+            let name = edit.choose_name(table.schema_id, &table.name, &names.join("_"), "stat", &taken);
+            if edit.catalog.statistics_in(table.schema_id, &name).is_none() {
+                return Ok(StatisticsObject { name, keys, target: -1, ..old.clone() });
+            }
+            taken.push(name);
+        }
     }
 
     fn renumber(&self, expression: &mut IndexExpression) -> SqlResult<()> {

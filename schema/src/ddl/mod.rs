@@ -12,6 +12,7 @@ mod foreign_key_regions;
 mod schema;
 mod operator_class;
 mod gist;
+mod statistics_object;
 mod like;
 mod index_keys;
 mod table;
@@ -193,6 +194,7 @@ pub async fn execute(
             sequence::drop_all(edit, names, *if_exists, dependents).await?;
             "DROP SEQUENCE"
         }
+        Ddl::Statistics(statement) => Box::pin(statistics_object::execute(edit, statement)).await?,
         Ddl::RenameSequence { name, if_exists, to } => {
             sequence::rename(edit, name, *if_exists, to).await?;
             "ALTER SEQUENCE"

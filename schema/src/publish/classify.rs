@@ -116,6 +116,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
     let mut both = [old, new].map(|table| TableDescriptor { owner: 0, grants: Vec::new(), ..table.clone() });
     for table in &mut both {
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
+        table.defined_statistics.clear();
         table.used_by_views.clear();
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.retain(|used| used.definition.is_some());

@@ -13,6 +13,7 @@ grant all on schema bare to rt_owner;
 set role rt_owner;
 create table s.t (id int primary key, v int constraint positive check (v > 0), list int[]);
 create index i on s.t (v);
+create statistics s.x on id, v from s.t;
 insert into s.t values (1, 1, '{1}');
 create table s.serials (id serial, v int);
 create table s.identities (id int generated always as identity, v int not null, twice int generated always as (v * 2) stored);

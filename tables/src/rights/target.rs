@@ -37,6 +37,13 @@ pub fn find<'a>(catalog: &'a SessionCatalog, target: Target<'a>) -> SqlResult<Op
                 table.map(|t| Found { object: Object::owned("index", &name.name, t.object.owner), ..t })
             );
         }
+        Target::Statistics(name) => {
+            let table = catalog.find_statistics(name)?.and_then(|(id, _)| by_id(catalog, id));
+            return Ok(table.map(|t| Found {
+                object: Object::owned("statistics object", &name.name, t.object.owner),
+                ..t
+            }));
+        }
         Target::Type(name) => {
             catalog.use_schema_of(name)?;
             catalog.enum_named(name.schema.as_deref(), &name.name).map(|ty| ty.0)

@@ -115,6 +115,7 @@ fn for_reading(table: &TableDescriptor) -> TableDescriptor {
     TableDescriptor {
         grants: Default::default(),
         comments: Default::default(),
+        defined_statistics: Default::default(),
         index_comments: Default::default(),
         constraint_comments: Default::default(),
         ..table.clone()

@@ -1,0 +1,151 @@
+//! Exclusion constraints hold against writers who race in two regions, at every isolation level, and while they are added.
+
+use crate::cut_off::{answer, connect, run, until};
+use crate::demo::Demo;
+use crate::sql::{refused, rows};
+use futures::future::join_all;
+use std::cell::Cell;
+use tokio_postgres::Client;
+
+const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
+const ROUNDS: usize = 6;
+const APART: &str = "constraint apart exclude using gist (room with =, during with &&)";
+const OVERLAPS: &str =
+    "select count(*) from stays a join stays b on a.room = b.room and a.id < b.id and a.during && b.during";
+
+/// Two sessions in each of two regions.
+async fn sessions(demo: &Demo, database: &str) -> Vec<Client> {
+    let urls = [0, 1, 0, 1].map(|region| demo.urls[region].replace("/app?", &format!("/{database}?")));
+    join_all(urls.iter().map(|url| connect(url))).await
+}
+
+/// Says whether the statements have succeeded. They may lose against another writer.
+async fn attempt(client: &Client, sql: &str) -> bool {
+    let Err(error) = client.batch_execute(sql).await else { return true };
+    assert!(
+        error.code().is_some_and(|code| ["23P01", "40001", "40P01"].contains(&code.code())),
+        "{sql}: {error:?}"
+    );
+    run(client, "rollback").await;
+    false
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_two_rows_conflict_whoever_writes_them() {
+    let demo = Demo::start();
+    let root = connect(&demo.url).await;
+    run(&root, r#"create database hotel primary region "eu-west" regions "us-east""#).await;
+    let writers = sessions(&demo, "hotel").await;
+    run(&writers[0], "create extension btree_gist").await;
+    let columns = "id int primary key, room int, during int4range";
+    run(&writers[0], &format!("create table stays ({columns}, {APART}) locality regional by row")).await;
+
+    for (number, level) in LEVELS.into_iter().enumerate() {
+        at_most_one_of_racing_writers_wins(&writers, level, number * ROUNDS).await;
+    }
+    the_error_names_both_rows(&writers).await;
+    a_constraint_that_is_added_beside_writers_holds(&writers).await;
+    restricted_tables_compare_within_regions(&demo, &root).await;
+}
+
+/// In each round all want a room of its own for times that overlap and start differently, so that no lock orders them.
+async fn at_most_one_of_racing_writers_wins(writers: &[Client], level: &str, first_room: usize) {
+    let setting = format!("set default_transaction_isolation = '{level}'");
+    join_all(writers.iter().map(|client| run(client, &setting))).await;
+
+    for room in first_room..first_room + ROUNDS {
+        let write = |number: usize| {
+            let (id, during) = (room * 10 + number, format!("int4range({number}, 10)"));
+            let insert = |during: &str| format!("insert into stays values ({id}, {room}, {during})");
+            match (room + number) % 4 {
+                0 => insert(&during),
+                1 => format!("begin; {}; commit", insert(&during)),
+                2 => format!("begin; {} on conflict do nothing; commit", insert(&during)),
+                _ => format!(
+                    "begin; {}; update stays set during = {during} where id = {id}; commit",
+                    insert("null")
+                ),
+            }
+        };
+        let statements: Vec<String> = (0..writers.len()).map(write).collect();
+        join_all(writers.iter().zip(&statements).map(|(client, sql)| attempt(client, sql))).await;
+
+        // All may have lost. Then this one wins.
+        let last =
+            format!("insert into stays values ({}, {room}, '[9,10)') on conflict do nothing", room * 10 + 9);
+        while !attempt(&writers[0], &last).await {}
+        assert_eq!(
+            answer(&writers[0], &format!("select count(*) from stays where room = {room}")).await,
+            "1",
+            "{level}"
+        );
+    }
+}
+
+async fn the_error_names_both_rows(writers: &[Client]) {
+    run(&writers[0], "insert into stays values (1000, 100, '[1,5)')").await;
+    let error = writers[1].batch_execute("insert into stays values (1001, 100, '[4,9)')").await.unwrap_err();
+    let said = error.as_db_error().unwrap();
+    assert_eq!(said.message(), "conflicting key value violates exclusion constraint \"apart\"");
+    assert_eq!(said.constraint(), Some("apart"));
+
+    let error = writers[0].batch_execute("insert into stays values (1001, 100, '[4,9)')").await.unwrap_err();
+    let detail = "Key (room, during)=(100, [4,9)) conflicts with existing key (room, during)=(100, [1,5)).";
+    assert_eq!(error.as_db_error().unwrap().detail(), Some(detail));
+}
+
+/// A writer in another region keeps trying to overlap a stored row, and takes its row away again until the constraint is there.
+async fn a_constraint_that_is_added_beside_writers_holds(writers: &[Client]) {
+    let (owner, rival, add) = (&writers[0], &writers[1], format!("alter table stays add {APART}"));
+    let (overlap, mend) =
+        ("insert into stays values (1001, 100, '[4,9)')", "delete from stays where id = 1001");
+    run(owner, "alter table stays drop constraint apart").await;
+    run(rival, overlap).await;
+    refused(owner, &add, "23P01", "could not create exclusion constraint \"apart\"").await;
+    refused(owner, &format!("begin; {add}"), "23P01", "could not create exclusion constraint").await;
+    run(owner, "rollback").await;
+    until(owner, "select count(*) from pg_class where relname = 'apart'", "0").await;
+
+    let has_ended = Cell::new(false);
+    let adding = async {
+        let is_added = attempt(owner, &add).await;
+        has_ended.set(true);
+        is_added
+    };
+    let writing = async {
+        while !has_ended.get() {
+            if attempt(rival, mend).await {
+                attempt(rival, overlap).await;
+            }
+        }
+    };
+    if !tokio::join!(adding, writing).0 {
+        run(rival, mend).await;
+        run(owner, &add).await;
+    }
+
+    assert_eq!(answer(owner, OVERLAPS).await, "0");
+    refused(rival, overlap, "23P01", "apart").await;
+    let checked = format!("stays|apart|exclusion|{}|0|", LEVELS.len() * ROUNDS + 1);
+    let findings = rows(owner, "check table stays").await;
+    assert!(findings.lines().any(|line| line == checked), "{findings}");
+}
+
+async fn restricted_tables_compare_within_regions(demo: &Demo, root: &Client) {
+    run(root, r#"create database vault primary region "eu-west" regions "us-east" placement restricted"#)
+        .await;
+    let writers = sessions(demo, "vault").await;
+    let (here, there) = (&writers[0], &writers[1]);
+    run(here, "create extension btree_gist").await;
+    run(here, "create table stays (during int4range) locality regional by row").await;
+    run(here, "insert into stays values ('[1,5)')").await;
+    run(there, "insert into stays values ('[1,5)'), ('[4,9)')").await;
+
+    refused(here, "alter table stays add exclude using gist (during with &&)", "42P16", "other regions")
+        .await;
+    let add = "alter table stays add exclude using gist (meridian_region with =, during with &&)";
+    refused(here, add, "23P01", "").await;
+    run(there, "delete from stays where during = '[4,9)' and meridian_region = 'us-east'").await;
+    run(here, add).await;
+    refused(there, "insert into stays values ('[4,9)')", "23P01", "violates exclusion constraint").await;
+}
