@@ -314,6 +314,10 @@ pub struct TypeDefinition {
     pub checks: Vec<ConstraintDescriptor>,
     #[prost(uint32, tag = "3")]
     pub next_column_id: u32,
+    /// Of a range type, whose one column has its subtype: the OID of its `subtype_diff`, or 0. The column of a multirange type has
+    /// its range type.
+    #[prost(uint32, tag = "410")]
+    pub distance_function: u32,
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]

@@ -23,6 +23,7 @@ fn catalog_type(id: u32, members: &[EnumMember], definition: Option<&TypeDefinit
                 checks,
             }))
         }
+        (Some(TypeKind::Range | TypeKind::Multirange), _) => CatalogType::Range,
         (_, columns) => CatalogType::Composite(Arc::new(row_type(TypeId(id), columns.iter()))),
     }
 }

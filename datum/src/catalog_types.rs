@@ -113,6 +113,8 @@ pub enum CatalogType {
     Enum(Arc<EnumType>),
     Domain(Arc<DomainType>),
     Composite(Arc<RowType>),
+    /// A range type or a multirange type. Its number tells all of it.
+    Range,
 }
 
 /// Gives the row type of the table with an id.

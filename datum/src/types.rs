@@ -213,6 +213,7 @@ impl TypeId {
     pub fn category(self) -> char {
         match self.info() {
             Some(info) => info.category,
+            None if self.range_type().is_some() => 'R',
             None if self.is_enum() => 'E',
             None if self.is_composite() => 'C',
             None if self.is_catalog_array() => 'A',

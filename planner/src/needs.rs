@@ -298,6 +298,7 @@ fn of_type(statement: &TypeStatement) -> Vec<Requirement<'_>> {
             vec![Create(name)]
         }
         TypeStatement::AlterDomain { name, action } => and(Own(Type(name)), of_action(Type(name), action)),
+        TypeStatement::CreateRange(create) => and(Create(&create.name), create.multirange.iter().map(Create)),
         TypeStatement::AlterComposite { name, .. } => vec![Own(Type(name))],
         TypeStatement::DropDomain { names, .. } => names.iter().map(|name| Remove(Type(name))).collect(),
         TypeStatement::SetTableType { table, .. } => vec![Own(Relation(table))],

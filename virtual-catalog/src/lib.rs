@@ -229,7 +229,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_aggregate" => types::pg_aggregate(rows),
         "pg_am" => types::pg_am(rows),
         "pg_statistic_ext" => statistics_objects::pg_statistic_ext(rows, catalog),
-        "pg_range" => range_types::pg_range(rows),
+        "pg_range" => range_types::pg_range(rows, catalog),
         "pg_collation" => collations::pg_collation(rows, catalog),
         "pg_opclass" => {
             types::pg_opclass(rows);

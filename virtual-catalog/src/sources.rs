@@ -28,7 +28,7 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     }
 }
 
-const OF_NOTHING: [&str; 16] = [
+const OF_NOTHING: [&str; 15] = [
     "pg_aggregate",
     "pg_am",
     "pg_cast",
@@ -36,7 +36,6 @@ const OF_NOTHING: [&str; 16] = [
     "pg_locks",
     "pg_operator",
     "pg_prepared_statements",
-    "pg_range",
     "pg_settings",
     "pg_stat_activity",
     "pg_stat_ssl",
@@ -47,7 +46,7 @@ const OF_NOTHING: [&str; 16] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 17] = [
+const OF_OUTLINE: [&str; 18] = [
     "pg_auth_members",
     "pg_authid",
     "pg_available_extension_versions",
@@ -61,6 +60,7 @@ const OF_OUTLINE: [&str; 17] = [
     "pg_group",
     "pg_namespace",
     "pg_proc",
+    "pg_range",
     "pg_roles",
     "pg_shadow",
     "pg_stat_database",

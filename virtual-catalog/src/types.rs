@@ -66,6 +66,9 @@ const COMPOSITE: Layout =
 
 /// The layout of a type; of an unknown one: that of a varying type.
 pub fn layout(ty: T) -> Layout {
+    if ty.info().is_none() && ty.range_type().is_some() {
+        return layout(if ty.is_range() { T::INT8RANGE } else { T::INT8MULTIRANGE });
+    }
     if ty.is_composite() {
         return COMPOSITE;
     }
@@ -154,6 +157,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         array_row(rows, ty, &d.name, d.schema_id, d.owner);
     }
     super::user_types::pg_type(rows, catalog);
+    super::range_types::pg_type(rows, catalog);
 }
 /// The type of the arrays of a type of the catalog.
 pub fn array_row(rows: &mut Rows<'_>, element: T, name: &str, schema: u32, owner: u32) {

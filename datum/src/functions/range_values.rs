@@ -1,7 +1,7 @@
 //! Constructors and functions of range values and multiranges (manual 8.17 and 9.20).
 
 use super::args::{FromDatum, IntoDatum, get, pure};
-use super::{f, n, variadic};
+use super::{f, n, optional, variadic};
 use crate::function::{EvalFn, Function};
 use crate::range_types::{Cut, Piece, RangeType, RangeValue};
 use crate::{Datum, DatumError, TypeId as T};
@@ -53,6 +53,15 @@ fn multirange(ty: T, args: &[Datum]) -> Result<Datum, DatumError> {
     }
     Ok(RangeValue::multirange(kind_of(ty)?, pieces).into())
 }
+
+/// The type of the first argument, and the others.
+fn typed(args: &[Datum]) -> Result<(T, &[Datum]), DatumError> {
+    Ok((get::<&RangeValue>(args, 0)?.ty(), &args[1..]))
+}
+
+/// The constructors of the types that users make. The binder puts an empty value of the type in front of the arguments.
+pub const RANGE_OF_TYPE: &str = "meridian_range_of_type";
+pub const MULTIRANGE_OF_TYPE: &str = "meridian_multirange_of_type";
 
 /// The range values of a multirange, for `unnest`.
 pub(crate) fn members(value: &RangeValue) -> Vec<Datum> {
@@ -128,6 +137,18 @@ pub static FUNCTIONS: &[Function] = &[
     f(4240, "lower_inf", &[MULTI], T::BOOL, LACKS_LOWER),
     f(3854, "upper_inf", &[RANGE], T::BOOL, LACKS_UPPER),
     f(4241, "upper_inf", &[MULTI], T::BOOL, LACKS_UPPER),
+    optional(
+        1,
+        n(9410, RANGE_OF_TYPE, &[RANGE, T::ANYELEMENT, T::ANYELEMENT, T::TEXT], RANGE, |_, a| {
+            typed(a).and_then(|(ty, bounds)| range(ty, bounds))
+        }),
+    ),
+    optional(
+        1,
+        n(9411, MULTIRANGE_OF_TYPE, &[MULTI, RANGE], MULTI, |_, a| {
+            typed(a).and_then(|(ty, members)| multirange(ty, members))
+        }),
+    ),
     f(4057, "range_merge", &[RANGE, RANGE], RANGE, pure!(|a: &RangeValue, b: &RangeValue| a.merge(b))),
     f(4228, "range_merge", &[MULTI], RANGE, pure!(|a: &RangeValue| a.hull())),
     f(4298, "multirange", &[RANGE], MULTI, TO_MULTIRANGE),

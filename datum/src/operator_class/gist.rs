@@ -37,10 +37,11 @@ pub static GIST_CLASSES: &[OperatorClass] = &[
     of_extension(17, "gist_timestamp_ops", T::TIMESTAMP),
     of_extension(18, "gist_timestamptz_ops", T::TIMESTAMPTZ),
     of_extension(19, "gist_uuid_ops", T::UUID),
-    of_extension(20, "gist_time_ops", T(1083)),
-    of_extension(21, "gist_timetz_ops", T(1266)),
-    of_extension(22, "gist_bit_ops", T(1560)),
-    of_extension(23, "gist_vbit_ops", T(1562)),
+    of_extension(20, "gist_time_ops", T::TIME),
+    of_extension(21, "gist_timetz_ops", T::TIMETZ),
+    of_extension(22, "gist_bit_ops", T::BIT),
+    of_extension(23, "gist_vbit_ops", T::VARBIT),
+    of_extension(25, "gist_cash_ops", T::MONEY),
     OperatorClass { is_default: false, ..of_extension(24, "gist_cidr_ops", T::INET) },
 ];
 

@@ -14,6 +14,6 @@ mod value;
 pub(crate) mod text;
 pub(crate) mod wire;
 
-pub use kind::{BUILT_IN, RangeType};
+pub use kind::{BUILT_IN, RANGE_IDS_END, RangeType, SUBTYPES};
 pub use piece::{Cut, Piece};
 pub use value::RangeValue;

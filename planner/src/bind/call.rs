@@ -10,6 +10,9 @@ use datum::{CastContext, TypeId};
 
 impl Binder<'_> {
     pub(super) fn call(&mut self, call: &Call, at: usize) -> Result<Scalar> {
+        if let Some(ty) = self.constructed_type(&call.name) {
+            return self.construct(ty, call, at);
+        }
         let name = self.function_name(call, at)?;
         if call.args.iter().any(|a| a.name.is_some()) {
             let positional = in_position(&name, call, at)?;

@@ -120,6 +120,9 @@ impl Printer<'_> {
 
     /// The forms that enclose their arguments.
     fn call(&self, expr: &Scalar) -> Option<String> {
+        if let Some(args) = super::range_types::constructor_arguments(expr) {
+            return Some(format!("{}({})", expr.ty().id, self.list(args)?));
+        }
         Some(match expr {
             Scalar::Call { function, .. }
                 if datum::functions::array_syntax::by_name(function.name).is_some() =>

@@ -418,6 +418,13 @@ impl Binder<'_> {
             }
             return self.coerce_unknown(expr, to, explicit, at);
         }
+        if explicit
+            && from.id.kind().is_some()
+            && from.id.is_range()
+            && from.id.range_type().is_some_and(|kind| kind.multirange == to.id)
+        {
+            return self.scalar_call("multirange", vec![expr], false, &[], at);
+        }
         let fail = || {
             PlanError::new(PlanErrorKind::CannotCoerce(format!("cannot cast type {} to {}", from.id, to.id)))
                 .at(at)

@@ -20,6 +20,7 @@ impl Binder<'_> {
                 self.resolve_column(value)?;
                 checks.iter_mut().try_for_each(|check| self.mark_constraint(check))
             }
+            TypeStatement::CreateRange(create) => self.resolve_column(&mut create.bound),
             TypeStatement::AlterDomain { action, .. } => self.resolve_action(action),
             TypeStatement::CreateComposite { attributes, .. } => {
                 attributes.iter_mut().try_for_each(|attribute| self.resolve_column(attribute))

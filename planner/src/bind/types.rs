@@ -142,6 +142,7 @@ impl Binder<'_> {
         allowed?;
         *sql = self.mark_collations(&self.without_extension_schemas(sql)?)?;
 
+        *sql = types::rename_calls(sql, &|name| self.constructed_type(name).map(|ty| ty.to_string()))?;
         *sql = types::rename_types(sql, &|name| {
             let plain = TypeName { array: false, ..name.clone() };
             let ty = self.named_type(&plain).ok()?.id;

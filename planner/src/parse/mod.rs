@@ -26,6 +26,7 @@ pub mod normal_form;
 mod parser;
 mod policy;
 mod query;
+pub mod range_type;
 pub mod redact;
 mod region;
 mod release_0_5;

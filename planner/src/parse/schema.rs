@@ -261,13 +261,14 @@ impl Parser<'_> {
         if *self.peek_at(1) == Tok::Punct('(') && self.eat("as") {
             return self.create_composite(name);
         }
+        if self.eat_all(&["as", "range"]) {
+            return self.create_range(name);
+        }
         if !self.eat_all(&["as", "enum"]) {
-            let what = match (self.eat("as"), self.word()) {
-                (true, Some("range")) => "CREATE TYPE ... AS RANGE",
-                (true, _) => return self.unexpected(),
-                _ => "CREATE TYPE of a base type",
-            };
-            return Err(PlanError::not_supported(what).at(at));
+            if self.eat("as") {
+                return self.unexpected();
+            }
+            return Err(PlanError::not_supported("CREATE TYPE of a base type").at(at));
         }
         self.expect_punct('(')?;
         let labels = if self.is_punct(')') { vec![] } else { self.comma_list(Self::string)? };

@@ -10,6 +10,7 @@ use datum::SqlType;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum TypeStatement {
+    CreateRange(Box<super::range_type::CreateRange>),
     CreateDomain {
         name: ObjectName,
         /// The base type, with the default and NOT NULL.

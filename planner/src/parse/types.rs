@@ -53,6 +53,25 @@ pub fn rename_types(sql: &str, rename: &dyn Fn(&TypeName) -> Option<String>) -> 
             names.push((ty.at, name));
         }
     });
+    replace_names(sql, names)
+}
+
+/// As `rename_types`, for the names of functions.
+///
+/// # Errors
+/// The text is not an expression.
+pub fn rename_calls(sql: &str, rename: &dyn Fn(&[String]) -> Option<String>) -> Result<String> {
+    let mut names: Vec<(usize, String)> = Vec::new();
+    super::parse_expr(sql)?.walk(&mut |e| {
+        if let ExprKind::Call(call) = &e.kind {
+            names.extend(rename(&call.name).map(|name| (e.at, name)));
+        }
+    });
+    replace_names(sql, names)
+}
+
+/// Puts each name in the place of the possibly qualified one at its position.
+fn replace_names(sql: &str, mut names: Vec<(usize, String)>) -> Result<String> {
     if names.is_empty() {
         return Ok(sql.to_owned());
     }

@@ -24,6 +24,7 @@ impl Session {
         let (name, drop_at_commit) = match ddl {
             Ddl::CreateTable(CreateTable { name, on_commit, .. }) => (name, *on_commit == OnCommit::Drop),
             Ddl::View(ViewStatement::Create(view)) => (&view.name, false),
+            Ddl::Type(TypeStatement::CreateRange(create)) => (&create.name, false),
             Ddl::CreateEnum { name, .. }
             | Ddl::Type(
                 TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. },

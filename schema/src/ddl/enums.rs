@@ -352,6 +352,7 @@ pub async fn drop_all(
             ids.push(id);
         }
     }
+    super::types::refuse_lone_multiranges(edit, &ids)?;
     drop_by_ids(edit, &ids, Dependents::of(cascade)).await
 }
 
@@ -361,6 +362,7 @@ pub async fn drop_one(edit: &mut Editor<'_>, id: u32, users: Dependents) -> SqlR
 }
 
 async fn drop_by_ids(edit: &mut Editor<'_>, ids: &[u32], users: Dependents) -> SqlResult<()> {
+    let ids = &super::types::with_partners(edit, ids);
     for id in ids {
         must_not_name_regions(edit, *id, &by_id(edit, *id)?.name)?;
     }

@@ -189,6 +189,18 @@ impl<'a> Editor<'a> {
             .inspect(|id| self.run.loads.lacks.exempt(*id))
     }
 
+    /// The ids for a range type and its multirange type. `None`: see `RangeType::of_catalog`.
+    pub async fn new_range_type(
+        &self,
+        subtype: datum::TypeId,
+    ) -> SqlResult<Option<datum::range_types::RangeType>> {
+        let kind = datum::range_types::RangeType::of_catalog(subtype, self.desk.ids.take(self.db, 2).await?);
+        for ty in kind.iter().flat_map(|kind| [kind.range, kind.multirange]) {
+            self.run.loads.lacks.exempt(ty.0);
+        }
+        Ok(kind)
+    }
+
     /// Writes a new or changed descriptor; a changed one gets the next version.
     ///
     /// # Errors

@@ -115,6 +115,9 @@ pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents)
     if dependents == Dependents::Restrict && !found.is_empty() {
         let text = match ids {
             [_] => format!("cannot drop {going} because other objects depend on it"),
+            [range, other] if TypeId(*range).range_type().is_some_and(|kind| kind.multirange.0 == *other) => {
+                format!("cannot drop type {} because other objects depend on it", shown(edit, TypeId(*range)))
+            }
             _ => "cannot drop desired object(s) because other objects depend on them".to_owned(),
         };
         let lines: Vec<_> =

@@ -7,6 +7,7 @@
 //! domain       CREATE and ALTER DOMAIN
 //! typed_table  tables whose columns are the attributes of a type
 //! composite    CREATE TYPE AS, and ALTER TYPE of attributes
+//! range_type   CREATE TYPE AS RANGE
 //! follow       at the end of each statement: brings the copies of row types up to date
 //! ```
 
@@ -16,10 +17,12 @@ mod dependents;
 mod domain;
 mod typed_table;
 mod composite;
+mod range_type;
 mod follow;
 
 pub use dependents::release;
 pub use follow::follow;
+pub use range_type::{refuse_lone_multiranges, with_partners};
 pub use stored_rows::has_rows;
 pub use typed_table::{check_actions, type_of_table};
 
@@ -50,6 +53,9 @@ pub async fn execute(edit: &mut Editor<'_>, statement: &TypeStatement) -> SqlRes
         }
         TypeStatement::CreateComposite { name, attributes } => {
             composite::create(edit, name, attributes).await.map(|()| "CREATE TYPE")
+        }
+        TypeStatement::CreateRange(statement) => {
+            range_type::create(edit, statement).await.map(|()| "CREATE TYPE")
         }
         TypeStatement::AlterComposite { name, actions } => {
             composite::alter(edit, name, actions).await.map(|()| "ALTER TYPE")

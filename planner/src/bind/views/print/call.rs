@@ -48,6 +48,9 @@ impl Printer<'_> {
             let name = written.name.as_ref().map(|name| format!("{} => ", quote_ident(name)));
             list.push(format!("{variadic}{}{}", name.unwrap_or_default(), arg.sql));
         }
+        if let Some(ty) = self.binder.constructed_type(&call.name) {
+            return Ok(Text::closed(format!("{ty}({})", list.join(", "))));
+        }
         let schema = match self.binder.qualifier_of_function(name) {
             Some(home) => quote_ident(&home) + ".",
             None if call.name[0] == "information_schema" => "information_schema.".to_owned(),
