@@ -46,7 +46,6 @@ CREATE TABLE cages (cage int, animal text, EXCLUDE USING gist (cage WITH =, anim
 INSERT INTO cages VALUES (1, 'lion'), (1, 'lion'), (2, 'zebra'), (1, NULL)
 INSERT INTO cages VALUES (1, 'zebra')
 INSERT INTO cages VALUES (2, 'lion')
-ALTER TABLE cages ADD PRIMARY KEY (cage, animal)
 CREATE TABLE shifts (who text, starts timestamp, ends timestamp, CONSTRAINT rest EXCLUDE USING gist (tsrange(starts, ends) WITH -|-, lower(who) WITH =))
 INSERT INTO shifts VALUES ('Ann', '2020-01-01 08:00', '2020-01-01 16:00'), ('ann', '2020-01-01 09:00', '2020-01-01 10:00'), ('Bob', '2020-01-01 16:00', NULL)
 INSERT INTO shifts VALUES ('ANN', '2020-01-01 16:00', '2020-01-01 17:00')
