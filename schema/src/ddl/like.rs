@@ -177,7 +177,8 @@ impl Copied<'_> {
         }
 
         if self.like.includes(Included::Statistics) {
-            for old in self.source.statistics_objects() {
+            let objects: Vec<&StatisticsObject> = self.source.statistics_objects().collect();
+            for old in objects {
                 let copy =
                     StatisticsObject { oid: edit.new_id().await?, ..self.statistics(edit, table, old)? };
                 table.defined_statistics.push(copy);
