@@ -135,3 +135,21 @@ async fn rows_are_locked_together_only_if_all_are_free_and_unchanged() {
         );
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dropped_transaction_does_not_wait_for_its_flush_to_free_its_locks() {
+    let cells = Cells::start(&[16], 0).await;
+    let db = cells.db();
+    db.set_block_limits(BlockLimits { writes_min: 1, flush_bytes: 100, held_bytes: 100 });
+    let (blocker, txn) = (begin(&db), begin(&db));
+    blocker.get_for_update(row(16, 2), WaitPolicy::Block).await.unwrap();
+    txn.get_for_update(row(16, 1), WaitPolicy::Block).await.unwrap();
+    put(&txn, 2..3, vec![0; 1_000].into()).await;
+    drop(txn);
+
+    let next = begin(&db);
+    next.set_lock_timeout_ms(3_000);
+    next.get_for_update(row(16, 1), WaitPolicy::Block).await.unwrap();
+    blocker.commit().await.unwrap();
+    assert_eq!(db.get(row(16, 2)).await.unwrap(), None);
+}

@@ -82,6 +82,42 @@ async fn the_lock_of_a_row_that_is_newer_than_its_statement_survives_too() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stored_lock_needs_no_reminder_and_is_free_when_the_commit_returns() {
+    let (cells, db) = with_parent().await;
+    let faults = Faults::new(cells.transport(), 1, 0, 0);
+    let txn = begin(&cells.db_over(faults.clone())).with_isolation(Isolation::ReadCommitted);
+    txn.store_locks();
+    txn.await_release_at_end();
+    statement(&txn).get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(_))));
+    move_lease(&db).await;
+    assert!(begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
+
+    txn.commit().await.unwrap();
+    assert!(!begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_that_was_taken_for_dead_does_not_commit_in_one_phase_elsewhere() {
+    let (cells, db) = with_parent().await;
+    let faults = Faults::new(cells.transport(), 1, 0, 0);
+    let txn = begin(&cells.db_over(faults.clone())).with_isolation(Isolation::ReadCommitted);
+    txn.store_locks();
+    statement(&txn).get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    txn.put(row(17, 1), bytes(1)).await.unwrap();
+
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::HeartbeatTxn(_))));
+    let rival = begin(&db);
+    rival.get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    rival.commit().await.unwrap();
+
+    assert!(txn.commit().await.is_err());
+    assert_eq!(db.get(row(17, 1)).await.unwrap(), None);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rival_that_holds_a_lost_lock_fails_the_commit_without_a_write() {
     let (cells, db) = with_parent().await;
     let faults = Faults::new(cells.transport(), 1, 0, 0);
