@@ -226,6 +226,7 @@ fn has_new_type_or_shape(column: &crate::ColumnDescriptor) -> bool {
     let missing =
         column.missing_value.as_ref().and_then(|bytes| datum::value_format::decode(&mut &bytes[..]).ok());
     datum::TypeId(column.type_oid).is_time_or_bit_type()
+        || datum::TypeId(column.type_oid).holds_system_values()
         || matches!(missing, Some(datum::Datum::Array(array)) if array.is_multidimensional())
 }
 

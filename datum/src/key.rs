@@ -339,7 +339,7 @@ fn read(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
 fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
     let i32_ = |b: [u8; 4]| (u32::from_be_bytes(b) ^ (1 << 31)) as i32;
     let i64_ = |b: [u8; 8]| (u64::from_be_bytes(b) ^ (1 << 63)) as i64;
-    Ok(match ty {
+    Ok(match ty.held_as().unwrap_or(ty) {
         TypeId::BOOL => match r.byte()? {
             0 => Datum::Bool(false),
             1 => Datum::Bool(true),

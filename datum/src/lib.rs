@@ -33,6 +33,7 @@ pub mod operators;
 pub mod pattern;
 pub mod range_types;
 pub mod record;
+pub mod system_types;
 pub mod table_functions;
 pub mod text_format;
 pub mod types;

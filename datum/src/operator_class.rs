@@ -119,7 +119,7 @@ fn input_type(ty: T) -> T {
         _ if ty.is_enum() => T::ANYENUM,
         _ if ty.is_composite() => T::RECORD,
         _ if ty.element().is_some() && ty != T::OIDVECTOR => T::ANYARRAY,
-        _ => ty,
+        _ => ty.held_as().unwrap_or(ty),
     }
 }
 

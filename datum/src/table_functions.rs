@@ -3,10 +3,11 @@
 //! Rows are made on demand, so that `generate_series` over a large range costs no memory.
 
 mod json;
+mod system;
 
 use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;
-use crate::functions::args::{Timestamp, Timestamptz, get, session};
+use crate::functions::args::{Timestamp, Timestamptz, get};
 use crate::functions::pattern::{regexp_matches, regexp_split};
 use crate::functions::range_values::members;
 use crate::functions::text::split;
@@ -225,17 +226,6 @@ fn expand_array(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumE
     Ok(Box::new(rows.into_iter()))
 }
 
-/// Asks the session for the rows, because the parser owns the keywords.
-fn keywords(ctx: &EvalContext, _: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
-    let answer = [session(ctx)?.catalog_function("pg_get_keywords", &[])?];
-    let fields = |row: &Datum| match row {
-        Datum::Record(fields) => Ok(fields.to_vec()),
-        _ => Err(DatumError::Internal("a keyword is not a record".into())),
-    };
-    let rows = get::<&Array>(&answer, 0)?.values.iter().map(fields).collect::<Result<Vec<_>, _>>()?;
-    Ok(Box::new(rows.into_iter()))
-}
-
 fn string_to_table(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let Some(text) = get::<Option<&str>>(args, 0)? else { return values(Vec::new()) };
     let null: Option<&str> = if args.len() > 2 { get(args, 2)? } else { None };
@@ -263,7 +253,7 @@ fn generate_instants(ctx: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>,
 
 /// All table functions, for `pg_proc`.
 pub fn all() -> impl Iterator<Item = &'static TableFunction> {
-    FUNCTIONS.iter().chain(json::FUNCTIONS)
+    FUNCTIONS.iter().chain(json::FUNCTIONS).chain(system::FUNCTIONS)
 }
 
 static FUNCTIONS: &[TableFunction] = &[
@@ -309,7 +299,9 @@ static FUNCTIONS: &[TableFunction] = &[
             ("catdesc", T::TEXT),
             ("baredesc", T::TEXT),
         ],
-        ..stable(t(1686, "pg_get_keywords", &[], T::RECORD, keywords))
+        ..stable(t(1686, "pg_get_keywords", &[], T::RECORD, |ctx, _| {
+            system::ask(ctx, "pg_get_keywords", &[])
+        }))
     },
 ];
 

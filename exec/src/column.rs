@@ -46,7 +46,7 @@ pub enum Form {
 }
 
 pub fn form(ty: TypeId) -> Form {
-    match ty {
+    match ty.held_as().unwrap_or(ty) {
         TypeId::BOOL => Form::Bool,
         TypeId::INT2 => Form::Int2,
         TypeId::INT4 => Form::Int4,

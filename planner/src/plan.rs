@@ -658,6 +658,8 @@ pub struct Lookups {
     pub views: std::collections::BTreeSet<(String, String)>,
     /// The columns that it reads of them, by the table's name and their position.
     pub view_columns: std::collections::BTreeSet<(String, usize)>,
+    /// It asks for the size of a relation or of a database.
+    pub sizes: bool,
 }
 
 /// A statement, ready to run.

@@ -31,6 +31,12 @@ impl VirtualTable {
     pub const SEQUENCE_COLUMNS: [(&str, TypeId); 3] =
         [("last_value", TypeId::INT8), ("log_cnt", TypeId::INT8), ("is_called", TypeId::BOOL)];
 
+    /// Whether each row ends with the hidden column `xmin`, as the tables of pg_catalog do. Its views have higher OIDs.
+    pub fn has_xmin(&self) -> bool {
+        const FIRST_VIEW_OID: u32 = 10_000;
+        &*self.schema == "pg_catalog" && self.oid < FIRST_VIEW_OID
+    }
+
     /// A sequence as a table of one row.
     pub fn of_sequence(id: u32) -> VirtualTable {
         let columns =

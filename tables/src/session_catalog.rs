@@ -82,6 +82,17 @@ pub struct SettingRow {
     pub reset_value: String,
     pub description: &'static str,
     pub unit: Option<&'static str>,
+    pub default: String,
+    /// It may be shown, not set.
+    pub is_fixed: bool,
+    /// `vartype`.
+    pub kind: &'static str,
+    /// The least and the greatest number.
+    pub bounds: Option<(String, String)>,
+    /// The values of an enumeration.
+    pub choices: Option<&'static [&'static str]>,
+    /// `default`, `client` or `session`.
+    pub source: &'static str,
 }
 
 /// Schemas that every database has.

@@ -122,10 +122,11 @@ fn zero(ty: T) -> Datum {
         T::FLOAT4 => Datum::Float4(0.0),
         T::FLOAT8 => Datum::Float8(0.0),
         T::TIMESTAMPTZ => Datum::Timestamptz(0),
+        T::PG_LSN => Datum::PgLsn(0),
         T::OIDVECTOR => oid_vector([]),
         T::INT2VECTOR => int2_vector([]),
-        T::TEXT | T::NAME | T::VARCHAR => Datum::text(""),
-        _ if ty.is_reg() || ty == T::OID => Datum::Oid(0),
+        T::TEXT | T::NAME | T::VARCHAR | T::PG_NODE_TREE => Datum::text(""),
+        _ if ty.is_reg() || ty == T::OID || ty == T::XID => Datum::Oid(0),
         _ => ty.element().map_or(Datum::Null, |e| Datum::array(e, Vec::new())),
     }
 }

@@ -85,6 +85,7 @@ pub fn comment(catalog: &SessionCatalog, oid: u32) -> Option<String> {
 pub fn schema_of(catalog: &SessionCatalog, function: &str) -> Option<u32> {
     match extensions::of_function(function) {
         Some(extension) => catalog.extension(extension.name).map(|installed| installed.schema_id),
+        None if function.starts_with("_pg_") => Some(catalog::reserved::INFORMATION_SCHEMA_OID),
         None => Some(PG_CATALOG_OID),
     }
 }

@@ -1,6 +1,10 @@
 //! Functions over the catalog, by name (`datum::context::SessionInfo::catalog_function`).
 
-use super::{foreign_keys, names, print, privileges, relations, routines, views};
+use super::definition::{self, Rows};
+use super::{
+    access_lists, foreign_keys, names, print, privileges, relations, routines, signatures, sizes, views,
+};
+use catalog::index::Method;
 use datum::{Datum, DatumError, TypeId as T};
 use planner::bind::Style;
 use tables::SessionCatalog;
@@ -41,6 +45,30 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,
         "pg_get_keywords" => super::keywords::all(),
+        "aclexplode" => access_lists::explode(catalog, args)?,
+        "makeaclitem" => access_lists::make_item(catalog, args)?,
+        "pg_show_all_settings" => rows_of_view(catalog, name, "pg_settings"),
+        "pg_available_extensions"
+        | "pg_available_extension_versions"
+        | "pg_timezone_names"
+        | "pg_timezone_abbrevs" => rows_of_view(catalog, name, name),
+        "pg_my_temp_schema" => Datum::Oid(own_temporary_schema(catalog).unwrap_or(0)),
+        "pg_is_other_temp_schema" => {
+            let is_temporary = catalog.snapshot.schema_by_id(first).is_some_and(|s| s.temporary.is_some());
+            Datum::Bool(is_temporary && own_temporary_schema(catalog) != Some(first))
+        }
+        "pg_indexam_has_property" => {
+            method_property(first, arg_text(args, 1)).map_or(Datum::Null, Datum::Bool)
+        }
+        "pg_index_has_property" => {
+            whole_index_property(catalog, first, arg_text(args, 1)).map_or(Datum::Null, Datum::Bool)
+        }
+        _ if name.starts_with("_pg_") => {
+            let typmod =
+                args.get(1).and_then(Datum::as_i64).and_then(|v| i32::try_from(v).ok()).unwrap_or(-1);
+            super::information_schema::facet(name, datum::SqlType::new(T(first), typmod))
+                .map_or(Datum::Null, Datum::Int4)
+        }
         "pg_get_userbyid" => Datum::text(names::role_name(&catalog.snapshot, first)),
         "pg_get_expr" => {
             let (text, pretty) = (arg_text(args, 0), arg_bool(args, 2));
@@ -79,21 +107,17 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             Some(_) => Datum::Null,
         },
         "col_description" => comment(catalog, first, arg_oid(args, 1)),
-        "pg_get_function_arguments" | "pg_get_function_identity_arguments" => {
-            text(routines::by_oid(first).map(|r| r.arguments(", ")))
-        }
-        "pg_get_function_result" => text(routines::by_oid(first).map(|r| match r.set {
-            true => format!("SETOF {}", r.result),
-            false => r.result.to_string(),
-        })),
+        "pg_get_function_arguments"
+        | "pg_get_function_identity_arguments"
+        | "pg_get_function_result"
+        | "pg_get_function_arg_default"
+        | "pg_get_functiondef" => text(signatures::describe(catalog, name, first, arg_oid(args, 1))),
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
         // Rules, triggers and functions of users do not exist, nor do comments on shared objects.
         "pg_get_ruledef"
         | "pg_get_triggerdef"
-        | "pg_get_functiondef"
         | "pg_get_partkeydef"
         | "pg_get_partition_constraintdef"
-        | "pg_get_function_arg_default"
         | "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"
         | "shobj_description"
@@ -106,16 +130,14 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_ts_parser_is_visible"
         | "pg_ts_template_is_visible"
         | "pg_sequence_last_value"
-        | "txid_current_if_assigned"
         | "pg_stat_get_backend_pid" => Datum::Null,
-        // Sizes are known to the cells only: 0 is for unknown.
         "pg_relation_size" | "pg_table_size" | "pg_indexes_size" | "pg_total_relation_size" => {
-            names::relation(catalog, first).map_or(Datum::Null, |_| Datum::Int8(0))
+            sizes::of_relation(catalog, name, args)?
         }
-        "pg_database_size"
-        | "pg_tablespace_size"
+        "pg_database_size" => sizes::of_database(catalog, args),
+        "pg_stat_get_live_tuples" => sizes::live_rows(catalog, first),
+        "pg_tablespace_size"
         | "pg_stat_get_dead_tuples"
-        | "pg_stat_get_live_tuples"
         | "pg_stat_get_numscans"
         | "pg_stat_get_tuples_inserted" => Datum::Int8(0),
         "pg_tablespace_location" => Datum::text(""),
@@ -130,6 +152,47 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_trigger_depth" => Datum::Int4(0),
         _ => return Err(DatumError::FeatureNotSupported(format!("function {name} is not supported"))),
     })
+}
+
+/// The rows of a set-returning function that shows some columns of a view, as an array of records.
+fn rows_of_view(catalog: &SessionCatalog, function: &str, view: &str) -> Datum {
+    let (Some(view), [function]) =
+        (definition::find("pg_catalog", view), datum::table_functions::by_name(function))
+    else {
+        return Datum::Null;
+    };
+    let mut rows = Rows::new(view);
+    super::pg_catalog(&mut rows, &view.table.name, catalog);
+
+    let position = |name: &str| view.table.columns.iter().position(|(column, _)| **column == *name);
+    let shown: Vec<usize> = function.columns.iter().filter_map(|(name, _)| position(name)).collect();
+    let record =
+        |row: &Vec<Datum>| Datum::Record(shown.iter().map(|at| row[*at].clone()).collect::<Vec<_>>().into());
+    Datum::array(T::RECORD, rows.rows.iter().map(record).collect())
+}
+
+fn own_temporary_schema(catalog: &SessionCatalog) -> Option<u32> {
+    names::schema_oid(catalog, catalog.temporary_schema.as_deref()?)
+}
+
+fn method_property(oid: u32, property: &str) -> Option<bool> {
+    let method = Method::ALL.into_iter().find(|method| method.oid() == oid)?;
+    match property {
+        "can_order" | "can_unique" | "can_include" => Some(method == Method::Btree),
+        "can_multi_col" => Some(method.name() != "hash"),
+        "can_exclude" => Some(!matches!(method.name(), "gin" | "brin")),
+        _ => None,
+    }
+}
+
+fn whole_index_property(catalog: &SessionCatalog, oid: u32, property: &str) -> Option<bool> {
+    let (_, index) = catalog.snapshot.index_by_oid(oid)?;
+    match property {
+        "index_scan" | "backward_scan" => Some(!index.is_inverted()),
+        "clusterable" => Some(index.method() == Method::Btree),
+        "bitmap_scan" => Some(true),
+        _ => None,
+    }
 }
 
 /// What there is, is visible: it is in pg_catalog.
@@ -192,7 +255,7 @@ fn index_property(catalog: &SessionCatalog, oid: u32, column: u32, property: &st
     let Some(c) = index.columns.get(at) else { return Datum::Null };
     match property {
         "asc" | "desc" | "nulls_first" | "nulls_last" | "orderable" | "returnable" | "search_array"
-            if index.method() != catalog::index::Method::Btree =>
+            if index.method() != Method::Btree =>
         {
             Datum::Bool(false)
         }

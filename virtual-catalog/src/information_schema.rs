@@ -26,7 +26,7 @@ pub fn is_seen(catalog: &SessionCatalog, id: u32) -> bool {
     privileges::on_relation(catalog, catalog.user_id, id, (privilege::TABLE_ALL, false)) == Some(true)
 }
 /// Tables and views that the role may see, with the name of their schema. The standard knows no materialised views.
-fn seen_tables(catalog: &SessionCatalog) -> impl Iterator<Item = (String, &TableDescriptor)> {
+pub fn seen_tables(catalog: &SessionCatalog) -> impl Iterator<Item = (String, &TableDescriptor)> {
     seen_with_ids(catalog).map(|(_, schema, t)| (schema, t))
 }
 fn seen_with_ids(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, String, &TableDescriptor)> {
@@ -102,6 +102,21 @@ pub fn facets(ty: SqlType) -> Facets {
         _ => Facets::default(),
     }
 }
+
+/// The functions by which PostgreSQL's views compute facets; `None`: the name is none of theirs, or the type lacks the facet.
+pub fn facet(function: &str, ty: SqlType) -> Option<i32> {
+    let all = facets(ty);
+    match function {
+        "_pg_char_max_length" => all.characters,
+        "_pg_char_octet_length" => all.octets,
+        "_pg_numeric_precision" => all.precision,
+        "_pg_numeric_precision_radix" => all.radix,
+        "_pg_numeric_scale" => all.scale,
+        "_pg_datetime_precision" => all.datetime,
+        _ => None,
+    }
+}
+
 pub fn type_name(ty: T) -> String {
     if ty.element().is_some() && ty != T::INT2VECTOR && ty != T::OIDVECTOR {
         return "ARRAY".to_owned();
@@ -363,10 +378,7 @@ pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 pub fn routines(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (r, schema_id) in super::extensions::routines(catalog) {
-        let stored = (schema_id >= catalog::reserved::FIRST_USER_ID)
-            .then(|| catalog.snapshot.schema_name(schema_id))
-            .flatten();
-        let schema = stored.as_deref().unwrap_or("pg_catalog");
+        let schema = &super::signatures::schema_name(catalog, schema_id);
         row!(rows, {
             specific_catalog: &catalog.database, specific_schema: schema, specific_name: format!("{}_{}", r.name, r.oid),
             routine_catalog: &catalog.database, routine_schema: schema, routine_name: r.name,

@@ -11,6 +11,7 @@
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
 //! user_types          domains, composite types and the row types of tables
+//! signatures          parameters of routines, pg_proc
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
 //! plain_dump          tables with localities and hidden columns, as pg_dump gets them
@@ -20,12 +21,15 @@
 //! sequences           where they stand
 //! sessions            cursors, prepared statements, TLS, counters of databases
 //! statistics          what ANALYZE has found
+//! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
 //! time_zones          their names and abbreviations
 //! together            buckets and groups of tables
 //! information_schema  the standard's views
 //! foreign_keys        their rows in both, and their SQL text
 //! views               their rules and their SQL text
+//! usage               what objects use of each other and of roles
+//! access_lists        aclexplode, makeaclitem
 //! privileges          has_*_privilege
 //! functions           all other functions over the catalog
 //! ```
@@ -33,6 +37,7 @@
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
 //! (triggers, publications, ...). Comments on objects other than tables and columns are not kept.
 
+mod access_lists;
 mod audience;
 mod backends;
 mod built_in;
@@ -60,6 +65,8 @@ mod roles;
 mod routines;
 mod sequences;
 mod sessions;
+mod signatures;
+mod sizes;
 mod sources;
 mod statistics;
 mod statistics_objects;
@@ -67,6 +74,7 @@ mod statements;
 mod time_zones;
 mod together;
 mod types;
+mod usage;
 mod user_types;
 mod views;
 
@@ -150,7 +158,13 @@ impl VirtualCatalog for Virtuals {
                 _ => {}
             },
         }
-        Ok(audience::visible(catalog, definition, rows))
+        let mut rows = audience::visible(catalog, definition, rows);
+        if definition.table.has_xmin() {
+            // Tools look again at what has another number. Any change of the catalog gives all rows one.
+            let version = Datum::Oid(catalog.snapshot.version as u32);
+            rows.iter_mut().for_each(|row| row.push(version.clone()));
+        }
+        Ok(rows)
     }
     fn reg_in(&self, catalog: &SessionCatalog, type_oid: u32, text: &str) -> Result<Option<u32>, DatumError> {
         names::reg_in(catalog, type_oid, text)
@@ -179,7 +193,10 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             foreign_keys::pg_depend(rows, catalog);
             extensions::pg_depend(rows, catalog);
             views::pg_depend(rows, catalog);
+            usage::pg_depend(rows, catalog);
         }
+        "pg_shdepend" => usage::pg_shdepend(rows, catalog),
+        "pg_statio_all_sequences" | "pg_statio_user_sequences" => usage::pg_statio_sequences(rows, catalog),
         "pg_description" => relations::pg_description(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
         "pg_views" => views::pg_views(rows, catalog),
@@ -223,7 +240,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_timezone_names" => time_zones::pg_timezone_names(rows, catalog),
         "pg_timezone_abbrevs" => time_zones::pg_timezone_abbrevs(rows, catalog),
         "pg_enum" => types::pg_enum(rows, catalog),
-        "pg_proc" => types::pg_proc(rows, catalog),
+        "pg_proc" => signatures::pg_proc(rows, catalog),
         "pg_operator" => types::pg_operator(rows),
         "pg_cast" => types::pg_cast(rows),
         "pg_aggregate" => types::pg_aggregate(rows),
@@ -267,6 +284,10 @@ fn standard(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "information_schema_catalog_name" => information_schema::catalog_name(rows, catalog),
         "column_privileges" | "role_column_grants" => information_schema::column_privileges(rows, catalog),
         "routines" => information_schema::routines(rows, catalog),
+        "parameters" => signatures::standard_parameters(rows, catalog),
+        "column_udt_usage" => usage::column_udt_usage(rows, catalog),
+        "element_types" => usage::element_types(rows, catalog),
+        "usage_privileges" | "role_usage_grants" => usage::usage_privileges(rows, catalog),
         "enabled_roles" => information_schema::enabled_roles(rows, catalog),
         "applicable_roles" | "administrable_role_authorizations" => {
             roles::applicable_roles(rows, catalog);

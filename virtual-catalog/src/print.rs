@@ -14,8 +14,6 @@ use tables::SessionCatalog;
 pub use tables::names::qualified;
 use tables::snapshot::CatalogSnapshot;
 
-use super::definition::texts;
-
 /// Privileges in the order that access lists show them.
 pub const PRIVILEGES: [(u32, char, &str); 12] = [
     (privilege::INSERT, 'a', "INSERT"),
@@ -196,7 +194,7 @@ pub fn check_constraint(check: &ConstraintDescriptor, pretty: bool) -> String {
 
 fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {
     match snapshot.role_by_id(id) {
-        Some(r) => quote_ident(&r.name),
+        Some(r) => datum::system_types::quote_role(&r.name),
         None => id.to_string(),
     }
 }
@@ -212,7 +210,7 @@ pub fn access_list(snapshot: &CatalogSnapshot, object: rights::Object<'_>) -> Da
 
 /// Entries as `aclitem[]` prints them.
 pub fn access_items(snapshot: &CatalogSnapshot, list: &[Grant]) -> Datum {
-    texts(list.iter().map(|g| {
+    let items = list.iter().map(|g| {
         let grantee = if g.grantee == 0 { String::new() } else { role_name(snapshot, g.grantee) };
         let mut out = format!("{grantee}=");
         for (bit, letter, _) in PRIVILEGES {
@@ -224,8 +222,9 @@ pub fn access_items(snapshot: &CatalogSnapshot, list: &[Grant]) -> Datum {
             }
         }
         out.push('/');
-        out + &role_name(snapshot, g.grantor)
-    }))
+        Datum::text(out + &role_name(snapshot, g.grantor))
+    });
+    Datum::array(datum::TypeId::ACLITEM, items.collect())
 }
 
 #[cfg(test)]

@@ -133,15 +133,14 @@ pub fn pg_tablespace(rows: &mut Rows<'_>) {
 }
 pub fn pg_settings(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for s in (catalog.settings)() {
-        let kind = match s.value.as_str() {
-            "on" | "off" => "bool",
-            v if v.parse::<i64>().is_ok() => "integer",
-            _ => "string",
-        };
+        let (least, greatest) = s.bounds.unzip();
         row!(rows, {
-            name: s.name, setting: s.value, unit: s.unit, category: "Client Connection Defaults",
-            short_desc: s.description, context: "user", vartype: kind, source: "session", boot_val: &s.reset_value,
-            reset_val: &s.reset_value, pending_restart: false,
+            name: s.name, setting: s.value, unit: s.unit,
+            category: if s.is_fixed { "Preset Options" } else { "Client Connection Defaults" },
+            short_desc: s.description, context: if s.is_fixed { "internal" } else { "user" }, vartype: s.kind,
+            source: s.source, min_val: least, max_val: greatest,
+            enumvals: s.choices.map(|names| texts(names.iter().map(|name| (*name).to_owned()))), boot_val: s.default,
+            reset_val: s.reset_value, pending_restart: false,
         });
     }
 }

@@ -2,7 +2,7 @@
 
 use datum::function::Volatility;
 use datum::{TypeId as T, aggregates, functions, table_functions, window};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
 /// One row of `pg_proc`.
@@ -20,14 +20,36 @@ pub struct Routine {
     pub optional: u8,
 }
 
-static TYPE_ROUTINES: &str = include_str!("procs.txt");
+/// The argument of the functions that read a type's modifiers. No value has this type.
+const CSTRING_ARRAY: T = T(1263);
 
-fn type_routine(line: &'static str) -> Option<Routine> {
+/// What the binder answers itself: OID, name, argument, result, whether it returns a set.
+const BOUND: [(u32, &str, T, T, bool); 6] = [
+    (1619, "pg_typeof", T::ANY, T::REGTYPE, false),
+    (3162, "pg_collation_for", T::ANY, T::TEXT, false),
+    (3204, "json_to_record", T::JSON, T::RECORD, false),
+    (3205, "json_to_recordset", T::JSON, T::RECORD, true),
+    (3490, "jsonb_to_record", T::JSONB, T::RECORD, false),
+    (3491, "jsonb_to_recordset", T::JSONB, T::RECORD, true),
+];
+
+/// A line of `procs.txt`, if a type, a method, an operator or a cast that Meridian has may name the function.
+fn named_routine(line: &'static str, of_operators_and_casts: &HashSet<u32>) -> Option<Routine> {
     let mut words = line.split_ascii_whitespace();
-    let (oid, name) = (words.next()?.parse().ok()?, words.next()?);
+    let (oid, name, named_by) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+    let volatility = match words.next()? {
+        "i" => Volatility::Immutable,
+        "s" => Volatility::Stable,
+        _ => Volatility::Volatile,
+    };
     let result = T(words.next()?.parse().ok()?);
     let args = words.map(|w| w.parse().map(T)).collect::<Result<Vec<T>, _>>().ok()?;
-    Some(Routine { oid, name, args, result, ..Routine::scalar() })
+
+    let is_named = match named_by {
+        "t" => args.iter().chain([&result]).all(|ty| ty.info().is_some() || *ty == CSTRING_ARRAY),
+        _ => of_operators_and_casts.contains(&oid),
+    };
+    is_named.then(|| Routine { oid, name, args, result, volatility, ..Routine::scalar() })
 }
 
 impl Routine {
@@ -45,22 +67,13 @@ impl Routine {
             optional: 0,
         }
     }
-    /// `integer, text`, as `regprocedure` and the functions over `pg_proc` print arguments.
-    pub fn arguments(&self, separator: &str) -> String {
-        let last = self.args.len().saturating_sub(1);
-        let args = self.args.iter().enumerate().map(|(i, t)| match i == last && self.variadic {
-            true => format!("VARIADIC {t}"),
-            false => t.to_string(),
-        });
-        args.collect::<Vec<_>>().join(separator)
-    }
 }
 
 /// All routines; each OID once.
 pub fn all() -> &'static [Routine] {
     static ALL: OnceLock<Vec<Routine>> = OnceLock::new();
     ALL.get_or_init(|| {
-        let scalar = functions::all().map(|f| Routine {
+        let scalar = functions::all().filter(|f| !functions::system::is_refused(f.name)).map(|f| Routine {
             oid: f.oid,
             name: f.name,
             args: f.args.to_vec(),
@@ -86,6 +99,7 @@ pub fn all() -> &'static [Routine] {
             args: w.args.to_vec(),
             result: w.result,
             kind: b'w',
+            strict: !w.args.is_empty(),
             ..Routine::scalar()
         });
         let set = table_functions::all().map(|t| Routine {
@@ -100,11 +114,21 @@ pub fn all() -> &'static [Routine] {
             ..Routine::scalar()
         });
         let mut all: Vec<Routine> = scalar.chain(aggregate).chain(window).chain(set).collect();
-        for routine in TYPE_ROUTINES.lines().filter_map(type_routine) {
-            if !all.iter().any(|r| r.oid == routine.oid) {
-                all.push(routine);
-            }
-        }
+        let bound = BOUND.into_iter().map(|(oid, name, arg, result, set)| Routine {
+            oid,
+            name,
+            args: vec![arg],
+            result,
+            set,
+            strict: arg != T::ANY && !set,
+            volatility: Volatility::Stable,
+            ..Routine::scalar()
+        });
+        let wanted: HashSet<u32> = super::types::functions_of_operators_and_casts().collect();
+        let named = include_str!("procs.txt").lines().filter_map(|line| named_routine(line, &wanted));
+
+        let mut oids: HashSet<u32> = all.iter().map(|routine| routine.oid).collect();
+        all.extend(bound.chain(named).filter(|routine| oids.insert(routine.oid)));
         all
     })
 }

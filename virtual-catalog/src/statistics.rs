@@ -43,7 +43,7 @@ pub fn shown_statistics(lookups: &Lookups) -> Option<ShownStatistics> {
         let column = definition::find("pg_catalog", name).and_then(|found| found.table.columns.get(*at));
         column.is_some_and(|(column, _)| COUNTED.contains(&&**column))
     };
-    lookups.view_columns.iter().any(is_counted).then_some(ShownStatistics::Counts)
+    (lookups.sizes || lookups.view_columns.iter().any(is_counted)).then_some(ShownStatistics::Counts)
 }
 
 /// The statistics that the session has read for its statement.
@@ -54,7 +54,7 @@ impl Shown {
         Shown(catalog.session().map(|session| session.shown_statistics()).unwrap_or_default())
     }
 
-    fn counts(&self, id: u32, table: &TableDescriptor) -> Option<&TableCounts> {
+    pub fn counts(&self, id: u32, table: &TableDescriptor) -> Option<&TableCounts> {
         self.0.get(&id).map(|analysis| &analysis.counts).filter(|counts| counts.describe(table))
     }
 

@@ -188,7 +188,7 @@ async fn select(schema: &str, table: &str, (column, value): (&str, &str), shown:
 
 /// Whether a value may stand in a column of that type.
 fn fits(d: &Datum, ty: T) -> bool {
-    match (d, ty) {
+    match (d, ty.held_as().unwrap_or(ty)) {
         (Datum::Null, _) => true,
         (Datum::Text(_), T::TEXT | T::NAME | T::VARCHAR) => true,
         (Datum::Oid(_), _) if ty == T::OID || ty.is_reg() => true,
@@ -205,7 +205,7 @@ async fn every_table_yields_rows_of_its_columns() {
         let rows = scan(schema, name).await;
         filled += usize::from(!rows.is_empty());
         for row in rows {
-            assert_eq!(row.len(), d.table.columns.len(), "{schema}.{name}");
+            assert_eq!(row.len(), d.table.columns.len() + usize::from(d.table.has_xmin()), "{schema}.{name}");
             for (i, (column, ty)) in d.table.columns.iter().enumerate() {
                 assert!(fits(&row[i], ty.id), "{schema}.{name}.{column}: {:?} is not {ty}", row[i]);
                 assert!(!(d.not_null[i] && row[i].is_null()), "{schema}.{name}.{column} is NULL");
@@ -343,7 +343,7 @@ async fn the_standard_views_tell_types_and_constraints() {
 /// Every function that datum hands to the session is either answered here or known to be the session's own.
 #[test]
 fn functions_over_the_catalog_are_answered() {
-    const OTHERS: [&str; 18] = [
+    const OTHERS: &[&str] = &[
         "inet_client_addr",
         "inet_client_port",
         "inet_server_addr",
@@ -360,6 +360,7 @@ fn functions_over_the_catalog_are_answered() {
         "pg_terminate_backend",
         "setval",
         "txid_current",
+        "txid_current_if_assigned",
         "pg_notify",
         "pg_listening_channels",
     ];

@@ -1,19 +1,18 @@
 //! Types, functions, operators, casts, aggregates, and what else is the same in every database.
 
-use super::definition::{Rows, count, oid_vector, row};
+use super::definition::{Rows, row};
+use super::signatures::LANGUAGE_INTERNAL;
 use catalog::EnumDescriptor;
 use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
 use datum::extensions::citext;
-use datum::function::{CastContext, Volatility};
+use datum::function::CastContext;
 use datum::operator_class::{self, OperatorClass};
 use datum::types::{TYPES, TypeInfo};
 use datum::{Datum, TypeId as T, aggregates, cast, operators};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use tables::SessionCatalog;
-
-const LANGUAGE_INTERNAL: u32 = 12;
 
 /// How PostgreSQL lays a type out, and the functions that it names.
 #[derive(Clone, Copy, Default)]
@@ -174,26 +173,6 @@ pub fn pg_enum(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-fn volatility(v: Volatility) -> u8 {
-    match v {
-        Volatility::Immutable => b'i',
-        Volatility::Stable => b's',
-        Volatility::Volatile => b'v',
-    }
-}
-pub fn pg_proc(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (r, schema_id) in super::extensions::routines(catalog) {
-        let variadic = r.args.last().filter(|_| r.variadic).map_or(0, |t| t.element().unwrap_or(*t).0);
-        row!(rows, {
-            oid: r.oid, proname: r.name, pronamespace: schema_id, proowner: ROOT_ROLE_ID,
-            prolang: LANGUAGE_INTERNAL, procost: Datum::Float4(1.0),
-            prorows: Datum::Float4(if r.set { 1000.0 } else { 0.0 }), provariadic: variadic, prokind: r.kind,
-            proisstrict: r.strict, proretset: r.set, provolatile: volatility(r.volatility), proparallel: b's',
-            pronargs: count(r.args.len()), pronargdefaults: i16::from(r.optional), prorettype: r.result,
-            proargtypes: oid_vector(r.args.iter().map(|t| t.0)), prosrc: r.name,
-        });
-    }
-}
 /// What `operators.txt` tells of an operator.
 #[derive(Clone, Copy, Default)]
 struct OperatorFacts {
@@ -212,31 +191,62 @@ fn parse_operator(line: &str) -> Option<(u32, OperatorFacts)> {
     (facts.can_merge, facts.can_hash) = (words.next()? == "t", words.next()? == "t");
     Some((oid, facts))
 }
-pub fn pg_operator(rows: &mut Rows<'_>) {
+fn operator_facts(oid: u32) -> OperatorFacts {
     static FACTS: OnceLock<HashMap<u32, OperatorFacts>> = OnceLock::new();
     let facts =
         FACTS.get_or_init(|| include_str!("operators.txt").lines().filter_map(parse_operator).collect());
+    facts.get(&oid).copied().unwrap_or_default()
+}
+
+/// The OID, the function and the method of a cast.
+fn cast_facts(from: T, to: T) -> Option<(u32, u32, u8)> {
+    type Facts = HashMap<(u32, u32), (u32, u32, u8)>;
+    static FACTS: OnceLock<Facts> = OnceLock::new();
+    let parse = |line: &str| {
+        let mut numbers = line.split(' ').map(|word| word.parse::<u32>().ok());
+        let mut next = || numbers.next().flatten();
+        Some(((next()?, next()?), (next()?, next()?, *line.as_bytes().last()?)))
+    };
+    FACTS
+        .get_or_init(|| include_str!("casts.txt").lines().filter_map(parse).collect())
+        .get(&(from.0, to.0))
+        .copied()
+}
+
+/// The OIDs of the functions that `pg_operator` and `pg_cast` name.
+pub fn functions_of_operators_and_casts() -> impl Iterator<Item = u32> {
+    let of_operators = operators::all().flat_map(|operator| {
+        let [code, _, _, restrict, join] = operator_facts(operator.oid).oids;
+        [code, restrict, join]
+    });
+    of_operators.chain(cast::casts().iter().filter_map(|c| Some(cast_facts(c.from, c.to)?.1)))
+}
+
+pub fn pg_operator(rows: &mut Rows<'_>) {
+    let known = |oid: u32| operators::by_oid(oid).map_or(0, |operator| operator.oid);
     for o in operators::all() {
         let OperatorFacts { oids: [code, commutator, negator, restrict, join], can_merge, can_hash } =
-            facts.get(&o.oid).copied().unwrap_or_default();
+            operator_facts(o.oid);
         row!(rows, {
             oid: o.oid, oprname: o.name, oprnamespace: PG_CATALOG_OID, oprowner: ROOT_ROLE_ID,
             oprkind: if o.left.is_some() { b'b' } else { b'l' }, oprcanmerge: can_merge, oprcanhash: can_hash,
-            oprleft: o.left.map_or(0, |t| t.0), oprright: o.right, oprresult: o.result, oprcom: commutator,
-            oprnegate: negator, oprcode: code, oprrest: restrict, oprjoin: join,
+            oprleft: o.left.map_or(0, |t| t.0), oprright: o.right, oprresult: o.result, oprcom: known(commutator),
+            oprnegate: known(negator), oprcode: code, oprrest: restrict, oprjoin: join,
         });
     }
 }
 pub fn pg_cast(rows: &mut Rows<'_>) {
-    for (oid, c) in
-        (10_000u32..).zip(cast::casts().iter().filter(|c| c.from != T::CITEXT && c.to != T::CITEXT))
-    {
+    for c in cast::casts() {
+        // Those of extensions are not listed.
+        let Some((oid, function, method)) = cast_facts(c.from, c.to) else { continue };
         let context = match c.context {
             CastContext::Implicit => b'i',
             CastContext::Assignment => b'a',
             CastContext::Explicit => b'e',
         };
-        row!(rows, { oid: oid, castsource: c.from, casttarget: c.to, castcontext: context, castmethod: b'f' });
+        row!(rows, {
+            oid: oid, castsource: c.from, casttarget: c.to, castfunc: function, castcontext: context, castmethod: method,
+        });
     }
 }
 pub fn pg_aggregate(rows: &mut Rows<'_>) {

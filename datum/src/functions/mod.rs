@@ -23,6 +23,7 @@ pub mod math;
 pub mod math_numeric;
 pub mod money;
 pub mod network;
+mod of_operators;
 pub(crate) mod output;
 pub mod pattern;
 pub mod range_values;
@@ -30,6 +31,7 @@ pub mod send;
 pub mod session;
 pub mod string;
 pub mod string_any;
+pub mod system;
 pub mod text;
 pub mod time;
 pub mod uuid;
@@ -107,6 +109,7 @@ static CHAPTERS: &[&[Function]] = &[
     json_access::FUNCTIONS,
     json_path::FUNCTIONS,
     session::FUNCTIONS,
+    system::FUNCTIONS,
     advisory::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
@@ -116,13 +119,16 @@ static CHAPTERS: &[&[Function]] = &[
 
 /// All scalar functions, for `pg_proc`.
 pub fn all() -> impl Iterator<Item = &'static Function> {
-    CHAPTERS.iter().flat_map(|chapter| chapter.iter())
+    let listed = || CHAPTERS.iter().flat_map(|chapter| chapter.iter());
+    listed().chain(of_operators::all(listed()))
 }
 
 /// Whether a function may ask the session or the catalog for more than the settings in `EvalContext`.
 pub fn asks_session(function: &Function) -> bool {
     let mut asking = [session::FUNCTIONS, cluster::FUNCTIONS, enums::FUNCTIONS].into_iter().flatten();
-    function.volatility == Volatility::Volatile || asking.any(|other| other.name == function.name)
+    function.volatility == Volatility::Volatile
+        || asking.any(|other| other.name == function.name)
+        || system::FUNCTIONS.iter().any(|other| other.oid == function.oid)
 }
 
 /// The overloads of a (lower-case) name; empty if there is none.

@@ -64,6 +64,7 @@ static CHAPTERS: &[&[Operator]] = &[
     crate::functions::json_access::OPERATORS,
     crate::functions::json_path::OPERATORS,
     crate::functions::network::OPERATORS,
+    crate::functions::system::OPERATORS,
 ];
 
 /// All operators, for `pg_operator`.

@@ -73,6 +73,7 @@ pub fn input(ty: SqlType, text: &str, ctx: &EvalContext) -> Result<Datum, DatumE
             return Err(DatumError::FeatureNotSupported(text));
         }
         TypeId::VOID => Datum::Void,
+        _ if ty.id.held_as().is_some() => crate::system_types::input(ty.id, text)?,
         _ => match ty.id.element() {
             Some(element) => array_literal::parse(SqlType::new(element, ty.typmod), text, ctx)?,
             None => {

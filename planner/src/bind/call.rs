@@ -108,6 +108,11 @@ impl Binder<'_> {
             return Ok(own);
         }
         self.citext_flags(name, &mut args, at)?;
+        if datum::functions::system::is_of_large_objects(name) {
+            let what = format!("large objects are not supported: function {name}");
+            let refused = PlanError::new(PlanErrorKind::FeatureNotSupported(what));
+            return Err(refused.with_hint("Keep the data in a column of type bytea.").at(at));
+        }
         let functions = datum::functions::by_name(name);
         let overloads: Vec<Overload> = functions
             .iter()

@@ -235,9 +235,11 @@ impl Binder<'_> {
         at: usize,
     ) -> Result<(Rel, Scope)> {
         let label = alias.map_or(name.name.as_str(), |a| a.name.as_str());
+        let xmin = v.has_xmin().then(|| (Arc::from("xmin"), datum::TypeId::XID.plain()));
         let columns: Vec<Column> = v
             .columns
             .iter()
+            .chain(&xmin)
             .map(|(n, ty)| Column { id: self.fresh(), name: n.clone(), ty: *ty, source: None })
             .collect();
         self.collations.declare_bytes(&columns);
@@ -251,8 +253,13 @@ impl Binder<'_> {
             filter: None,
             output: all,
         };
-        let mut scope = alias_scope(&columns, alias, &name.name, at)?;
-        scope.tables[0].oid = v.oid;
+        let in_scope = |(i, c): (usize, &Column)| ScopeColumn {
+            column: c.clone(),
+            hidden: i >= v.columns.len(),
+            expr: None,
+        };
+        let mut scope =
+            rename(columns.iter().enumerate().map(in_scope).collect(), alias, &name.name, v.oid, at)?;
         scope.tables[0].schema = alias.is_none().then(|| v.schema.clone());
         Ok((Rel::new(RelKind::VirtualScan(scan), columns), scope))
     }

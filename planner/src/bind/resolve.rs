@@ -37,6 +37,7 @@ fn is_array_like(ty: TypeId) -> bool {
 pub fn is_binary_coercible(from: TypeId, to: TypeId) -> bool {
     from == to
         || matches!((from, to), (TypeId::VARCHAR, TypeId::TEXT) | (TypeId::TEXT, TypeId::VARCHAR))
+        || from.held_as() == Some(to)
         || (to == TypeId::OID && from.is_reg())
         || (from == TypeId::OID && to.is_reg())
 }

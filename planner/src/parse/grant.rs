@@ -131,6 +131,9 @@ impl Parser<'_> {
         if self.eat("schema") {
             return Ok(GrantObject::Schemas(self.name_list()?));
         }
+        if self.is_at(0, "large") && self.is_at(1, "object") {
+            return Err(PlanError::not_supported("GRANT ON LARGE OBJECT").at(at));
+        }
         if self.is_any(&[
             "all",
             "function",
@@ -141,7 +144,6 @@ impl Parser<'_> {
             "domain",
             "tablespace",
             "foreign",
-            "large",
             "parameter",
         ]) && !matches!(self.peek_at(1), Tok::Punct('.' | ',') | Tok::End)
             && !self.is_at(1, "to")

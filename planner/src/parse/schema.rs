@@ -717,6 +717,9 @@ impl Parser<'_> {
         if let Some(action) = self.table_storage_action()? {
             return Ok(action);
         }
+        if self.is_at(0, "no") && self.is_at(1, "inherit") {
+            return Err(PlanError::not_supported("ALTER TABLE ... NO INHERIT").at(at));
+        }
         if self.is_any(&[
             "enable", "disable", "force", "inherit", "attach", "detach", "set", "reset", "no", "of", "split",
         ]) {

@@ -6,7 +6,7 @@ use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
 /// Functions that take a relation as an OID or as text.
-const FUNCTIONS: [&str; 17] = [
+const FUNCTIONS: &[&str] = &[
     "col_description",
     "has_any_column_privilege",
     "has_column_privilege",
@@ -20,10 +20,20 @@ const FUNCTIONS: [&str; 17] = [
     "pg_get_serial_sequence",
     "pg_get_viewdef",
     "pg_index_column_has_property",
+    "pg_index_has_property",
     "pg_relation_is_updatable",
     "pg_table_is_visible",
     "row_security_active",
     "to_regclass",
+];
+
+const SIZE_FUNCTIONS: [&str; 6] = [
+    "pg_database_size",
+    "pg_indexes_size",
+    "pg_relation_size",
+    "pg_stat_get_live_tuples",
+    "pg_table_size",
+    "pg_total_relation_size",
 ];
 
 fn is_relation(ty: SqlType) -> bool {
@@ -58,7 +68,8 @@ fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
             _ => lookups.by_rows = true,
         }
     } else if let Scalar::Call { function, .. } = scalar {
-        lookups.by_rows |= FUNCTIONS.contains(&function.name);
+        lookups.sizes |= SIZE_FUNCTIONS.contains(&function.name);
+        lookups.by_rows |= lookups.sizes || FUNCTIONS.contains(&function.name);
     }
 
     for child in children {

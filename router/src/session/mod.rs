@@ -73,6 +73,7 @@ mod portal_view;
 mod prepared;
 mod rewrite;
 mod run;
+mod setting_row;
 pub mod settings;
 pub mod shared;
 mod short;

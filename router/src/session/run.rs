@@ -534,7 +534,7 @@ impl Session {
             Box::pin(self.take_survey(plan)).await;
         }
         self.use_tables(plan, &catalog.snapshot).await?;
-        if !plan.lookups.views.is_empty() {
+        if !plan.lookups.views.is_empty() || plan.lookups.sizes {
             Box::pin(self.read_shown_statistics(plan, catalog)).await?;
             Box::pin(self.read_shown_prepared(plan)).await?;
         }

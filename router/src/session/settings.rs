@@ -55,6 +55,8 @@ pub struct Settings {
     derived: Derived,
     /// Apart from the layers, so that choosing a level costs no plan its shortcut.
     pub(super) levels: Levels,
+    /// What `txid_current()` has answered in this transaction.
+    pub(super) transaction_id: Option<i64>,
     /// Names of reported parameters that changed since the client was last told.
     changed: Vec<&'static str>,
     /// Grows with each change that may make a cached plan wrong.
@@ -83,6 +85,7 @@ impl Settings {
             at_begin: None,
             savepoints: Vec::new(),
             derived: Derived::default(),
+            transaction_id: None,
             levels: Levels::default(),
             changed: Vec::new(),
             version: 0,
@@ -221,6 +224,7 @@ impl Settings {
     pub fn end_transaction(&mut self, committed: bool) {
         self.savepoints.clear();
         self.levels.of_block = None;
+        self.transaction_id = None;
         let begin = self.at_begin.take();
         let had_local = !self.local.is_empty();
         if had_local {
@@ -266,26 +270,20 @@ impl Settings {
         PARAMETERS.iter().filter(|p| p.reported).map(|p| (p.name, self.value_of(p).to_owned())).collect()
     }
     pub fn rows(&self) -> Vec<SettingRow> {
-        PARAMETERS
-            .iter()
-            .map(|p| SettingRow {
-                name: p.name,
-                value: self.value_of(p).to_owned(),
-                reset_value: self
-                    .reset
-                    .get(&p.name.to_ascii_lowercase())
-                    .map_or(p.default, String::as_str)
-                    .to_owned(),
-                description: p.description,
-                unit: match p.kind {
-                    Kind::Int { unit: parameter::Unit::Ms, .. } => Some("ms"),
-                    Kind::Int { unit: parameter::Unit::Seconds, .. } => Some("s"),
-                    Kind::Int { unit: parameter::Unit::Kib, .. } => Some("kB"),
-                    Kind::Int { unit: parameter::Unit::Blocks, .. } => Some("8kB"),
-                    _ => None,
-                },
-            })
-            .collect()
+        let row = |p: &Parameter| {
+            let name = p.name.to_ascii_lowercase();
+            let at_start = self.reset.get(&name);
+            let is_set = self.local.contains_key(&name)
+                || self.session.get(&name).is_some_and(|value| Some(value) != at_start);
+            let source = if is_set { "session" } else { at_start.map_or("default", |_| "client") };
+            super::setting_row::describe(
+                p,
+                self.value_of(p),
+                at_start.map_or(p.default, String::as_str),
+                source,
+            )
+        };
+        PARAMETERS.iter().map(row).collect()
     }
     fn refresh(&mut self, name: &str) {
         self.version += 1;

@@ -212,6 +212,12 @@ impl SessionInfo for SessionShared {
                 Ok(self.of_connection(|c| Datum::Inet(c.server.ip().to_canonical().into())))
             }
             "inet_server_port" => Ok(self.of_connection(|c| Datum::Int4(c.server.port().into()))),
+            "txid_current" => Ok(Datum::Int8(
+                *self.settings.lock().transaction_id.get_or_insert_with(|| self.row_ids.next()),
+            )),
+            "txid_current_if_assigned" => {
+                Ok(self.settings.lock().transaction_id.map_or(Datum::Null, Datum::Int8))
+            }
             "current_query" => Ok(Datum::Text(self.activity.lock().query.clone())),
             "pg_postmaster_start_time" | "pg_conf_load_time" => {
                 Ok(self.services.upgrade().map_or(Datum::Null, |s| Datum::Timestamptz(s.started_micros)))

@@ -1,0 +1,83 @@
+//! Functions over access lists, transaction ids and the catalogs, and those of PostgreSQL's that Meridian refuses by name.
+
+use super::args::{Oid, eval, get, pure, session};
+use super::{fs, fv};
+use crate::function::{Function, Operator};
+use crate::operators::op;
+use crate::system_types::AclItem;
+use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+
+/// Hands the call to the session.
+macro_rules! catalog {
+    ($name:literal) => {
+        |ctx: &EvalContext, args: &[Datum]| session(ctx)?.catalog_function($name, args)
+    };
+}
+
+const LARGE_OBJECT_FUNCTIONS: [&str; 18] = [
+    "lo_close",
+    "lo_creat",
+    "lo_create",
+    "lo_export",
+    "lo_from_bytea",
+    "lo_get",
+    "lo_import",
+    "lo_lseek",
+    "lo_lseek64",
+    "lo_open",
+    "lo_put",
+    "lo_tell",
+    "lo_tell64",
+    "lo_truncate",
+    "lo_truncate64",
+    "lo_unlink",
+    "loread",
+    "lowrite",
+];
+
+pub fn is_of_large_objects(function: &str) -> bool {
+    LARGE_OBJECT_FUNCTIONS.contains(&function)
+}
+
+/// Whether a function is registered only to be refused by name.
+pub fn is_refused(function: &str) -> bool {
+    matches!(function, "is_normalized" | "normalize" | "pg_export_snapshot" | "pg_notify" | "to_ascii")
+}
+
+fn list_includes(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let wanted = AclItem::parse(get(args, 1)?)?;
+    for item in get::<&Array>(args, 0)?.values.iter().filter_map(Datum::as_str) {
+        if AclItem::parse(item)?.includes(&wanted) {
+            return Ok(Datum::Bool(true));
+        }
+    }
+    Ok(Datum::Bool(false))
+}
+
+fn no_recovery() -> Result<bool, DatumError> {
+    Err(DatumError::ObjectNotInPrerequisiteState("recovery is not in progress".into()))
+}
+
+pub static OPERATORS: &[Operator] =
+    &[op(968, "@>", Some(T::ACLITEM_ARRAY), T::ACLITEM, T::BOOL, list_includes)];
+
+const FACET: &[T] = &[T::OID, T::INT4];
+
+pub static FUNCTIONS: &[Function] = &[
+    // Nothing is frozen and nothing wraps around, so no transaction is old.
+    fs(1181, "age", &[T::XID], T::INT4, pure!(|_id: Oid| 0i32)),
+    fs(3939, "mxid_age", &[T::XID], T::INT4, pure!(|_id: Oid| 0i32)),
+    fv(3073, "pg_is_wal_replay_paused", &[], T::BOOL, eval!(|| no_recovery())),
+    fv(3820, "pg_last_wal_receive_lsn", &[], T::PG_LSN, pure!(|| Datum::Null)),
+    fv(3821, "pg_last_wal_replay_lsn", &[], T::PG_LSN, pure!(|| Datum::Null)),
+    fv(3830, "pg_last_xact_replay_timestamp", &[], T::TIMESTAMPTZ, pure!(|| Datum::Null)),
+    fs(1365, "makeaclitem", &[T::OID, T::OID, T::TEXT, T::BOOL], T::ACLITEM, catalog!("makeaclitem")),
+    fs(636, "pg_indexam_has_property", &[T::OID, T::TEXT], T::BOOL, catalog!("pg_indexam_has_property")),
+    fs(637, "pg_index_has_property", &[T::REGCLASS, T::TEXT], T::BOOL, catalog!("pg_index_has_property")),
+    fs(13212, "_pg_char_max_length", FACET, T::INT4, catalog!("_pg_char_max_length")),
+    fs(13213, "_pg_char_octet_length", FACET, T::INT4, catalog!("_pg_char_octet_length")),
+    fs(13215, "_pg_numeric_precision", FACET, T::INT4, catalog!("_pg_numeric_precision")),
+    fs(13216, "_pg_numeric_precision_radix", FACET, T::INT4, catalog!("_pg_numeric_precision_radix")),
+    fs(13217, "_pg_numeric_scale", FACET, T::INT4, catalog!("_pg_numeric_scale")),
+    fs(13218, "_pg_datetime_precision", FACET, T::INT4, catalog!("_pg_datetime_precision")),
+];

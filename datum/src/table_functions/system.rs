@@ -1,0 +1,37 @@
+//! Set-returning functions over the catalogs. The session has their rows.
+
+use super::{Rows, TableFunction, stable, t};
+use crate::functions::args::{get, session};
+use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+
+/// Asks the session, which answers with an array of records.
+pub(super) fn ask(ctx: &EvalContext, name: &str, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
+    let answer = [session(ctx)?.catalog_function(name, args)?];
+    let fields = |row: &Datum| match row {
+        Datum::Record(fields) => Ok(fields.to_vec()),
+        _ => Err(DatumError::Internal(format!("a row of {name} is not a record"))),
+    };
+    let rows = get::<&Array>(&answer, 0)?.values.iter().map(fields).collect::<Result<Vec<_>, _>>()?;
+    Ok(Box::new(rows.into_iter()))
+}
+
+macro_rules! asked {
+    ($oid:literal, $name:literal, $args:expr, $($column:ident $ty:ident),*) => {
+        TableFunction {
+            columns: &[$((stringify!($column), T::$ty)),*],
+            ..stable(t($oid, $name, $args, T::RECORD, |ctx, args| ask(ctx, $name, args)))
+        }
+    };
+}
+
+pub(super) static FUNCTIONS: &[TableFunction] = &[
+    asked!(1689, "aclexplode", &[T::ACLITEM_ARRAY], grantor OID, grantee OID, privilege_type TEXT, is_grantable BOOL),
+    asked!(3082, "pg_available_extensions", &[], name NAME, default_version TEXT, comment TEXT),
+    asked!(3083, "pg_available_extension_versions", &[], name NAME, version TEXT, superuser BOOL, trusted BOOL,
+        relocatable BOOL, schema NAME, requires NAME_ARRAY, comment TEXT),
+    asked!(2084, "pg_show_all_settings", &[], name TEXT, setting TEXT, unit TEXT, category TEXT, short_desc TEXT,
+        extra_desc TEXT, context TEXT, vartype TEXT, source TEXT, min_val TEXT, max_val TEXT, enumvals TEXT_ARRAY,
+        boot_val TEXT, reset_val TEXT, sourcefile TEXT, sourceline INT4, pending_restart BOOL),
+    asked!(2599, "pg_timezone_abbrevs", &[], abbrev TEXT, utc_offset INTERVAL, is_dst BOOL),
+    asked!(2856, "pg_timezone_names", &[], name TEXT, abbrev TEXT, utc_offset INTERVAL, is_dst BOOL),
+];

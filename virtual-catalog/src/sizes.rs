@@ -1,0 +1,69 @@
+//! `pg_relation_size` and its kin: the bytes of keys and values in one copy, before compression, as the last ANALYZE found them.
+
+use super::functions::oid;
+use super::statistics::Shown;
+use super::{names, relations};
+use catalog::statistics::TableCounts;
+use catalog::{IndexDescriptor, TableDescriptor};
+use datum::{Datum, DatumError};
+use std::collections::BTreeSet;
+use tables::SessionCatalog;
+
+/// An estimate from the columns that an entry holds. The primary index is the table, and has no size of its own.
+fn index_bytes(table: &TableDescriptor, index: &IndexDescriptor, counts: &TableCounts) -> u64 {
+    if index.id == table.primary.id {
+        return 0;
+    }
+    let keys = index.columns.iter().chain(&table.primary.columns).map(|key| key.column_id);
+    let held: BTreeSet<u32> = keys.chain(index.stored_column_ids.iter().copied()).collect();
+    counts.columns.iter().filter(|column| held.contains(&column.id)).map(|column| column.bytes).sum()
+}
+
+/// The bytes of a relation itself, and those of its indexes.
+fn relation_bytes(catalog: &SessionCatalog, shown: &Shown, id: u32) -> (u64, u64) {
+    if let Some((table, index)) = catalog.snapshot.index_by_oid(id) {
+        let counts = shown.counts(table.id, &table.descriptor);
+        return (counts.map_or(0, |counts| index_bytes(&table.descriptor, index, counts)), 0);
+    }
+    let Some(table) = catalog.snapshot.table(id).map(|table| table.descriptor) else { return (0, 0) };
+    let Some(counts) = shown.counts(id, &table) else { return (0, 0) };
+    (counts.bytes, table.indexes.iter().map(|index| index_bytes(&table, index, counts)).sum())
+}
+
+fn size(bytes: u64) -> Datum {
+    Datum::Int8(i64::try_from(bytes).unwrap_or(i64::MAX))
+}
+
+pub fn of_relation(catalog: &SessionCatalog, function: &str, args: &[Datum]) -> Result<Datum, DatumError> {
+    let Some(id) = args.first().map(oid).filter(|id| names::relation(catalog, *id).is_some()) else {
+        return Ok(Datum::Null);
+    };
+    let (own, indexes) = relation_bytes(catalog, &Shown::of(catalog), id);
+    Ok(size(match (function, args.get(1).and_then(Datum::as_str)) {
+        ("pg_indexes_size", _) => indexes,
+        ("pg_total_relation_size", _) => own + indexes,
+        (_, None | Some("main")) => own,
+        (_, Some("fsm" | "vm" | "init")) => 0,
+        (_, Some(_)) => return Err(DatumError::InvalidParameterValue("invalid fork name".into())),
+    }))
+}
+
+/// A session knows only the tables of its own database, so the size of another is 0.
+pub fn of_database(catalog: &SessionCatalog, args: &[Datum]) -> Datum {
+    let is_own = |database: &Datum| {
+        oid(database) == catalog.database_id || database.as_str() == Some(&*catalog.database)
+    };
+    if !args.first().is_some_and(is_own) {
+        return size(0);
+    }
+    let shown = Shown::of(catalog);
+    let each = relations::tables(catalog).map(|(id, _)| relation_bytes(catalog, &shown, id));
+    size(each.map(|(own, indexes)| own + indexes).sum())
+}
+
+/// `pg_stat_get_live_tuples`.
+pub fn live_rows(catalog: &SessionCatalog, id: u32) -> Datum {
+    let shown = Shown::of(catalog);
+    let rows = catalog.snapshot.table(id).and_then(|table| Some(shown.counts(id, &table.descriptor)?.rows()));
+    size(rows.unwrap_or(0))
+}
