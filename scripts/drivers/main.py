@@ -34,7 +34,7 @@ class Server:
 
     def environment(self):
         return {"PGHOST": self.host, "PGPORT": str(self.port), "PGUSER": self.user, "PGPASSWORD": self.password,
-                "PGDATABASE": self.database}
+                "PGDATABASE": self.database, "PGSSLMODE": "disable"}
 
 
 def run(suite, url, stem, options):
@@ -64,11 +64,6 @@ def run(suite, url, stem, options):
     return errors, has_ended
 
 
-def left_out(suite):
-    lines = [line.split() for line in (HERE / "left-out.txt").read_text().splitlines() if line and not line.startswith("#")]
-    return [pattern for name, _, pattern in lines if name == suite.name]
-
-
 def cause(error):
     """The line of an error that says most."""
     said = re.search(r"ERROR: .*", error) or re.search(r"\S.*", error)
@@ -77,7 +72,7 @@ def cause(error):
 
 def score(suite, reference, errors):
     """Prints the share and the most frequent causes of failures; returns the share in percent."""
-    patterns = left_out(suite)
+    patterns = suite.left_out()
     passes = [name for name, error in reference.items() if error is None]
     counted = [name for name in passes if not any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)]
     failures = [errors.get(name, "not run") for name in counted if errors.get(name, "not run") is not None]
@@ -97,6 +92,7 @@ def main():
     parser.add_argument("--seconds", type=int, default=3600, help="how long a suite may take on one server")
     parser.add_argument("--at-least", type=float, default=0, metavar="PERCENT", help="fails below this share")
     parser.add_argument("--logs", type=Path, help="where output and outcomes are kept; a new temporary directory")
+    parser.add_argument("--reuse", action="store_true", help="takes PostgreSQL's outcomes from an earlier run with the same --logs")
     parser.add_argument("--install", action="store_true", help="only installs the suites")
     for server in ("meridian", "postgres"):
         parser.add_argument(f"--{server}", metavar="URL", help=argparse.SUPPRESS)
@@ -116,7 +112,11 @@ def main():
     print(f"logs: {logs}")
     is_good = True
     for suite in suites:
-        reference, is_whole = run(suite, options.postgres, logs / f"{suite.name}-postgres", options)
+        earlier = logs / f"{suite.name}-postgres.json"
+        if options.reuse and earlier.exists():
+            reference, is_whole = json.loads(earlier.read_text()), True
+        else:
+            reference, is_whole = run(suite, options.postgres, earlier.with_suffix(""), options)
         errors, has_ended = run(suite, options.meridian, logs / f"{suite.name}-meridian", options)
         is_good &= score(suite, reference, errors) >= options.at_least and None in reference.values()
         if not (is_whole and has_ended):

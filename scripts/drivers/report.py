@@ -2,11 +2,30 @@
 
 import json
 import os
+from pathlib import Path
+
+import pytest
+
+# This test expects rows in the order of their insertion, and leaves its table behind for the rest of its class if it fails.
+RUN_LAST = "test_executemany_client_failure_in_transaction"
 
 
 def record(name, passed, error=""):
     with open(os.environ["DRIVERS_REPORT"], "a") as report:
         print(json.dumps([name, passed, error]), file=report)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionstart():
+    """SQLAlchemy's set-up creates the extensions citext and hstore, which its dialect suite does not use."""
+    if Path("lib/sqlalchemy").exists():
+        from sqlalchemy.dialects.postgresql import provision
+
+        provision._extensions.clear()
+
+
+def pytest_collection_modifyitems(items):
+    items.sort(key=lambda item: item.name == RUN_LAST)
 
 
 def pytest_runtest_logreport(report):

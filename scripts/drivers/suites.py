@@ -46,11 +46,14 @@ class Suite:
                         "-d", CACHE, f"{self.name}=={self.version}"], check=True)
         with tarfile.open(CACHE / f"{self.name}-{self.version}.tar.gz") as archive:
             archive.extractall(CACHE)
-        for package in (self.name, "lib"):
-            shutil.rmtree(self.directory / package, ignore_errors=True)
+        shutil.rmtree(self.directory / self.name, ignore_errors=True)
 
     def environment(self, server):
         return {}
+
+    def left_out(self):
+        lines = [line.split() for line in (HERE / "left-out.txt").read_text().splitlines() if not line.startswith("#")]
+        return [pattern for name, _, pattern in lines if name == self.name]
 
     def results(self, log, report):
         """Yields each test's name, whether it passed, and its error."""
@@ -107,7 +110,9 @@ class Pgx(Suite):
         return dict.fromkeys(["PGX_TEST_DATABASE", "PGX_TEST_TCP_CONN_STRING", "PGX_TEST_SCRAM_PASSWORD_CONN_STRING"], words)
 
     def command(self, server, only):
-        return ["go", "test", "-json", "-count=1", "-vet=off", "-p=1", "-timeout=30m", *(only or ["./..."])]
+        # Some of those that are left out wait for ever where LISTEN fails.
+        skipped = "|".join(f"^{pattern.replace('*', '.*')}$" for pattern in self.left_out())
+        return ["go", "test", "-json", "-count=1", "-vet=off", "-p=1", "-timeout=30m", "-skip", skipped, *(only or ["./..."])]
 
     def results(self, log, report):
         output = {}
