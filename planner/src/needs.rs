@@ -155,6 +155,7 @@ fn of_command(command: &Session) -> Vec<Requirement<'_>> {
         | Session::Discard(_)
         | Session::CloseCursor { .. }
         | Session::Listen { .. }
+        | Session::DropAbsent(_)
         | Session::Unlisten { .. }
         | Session::Notify { .. }
         | Session::Checkpoint => vec![],

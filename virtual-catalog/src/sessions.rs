@@ -17,7 +17,7 @@ pub fn pg_cursors(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for c in session.cursors() {
         row!(rows, {
             name: c.name, statement: &c.statement, is_holdable: c.is_holdable, is_binary: c.is_binary,
-            is_scrollable: false, creation_time: Datum::Timestamptz(c.created_micros),
+            is_scrollable: c.is_scrollable, creation_time: Datum::Timestamptz(c.created_micros),
         });
     }
 }

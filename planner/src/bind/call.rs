@@ -61,7 +61,9 @@ impl Binder<'_> {
         }
         let exprs: Vec<&Expr> =
             call.args.iter().map(|a| &a.expr).filter(|e| !self.is_void_parameter(e)).collect();
-        let args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
+        let mut args = exprs.iter().map(|e| self.expr(e)).collect::<Result<Vec<_>>>()?;
+        // Neither is one that a cast has made void.
+        args.retain(|arg| !matches!(arg, Scalar::Param { ty, .. } if ty.id == TypeId::VOID));
         self.scalar_call(&name, args, call.variadic, &exprs, at)
     }
 

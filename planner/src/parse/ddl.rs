@@ -875,6 +875,7 @@ pub enum Session {
     Listen {
         channel: String,
     },
+    DropAbsent(Box<super::absent::DropAbsent>),
     /// `None`: `*`.
     Unlisten {
         channel: Option<String>,

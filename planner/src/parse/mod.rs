@@ -1,6 +1,7 @@
 //! SQL text to statements, by PostgreSQL's grammar. Hand-written: PostgreSQL's precedence, its error positions and the SQL
 //! that psql and pg_dump send (`OPERATOR(pg_catalog.~)`, COPY options) decide what is accepted.
 
+pub mod absent;
 mod alter_options;
 mod analyze;
 mod as_of;
@@ -159,6 +160,9 @@ impl Parser<'_> {
         }
         if let Some(split) = self.split_statement()? {
             return Ok(StatementKind::Session(Box::new(split)));
+        }
+        if let Some(statement) = self.drop_absent()? {
+            return Ok(StatementKind::Session(Box::new(ddl::Session::DropAbsent(Box::new(statement)))));
         }
         if let Some(ddl) = self.schema_statement()? {
             return Ok(StatementKind::Ddl(Box::new(ddl)));

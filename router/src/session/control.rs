@@ -274,15 +274,13 @@ impl Session {
                 tag("DEALLOCATE ALL")
             }
             Command::DeclareCursor { name, binary, scroll, hold, query } => {
-                if *scroll {
-                    return Err(SqlError::unsupported("DECLARE SCROLL CURSOR is not supported"));
-                }
                 let types = &compiled.plan.parameters;
                 let row = CursorRow {
                     name: name.clone(),
                     statement: bound.prepared.statement.text.clone(),
                     is_holdable: *hold,
                     is_binary: *binary,
+                    is_scrollable: *scroll,
                     created_micros: self.now_micros(),
                 };
                 self.declare(catalog, (row, query), bound, types, mode).await?;
@@ -302,6 +300,7 @@ impl Session {
                 Box::pin(self.lock_tables(catalog, tables, *mode, *patience)).await?;
                 tag("LOCK TABLE")
             }
+            Command::DropAbsent(statement) => self.drop_absent(catalog, statement).map(Some),
             Command::Unlisten { .. } => tag("UNLISTEN"),
             Command::Checkpoint => tag("CHECKPOINT"),
             Command::ShowJobs

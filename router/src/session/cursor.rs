@@ -1,7 +1,8 @@
-//! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use; it goes forward only.
+//! SQL cursors: DECLARE, FETCH, MOVE, CLOSE. A cursor is a portal with a name that statements use.
 //! One WITH HOLD keeps the rest of its rows in memory when its transaction commits.
 
 use super::Session;
+use super::cursor_place::Place;
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
@@ -19,8 +20,9 @@ use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tables::query::RowBatch;
 use tokio_util::sync::CancellationToken;
 
-/// Memory that the rows of a cursor WITH HOLD may take after its transaction, and the rows that are read ahead.
-const HELD_BYTES_MAX: usize = 256 << 20;
+/// Memory that the rows of a cursor WITH HOLD may take after its transaction, the rows that are read ahead, and those that
+/// a SCROLL cursor has read.
+pub(super) const HELD_BYTES_MAX: usize = 256 << 20;
 
 fn no_cursor(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
@@ -33,18 +35,6 @@ pub(super) fn row_bytes(row: &[Datum]) -> usize {
         other => other.payload_bytes(),
     };
     row.iter().map(|d| size_of::<Datum>() + heap(d)).sum()
-}
-
-/// How many rows a FETCH asks for; 0: all that are left.
-fn forward(count: FetchCount) -> SqlResult<usize> {
-    match count {
-        FetchCount::Forward(n) | FetchCount::Relative(n) if n > 0 => {
-            Ok(usize::try_from(n).unwrap_or(usize::MAX))
-        }
-        FetchCount::All => Ok(0),
-        _ => Err(SqlError::unsupported("a cursor that moves backward or to a position is not supported")
-            .with_hint("FETCH NEXT, FETCH n and FETCH ALL go forward.")),
-    }
 }
 
 impl Session {
@@ -94,6 +84,7 @@ impl Session {
             params: bound.params.clone(),
             formats: vec![i16::from(row.is_binary)],
             state: PortalState::Ready,
+            place: Place::new(row.is_scrollable),
             hold,
             savepoints: Some(self.savepoints_len()),
             _listed: Some(self.shared.cursors.add(row)),
@@ -117,15 +108,15 @@ impl Session {
         formats: &[i16],
         mode: Mode,
     ) -> SqlResult<String> {
-        let rows_max = forward(count)?;
         self.portals.get(name).map_or(Ok(()), |portal| portal.check_runnable(name))?;
         let mut portal = self.portals.remove(name).ok_or_else(|| no_cursor(name))?;
         let was_ready = matches!(portal.state, PortalState::Ready);
-        let result = self.fetch_from(wire, catalog, &mut portal, rows_max, is_move, formats, mode).await;
+        let result = self.fetch_from(wire, catalog, &mut portal, (count, is_move), formats, mode).await;
         if let Err(error) = &result {
             let may_retry = error.retry() != Retry::Never || !self.loading.wanted.lacks.is_empty();
             self.loading.is_repeatable &= was_ready;
             let starts_over = was_ready && may_retry && !wire.sent_since_mark();
+            portal.place = Place::new(portal.place.scrolls);
             portal.state = if starts_over { PortalState::Ready } else { PortalState::Failed };
         }
         if !matches!(portal.state, PortalState::Ready) {
@@ -141,34 +132,42 @@ impl Session {
         wire: &mut Wire,
         catalog: &Arc<SessionCatalog>,
         portal: &mut Portal,
-        rows_max: usize,
-        is_move: bool,
+        (count, is_move): (FetchCount, bool),
         formats: &[i16],
         mode: Mode,
     ) -> SqlResult<u64> {
         let compiled = portal.compiled.clone();
         // A simple query names no formats, so DECLARE BINARY decides.
         let formats = if mode.describe { &portal.formats[..] } else { formats };
-        let writer = RowWriter::new(&compiled.fields, formats);
+        let mut writer = RowWriter::new(&compiled.fields, formats);
         if mode.describe && !is_move {
             backend::row_description(&mut wire.out, &compiled.fields, |at| writer.format(at));
         }
         if matches!(portal.state, PortalState::Ready) {
             portal.state = PortalState::Suspended(self.open_cursor(catalog, portal).await?);
         }
-        let PortalState::Suspended(rest) = &mut portal.state else { return Ok(0) };
-        // A portal of the protocol keeps the formats that its Bind asked for.
-        let own = std::mem::replace(&mut rest.writer, writer);
-        rest.count = 0;
-        let ctx = self.eval_context();
-        let out = if is_move { None } else { Some(wire) };
-        let done = rest.give(out, &ctx, rows_max).await;
-        rest.writer = own;
-        let (done, count) = (done?, rest.count);
-        if done {
+        let mut rest = match &mut portal.state {
+            PortalState::Suspended(rest) => Some(&mut **rest),
+            _ => None,
+        };
+        rest.as_ref().map_or(Ok(()), |rest| rest.lacks.check())?;
+
+        let (ctx, mut given) = (self.eval_context(), 0);
+        let mut walk = portal.place.begin(rest.as_deref_mut(), count, is_move).await?;
+        while let Some(row) = portal.place.step(rest.as_deref_mut(), &mut walk).await? {
+            given += 1;
+            if !is_move {
+                writer.write(&mut wire.out, &ctx, row);
+            }
+            if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
+                wire.flush().await?;
+            }
+        }
+
+        if portal.place.is_exhausted {
             portal.state = PortalState::Done;
         }
-        Ok(count)
+        Ok(given)
     }
 
     async fn open_cursor(

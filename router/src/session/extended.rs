@@ -179,6 +179,7 @@ impl Session {
             params,
             formats,
             state,
+            place: Default::default(),
             view: None,
             hold: false,
             savepoints,

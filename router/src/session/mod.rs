@@ -24,6 +24,7 @@
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! isolation    the level of a transaction, and the snapshots of its statements
 //! interrupt    cancel requests, time-outs, and what they do to a commit
+//! cursor_place where a cursor stands, SCROLL
 //! portal_view  what a cursor sees of its own transaction
 //! loading      the parts of the catalog that a statement lacks
 //! dependencies when a cached plan still holds
@@ -36,9 +37,11 @@
 //! tracking     what pg_stat_statements counts
 //! transaction  begin, commit, savepoints, when another attempt is allowed
 //! uses         the objects that a transaction uses
+//! absent       DROP of what cannot exist here
 //! waits        notices and deadlocks of a schema change that waits
 //! ```
 
+mod absent;
 pub mod activity;
 mod analyze;
 mod check;
@@ -54,6 +57,7 @@ mod copy;
 mod create_as;
 mod create_schema;
 mod cursor;
+mod cursor_place;
 mod deferring;
 mod dependencies;
 mod distribute;

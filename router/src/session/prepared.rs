@@ -6,6 +6,7 @@ use super::portal_view::PortalView;
 use super::shortcut::Shortcut;
 use super::source::Source;
 use super::tracking::{Tracked, Unfinished};
+use crate::wire::backend::RESULT_TYPE_CHANGED;
 use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
 use parking_lot::Mutex;
@@ -147,7 +148,7 @@ impl Named {
         };
         let same = shape.len() == fields.len()
             && shape.iter().zip(fields).all(|((name, ty), f)| *name == f.name && *ty == f.ty);
-        if same { Ok(()) } else { Err(SqlError::unsupported("cached plan must not change result type")) }
+        if same { Ok(()) } else { Err(SqlError::unsupported(RESULT_TYPE_CHANGED)) }
     }
 }
 
@@ -185,6 +186,8 @@ pub struct Portal {
     pub params: Arc<[Datum]>,
     pub formats: Vec<i16>,
     pub state: PortalState,
+    /// Where FETCH and MOVE have taken it.
+    pub place: super::cursor_place::Place,
     /// Of a query, until it has begun to give rows.
     pub view: Option<PortalView>,
     /// A cursor WITH HOLD: it stays when its transaction commits.
@@ -213,7 +216,7 @@ impl Portal {
 
         let (compiled, _) = self.prepared.plan(&self.catalog)?;
         if compiled.fields != self.compiled.fields {
-            return Err(SqlError::unsupported("cached plan must not change result type"));
+            return Err(SqlError::unsupported(RESULT_TYPE_CHANGED));
         }
         self.compiled = self.catalog.allow(compiled)?;
         Ok(())

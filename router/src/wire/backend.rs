@@ -137,9 +137,15 @@ pub fn error(out: &mut BytesMut, error: &SqlError) {
                 field(kind, text);
             }
         }
+        if e.message == RESULT_TYPE_CHANGED {
+            field(b'R', "RevalidateCachedQuery");
+        }
         out.put_u8(0);
     });
 }
+
+/// Drivers know this error by the routine that raises it in PostgreSQL, and then prepare their statement again.
+pub const RESULT_TYPE_CHANGED: &str = "cached plan must not change result type";
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,60 @@
+\set QUIET off
+begin;
+declare s scroll cursor with hold for select g from generate_series(1, 5) g;
+select name, is_scrollable from pg_cursors;
+fetch 0 from s;
+fetch prior from s;
+fetch 2 from s;
+fetch 0 from s;
+move 0 in s;
+fetch relative 2 from s;
+fetch backward 2 from s;
+fetch -1 from s;
+fetch backward -2 from s;
+commit;
+fetch last from s;
+fetch next from s;
+fetch next from s;
+fetch prior from s;
+fetch absolute -2 from s;
+fetch relative -9 from s;
+fetch all from s;
+fetch backward all from s;
+move absolute 9 in s;
+move backward 2 in s;
+fetch relative 0 from s;
+fetch absolute -9 from s;
+fetch first from s;
+move all in s;
+move backward all in s;
+fetch absolute 0 from s;
+close s;
+
+-- Over several batches of rows, and over none.
+begin;
+declare long scroll cursor for select g from generate_series(1, 20000) g;
+fetch absolute 15000 from long;
+fetch relative -14000 from long;
+fetch last from long;
+declare empty scroll cursor for select 1 where false;
+fetch last from empty;
+fetch prior from empty;
+fetch first from empty;
+rollback;
+
+-- Without SCROLL a cursor may pass over rows, but not go back.
+begin;
+declare f no scroll cursor for select g from generate_series(1, 9) g;
+fetch first from f;
+fetch relative 3 from f;
+fetch absolute 6 from f;
+move 0 in f;
+savepoint before;
+fetch absolute 6 from f;
+rollback to before;
+fetch next from f;
+rollback;
+begin;
+declare f no scroll cursor for select g from generate_series(1, 9) g;
+fetch prior from f;
+rollback;
