@@ -28,11 +28,9 @@ impl T {
     pub fn held_as(self) -> Option<T> {
         match self {
             T::XID | T::CID => Some(T::OID),
-            T::ACLITEM
-            | T::PG_NODE_TREE
-            | T::PG_NDISTINCT
-            | T::PG_DEPENDENCIES
-            | T::PG_MCV_LIST => Some(T::TEXT),
+            T::ACLITEM | T::PG_NODE_TREE | T::PG_NDISTINCT | T::PG_DEPENDENCIES | T::PG_MCV_LIST => {
+                Some(T::TEXT)
+            }
             _ => None,
         }
     }

@@ -9,6 +9,7 @@ mod advisory_locks;
 mod applications;
 mod backends;
 mod buckets;
+mod catalogs;
 mod cluster;
 mod column_types;
 mod cost;

@@ -64,7 +64,10 @@ pub(super) fn has_several_dimensions(expr: &Expr, is_of_array: bool, table: &Tab
 }
 
 fn is_new_type(ty: TypeId) -> bool {
-    ty.holds_system_values() || ty.holds_range_values() || ty.is_time_or_bit_type() || NEW_TYPES.contains(&ty.element().unwrap_or(ty))
+    ty.holds_system_values()
+        || ty.holds_range_values()
+        || ty.is_time_or_bit_type()
+        || NEW_TYPES.contains(&ty.element().unwrap_or(ty))
 }
 
 fn is_new_call(call: &Call) -> bool {
