@@ -595,6 +595,12 @@ pub struct TableDescriptor {
     /// The tables whose foreign keys refer to it. One whose constraint a job has taken back stays listed.
     #[prost(uint32, repeated, tag = "25")]
     pub referenced_by: Vec<u32>,
+    /// Set in a partitioned table.
+    #[prost(message, optional, boxed, tag = "450")]
+    pub partitioning: Option<Box<crate::partitioning::Partitioning>>,
+    /// Set in a partition.
+    #[prost(message, optional, boxed, tag = "451")]
+    pub partition_of: Option<Box<crate::partitioning::PartitionOf>>,
     /// Set in a view and in a materialised view.
     #[prost(message, optional, boxed, tag = "350")]
     pub view: Option<Box<ViewDefinition>>,
@@ -843,7 +849,7 @@ impl TableDescriptor {
     /// The names and OIDs of its constraints.
     pub fn constraints(&self) -> impl Iterator<Item = (&String, u32)> {
         let keys = self.all_indexes().filter(|index| index.constraint).map(|index| (&index.name, index.oid));
-        keys.chain(self.checks.iter().map(|check| (&check.name, check.oid)))
+        keys.chain(self.declared_checks().map(|check| (&check.name, check.oid)))
             .chain(self.foreign_keys.iter().map(|key| (&key.name, key.oid)))
     }
 

@@ -17,6 +17,7 @@ pub mod index;
 pub mod exclusion;
 mod range_types;
 pub mod statistics_object;
+pub mod partitioning;
 pub mod group;
 mod legacy;
 pub mod names;

@@ -213,6 +213,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.all_indexes().chain(table.other_indexes()).any(is_arranged) {
         used.push(Feature::TablesTogether);
     }
+    if table.is_in_partition_tree() {
+        used.push(Feature::Partitions);
+    }
     if table.view.is_some() || !table.used_by_views.is_empty() {
         used.push(Feature::Views);
     }

@@ -32,6 +32,7 @@ pub mod operator_class;
 pub mod operators;
 pub mod pattern;
 pub mod range_types;
+pub mod partition_hash;
 pub mod record;
 pub mod system_types;
 pub mod table_functions;

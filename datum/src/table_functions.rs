@@ -261,8 +261,23 @@ static FUNCTIONS: &[TableFunction] = &[
         columns: &[("option_name", T::TEXT), ("option_value", T::TEXT)],
         ..t(2289, "pg_options_to_table", &[T::TEXT_ARRAY], T::RECORD, options_to_table)
     },
-    // No table is a partition. psql asks this about each table that has foreign keys.
-    t(3425, "pg_partition_ancestors", &[T::REGCLASS], T::REGCLASS, |_, _| values(Vec::new())),
+    TableFunction {
+        columns: &[("relid", T::REGCLASS)],
+        ..stable(t(3425, "pg_partition_ancestors", &[T::REGCLASS], T::REGCLASS, |ctx, a| {
+            system::ask(ctx, "pg_partition_ancestors", a)
+        }))
+    },
+    TableFunction {
+        columns: &[
+            ("relid", T::REGCLASS),
+            ("parentrelid", T::REGCLASS),
+            ("isleaf", T::BOOL),
+            ("level", T::INT4),
+        ],
+        ..stable(t(3423, "pg_partition_tree", &[T::REGCLASS], T::RECORD, |ctx, a| {
+            system::ask(ctx, "pg_partition_tree", a)
+        }))
+    },
     t(1066, "generate_series", &[T::INT4, T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1067, "generate_series", &[T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1068, "generate_series", &[T::INT8, T::INT8, T::INT8], T::INT8, |_, a| int_series(a, true)),

@@ -204,6 +204,13 @@ fn lower_operator(rel: &Rel, scope: &Scope) -> Result<Node, ExecError> {
                 set::set_op(s.clone(), op, all, inputs, row.clone())
             })
         }
+        RelKind::Append(append) => {
+            // An operand that fails rules nothing out. The filter raises its error if a row gets there.
+            let operands: Vec<_> = append.operands.iter().map(|e| scope.eval(e, &[]).ok()).collect();
+            let inputs: Vec<&Rel> =
+                append.pruning.leaves(&operands).into_iter().map(|at| &append.inputs[at]).collect();
+            scope.node("Append", rel, &inputs, |inputs| stream::iter(inputs).flatten().boxed())
+        }
         RelKind::Recursive { number, initial, step, all } => {
             let (what, row) = ((*number, Arc::new((**step).clone()), *all), types(rel));
             scope.node("Recursive", rel, &[initial], move |inputs| {

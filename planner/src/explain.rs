@@ -317,6 +317,15 @@ fn describe(rel: &Rel, node: &mut Node) {
             node.field("Command", title.as_str());
             node.name("SetOp", title);
         }
+        RelKind::Append(append) => {
+            *node = Node::new("Append");
+            if !append.operands.is_empty() {
+                node.add(
+                    "Pruned By",
+                    list(&append.operands.iter().map(|e| show(e, &[])).collect::<Vec<_>>()),
+                );
+            }
+        }
         RelKind::CteScan { cte, .. } => node.name("CTE Scan", format!("CTE Scan {}", cte + 1)),
         RelKind::Recursive { all, .. } => {
             node.name("Recursive Union", if *all { "Recursive Union" } else { "Recursive Union (distinct)" });

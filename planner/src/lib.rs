@@ -15,6 +15,7 @@ pub mod interval;
 pub mod needs;
 mod outline;
 pub mod parse;
+pub mod partitions;
 pub mod plan;
 pub mod policy;
 pub mod program;

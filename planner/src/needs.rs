@@ -12,6 +12,7 @@ use crate::parse::ddl::{
 };
 use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
+use crate::parse::partitions::PartitionAction;
 use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
@@ -188,7 +189,12 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             let referred = parents.map(|parent| Refer { parent, created: Some(&table.name) });
             let copied = table.likes.iter().map(|like| Read(&like.source));
             let interleaved = table.layout.interleave.iter().map(|clause| Own(Relation(&clause.parent)));
-            and(Create(&table.name), copied.chain(referred).chain(interleaved))
+            let partitioned = table.partitioning.of.iter().map(|clause| Own(Relation(&clause.parent)));
+            and(Create(&table.name), partitioned.chain(copied).chain(referred).chain(interleaved))
+        }
+        Ddl::AlterPartition(alter) => {
+            let attaches = matches!(alter.action, PartitionAction::Attach(_) | PartitionAction::AttachIndex);
+            and(Own(Relation(&alter.parent)), attaches.then_some(Own(Relation(&alter.partition))))
         }
         // The query has a plan and a proof of its own.
         Ddl::CreateTableAs(table) => vec![Create(&table.name)],

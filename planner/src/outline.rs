@@ -77,6 +77,7 @@ impl Tree {
                 return write!(self, "{op:?}{}", if *all { " All" } else { "" });
             }
             RelKind::Join(join) => return self.join(join.strategy, join.kind),
+            RelKind::Append(_) => "Append",
             RelKind::Values(_) => "Values",
             RelKind::TableFunction { .. } => "Function Scan",
             RelKind::Filter { .. } => "Filter",

@@ -102,6 +102,8 @@ pub enum RelKind {
         left: Box<Rel>,
         right: Box<Rel>,
     },
+    /// The partitions of a table.
+    Append(Box<crate::partitions::Append>),
     /// WITH RECURSIVE: the rows of `initial`, then those of `step`, which reads the round before it as `WorkingTable`, until a
     /// round yields none. Without `all`, each row comes once.
     Recursive {
@@ -673,6 +675,8 @@ pub struct Plan {
     pub slots: Vec<Slot>,
     pub ctes: Vec<Cte>,
     pub steps: crate::steps::Steps,
+    /// Of each partitioned table that it writes.
+    pub partitions: Vec<Arc<crate::partitions::Tree>>,
     /// Changes nothing and locks nothing.
     pub read_only: bool,
     /// May give another result when it is run again with the same snapshot and settings.
@@ -774,6 +778,11 @@ impl Plan {
         self.steps.kinds().chain([&self.kind])
     }
 
+    /// `None`: the statement writes no partitioned table with this id.
+    pub fn written_partitions(&self, table_id: u32) -> Option<&Arc<crate::partitions::Tree>> {
+        self.partitions.iter().find(|tree| tree.levels[0].table.id == table_id)
+    }
+
     pub fn road(&self) -> Road {
         self.road
     }
@@ -817,6 +826,7 @@ impl Rel {
             RelKind::Window(w) => vec![&w.input],
             RelKind::Join(j) => vec![&j.left, &j.right],
             RelKind::Apply(a) => vec![&a.input, &a.subplan],
+            RelKind::Append(append) => append.inputs.iter().collect(),
             RelKind::SetOp { left, right, .. } => vec![left, right],
             RelKind::Recursive { initial, step, .. } => vec![initial, step],
         }
@@ -838,6 +848,7 @@ impl Rel {
             | RelKind::DistinctOn { input, .. } => vec![input],
             RelKind::Aggregate(a) => vec![&mut a.input],
             RelKind::Window(w) => vec![&mut w.input],
+            RelKind::Append(append) => append.inputs.iter_mut().collect(),
             RelKind::Join(j) => {
                 let Join { left, right, .. } = j.as_mut();
                 vec![left, right]

@@ -29,7 +29,8 @@ impl SessionCatalog {
 
     /// Whether its name alone finds it.
     pub fn is_collation_visible(&self, collation: &CollationDescriptor) -> bool {
-        let name = ObjectName { database: None, schema: None, name: collation.name.clone(), at: 0 };
+        let name =
+            ObjectName { database: None, schema: None, name: collation.name.clone(), at: 0, only: false };
         find_collation(self, &name).is_ok_and(|found| found == collation.rules.oid)
     }
 

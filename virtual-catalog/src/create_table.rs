@@ -50,11 +50,12 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         let definition = clauses.definition(key, &definition);
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&key.name)));
     }
-    for check in &table.checks {
+    for check in table.declared_checks() {
         let definition = catalog.qualify_functions(&print::check_constraint(check, true));
         elements.push(format!("CONSTRAINT {} {definition}", quote_ident(&check.name)));
     }
     let place = [
+        super::partitions::clause(catalog, table),
         clauses.of_table(catalog),
         policies::clause(catalog, table, Purpose::ShardKey),
         locality_clause(catalog, table),
@@ -81,6 +82,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
                 .map(|text| format!("ALTER TABLE {name} ADD CONSTRAINT {} {text}", quote_ident(&key.name))),
         );
     }
+    out.extend(super::partitions::attach_statement(catalog, &name, table));
     for comment in &table.comments {
         let on = match table.column(comment.column_id) {
             Some(column) => format!("COLUMN {name}.{}", quote_ident(&column.name)),

@@ -85,13 +85,15 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
     for r in references(catalog) {
         let key = r.key;
+        let above = super::partitions::parent_element(catalog, r.child, key.oid);
         let (own, other) = (types(r.child, &key.column_ids), types(&r.parent, &key.parent_column_ids));
         row!(rows, {
             oid: key.oid, conname: &key.name, connamespace: r.child.schema_id, contype: b'f',
             condeferrable: key.timing() != Timing::NotDeferrable, condeferred: key.timing() == Timing::InitiallyDeferred,
             convalidated: !key.not_valid, conrelid: r.child_id, conindid: r.index().map_or(0, |index| index.oid),
             confrelid: key.parent_id, confupdtype: letter(key.on_update()), confdeltype: letter(key.on_delete()),
-            confmatchtype: if key.match_full { b'f' } else { b's' }, conislocal: true, connoinherit: true,
+            confmatchtype: if key.match_full { b'f' } else { b's' }, conislocal: above.is_none(),
+            connoinherit: !r.child.is_partitioned() && above.is_none(), conparentid: above.unwrap_or(0), coninhcount: i32::from(above.is_some()),
             conkey: numbers(&key.column_ids), confkey: numbers(&key.parent_column_ids),
             conpfeqop: equalities(&other, &own), conppeqop: equalities(&other, &other), conffeqop: equalities(&own, &own),
             confdelsetcols: numbers(&key.delete_set_column_ids),

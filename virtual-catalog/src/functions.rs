@@ -41,6 +41,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         return Ok(Datum::Null);
     }
 
+    if let Some(answer) = super::partitions::function(catalog, name, args) {
+        return answer;
+    }
+
     let first = arg_oid(args, 0);
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,
@@ -116,12 +120,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         // Rules, triggers and functions of users do not exist, nor do comments on shared objects.
         "pg_get_ruledef"
         | "pg_get_triggerdef"
-        | "pg_get_partkeydef"
-        | "pg_get_partition_constraintdef"
         | "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"
         | "shobj_description"
-        | "pg_partition_root"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
         | "pg_conversion_is_visible"
@@ -221,7 +222,7 @@ fn constraint_definition(catalog: &SessionCatalog, oid: u32, pretty: bool) -> Op
         return Some(print::key_constraint(catalog, &t.descriptor, index, Style::of(pretty)));
     }
     let table = catalog.snapshot.table_of_element(oid)?.descriptor;
-    let Some(check) = table.checks.iter().find(|c| c.oid == oid) else {
+    let Some(check) = table.declared_checks().find(|c| c.oid == oid) else {
         return foreign_keys::definition_by_oid(catalog, oid);
     };
     Some(catalog.qualify_functions(&catalog.name_types(&print::check_constraint(check, pretty))))

@@ -266,7 +266,7 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             true => (i.name.clone(), "PRIMARY KEY", None, i.timing()),
             false => (i.name.clone(), "UNIQUE", Some(said(!i.nulls_not_distinct)), i.timing()),
         });
-        let checks = t.checks.iter().map(|c| (c.name.clone(), "CHECK", None, Timing::NotDeferrable));
+        let checks = t.declared_checks().map(|c| (c.name.clone(), "CHECK", None, Timing::NotDeferrable));
         let not_null = t.visible_columns().filter(|c| c.not_null);
         let not_null = not_null.map(|c| (not_null_name(catalog, t, c), "CHECK", None, Timing::NotDeferrable));
         for (name, kind, nulls_distinct, timing) in keys.chain(checks).chain(not_null) {
@@ -281,7 +281,7 @@ pub fn table_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
-        let checks = t.checks.iter().map(|c| {
+        let checks = t.declared_checks().map(|c| {
             let text = catalog.qualify_functions(&catalog.name_types(&print::check_constraint(c, false)));
             let clause = text.trim_start_matches("CHECK ").trim_end_matches(" NOT VALID").to_owned();
             (c.name.clone(), clause)
@@ -314,7 +314,7 @@ pub fn constraint_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let keys = standard_keys(t).map(|i| {
             (&i.name, i.columns.iter().filter_map(|c| t.column(c.declared_column_id())).collect::<Vec<_>>())
         });
-        let checks = t.checks.iter().map(|c| (&c.name, relations::check_columns(t, &c.check_sql)));
+        let checks = t.declared_checks().map(|c| (&c.name, relations::check_columns(t, &c.check_sql)));
         for (name, columns) in keys.chain(checks) {
             for c in columns {
                 row!(rows, {

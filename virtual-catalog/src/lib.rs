@@ -54,6 +54,7 @@ mod gist;
 mod information_schema;
 mod locality;
 mod names;
+mod partitions;
 pub mod plain_dump;
 mod print;
 mod policies;
@@ -186,6 +187,8 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             relations::pg_constraint(rows, catalog);
             foreign_keys::pg_constraint(rows, catalog);
         }
+        "pg_inherits" => partitions::pg_inherits(rows, catalog),
+        "pg_partitioned_table" => partitions::pg_partitioned_table(rows, catalog),
         "pg_attrdef" => relations::pg_attrdef(rows, catalog),
         "pg_sequence" => relations::pg_sequence(rows, catalog),
         "pg_depend" => {

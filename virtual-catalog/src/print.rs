@@ -78,8 +78,9 @@ pub fn index_definition(
         .predicate
         .as_ref()
         .map(|stored| format!(" WHERE {}", catalog.qualify_functions(&shown(catalog, table, stored, style))));
+    let only = if table.is_partitioned() { "ONLY " } else { "" };
     let text = format!(
-        "CREATE {}INDEX {} ON {table_name} USING {} ({}){}{}{}",
+        "CREATE {}INDEX {} ON {only}{table_name} USING {} ({}){}{}{}",
         if index.unique && !index.is_exclusion { "UNIQUE " } else { "" },
         quote_ident(&index.name),
         index.method().name(),

@@ -2,7 +2,7 @@
 
 use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
 use super::statistics::Shown;
-use super::{defaults, names, print, types, views};
+use super::{defaults, names, partitions, print, types, views};
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
 use catalog::rights;
@@ -50,17 +50,20 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
     let statistics = Shown::of(catalog);
     for (id, t) in tables_and_views(catalog) {
+        let has_rows = !t.is_plain_view() && !t.is_partitioned();
         let (tuples, pages) = statistics.size(id, t);
         let temporary = snapshot.schema_by_id(t.schema_id).is_some_and(|s| s.temporary.is_some());
         row!(rows, {
             oid: id, relname: &t.name, relnamespace: t.schema_id, relowner: t.owner,
             reltype: datum::TypeKind::TableRow.type_id(id), reloftype: t.of_type,
-            relam: if t.is_plain_view() { 0 } else { AM_HEAP }, relfilenode: if t.is_plain_view() { 0 } else { id },
+            relam: if has_rows { AM_HEAP } else { 0 }, relfilenode: if has_rows { id } else { 0 },
+            relispartition: t.partition_of.is_some(), relpartbound: partitions::bound(catalog, id, t),
+            relhassubclass: !t.members().is_empty(),
 
             relpages: pages, reltuples: tuples.clone(), relhasindex: shown_indexes(t).next().is_some(),
             relpersistence: if temporary { b't' } else { b'p' },
             relkind: views::relation_kind(t),
-            relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.checks.len()),
+            relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.declared_checks().count()),
 
             relispopulated: t.view.as_ref().is_none_or(|view| view.is_populated || t.is_plain_view()),
             relreplident: if t.is_plain_view() { b'n' } else { b'd' },
@@ -70,7 +73,9 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for index in shown_indexes(t) {
             row!(rows, {
                 oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: index.method().oid(),
-                relfilenode: index.oid, reltuples: tuples.clone(), relpersistence: b'p', relkind: b'i',
+                relfilenode: if has_rows { index.oid } else { 0 }, reltuples: tuples.clone(), relpersistence: b'p',
+                relkind: if has_rows { b'i' } else { b'I' }, relhassubclass: !t.members().is_empty(),
+                relispartition: partitions::parent_element(catalog, t, index.oid).is_some(),
                 relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
                 relreplident: b'n',
             });
@@ -95,6 +100,7 @@ pub struct Attribute<'a> {
     pub has_default: bool,
     pub identity: u8,
     pub generated: u8,
+    pub is_inherited: bool,
     /// 0: that of its type.
     pub collation: u32,
 }
@@ -104,7 +110,8 @@ pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
         attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: -1, attlen: layout.len, attnum: a.number,
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
         attalign: layout.align, attstorage: layout.storage, attnotnull: a.not_null, atthasdef: a.has_default,
-        attidentity: a.identity, attgenerated: a.generated, attislocal: true, attcollation: if a.collation == 0 { layout.collation } else { a.collation },
+        attidentity: a.identity, attgenerated: a.generated, attislocal: !a.is_inherited, attinhcount: i32::from(a.is_inherited),
+        attcollation: if a.collation == 0 { layout.collation } else { a.collation },
     });
 }
 
@@ -164,6 +171,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 number: attnum(c.id),
                 not_null: c.not_null,
                 has_default: has_default(c) || c.generated_sql.is_some(),
+                is_inherited: t.partition_of.is_some(),
                 identity: identity(c),
                 generated: if c.generated_sql.is_some() { b's' } else { 0 },
                 collation: c.collation_id,
@@ -259,7 +267,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indnkeyatts: count(index.columns.len()), indisunique: index.unique && !index.is_exclusion || primary,
                 indisprimary: primary, indisexclusion: index.is_exclusion,
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
-                indimmediate: !index.is_deferrable(), indisvalid: index.is_public(),
+                indimmediate: !index.is_deferrable(), indisvalid: index.is_public() && partitions::is_complete(catalog, t, index),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
                 indcollation: oid_vector(index.columns.iter().map(|key| super::collations::of_key(catalog, t, key))),
@@ -289,22 +297,26 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 false if t.is_primary_key(index) => b'p',
                 false => b'u',
             };
+            let parent = partitions::parent_element(catalog, t, index.oid);
             // The constraint has its index's number: they are numbers of different tables.
             row!(rows, {
                 oid: index.oid, conname: &index.name, connamespace: t.schema_id,
                 contype: kind, convalidated: true, conrelid: id,
                 condeferrable: index.is_deferrable(), condeferred: index.timing() == Timing::InitiallyDeferred,
-                conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: true,
-                connoinherit: true, conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
+                conindid: index.oid, confupdtype: b' ', confdeltype: b' ', confmatchtype: b' ', conislocal: parent.is_none(),
+                conparentid: parent.unwrap_or(0), coninhcount: i32::from(parent.is_some()),
+                connoinherit: parent.is_none(), conkey: int2s(index.columns.iter().map(|c| attnum(c.declared_column_id()))),
                 conexclop: super::gist::exclusion_operators(t, index),
             });
         }
-        for check in &t.checks {
+        for check in t.declared_checks() {
+            let is_inherited = partitions::inherits_check(catalog, t, &check.name);
             let columns = check_columns(t, &check.check_sql);
             row!(rows, {
                 oid: check.oid, conname: &check.name, connamespace: t.schema_id, contype: b'c',
                 convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
-                confmatchtype: b' ', conislocal: true, conkey: int2s(columns.iter().map(|c| attnum(c.id))),
+                confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
+                conkey: int2s(columns.iter().map(|c| attnum(c.id))),
                 conbin: &check.check_sql,
             });
         }
@@ -346,6 +358,9 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         });
     }
     for (id, t) in tables_and_views(catalog) {
+        if let Some(parent_id) = t.parent_id() {
+            row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_CLASS, refobjid: parent_id, deptype: b'a' });
+        }
         let constraints: Vec<u32> = key_constraints(t).map(|i| i.oid).collect();
         for index in shown_indexes(t) {
             if constraints.contains(&index.oid) {

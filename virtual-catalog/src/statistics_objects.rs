@@ -74,6 +74,6 @@ pub fn definition(catalog: &SessionCatalog, oid: u32) -> Option<String> {
 /// `pg_statistics_obj_is_visible`.
 pub fn is_visible(catalog: &SessionCatalog, oid: u32) -> Option<bool> {
     let (id, _, object) = all(catalog).find(|(.., object)| object.oid == oid)?;
-    let name = ObjectName { database: None, schema: None, name: object.name.clone(), at: 0 };
+    let name = ObjectName { database: None, schema: None, name: object.name.clone(), at: 0, only: false };
     Some(catalog.find_statistics(&name).ok()? == Some((id, oid)))
 }

@@ -44,7 +44,7 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 
     for (id, table) in relations::tables(catalog) {
-        for check in &table.checks {
+        for check in table.declared_checks() {
             for column in relations::check_columns(table, &check.check_sql) {
                 row!(rows, {
                     classid: relations::PG_CONSTRAINT, objid: check.oid, refclassid: PG_CLASS, refobjid: id,

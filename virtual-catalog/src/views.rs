@@ -35,6 +35,7 @@ fn of_kind(
 /// `pg_class.relkind`.
 pub fn relation_kind(table: &TableDescriptor) -> u8 {
     match table.view_kind() {
+        None if table.is_partitioned() => b'p',
         None => b'r',
         Some(ViewKind::Plain) => b'v',
         Some(ViewKind::Materialized) => b'm',

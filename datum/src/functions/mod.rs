@@ -25,6 +25,7 @@ pub mod money;
 pub mod network;
 mod of_operators;
 pub(crate) mod output;
+pub mod partitions;
 pub mod pattern;
 pub mod range_values;
 pub mod send;
@@ -92,6 +93,7 @@ static CHAPTERS: &[&[Function]] = &[
     math_numeric::FUNCTIONS,
     string::FUNCTIONS,
     string_any::FUNCTIONS,
+    partitions::FUNCTIONS,
     pattern::FUNCTIONS,
     formatting::FUNCTIONS,
     datetime::FUNCTIONS,
@@ -125,7 +127,9 @@ pub fn all() -> impl Iterator<Item = &'static Function> {
 
 /// Whether a function may ask the session or the catalog for more than the settings in `EvalContext`.
 pub fn asks_session(function: &Function) -> bool {
-    let mut asking = [session::FUNCTIONS, cluster::FUNCTIONS, enums::FUNCTIONS].into_iter().flatten();
+    let mut asking = [session::FUNCTIONS, cluster::FUNCTIONS, enums::FUNCTIONS, partitions::FUNCTIONS]
+        .into_iter()
+        .flatten();
     function.volatility == Volatility::Volatile
         || asking.any(|other| other.name == function.name)
         || system::FUNCTIONS.iter().any(|other| other.oid == function.oid)

@@ -36,6 +36,7 @@ impl ScanSource for NoTables {
 fn scope(params: &[Datum], memory_limit_bytes: usize, disk: DiskManagerMode) -> Scope {
     let plan = Plan {
         steps: Default::default(),
+        partitions: Vec::new(),
         kind: PlanKind::Empty,
         columns: Vec::new(),
         parameters: Vec::new(),

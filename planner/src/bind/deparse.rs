@@ -177,7 +177,7 @@ fn constant(value: &datum::Datum, ty: SqlType) -> String {
 }
 
 /// `character` without a length would be read as `character(1)`.
-fn type_name(ty: SqlType) -> String {
+pub(super) fn type_name(ty: SqlType) -> String {
     match ty.id.element() {
         None if ty.id == TypeId::BPCHAR && ty.typmod < 0 => "bpchar".to_owned(),
         Some(TypeId::BPCHAR) if ty.typmod < 0 => "bpchar[]".to_owned(),

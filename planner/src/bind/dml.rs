@@ -615,6 +615,11 @@ impl Binder<'_> {
                             return Err(PlanError::new(PlanErrorKind::WrongObjectType(what))
                                 .with_hint("Try the COPY (SELECT ...) TO variant."));
                         }
+                        Relation::Table(t) if t.descriptor.is_partitioned() => {
+                            let what = format!("cannot copy from partitioned table \"{}\"", name.name);
+                            return Err(PlanError::new(PlanErrorKind::WrongObjectType(what))
+                                .with_hint("Try the COPY (SELECT ...) TO variant."));
+                        }
                         // A hidden column is generated when a policy fills it, and can be copied out all the same.
                         Relation::Table(t) if names_hidden(&t, columns) => {
                             columns.iter().map(named).collect()

@@ -271,7 +271,7 @@ impl Binder<'_> {
 
     pub(super) fn relation(&mut self, name: &ObjectName) -> Result<Relation> {
         if self.views.is_inside() {
-            return self.relation_of_view(name);
+            return self.relation_of_view(name).map(|relation| super::partitions::as_named(relation, name));
         }
         if let Some(d) = &name.database
             && d != self.view.current_database()
@@ -281,7 +281,7 @@ impl Binder<'_> {
         }
         self.use_schema(name.schema.as_deref(), name.at)?;
         match self.view.relation(name.schema.as_deref(), &name.name) {
-            Some(r) => Ok(r),
+            Some(r) => Ok(super::partitions::as_named(r, name)),
             None => error(PlanErrorKind::UndefinedTable(name.to_string()), name.at),
         }
     }

@@ -25,6 +25,8 @@ use datum::{EvalContext, TypeId};
 pub enum Place {
     Key,
     Predicate,
+    /// A key of PARTITION BY, which is kept in the same form.
+    PartitionKey,
 }
 
 impl Place {
@@ -32,6 +34,7 @@ impl Place {
         match self {
             Place::Key => "index expression",
             Place::Predicate => "index predicate",
+            Place::PartitionKey => "partition key expression",
         }
     }
 
@@ -39,6 +42,7 @@ impl Place {
         match self {
             Place::Key => "index expressions",
             Place::Predicate => "index predicates",
+            Place::PartitionKey => "partition key expressions",
         }
     }
 }
@@ -219,7 +223,12 @@ fn column_id(table: &TableDescriptor, name: &str) -> Option<u32> {
     column_named(table, name).or_else(coming).map(|column| column.id)
 }
 
-fn bind_stored(view: &dyn CatalogView, table: &TableDescriptor, sql: &str, place: Place) -> Result<Scalar> {
+pub(super) fn bind_stored(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    sql: &str,
+    place: Place,
+) -> Result<Scalar> {
     let mut bound = bind_over(view, table, |c| IndexExpression::alias(c.id), &parse_expr(sql)?, place)?;
     settle_literals(&mut bound, &EvalContext::default())?;
     Ok(bound)

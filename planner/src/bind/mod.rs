@@ -25,6 +25,7 @@ mod json;
 mod reg_names;
 mod merge;
 mod parts;
+pub mod partitions;
 mod query;
 mod range_types;
 mod recursive;

@@ -149,9 +149,11 @@ impl Binder<'_> {
                     // A name that fails here is looked up again in the newest catalog.
                     Session::LockTable { tables, .. } => {
                         for name in tables {
-                            if let crate::view::Relation::View(view) = self.relation(name)? {
-                                // Asking loads them. They are no uses of the plan, which would wait in spite of NOWAIT.
-                                super::views::locked_below(&view, self.view);
+                            // Asking loads them. They are no uses of the plan, which would wait in spite of NOWAIT.
+                            match self.relation(name)? {
+                                Relation::View(view) => drop(super::views::locked_below(&view, self.view)),
+                                Relation::Table(table) => drop(crate::partitions::below(&table, self.view)),
+                                _ => {}
                             }
                         }
                     }
@@ -188,6 +190,12 @@ impl Binder<'_> {
                 let mut columns: Vec<NamedColumn> = t.columns.iter().map(NamedColumn::from).collect();
                 columns.extend(t.likes.iter().flat_map(|like| self.columns_like(like)));
                 t.columns.iter().try_for_each(|c| self.check_column(&t.name.name, &columns, c))?;
+                for option in t.partitioning.of.iter().flat_map(|of| &of.options) {
+                    option
+                        .default_sql
+                        .iter()
+                        .try_for_each(|sql| self.check_new_default(&columns, &option.name, sql))?;
+                }
                 self.check_constraints(&t.name.name, &columns, &t.constraints)
             }
             Ddl::AlterTable { name, actions, .. } => {

@@ -62,6 +62,13 @@ impl Binder<'_> {
             Ddl::CreateTable(t) => {
                 self.take_attributes(t)?;
                 t.columns.iter_mut().try_for_each(|c| self.resolve_column(c))?;
+                let options = t.partitioning.of.iter_mut().flat_map(|of| &mut of.options);
+                options.flat_map(|c| &mut c.default_sql).try_for_each(|sql| self.mark_types(sql))?;
+                for (column, _) in t.partitioning.by.iter_mut().flat_map(|by| &mut by.keys) {
+                    if let IndexKey::Expression(written) = &mut column.key {
+                        self.mark_types(&mut written.sql)?;
+                    }
+                }
                 t.constraints.iter_mut().try_for_each(|c| self.mark_constraint(c))
             }
             Ddl::View(ViewStatement::Alter { as_table, .. }) => self.resolve_ddl(as_table),

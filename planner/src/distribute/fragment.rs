@@ -96,6 +96,7 @@ impl Fragment {
             slots: Vec::new(),
             ctes: self.ctes.clone(),
             steps: Default::default(),
+            partitions: Vec::new(),
             read_only: true,
             volatile: false,
             needs_backends: false,

@@ -93,6 +93,7 @@ fn can_travel(rel: &Rel, depth: usize) -> bool {
     let needs_gateway = matches!(
         rel.kind,
         RelKind::VirtualScan(_)
+            | RelKind::Append(_)
             | RelKind::TableFunction { .. }
             | RelKind::ProjectSet { .. }
             | RelKind::Recursive { .. }

@@ -22,6 +22,7 @@ impl Collate {
             schema: parts.next(),
             database: parts.next(),
             at,
+            only: false,
         }
     }
 }

@@ -27,6 +27,8 @@ pub struct ObjectName {
     pub name: String,
     /// Position in the statement, characters from 1.
     pub at: usize,
+    /// ONLY stands before it: the partitions of a table are not meant.
+    pub only: bool,
 }
 
 impl ObjectName {
@@ -195,6 +197,7 @@ pub enum Ddl {
         if_exists: bool,
         actions: Vec<AlterTable>,
     },
+    AlterPartition(super::partitions::AlterPartition),
     Truncate {
         names: Vec<ObjectName>,
         restart_identity: bool,
@@ -367,6 +370,7 @@ pub struct CreateTable {
     /// SHARD BY: the module that says where in the table a row lies.
     pub shard_by: Option<PolicyCall>,
     pub layout: TableLayout,
+    pub partitioning: super::partitions::PartitionClauses,
 }
 
 /// What a commit does to a temporary table.

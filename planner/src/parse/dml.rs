@@ -136,9 +136,7 @@ impl Parser<'_> {
     }
     pub fn update(&mut self, with: Option<With>, at: usize) -> Result<Update> {
         self.expect("update")?;
-        self.eat("only");
-        let table = self.object_name()?;
-        self.eat_op("*");
+        let table = self.table_name()?;
         let alias = self.target_alias()?;
         self.expect("set")?;
         let assignments = self.assignments()?;
@@ -149,9 +147,7 @@ impl Parser<'_> {
     }
     pub fn delete(&mut self, with: Option<With>, at: usize) -> Result<Delete> {
         self.expect_all(&["delete", "from"])?;
-        self.eat("only");
-        let table = self.object_name()?;
-        self.eat_op("*");
+        let table = self.table_name()?;
         let alias = self.target_alias()?;
         let using = if self.eat("using") { self.table_list()? } else { vec![] };
         let filter = self.dml_filter()?;

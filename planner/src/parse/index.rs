@@ -117,7 +117,8 @@ impl Parser<'_> {
 
     /// What follows EXCLUDE in the constraint `name`.
     pub(super) fn exclusion(&mut self, name: Option<String>) -> Result<CreateIndex> {
-        let table = ObjectName { database: None, schema: None, name: String::new(), at: self.at() };
+        let table =
+            ObjectName { database: None, schema: None, name: String::new(), at: self.at(), only: false };
         let method = self.access_method()?;
         if matches!(method, Method::Gin | Method::Brin) {
             return Err(method_lacks(method, "exclusion constraints"));

@@ -38,6 +38,11 @@ pub struct Like {
 }
 
 impl Like {
+    /// What a new partition takes over with the columns of its parent.
+    pub fn of_parent(source: ObjectName) -> Like {
+        Like { source, position: 0, included: vec![Included::Defaults, Included::Generated] }
+    }
+
     pub fn includes(&self, what: Included) -> bool {
         self.included.contains(&what)
     }

@@ -22,12 +22,7 @@ impl Parser<'_> {
     /// What follows LOCK.
     pub(super) fn lock_table(&mut self) -> Result<Session> {
         self.eat("table");
-        let tables = self.comma_list(|p| {
-            p.eat("only");
-            let name = p.object_name();
-            p.eat_op("*");
-            name
-        })?;
+        let tables = self.comma_list(Self::table_name)?;
 
         let mut mode = LockMode::AccessExclusive;
         if self.eat("in") {

@@ -60,9 +60,7 @@ impl Parser<'_> {
             return Err(PlanError::new(PlanErrorKind::SyntaxError(what)));
         }
         self.expect_all(&["merge", "into"])?;
-        self.eat("only");
-        let table = self.object_name()?;
-        self.eat_op("*");
+        let table = self.table_name()?;
         let alias = self.target_alias()?;
         self.expect("using")?;
         let source = self.table_expr()?;

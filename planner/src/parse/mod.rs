@@ -25,6 +25,7 @@ mod schema_elements;
 pub mod merge;
 pub mod normal_form;
 mod parser;
+pub mod partitions;
 mod policy;
 mod query;
 pub mod range_type;

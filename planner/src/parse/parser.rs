@@ -227,6 +227,7 @@ impl Parser<'_> {
             schema: parts.next(),
             database: parts.next(),
             at,
+            only: false,
         };
         if parts.next().is_some() {
             let what = format!("improper qualified name (too many dotted names): {wrong}");

@@ -174,9 +174,8 @@ impl Parser<'_> {
             return Ok(SetExpr::Values(rows));
         }
         if self.eat("table") {
-            self.eat("only");
-            let at = self.at();
-            let name = self.object_name()?;
+            let name = self.table_name()?;
+            let at = name.at;
             let items = vec![SelectItem { expr: Expr::new(at, ExprKind::Star(vec![])), alias: None }];
             let from = vec![TableExpr::Table { name, alias: None, at }];
             return Ok(SetExpr::Select(Box::new(Select { items, from, ..Select::empty(at) })));
@@ -429,7 +428,6 @@ impl Parser<'_> {
             })?;
             return self.function_tail(calls, lateral, at);
         }
-        self.eat("only");
         let save = self.pos;
         let is_value = self.is_any(&[
             "current_date",
@@ -444,13 +442,12 @@ impl Parser<'_> {
             "localtimestamp",
             "current_time",
         ]);
-        if is_value || self.is_call_ahead() {
+        if is_value || !self.is("only") && self.is_call_ahead() {
             let expr = self.function_in_from()?;
             return self.function_tail(vec![FunctionItem { expr, column_types: vec![] }], lateral, at);
         }
         self.pos = save;
-        let name = self.object_name()?;
-        self.eat_op("*");
+        let name = self.table_name()?;
         let alias = self.alias()?;
         if self.is("tablesample") {
             return Err(PlanError::not_supported("TABLESAMPLE").at(self.at()));

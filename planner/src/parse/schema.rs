@@ -22,12 +22,7 @@ impl Parser<'_> {
             "alter" => self.alter(at)?,
             "truncate" => {
                 self.eat("table");
-                let names = self.comma_list(|p| {
-                    p.eat("only");
-                    let name = p.object_name();
-                    p.eat_op("*");
-                    name
-                })?;
+                let names = self.comma_list(Self::table_name)?;
                 let restart_identity = self.eat_all(&["restart", "identity"]);
                 if !restart_identity {
                     self.eat_all(&["continue", "identity"]);
@@ -313,8 +308,7 @@ impl Parser<'_> {
         let if_not_exists = self.eat_if_not_exists();
         let name = if self.is("on") && !if_not_exists { None } else { Some(self.name()?) };
         self.expect("on")?;
-        self.eat("only");
-        let table = self.object_name()?;
+        let table = self.table_name()?;
         let method = self.access_method()?;
         let mut layout = KeyLayout::default();
         let columns = self.key_list(&mut layout, |p| p.index_column(method))?;
@@ -388,7 +382,13 @@ impl Parser<'_> {
                         .with_hint("Specify OWNED BY table.column or OWNED BY NONE."));
                     };
                     Some((
-                        ObjectName { database: None, schema: name.database.take(), name: table, at: name.at },
+                        ObjectName {
+                            database: None,
+                            schema: name.database.take(),
+                            name: table,
+                            at: name.at,
+                            only: false,
+                        },
                         column,
                     ))
                 });
@@ -543,9 +543,10 @@ impl Parser<'_> {
 
     pub(super) fn alter_table(&mut self) -> Result<Ddl> {
         let if_exists = self.eat_if_exists();
-        self.eat("only");
-        let name = self.object_name()?;
-        self.eat_op("*");
+        let name = self.table_name()?;
+        if let Some(statement) = self.alter_partition(&name, if_exists)? {
+            return Ok(statement);
+        }
         if self.is("of") || self.are(&["not", "of"]) {
             return self.set_table_type(name, if_exists);
         }
@@ -569,6 +570,9 @@ impl Parser<'_> {
         if self.eat("index") {
             let if_exists = self.eat_if_exists();
             let name = self.object_name()?;
+            if self.eat_all(&["attach", "partition"]) {
+                return self.attach_index(name, if_exists);
+            }
             self.expect_all(&["rename", "to"])?;
             return Ok(Ddl::RenameIndex { name, if_exists, to: self.name()? });
         }
@@ -720,9 +724,7 @@ impl Parser<'_> {
         if self.is_at(0, "no") && self.is_at(1, "inherit") {
             return Err(PlanError::not_supported("ALTER TABLE ... NO INHERIT").at(at));
         }
-        if self.is_any(&[
-            "enable", "disable", "force", "inherit", "attach", "detach", "set", "reset", "no", "of", "split",
-        ]) {
+        if self.is_any(&["enable", "disable", "force", "inherit", "set", "reset", "no", "of", "split"]) {
             return Err(PlanError::not_supported(format!(
                 "ALTER TABLE ... {}",
                 self.word().unwrap_or("").to_uppercase()
@@ -804,7 +806,13 @@ impl Parser<'_> {
                     .at(name.at));
                 };
                 CommentObject::Column(
-                    ObjectName { database: None, schema: name.database.take(), name: table, at: name.at },
+                    ObjectName {
+                        database: None,
+                        schema: name.database.take(),
+                        name: table,
+                        at: name.at,
+                        only: false,
+                    },
                     column,
                 )
             }

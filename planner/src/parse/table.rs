@@ -31,20 +31,15 @@ impl Parser<'_> {
         if self.eat("as") {
             return self.create_table_as(name, if_not_exists, vec![]);
         }
-        if self.is("partition") {
-            return Err(PlanError::not_supported(format!(
-                "CREATE TABLE {}",
-                self.word().unwrap_or("").to_uppercase()
-            ))
-            .at(self.at()));
-        }
         let of_type = if self.eat("of") { Some(self.object_name()?) } else { None };
-        let has_list = of_type.is_none() || self.is_punct('(');
+        let is_partition = of_type.is_none() && self.eat_all(&["partition", "of"]);
+        let has_list = !is_partition && (of_type.is_none() || self.is_punct('('));
         if has_list {
             self.expect_punct('(')?;
         }
         // `CREATE TABLE t (a, b) AS`: names only
-        if of_type.is_none() && self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
+        let may_be_names = has_list && of_type.is_none();
+        if may_be_names && self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
             let column_names = self.name_list()?;
             self.expect_punct(')')?;
             self.storage_parameters()?;
@@ -64,8 +59,11 @@ impl Parser<'_> {
             residency: None,
             shard_by: None,
             layout: TableLayout::default(),
+            partitioning: Default::default(),
         };
-        if has_list && !self.is_punct(')') {
+        if is_partition {
+            self.partition_of(&mut table)?;
+        } else if has_list && !self.is_punct(')') {
             loop {
                 match self.table_constraint()? {
                     Some(constraint) => table.constraints.push(constraint),
@@ -85,8 +83,11 @@ impl Parser<'_> {
         if has_list {
             self.expect_punct(')')?;
         }
-        self.trailing_primary_key(&mut table)?;
-        for (word, what) in [("inherits", "INHERITS"), ("partition", "PARTITION BY"), ("using", "USING")] {
+        if !is_partition {
+            self.trailing_primary_key(&mut table)?;
+        }
+        table.partitioning.by = self.partition_by()?;
+        for (word, what) in [("inherits", "INHERITS"), ("using", "USING")] {
             if self.is(word) && !(word == "using" && self.is_at(1, "heap")) {
                 return Err(PlanError::not_supported(format!("CREATE TABLE ... {what}")).at(self.at()));
             }
@@ -226,9 +227,16 @@ impl Parser<'_> {
         Ok(TableConstraint::Check { name, sql, expr: Box::new(expr), not_valid: false, columns })
     }
     pub(super) fn column_def(&mut self, table: &str) -> Result<(ColumnDef, Vec<TableConstraint>)> {
+        self.column_typed_by(table, Self::type_name)
+    }
+    pub(super) fn column_typed_by(
+        &mut self,
+        table: &str,
+        read_type: fn(&mut Self) -> Result<TypeName>,
+    ) -> Result<(ColumnDef, Vec<TableConstraint>)> {
         let at = self.at();
         let name = self.name()?;
-        let ty_name = self.type_name()?;
+        let ty_name = read_type(self)?;
         self.column_options(table, name, ty_name, at)
     }
 

@@ -12,7 +12,6 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("alter group", "group _", "ALTER GROUP"),
     ("alter index", "all in tablespace", "ALTER INDEX ALL IN TABLESPACE"),
     ("alter index", "alter", "ALTER INDEX ... ALTER COLUMN"),
-    ("alter index", "attach partition", "ALTER INDEX ... ATTACH PARTITION"),
     ("alter index", "depends on", "ALTER INDEX ... DEPENDS ON EXTENSION"),
     ("alter index", "reset (", "ALTER INDEX ... RESET"),
     ("alter index", "set (", "ALTER INDEX ... SET"),

@@ -220,6 +220,9 @@ impl Parser<'_> {
                 self.parameter_list()?.iter().filter_map(|(name, _)| removed_option(name)).collect()
             }
             ViewKind::Plain | ViewKind::Materialized => {
+                if self.is_any(&["attach", "detach"]) {
+                    return self.unexpected();
+                }
                 self.pos = first;
                 return Ok(Ddl::View(ViewStatement::Alter { kind, as_table: Box::new(self.alter_table()?) }));
             }

@@ -94,6 +94,8 @@ impl Rules<'_, '_> {
                 self.choose_for(s, None, &[], wanted);
                 return;
             }
+            // `expand_partitions` has made its keys conditions.
+            RelKind::Join(j) if j.strategy == JoinStrategy::Lookup && j.on.is_empty() => {}
             RelKind::Join(j) if j.strategy == JoinStrategy::Lookup => {
                 self.choose_indexes(&mut j.left);
                 if let RelKind::Scan(scan) = &mut j.right.kind

@@ -1,7 +1,7 @@
 //! Finds what a statement looks up in the catalog while it runs. Evaluation cannot wait, so the router loads that before.
 
 use super::node_scalars_mut;
-use crate::plan::{Column, Lookups, Rel, RelKind};
+use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFunction};
 use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
@@ -35,6 +35,8 @@ const SIZE_FUNCTIONS: [&str; 6] = [
     "pg_table_size",
     "pg_total_relation_size",
 ];
+const OF_PARTITIONS: [&str; 3] =
+    ["pg_get_partition_constraintdef", "pg_get_partkeydef", "satisfies_hash_partition"];
 
 fn is_relation(ty: SqlType) -> bool {
     matches!(ty.id, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY)
@@ -52,6 +54,14 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
         lookups.views.insert((scan.schema.to_string(), scan.name.to_string()));
         lookups.view_columns.extend(scan.fetch.iter().map(|at| (scan.name.to_string(), *at)));
     }
+    let walks_partitions = |call: &SetCall| matches!(call.function, SetFunction::Table(f) if f.name.starts_with("pg_partition_"));
+    lookups.by_rows |= match &rel.kind {
+        RelKind::TableFunction { calls, .. } => calls.iter().any(walks_partitions),
+        RelKind::ProjectSet { exprs, .. } => {
+            exprs.iter().any(|item| matches!(item, ProjectItem::Set(call) if walks_partitions(call)))
+        }
+        _ => false,
+    };
     for scalar in node_scalars_mut(rel) {
         add_scalar(lookups, scalar);
     }
@@ -70,6 +80,7 @@ fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
     } else if let Scalar::Call { function, .. } = scalar {
         lookups.sizes |= SIZE_FUNCTIONS.contains(&function.name);
         lookups.by_rows |= lookups.sizes || FUNCTIONS.contains(&function.name);
+        lookups.by_rows |= OF_PARTITIONS.contains(&function.name);
     }
 
     for child in children {

@@ -7,6 +7,7 @@ mod choose_index;
 mod compare_indexes;
 mod computed_region;
 mod estimate;
+mod expand_partitions;
 mod fold;
 mod group_subqueries;
 mod hoist_subqueries;
@@ -16,6 +17,7 @@ mod implied_span;
 mod index_candidate;
 mod inline_ctes;
 mod joins;
+mod key_conditions;
 mod leakproof;
 mod number_columns;
 mod postpone_locks;
@@ -73,6 +75,7 @@ pub fn node_scalars_mut(rel: &mut Rel) -> Vec<&mut Scalar> {
             }
             out
         }
+        RelKind::Append(append) => append.operands.iter_mut().collect(),
         RelKind::VirtualScan(s) => s.filter.iter_mut().collect(),
         RelKind::TableFunction { calls, .. } => calls.iter_mut().flat_map(|c| &mut c.args).collect(),
         RelKind::Filter { predicate, .. } => vec![predicate],
@@ -301,6 +304,7 @@ impl Rules<'_, '_> {
             self.needed = prune_columns::needed(&mut rel);
         }
         rel = self.order_joins(rel).0;
+        self.expand_partitions(&mut rel)?;
         self.needed = prune_columns::needed(&mut rel);
         self.read_ends(&mut rel);
         self.choose_indexes(&mut rel);
@@ -446,6 +450,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
     }
     lookups::add_result(&mut lookups, &columns, scans);
     let reads = matches!(kind, PlanKind::Query(_) | PlanKind::CopyTo(_)) && steps.is_empty();
+    let partitions = b.written_trees(steps.kinds().chain([&kind]))?;
     let mut plan = Plan {
         kind,
         columns,
@@ -453,6 +458,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         slots,
         ctes,
         steps,
+        partitions,
         read_only: reads && !locks && !volatile,
         volatile,
         needs_backends,
@@ -504,6 +510,7 @@ fn is_one_scan(rel: &Rel) -> bool {
 fn is_compiled(rel: &Rel) -> bool {
     match &rel.kind {
         RelKind::Values(rows) => rows.len() <= COMPILED_VALUES_MAX,
+        RelKind::Append(append) => append.inputs.iter().all(is_compiled),
         // A scan of everything is compiled only if a limit or a lock bounds or needs it.
         RelKind::Scan(s) => {
             let is_whole = |span: &IndexSpan| span.columns.iter().all(ColumnConstraint::is_not_null);

@@ -167,6 +167,10 @@ fn drop_unneeded(rel: &mut Rel, needed: &HashSet<usize>) {
             rel.columns = input.columns.clone();
             return;
         }
+        RelKind::Append(append) => {
+            rel.columns = append.inputs[0].columns.clone();
+            return;
+        }
         RelKind::Window(w) => {
             let calls = rel.columns.split_off(rel.columns.len() - w.calls.len());
             rel.columns = w.input.columns.iter().cloned().chain(calls).collect();

@@ -25,14 +25,17 @@ impl Session {
         }
 
         let id_of = |name: &ObjectName| match catalog.relation(name.schema.as_deref(), &name.name) {
-            Some(Relation::Table(table)) => Ok(table.id),
+            Some(Relation::Table(table)) => {
+                let partitions = planner::partitions::below(&table, catalog);
+                Ok([table.id].into_iter().chain(partitions.iter().map(|partition| partition.id)).collect())
+            }
             None if catalog.find_index(name)?.is_none() => {
                 let text = format!("relation \"{name}\" does not exist");
                 Err(SqlError::new(SqlState::UNDEFINED_TABLE, text).with_position(name.at))
             }
             _ => Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", name.name))),
         };
-        let ids = names.iter().map(id_of).collect::<SqlResult<Vec<u32>>>()?;
+        let ids = names.iter().map(id_of).collect::<SqlResult<Vec<Vec<u32>>>>()?.concat();
 
         let eval = self.eval_context();
         schema::check_tables(&Inspector { db: &self.services.db, catalog }, &ids, &eval).await

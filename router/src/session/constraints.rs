@@ -27,6 +27,11 @@ impl Session {
         table: &TableRef,
         ctx: &EvalContext,
     ) -> SqlResult<(Option<Scope>, Changes)> {
+        if table.descriptor.is_partitioned() {
+            let scope = self.scope(catalog, ctx.clone());
+            let changes = Changes::of_partitions(&scope.links);
+            return Ok((Some(scope), changes));
+        }
         if !table.descriptor.has_references() {
             return Ok((None, Changes::default()));
         }
@@ -52,6 +57,7 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<()> {
         self.loading.wanted.lacks.check()?;
+        changes.partition_rows.iter().for_each(|(id, rows)| self.count_changes(*id, *rows));
         let unsettled = changes.unsettled.take();
         if !unsettled.is_empty() {
             Box::pin(self.settle(unsettled, mode)).await.map_err(|error| self.name_conflict(error))?;

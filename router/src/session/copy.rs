@@ -12,6 +12,7 @@ use tables::SessionCatalog;
 use tables::compiled::eval::{Env, eval, passes};
 use tables::compiled::foreign_key::{Changes, Scope};
 use tables::compiled::generate::{asks_policies, compute};
+use tables::compiled::modify::{Progress, Write, WriteContext};
 use tables::compiled::table::TableCodec;
 use tables::compiled::{Compiled, CompiledKind, Reader};
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
@@ -40,7 +41,7 @@ impl Session {
         ctx: &EvalContext,
         mode: Mode,
     ) -> SqlResult<String> {
-        let (PlanKind::CopyFrom(plan), CompiledKind::CopyFrom { codec, positions }) =
+        let (PlanKind::CopyFrom(plan), CompiledKind::CopyFrom { codec, positions, routed }) =
             (&compiled.plan.kind, &compiled.kind)
         else {
             return Err(SqlError::internal("not a COPY FROM"));
@@ -71,7 +72,11 @@ impl Session {
             txn.begin_statement();
             txn.expect_stream();
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
+            let routed = routed
+                .as_deref()
+                .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default())));
             let job = CopyJob {
+                routed,
                 scope: scope.as_ref(),
                 changes: &mut changes,
                 session: self,
@@ -246,6 +251,8 @@ fn at_line(e: SqlError, table: &TableCodec, line: u64) -> SqlError {
     }
 }
 
+/// Rows after which the foreign keys of all partitions are looked at.
+const SIFTED_TOGETHER: u64 = 1_024;
 /// Rows about which a policy is asked at once.
 const ASKED_TOGETHER: usize = 500;
 const ASKED_BYTES_MAX: usize = 1 << 20;
@@ -255,6 +262,8 @@ struct CopyJob<'a> {
     plan: &'a CopyFrom,
     codec: Arc<TableCodec>,
     positions: &'a [usize],
+    /// It takes the rows if the table is partitioned.
+    routed: Option<(&'a Write, WriteContext)>,
     /// Indexes over columns that the data does not give and whose defaults are unique.
     known_unique: Vec<usize>,
     /// Of the data.
@@ -372,6 +381,9 @@ impl CopyJob<'_> {
         Ok(())
     }
     async fn write(&mut self, row: &mut [Datum]) -> SqlResult<()> {
+        if self.routed.is_some() {
+            return Box::pin(self.route(row.to_vec())).await;
+        }
         let mut spread = Vec::new();
         if !self.is_in_place {
             spread.resize(self.codec.columns_len(), Datum::Null);
@@ -402,6 +414,26 @@ impl CopyJob<'_> {
         }
         self.rows += 1;
         Ok(())
+    }
+
+    async fn route(&mut self, row: Vec<Datum>) -> SqlResult<()> {
+        let (Some((write, cx)), Some(scope)) = (&self.routed, self.scope) else {
+            return Err(SqlError::internal("COPY into a partitioned table has no routes"));
+        };
+        let mut progress = Progress::new(std::mem::take(self.changes));
+        let written = write.run(cx, vec![row], &mut progress, &mut Vec::new()).await;
+        *self.changes = progress.changes;
+        written.map_err(|error| match error.0.txn {
+            // A conflict is of some buffered row, not of this line.
+            Some(_) => self
+                .session
+                .name_conflict(error)
+                .with_context(format!("COPY {}", self.codec.descriptor().name)),
+            None => error,
+        })?;
+
+        self.rows += 1;
+        if self.rows.is_multiple_of(SIFTED_TOGETHER) { self.changes.sift(scope).await } else { Ok(()) }
     }
 
     fn evaluate(&self, row: &mut Vec<Datum>) -> Result<(), DatumError> {

@@ -155,6 +155,7 @@ impl Session {
             residency: None,
             shard_by: None,
             layout: Default::default(),
+            partitioning: Default::default(),
         };
         let text = &bound.prepared.statement.text;
         let (_, created) = self.ddl(catalog, text, &Ddl::CreateTable(table)).await?;

@@ -301,7 +301,7 @@ fn relation_name(text: &str) -> SqlResult<ObjectName> {
         let text = format!("improper relation name (too many dotted names): {text}");
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, text));
     }
-    Ok(ObjectName { database, schema, name, at: 1 })
+    Ok(ObjectName { database, schema, name, at: 1, only: false })
 }
 
 /// The columns of the result of SPLIT AT, of which UNSPLIT has the first two.

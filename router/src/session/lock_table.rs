@@ -37,7 +37,15 @@ impl Session {
 
         for name in names {
             let (named, below) = match catalog.relation(name.schema.as_deref(), &name.name) {
-                Some(Relation::Table(table)) => (table, Vec::new()),
+                Some(Relation::Table(table)) if name.only => (table, Vec::new()),
+                Some(Relation::Table(table)) => {
+                    let below = planner::partitions::below(&table, catalog)
+                        .into_iter()
+                        .map(|partition| (None, partition))
+                        .collect();
+                    catalog.snapshot.check_answered()?;
+                    (table, below)
+                }
                 Some(Relation::View(view)) => {
                     let below = locked_below(&view, catalog);
                     catalog.snapshot.check_answered()?;

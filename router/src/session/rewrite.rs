@@ -159,5 +159,12 @@ pub(super) fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
             _ => {}
         }
     }
+    let only_inserts = plan.parts().all(|part| match part {
+        PlanKind::Insert(insert) => insert.on_conflict.is_none(),
+        other => other.written_table().is_none(),
+    });
+    for leaf in plan.partitions.iter().flat_map(|tree| &tree.leaves) {
+        if only_inserts { reach.insert_into(&leaf.table) } else { reach.change(snapshot, &leaf.table) }
+    }
     reach
 }

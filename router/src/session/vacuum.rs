@@ -100,7 +100,10 @@ impl Session {
         for (name, columns) in &statement.tables {
             catalog.use_schema_of(name)?;
             match catalog.relation(name.schema.as_deref(), &name.name) {
-                Some(Relation::Table(table)) => named.push((table, &columns[..])),
+                Some(Relation::Table(table)) => {
+                    let partitions = planner::partitions::below(&table, catalog);
+                    named.extend([table].into_iter().chain(partitions).map(|table| (table, &columns[..])));
+                }
                 Some(Relation::Virtual(_)) => {}
                 None if catalog.find_index(name)?.is_none() => return Err(undefined(name)),
                 _ => self.notice(skipping(

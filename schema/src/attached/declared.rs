@@ -59,8 +59,8 @@ pub async fn declare(
     table: TableDescriptor,
     need: Need,
 ) -> SqlResult<()> {
-    // The conversion of a draft fills and checks all of its own table.
-    let is_met = table.is_draft() && !matches!(need, Need::ForeignKey(_));
+    // The conversion of a draft fills and checks all of its own table. A partitioned table has no rows.
+    let is_met = table.is_draft() && !matches!(need, Need::ForeignKey(_)) || table.is_partitioned();
     edit.put_table(table_id, table).await?;
     if is_met {
         return Ok(());

@@ -79,6 +79,10 @@ impl Versions<'_> {
 
     /// A check with the names that its columns have for others.
     fn stored_check(&self, check: &ConstraintDescriptor) -> Option<ConstraintDescriptor> {
+        // A row that the old bounds send here is not wrong: its writer waits, and routes it by the new ones.
+        if catalog::partitioning::is_bound_check(&check.name) {
+            return None;
+        }
         let stored_name =
             |name: &str| Some(self.shared_column(self.own.column_by_name(name)?.id)?.name.clone());
         let named = column_names(&planner::parse::parse_expr(&check.check_sql).ok()?);

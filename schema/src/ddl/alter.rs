@@ -390,6 +390,7 @@ pub async fn drop_column(
 /// The column, if it can go.
 fn droppable(table: &TableDescriptor, name: &str) -> SqlResult<ColumnDescriptor> {
     let column = table.columns[position(table, name)?].clone();
+    super::partitions::check_dropped_column(table, name)?;
     let refuse = |why: &str, hint: &str| {
         let text = format!("cannot drop column \"{name}\": {why} of table \"{}\"", table.name);
         Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text).with_hint(hint))

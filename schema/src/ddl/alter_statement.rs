@@ -59,7 +59,15 @@ pub async fn alter(
     };
     edit.covered(id)?;
     edit.let_jobs_end(id)?;
+    if table.is_in_partition_tree() {
+        return Box::pin(super::partitions::alter_table(edit, id, name, actions)).await;
+    }
+    change(edit, id, actions).await
+}
 
+/// Runs actions on one table, whatever partitions it has.
+pub async fn change(edit: &mut Editor<'_>, id: u32, actions: &[AlterTable]) -> SqlResult<()> {
+    let table = edit.table_to_edit(id)?;
     super::types::check_actions(&table, actions)?;
     views::check_new_types(edit, id, &table, actions)?;
     let actions = in_order(&table, actions);
@@ -267,7 +275,7 @@ async fn needs_rewrite(
         }
         AlterTable::AddColumn { column, .. } => match Filling::of(edit, column)? {
             Filling::Constant | Filling::Numbered => false,
-            Filling::Generated => all.len() > 1 || !attached::is_lone(edit),
+            Filling::Generated => all.len() > 1 || !attached::is_lone(edit) || table.is_in_partition_tree(),
             Filling::Volatile => true,
         },
         _ => false,

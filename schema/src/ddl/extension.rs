@@ -77,8 +77,13 @@ fn schema_for(edit: &Editor<'_>, extension: &Extension, named: Option<&str>) -> 
             "extension \"{name}\" must be installed in schema \"pg_catalog\""
         ))),
         (Home::AnySchema, _) => {
-            let name =
-                ObjectName { database: None, schema: named.map(str::to_owned), name: name.to_owned(), at: 1 };
+            let name = ObjectName {
+                database: None,
+                schema: named.map(str::to_owned),
+                name: name.to_owned(),
+                at: 1,
+                only: false,
+            };
             let (id, schema) = edit.catalog.creation_schema(&name).map_err(|mut error| {
                 error.0.position = None;
                 error

@@ -63,6 +63,9 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         || SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", def.parent));
     let (parent_id, parent) = super::views::find(edit, &def.parent, None)?.ok_or_else(missing)?;
     check_persistence(edit, table, &parent)?;
+    if parent.is_partitioned() {
+        return Err(refers_to_partitioned(&parent));
+    }
     [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(rewrite_must_rest)?;
 
     let column_ids = columns(table, &def.columns)?;
@@ -90,6 +93,14 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
     };
     check_types(&key, table, &parent)?;
     Ok(key)
+}
+
+pub fn refers_to_partitioned(parent: &TableDescriptor) -> SqlError {
+    SqlError::unsupported(format!(
+        "a foreign key that refers to partitioned table \"{}\" is not supported",
+        parent.name
+    ))
+    .with_hint("It can refer to one of the partitions.")
 }
 
 fn invalid(text: impl Into<String>) -> SqlError {

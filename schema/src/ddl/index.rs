@@ -387,6 +387,7 @@ pub async fn drop_all(
         edit.covered(table_id)?;
         edit.let_jobs_end(table_id)?;
         let index = old.index(index_id).ok_or_else(|| undefined_table(name))?;
+        super::partitions::check_dropped_index(edit, &old, index)?;
         if index.constraint {
             return Err(SqlError::new(
                 SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
@@ -399,6 +400,7 @@ pub async fn drop_all(
         }
         references::release_index(edit, table_id, index_id, dependents).await?;
         remove(edit, table_id, edit.table_to_edit(table_id)?, index_id).await?;
+        Box::pin(super::partitions::drop_index_below(edit, table_id, index.oid, dependents)).await?;
     }
     Ok(())
 }

@@ -13,7 +13,11 @@ use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether a statement that only adds a primary key leaves it to the job for indexes, which is quicker than a rewrite.
 pub fn is_built_after_commit(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
-    let Some(table) = edit.snapshot().table(id) else { return Ok(false) };
+    // The tables of a partition tree get a key together or not at all.
+    let Some(table) = edit.snapshot().table(id).filter(|table| !table.descriptor.is_in_partition_tree())
+    else {
+        return Ok(false);
+    };
     Ok(attached::is_lone(edit) && !attached::owns(edit, id) && !attached::tries_in_place(edit, &table)?)
 }
 

@@ -11,6 +11,7 @@ use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor,
     TableDescriptor,
 };
+use planner::parse::ddl::ObjectName;
 use planner::parse::like::{Included, Like};
 use planner::parse::stored::{column_names, rename_columns};
 use planner::{CatalogView, Relation};
@@ -126,6 +127,21 @@ async fn copy_identity(
     edit.put(column.owned_sequence, DescriptorKind::Sequence(copy)).await
 }
 
+/// An index of a partitioned table, for one of its partitions.
+pub async fn copy_index(
+    edit: &Editor<'_>,
+    parent: &TableDescriptor,
+    table: &mut TableDescriptor,
+    old: &IndexDescriptor,
+) -> SqlResult<IndexDescriptor> {
+    let name = ObjectName { database: None, schema: None, name: parent.name.clone(), at: 0, only: false };
+    let shared =
+        parent.columns.iter().filter_map(|column| Some((column.id, table.shared_column(column)?.id)));
+    let source = Arc::new(TableDescriptor { columns: parent.columns.clone(), ..Default::default() });
+    let copied = Copied { like: &Like::of_parent(name), source, column_ids: shared.collect() };
+    copied.index(edit, table, old, if old.constraint { "key" } else { "idx" }).await
+}
+
 impl Copied<'_> {
     pub fn has_primary_key(&self) -> bool {
         self.like.includes(Included::Indexes)
@@ -155,7 +171,7 @@ impl Copied<'_> {
             column.generated_sql.iter().try_for_each(|sql| self.check_columns(sql))?;
         }
 
-        for old in self.source.checks.iter().filter(|_| self.like.includes(Included::Constraints)) {
+        for old in self.source.declared_checks().filter(|_| self.like.includes(Included::Constraints)) {
             self.check_columns(&old.check_sql)?;
             keys::must_be_free(table, &old.name)?;
             let oid = edit.new_id().await?;

@@ -31,6 +31,7 @@ mod interleave;
 mod isolation;
 mod locality;
 pub use locality::check_by_row;
+mod partitions;
 mod policy;
 mod policy_column;
 mod region;
@@ -149,7 +150,11 @@ pub async fn execute(
             if create.residency.is_some() || create.shard_by.is_some() {
                 modules.provide(edit.snapshot(), Reader::Transaction(edit.txn)).await?;
             }
-            table::create(edit, create).await?;
+            if create.partitioning == Default::default() {
+                table::create(edit, create).await?;
+            } else {
+                Box::pin(partitions::create_table(edit, create)).await?;
+            }
             "CREATE TABLE"
         }
         Ddl::DropTable { names, if_exists, cascade } => {
@@ -166,9 +171,10 @@ pub async fn execute(
             alter_statement::alter(edit, name, *if_exists, actions).await?;
             "ALTER TABLE"
         }
+        Ddl::AlterPartition(statement) => Box::pin(partitions::alter_partition(edit, statement)).await?,
         Ddl::View(statement) => Box::pin(views::execute(edit, statement)).await?,
         Ddl::CreateIndex(create) => {
-            index::create(edit, create).await?;
+            Box::pin(partitions::create_index(edit, create)).await?;
             "CREATE INDEX"
         }
         Ddl::DropIndex { names, if_exists, cascade, .. } => {

@@ -301,6 +301,7 @@ pub async fn drop_all(
 }
 
 pub async fn drop_by_ids(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
+    let ids = &super::partitions::with_partitions(edit, ids.to_vec())?;
     views::release(edit, views::Going::Objects(ids), dependents).await?;
     references::release_tables(edit, ids, dependents).await?;
     defaults::release(edit, Dropped::Relations(ids), dependents).await?;
@@ -321,7 +322,12 @@ pub async fn forget(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
                 forget_sequence(edit, column.owned_sequence).await?;
             }
             references::detach(edit, id).await?;
-            edit.put_table(id, TableDescriptor { dropped: true, ..edit.table_to_edit(id)? }).await
+            edit.put_table(id, TableDescriptor { dropped: true, ..edit.table_to_edit(id)? }).await?;
+            if t.is_in_partition_tree() {
+                Box::pin(super::partitions::forget(edit, id, t)).await
+            } else {
+                Ok(())
+            }
         }
         Object::Sequence(_) if super::draft::keeps_sequence(edit, id) => Ok(()),
         Object::Sequence(_) => forget_sequence(edit, id).await,

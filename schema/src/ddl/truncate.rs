@@ -24,6 +24,12 @@ const PAGE_ENTRIES: u64 = 5_000;
 fn table(session: &DdlSession, name: &ObjectName) -> SqlResult<TableRef> {
     session.catalog.use_schema_of(name)?;
     match session.catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) if name.only && table.descriptor.is_partitioned() => {
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot truncate only a partitioned table")
+                .with_hint(
+                    "Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly.",
+                ))
+        }
         Some(Relation::Table(table)) if table.descriptor.view.is_none() => Ok(table),
         Some(Relation::Table(_) | Relation::View(_)) => {
             Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", name.name)))
@@ -77,13 +83,18 @@ pub fn tables_of(
     Ok(tables)
 }
 
-/// The tables, and under CASCADE all that refer to them.
+/// The tables with their partitions, and under CASCADE all that refer to them.
 fn with_children(
     session: &DdlSession,
     mut tables: Vec<TableRef>,
     children: Dependents,
     notices: &mut Vec<SqlError>,
 ) -> SqlResult<Vec<TableRef>> {
+    let partitions: Vec<TableRef> =
+        tables.iter().flat_map(|table| planner::partitions::below(table, &*session.catalog)).collect();
+    let mut seen: std::collections::BTreeSet<u32> = tables.iter().map(|table| table.id).collect();
+    tables.extend(partitions.into_iter().filter(|partition| seen.insert(partition.id)));
+
     let mut next = 0;
     while let Some(parent) = tables.get(next).cloned() {
         next += 1;

@@ -77,6 +77,8 @@ pub enum CompiledKind {
     CopyFrom {
         codec: Arc<TableCodec>,
         positions: Vec<usize>,
+        /// It takes the rows if the table is partitioned.
+        routed: Option<Box<Write>>,
     },
     CopyTo(Reader),
     /// Run by the session itself.
@@ -111,21 +113,25 @@ impl CompiledKind {
         Ok(match kind {
             PlanKind::Query(rel) => CompiledKind::Query(reader(plan, rel, tables)?),
             PlanKind::Insert(p) => CompiledKind::Write {
-                write: Write::insert(p, tables)?,
+                write: Write::insert(p, tables)?.routed(plan, kind)?,
                 source: reader(plan, &p.source, tables)?,
             },
             PlanKind::Update(p) => CompiledKind::Write {
-                write: Write::update(p, tables)?,
+                write: Write::update(p, tables)?.routed(plan, kind)?,
                 source: reader(plan, &p.source, tables)?,
             },
             PlanKind::Delete(p) => CompiledKind::Write {
-                write: Write::delete(p, tables)?,
+                write: Write::delete(p, tables)?.routed(plan, kind)?,
                 source: reader(plan, &p.source, tables)?,
             },
             PlanKind::CopyFrom(p) => {
                 let CopyFrom { table, columns, .. } = p.as_ref();
                 let codec = tables.codec(table)?;
-                CompiledKind::CopyFrom { positions: codec.positions(columns)?, codec }
+                CompiledKind::CopyFrom {
+                    positions: codec.positions(columns)?,
+                    routed: Write::of_copy(plan, p, tables)?,
+                    codec,
+                }
             }
             PlanKind::CopyTo(p) => CompiledKind::CopyTo(reader(plan, &p.source, tables)?),
             _ => CompiledKind::Other,

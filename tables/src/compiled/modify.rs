@@ -1,6 +1,9 @@
 //! INSERT, UPDATE and DELETE, batch by batch: the source's rows come from this road or from the query runner, and memory
 //! holds one batch and the transaction's write buffer.
 
+mod leaf;
+mod route;
+
 use super::changed_rows::ChangedRows;
 use super::eval::{Env, eval, passes};
 use super::exclusion::Checker;
@@ -52,6 +55,10 @@ pub struct Write {
     has_extra: bool,
     /// Of INSERT ... ON CONFLICT DO UPDATE, which reads the rows that are there.
     travel: Option<Travel>,
+    /// Present if the table is partitioned.
+    routes: Option<Box<route::Routes>>,
+    /// Present if the table is a partition of the one whose rows the plan has.
+    own_columns: Option<Box<leaf::OwnColumns>>,
 }
 
 enum Kind {
@@ -156,6 +163,8 @@ impl Write {
             },
             has_extra: false,
             travel: plan.on_conflict.as_ref().and_then(|_| Travel::of(&codec, &[(0, &codec.column_ids())])),
+            routes: None,
+            own_columns: None,
             codec,
         })
     }
@@ -174,6 +183,8 @@ impl Write {
             },
             has_extra: plan.source.columns.len() > plan.columns.len(),
             travel: None,
+            routes: None,
+            own_columns: None,
             codec,
         })
     }
@@ -188,6 +199,8 @@ impl Write {
             kind: Kind::Delete { returning: plan.returning.clone() },
             has_extra: plan.source.columns.len() > plan.columns.len(),
             travel: None,
+            routes: None,
+            own_columns: None,
             codec,
         })
     }
@@ -211,6 +224,19 @@ impl Write {
     /// # Errors
     /// For the client, or for a retry.
     pub async fn run(
+        &self,
+        cx: &WriteContext,
+        batch: RowBatch,
+        progress: &mut Progress,
+        returned: &mut RowBatch,
+    ) -> SqlResult<()> {
+        match &self.routes {
+            Some(routes) => Box::pin(routes.run(self, cx, batch, progress, returned)).await,
+            None => self.write_batch(cx, batch, progress, returned).await,
+        }
+    }
+
+    async fn write_batch(
         &self,
         cx: &WriteContext,
         batch: RowBatch,
@@ -285,21 +311,29 @@ impl Write {
         if self.codec.row_id.is_none() && self.is_in_place() {
             return Cow::Borrowed(&row[..self.positions.len()]);
         }
-        let mut full = vec![Datum::Null; self.codec.columns_len()];
-        for (at, value) in self.positions.iter().zip(row) {
-            full[*at] = value.clone();
-        }
+        let mut full = self.placed(row);
         if let Some(at) = self.codec.row_id.filter(|at| full[*at].is_null()) {
             full[at] = Datum::Int8(cx.row_ids.next());
         }
         Cow::Owned(full)
+    }
+    fn placed(&self, row: &[Datum]) -> Vec<Datum> {
+        let mut full = vec![Datum::Null; self.codec.columns_len()];
+        for (at, value) in self.positions.iter().zip(row).filter(|(at, _)| **at != leaf::ABSENT) {
+            full[*at] = value.clone();
+        }
+        self.own_columns.iter().for_each(|own| own.unpack(row, &mut full));
+        full
     }
     /// From the descriptor's positions to the plan's row.
     fn gather<'r>(&self, full: &'r [Datum]) -> Cow<'r, [Datum]> {
         if self.is_in_place() {
             return Cow::Borrowed(full);
         }
-        self.positions.iter().map(|p| full[*p].clone()).collect()
+        let mut row: Vec<Datum> =
+            self.positions.iter().map(|p| full.get(*p).cloned().unwrap_or(Datum::Null)).collect();
+        self.own_columns.iter().for_each(|own| own.pack(full, &mut row));
+        Cow::Owned(row)
     }
     /// Whether the plan's columns are the descriptor's, in the same order: then no row needs to be copied.
     fn is_in_place(&self) -> bool {
@@ -326,11 +360,7 @@ impl Write {
         if !self.has_extra && progress.changed.is_none() {
             return Ok(true);
         }
-        let mut full = vec![Datum::Null; self.codec.columns_len()];
-        for (at, value) in self.positions.iter().zip(row) {
-            full[*at] = value.clone();
-        }
-        let key = self.codec.primary().encode_key(&full)?;
+        let key = self.codec.primary().encode_key(&self.placed(row))?;
         match &mut progress.changed {
             Some(changed) => changed.claim(key),
             None => Ok(progress.seen.insert(key)),

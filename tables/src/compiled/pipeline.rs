@@ -1,5 +1,6 @@
 //! Reads of the compiled road: one table by one index (or no table), then filters, projections and limits, row by row.
 
+mod append;
 mod function;
 pub mod lookup;
 mod single;
@@ -46,6 +47,7 @@ enum Source {
     Values(Vec<Vec<Scalar>>),
     Scan(Box<ScanOp>),
     Function(&'static TableFunction, Vec<Scalar>),
+    Append(append::AppendOp),
 }
 
 struct ScanOp {
@@ -108,6 +110,10 @@ impl Pipeline {
                     }
                     _ => return Ok(None),
                 },
+                RelKind::Append(all) => match append::AppendOp::compile(all, tables)? {
+                    Some(op) => break Source::Append(op),
+                    None => return Ok(None),
+                },
                 RelKind::Scan(scan) => match ScanOp::compile(scan, tables)? {
                     Some(op) => break Source::Scan(Box::new(op)),
                     None => return Ok(None),
@@ -140,6 +146,7 @@ impl Pipeline {
         stages
             && match &self.source {
                 Source::Values(rows) => rows.iter().flatten().all(is_compilable),
+                Source::Append(_) => true,
                 Source::Function(_, args) => args.iter().all(is_compilable),
                 Source::Scan(s) => s.filter.iter().chain(&s.limit).all(is_compilable),
             }
@@ -254,6 +261,7 @@ enum State {
     Start,
     /// Without entries: the source is values.
     Reading(Option<Entries>),
+    Appending(Box<append::Appending>),
     /// The mutex only makes the cursor `Sync`.
     Calling(parking_lot::Mutex<Box<dyn Rows>>),
     Done,
@@ -336,6 +344,7 @@ impl Cursor {
                 Source::Function(function, args) => {
                     Box::pin(self.function_rows(&pipeline, function, args, &mut batch)).await
                 }
+                Source::Append(op) => self.appended_rows(&pipeline, op, &mut batch).await,
                 Source::Scan(op) if self.search.is_some() => {
                     Box::pin(self.searched_page(&pipeline, op, &mut batch)).await
                 }
@@ -374,7 +383,10 @@ impl Cursor {
             };
             self.limits.push(bounds);
         }
-        self.state = State::Reading(None);
+        self.state = match &pipeline.source {
+            Source::Append(op) => State::Appending(op.start(env)),
+            _ => State::Reading(None),
+        };
         if let Source::Scan(op) = &pipeline.source {
             if op.index == 0 && !op.index_join {
                 // The spans speak only of the key, and the filter is tested on the version that is locked.

@@ -2,6 +2,7 @@
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use catalog::TableDescriptor;
+use catalog::partitioning::{BOUND_CHECK, UPDATED_BOUND_CHECK};
 use datum::EnumTypes;
 use planner::{CatalogView, PlanKind, Relation, TableRef, plan::Insert};
 use std::sync::Arc;
@@ -23,7 +24,12 @@ impl CatalogView for OneTable<'_> {
         true
     }
     fn relation(&self, _: Option<&str>, _: &str) -> Option<Relation> {
-        Some(Relation::Table(self.0.clone()))
+        let mut table = self.0.clone();
+        if table.descriptor.is_partitioned() {
+            // Its definition does not depend on its partitions.
+            Arc::make_mut(&mut table.descriptor).partitioning = None;
+        }
+        Some(Relation::Table(table))
     }
     fn table_by_id(&self, id: u32) -> Option<TableRef> {
         (id == self.0.id).then(|| self.0.clone())
@@ -76,8 +82,16 @@ pub fn contains_nulls(table: &TableDescriptor, position: usize) -> SqlError {
 
 /// 23514.
 pub fn violated_by_some_row(table: &TableDescriptor, check: &str) -> SqlError {
-    let text = format!("check constraint \"{check}\" of relation \"{}\" is violated by some row", table.name);
-    of_table(table, SqlError::new(SqlState::CHECK_VIOLATION, text).with_constraint(check))
+    let (name, error) =
+        (&table.name, |text: String| of_table(table, SqlError::new(SqlState::CHECK_VIOLATION, text)));
+    match check {
+        BOUND_CHECK => error(format!("partition constraint of relation \"{name}\" is violated by some row")),
+        UPDATED_BOUND_CHECK => error(format!(
+            "updated partition constraint for default partition \"{name}\" would be violated by some row"
+        )),
+        _ => error(format!("check constraint \"{check}\" of relation \"{name}\" is violated by some row"))
+            .with_constraint(check),
+    }
 }
 
 /// Fills the fields of an error that name its table.

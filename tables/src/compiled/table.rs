@@ -325,6 +325,10 @@ impl TableCodec {
     }
     /// 23514.
     pub fn check_violation(&self, name: &str, row: &[Datum], ctx: &EvalContext) -> SqlError {
+        if catalog::partitioning::is_bound_check(name) {
+            let text = format!("new row for relation \"{}\" {OUT_OF_BOUND}", self.descriptor().name);
+            return self.name_table(self.show_row(SqlError::new(SqlState::CHECK_VIOLATION, text), row, ctx));
+        }
         let error = SqlError::new(
             SqlState::CHECK_VIOLATION,
             format!(
@@ -377,6 +381,9 @@ pub(super) fn of_row(mut error: SqlError, key: &Key) -> SqlError {
     error.0.domicile = kv::key::domicile_of(key).unwrap_or(DomicileId(0));
     error
 }
+
+/// How the message about a row ends that its partition does not take.
+pub(super) const OUT_OF_BOUND: &str = "violates partition constraint";
 
 /// Characters of a value that a failing row shows.
 const SHOWN_CHARS_MAX: usize = 64;

@@ -100,7 +100,11 @@ pub fn truncated(
     let mut tables = Vec::new();
     while let Some(id) = pending.pop() {
         let Some(table) = catalog.snapshot.table(id).filter(|_| seen.insert(id)) else { continue };
-        if children == Dependents::Cascade {
+        // The right on a table stands for its partitions.
+        let partitions: Vec<u32> =
+            planner::partitions::below(&table, catalog).iter().map(|partition| partition.id).collect();
+        seen.extend(&partitions);
+        for id in partitions.into_iter().chain([id]).filter(|_| children == Dependents::Cascade) {
             pending.extend(catalog.snapshot.references_to(id).iter().map(|(child, _)| child.id));
         }
         tables.push(table);

@@ -151,6 +151,7 @@ impl CatalogSnapshot {
                 self.entry(other);
             }
             todo.extend(&descriptor.referenced_by);
+            todo.extend(descriptor.members().iter().map(|member| member.table_id));
         }
     }
 

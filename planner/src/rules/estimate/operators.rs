@@ -81,6 +81,7 @@ impl Profile {
                 SetOpKind::Intersect => rows.rows.min(second.rows),
                 SetOpKind::Except => rows.rows,
             })),
+            RelKind::Append(append) => unknown(append.inputs.iter().map(|input| input.rows).sum()),
             RelKind::Recursive { .. } => unknown(rows.rows.max(COMPUTED_ROWS)),
             RelKind::WorkingTable { .. } => unknown(SET_ROWS),
             RelKind::CteScan { .. } | RelKind::Scan(_) | RelKind::Join(_) => unknown(COMPUTED_ROWS),

@@ -39,7 +39,12 @@ pub struct ComputedIndex {
 impl TableFacts {
     pub fn of(table: &TableRef, view: &dyn CatalogView, far_ns: Option<f64>) -> TableFacts {
         let statistics = view.statistics(table.id).filter(|known| known.rows >= 1.0);
-        let rows = statistics.as_ref().map_or(TABLE_ROWS, |known| known.rows);
+        let of_partitions = || {
+            let partitions = crate::partitions::below(table, view);
+            let rows: f64 = partitions.iter().filter_map(|leaf| Some(view.statistics(leaf.id)?.rows)).sum();
+            if rows >= 1.0 { rows } else { TABLE_ROWS }
+        };
+        let rows = statistics.as_ref().map_or_else(of_partitions, |known| known.rows);
 
         // An index does not bind while a statement renames a label that it names. It is of no use then.
         let computed =

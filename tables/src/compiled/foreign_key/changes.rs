@@ -9,6 +9,7 @@ use crate::error::SqlResult;
 use catalog::foreign_key::Action;
 use datum::{Datum, value_format};
 use planner::TableRef;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::Hold;
 
@@ -69,6 +70,17 @@ pub struct Changes {
     removed: Vec<Removals>,
     /// What a client's statement leaves to the checks of deferrable unique constraints. Its end takes it out first.
     pub unsettled: Unsettled,
+    /// Present in a pass over a partitioned table. The lists above are then those of one partition.
+    partitions: Option<Box<Partitions>>,
+    /// How many rows of each partition were written, by its id.
+    pub partition_rows: BTreeMap<u32, u64>,
+}
+
+struct Partitions {
+    links: Arc<Links>,
+    current_id: u32,
+    /// The lists of the others that have foreign keys.
+    parked: BTreeMap<u32, Changes>,
 }
 
 impl Changes {
@@ -89,6 +101,48 @@ impl Changes {
             }
         }
         Ok(changes)
+    }
+
+    /// For a partitioned table. `turn_to` says whose rows come next.
+    pub fn of_partitions(links: &Arc<Links>) -> Changes {
+        let partitions = Partitions { links: links.clone(), current_id: 0, parked: BTreeMap::new() };
+        Changes { partitions: Some(Box::new(partitions)), ..Changes::default() }
+    }
+
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn turn_to(&mut self, partition: &TableRef) -> SqlResult<()> {
+        let Some(all) = self.partitions.as_mut().filter(|all| all.current_id != partition.id) else {
+            return Ok(());
+        };
+        let mut lists = match all.parked.remove(&partition.id) {
+            Some(lists) => lists,
+            None if partition.descriptor.has_references() => Changes::of(&all.links, partition)?,
+            None => Changes::default(),
+        };
+        std::mem::swap(&mut self.written, &mut lists.written);
+        std::mem::swap(&mut self.removed, &mut lists.removed);
+
+        let previous = std::mem::replace(&mut all.current_id, partition.id);
+        if !lists.written.is_empty() || !lists.removed.is_empty() {
+            all.parked.insert(previous, lists);
+        }
+        Ok(())
+    }
+
+    /// Counts rows of the partition at hand.
+    pub fn count_rows(&mut self, rows: u64) {
+        if let Some(all) = &self.partitions {
+            *self.partition_rows.entry(all.current_id).or_default() += rows;
+        }
+    }
+
+    fn join_partitions(&mut self) {
+        self.partitions
+            .take()
+            .into_iter()
+            .flat_map(|all| all.parked.into_values())
+            .for_each(|lists| self.absorb(lists));
     }
 
     /// # Errors
@@ -148,6 +202,11 @@ impl Changes {
     /// # Errors
     /// As reads of the transaction.
     pub async fn sift(&mut self, scope: &Scope) -> SqlResult<()> {
+        if let Some(all) = &mut self.partitions {
+            for lists in all.parked.values_mut() {
+                Box::pin(lists.sift_from(scope, UNSIFTED_BYTES_MAX)).await?;
+            }
+        }
         self.sift_from(scope, UNSIFTED_BYTES_MAX).await
     }
 
@@ -173,8 +232,10 @@ impl Changes {
     }
 
     /// Adds what another step of the same statement has done. No further row may be noted afterwards.
-    pub fn absorb(&mut self, other: Changes) {
-        let Changes { written, removed, mut unsettled } = other;
+    pub fn absorb(&mut self, mut other: Changes) {
+        other.join_partitions();
+        let Changes { written, removed, mut unsettled, partition_rows, .. } = other;
+        partition_rows.into_iter().for_each(|(id, rows)| *self.partition_rows.entry(id).or_default() += rows);
         self.written.extend(written);
         self.removed.extend(removed);
         self.unsettled.absorb(unsettled.take());
@@ -184,6 +245,7 @@ impl Changes {
     pub fn is_empty(&self) -> bool {
         self.written.iter().all(|(suspects, _)| suspects.keys.is_empty())
             && self.removed.iter().all(|removals| removals.keys.is_empty())
+            && self.partitions.iter().flat_map(|all| all.parked.values()).all(Changes::is_empty)
     }
 
     /// All its lists, in an order that depends only on the descriptors.
@@ -194,6 +256,7 @@ impl Changes {
 
     /// What there is to check, and what to act on.
     pub(super) fn into_work(mut self) -> (Vec<Suspects>, Vec<Removals>) {
+        self.join_partitions();
         self.removed.retain(|removals| !removals.keys.is_empty());
         let suspects = self.written.into_iter().map(|(suspects, _)| suspects);
         (suspects.filter(|suspects| !suspects.keys.is_empty()).collect(), self.removed)

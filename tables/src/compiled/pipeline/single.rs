@@ -37,7 +37,7 @@ impl SingleRow {
 
         let key = match &pipeline.source {
             Source::Values(rows) => (rows.len() == 1).then(Vec::new)?,
-            Source::Function(..) => return None,
+            Source::Function(..) | Source::Append(_) => return None,
             Source::Scan(op) => {
                 limits.extend(op.limit.clone());
                 complete_key(op)?

@@ -95,7 +95,8 @@ impl Printer<'_> {
         let is_found = catalog.relation(None, &name).is_some_and(|found| oid(&found) == oid(&relation))
             && !self.binder.cte_names.iter().any(|(cte, _)| *cte == name);
         let schema = schema.filter(|_| !is_found).map(|schema| quote_ident(&schema) + ".");
-        Ok(Called { sql: schema.unwrap_or_default() + &quote_ident(&name), name })
+        let only = if written.only { "ONLY " } else { "" };
+        Ok(Called { sql: format!("{only}{}{}", schema.unwrap_or_default(), quote_ident(&name)), name })
     }
 
     /// The printed items, and the names in force behind them.

@@ -1,0 +1,128 @@
+//! Partitioned tables in the binder: what their names stand for, and the expressions in their definitions.
+
+use super::Binder;
+use super::index::{Place, bind_stored, define, with_aliases};
+use super::resolve::can_coerce;
+use super::same::same;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{Expr, ExprKind};
+use crate::parse::ddl::{ObjectName, WrittenExpr};
+use crate::partitions::{Tree, widened};
+use crate::plan::PlanKind;
+use crate::view::{CatalogView, Relation};
+use catalog::TableDescriptor;
+use catalog::index::IndexExpression;
+use datum::{CastContext, Datum, EvalContext, SqlType};
+use std::sync::Arc;
+
+const BOUND: &str = "partition bound";
+
+/// A relation as a statement sees it. Under ONLY a partitioned table has no partitions.
+pub(super) fn as_named(relation: Relation, name: &ObjectName) -> Relation {
+    match relation {
+        Relation::Table(table) if table.descriptor.is_partitioned() => {
+            let mut table = widened(&table);
+            if let Some(by) = Arc::make_mut(&mut table.descriptor).partitioning.as_mut().filter(|_| name.only)
+            {
+                by.members.clear();
+            }
+            Relation::Table(table)
+        }
+        other => other,
+    }
+}
+
+impl Binder<'_> {
+    pub(crate) fn uses_tree(&mut self, tree: &Tree) {
+        self.versions.extend(tree.tables().map(|table| (table.id, table.version)));
+        self.versions.sort_unstable();
+        self.versions.dedup();
+    }
+
+    /// The partitions of each partitioned table that these parts of a statement write.
+    pub(crate) fn written_trees<'k>(
+        &mut self,
+        parts: impl Iterator<Item = &'k PlanKind>,
+    ) -> Result<Vec<Arc<Tree>>> {
+        let mut trees: Vec<Arc<Tree>> = Vec::new();
+        for part in parts {
+            let table =
+                if let PlanKind::CopyFrom(copy) = part { Some(&copy.table) } else { part.written_table() };
+            let Some(id) = table.filter(|table| table.descriptor.is_partitioned()).map(|table| table.id)
+            else {
+                continue;
+            };
+            if let Some(root) =
+                self.view.table_by_id(id).filter(|_| trees.iter().all(|tree| tree.levels[0].table.id != id))
+            {
+                let tree = Tree::whole(&root, self.view)?;
+                self.uses_tree(&tree);
+                trees.push(Arc::new(tree));
+            }
+        }
+        Ok(trees)
+    }
+}
+
+/// Checks a key of PARTITION BY that is no column, and gives it the form that the descriptor keeps.
+///
+/// # Errors
+/// For the client.
+pub fn key_expression(
+    view: &dyn CatalogView,
+    table: &TableDescriptor,
+    written: &WrittenExpr,
+    ctx: &EvalContext,
+) -> Result<IndexExpression> {
+    let expression = define(view, table, written, Place::PartitionKey, ctx)?;
+    if expression.column_ids.is_empty() {
+        return Err(PlanErrorKind::InvalidObjectDefinition(
+            "cannot use constant expression as partition key".into(),
+        )
+        .into());
+    }
+    Ok(expression)
+}
+
+/// The value that an expression of FOR VALUES gives the key `column` of type `ty`.
+///
+/// # Errors
+/// For the client.
+pub fn bound_value(
+    view: &dyn CatalogView,
+    expr: &Expr,
+    column: &str,
+    ty: SqlType,
+    ctx: &EvalContext,
+) -> Result<Datum> {
+    let mut named = None;
+    expr.walk(&mut |part| named = named.or(matches!(part.kind, ExprKind::Column(_)).then_some(part.at)));
+    if let Some(at) = named {
+        let what = "cannot use column reference in partition bound expression".to_owned();
+        return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(at));
+    }
+
+    let value = super::constant(expr, BOUND, view)?;
+    if !can_coerce(value.ty().id, ty.id, CastContext::Assignment) {
+        let what = format!("specified value cannot be cast to type {} for column \"{column}\"", ty.id);
+        return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(what)).at(expr.location()));
+    }
+    let value = Binder::new(view, Vec::new()).coerce(value, ty, CastContext::Assignment, expr.location())?;
+    Ok(crate::eval::eval(&value, &[], &[], &[], ctx)?)
+}
+
+/// Whether two checks say the same of a table's rows.
+pub fn is_same_check(view: &dyn CatalogView, table: &TableDescriptor, a: &str, b: &str) -> bool {
+    let bound =
+        |sql| with_aliases(table, sql).and_then(|sql| bind_stored(view, table, &sql, Place::Predicate)).ok();
+    a == b || bound(a).zip(bound(b)).is_some_and(|(a, b)| same(&a, &b))
+}
+
+/// The text of a value as a constant of its type.
+pub(crate) fn typed_literal(text: &str, ty: SqlType) -> String {
+    let text = super::shown_default::literal(text, ty);
+    match text.strip_suffix(&format!("::{ty}")) {
+        Some(quoted) => format!("{quoted}::{}", super::deparse::type_name(ty)),
+        None => text,
+    }
+}

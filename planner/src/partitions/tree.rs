@@ -1,0 +1,166 @@
+//! The partitions below a table: *levels* are partitioned tables, the named one first, and *leaves* hold the rows.
+
+use super::bounds::Bounds;
+use crate::bind::index::BoundIndex;
+use crate::error::{PlanError, Result};
+use crate::scalar::Scalar;
+use crate::view::{CatalogView, TableRef};
+use catalog::descriptor::ElementState;
+use catalog::partitioning::LEVELS_MAX;
+use catalog::{ColumnDescriptor, IndexDescriptor};
+use datum::TypeId;
+use std::sync::Arc;
+
+/// The ids of the two columns that `widened` adds.
+pub const TABLEOID_ID: u32 = 32_766;
+pub const OWN_COLUMNS_ID: u32 = 32_767;
+
+/// A partitioned table as statements see it. Each row says in `tableoid` which leaf holds it. A row that is written also carries
+/// a record of the columns that only its leaf has (`TableDescriptor::columns_beyond`), which no statement can name.
+pub fn widened(table: &TableRef) -> TableRef {
+    let column = |id, name: &str, ty: TypeId, state: ElementState| ColumnDescriptor {
+        id,
+        name: name.to_owned(),
+        type_oid: ty.0,
+        typmod: -1,
+        hidden: true,
+        state: state as i32,
+        ..Default::default()
+    };
+    let mut descriptor = (*table.descriptor).clone();
+    descriptor.columns.push(column(TABLEOID_ID, "tableoid", TypeId::OID, ElementState::Public));
+    descriptor.columns.push(column(OWN_COLUMNS_ID, "own columns", TypeId::RECORD, ElementState::WriteOnly));
+    TableRef { descriptor: Arc::new(descriptor), ..*table }
+}
+
+/// The partitions of a table at all levels, each after its parent.
+pub fn below(table: &TableRef, view: &dyn CatalogView) -> Vec<TableRef> {
+    let members = |table: &TableRef| -> Vec<TableRef> {
+        table.descriptor.members().iter().filter_map(|member| view.table_by_id(member.table_id)).collect()
+    };
+    let (mut found, mut next) = (members(table), 0);
+    while let Some(more) = found.get(next).map(members) {
+        found.extend(more);
+        next += 1;
+    }
+    found
+}
+
+/// See the module.
+#[derive(Default)]
+pub struct Tree {
+    pub levels: Vec<Level>,
+    /// In the order of their bounds.
+    pub leaves: Vec<Leaf>,
+}
+
+pub struct Level {
+    pub table: TableRef,
+    pub bounds: Bounds,
+    /// They name columns by their ids in the first level.
+    pub keys: Vec<Scalar>,
+    /// One for each member; `None`: it was left out.
+    pub children: Vec<Option<Child>>,
+    /// The level of its parent.
+    pub above: Option<usize>,
+}
+
+pub struct Leaf {
+    pub table: TableRef,
+    /// The level of its parent.
+    pub above: usize,
+}
+
+#[derive(Clone, Copy)]
+pub enum Child {
+    Level(usize),
+    Leaf(usize),
+}
+
+/// Is shown each level in turn, and says which of its members are wanted.
+type Choice<'a> = &'a mut dyn FnMut(&Level) -> Vec<usize>;
+
+impl Tree {
+    /// # Errors
+    /// A partition is not loaded, or a descriptor is malformed.
+    pub fn whole(root: &TableRef, view: &dyn CatalogView) -> Result<Tree> {
+        Tree::chosen(root, view, &mut |level| (0..level.children.len()).collect())
+    }
+
+    /// # Errors
+    /// As `whole`.
+    pub fn chosen(root: &TableRef, view: &dyn CatalogView, choose: Choice<'_>) -> Result<Tree> {
+        let mut tree = Tree::default();
+        tree.add(root.clone(), None, view, choose)?;
+        Ok(tree)
+    }
+
+    fn add(
+        &mut self,
+        table: TableRef,
+        above: Option<usize>,
+        view: &dyn CatalogView,
+        choose: Choice<'_>,
+    ) -> Result<Child> {
+        if let Some(above) = above.filter(|_| !table.descriptor.is_partitioned()) {
+            self.leaves.push(Leaf { table, above });
+            return Ok(Child::Leaf(self.leaves.len() - 1));
+        }
+        if self.path(above).count() >= LEVELS_MAX {
+            return Err(PlanError::internal(format!(
+                "table {} lies below more than {LEVELS_MAX} others",
+                table.id
+            )));
+        }
+
+        let (at, members) = (self.levels.len(), table.descriptor.members());
+        let keys = keys(&table, self.levels.first().map_or(&table, |root| &root.table), view)?;
+        let (bounds, children) = (Bounds::of(&table.descriptor)?, vec![None; members.len()]);
+        self.levels.push(Level { table: table.clone(), bounds, keys, children, above });
+
+        // All are asked for before one is missed, so that they are loaded together.
+        let wanted: Vec<_> = choose(&self.levels[at])
+            .into_iter()
+            .map(|n| (n, view.table_by_id(members[n].table_id)))
+            .collect();
+        let mut outcome = Ok(Child::Level(at));
+        for (number, child) in wanted {
+            let lost = || PlanError::internal(format!("partition {} is gone", members[number].table_id));
+            match child.ok_or_else(lost).and_then(|child| self.add(child, Some(at), view, choose)) {
+                Ok(child) => self.levels[at].children[number] = Some(child),
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome
+    }
+
+    /// A level and those above it.
+    pub fn path(&self, level: Option<usize>) -> impl Iterator<Item = &Level> {
+        let level_at = |at: Option<usize>| self.levels.get(at?);
+        std::iter::successors(level_at(level), move |level| level_at(level.above))
+    }
+
+    pub fn tables(&self) -> impl Iterator<Item = &TableRef> {
+        self.levels.iter().map(|level| &level.table).chain(self.leaves.iter().map(|leaf| &leaf.table))
+    }
+}
+
+fn keys(table: &TableRef, root: &TableRef, view: &dyn CatalogView) -> Result<Vec<Scalar>> {
+    let own = &*table.descriptor;
+    let as_index = IndexDescriptor { columns: own.partition_keys().to_vec(), ..Default::default() };
+    let mut keys = BoundIndex::new(view, own, &as_index)?.keys;
+
+    let mut are_shared = true;
+    for key in &mut keys {
+        key.transform(&mut |part| {
+            if let Scalar::Column { index, .. } = part {
+                let shared = root.descriptor.shared_column(&own.columns[*index]);
+                are_shared &= shared.is_some();
+                *index = shared.map_or(0, |column| column.id as usize);
+            }
+        });
+    }
+    let lacking =
+        || PlanError::internal(format!("table {} lacks a key of its partition {}", root.id, table.id));
+    are_shared.then_some(keys).ok_or_else(lacking)
+}

@@ -1,0 +1,190 @@
+//! Puts the scans of partitions in the place of that of their parent. It runs when conditions have reached the scans and joins are
+//! ordered, so a join sees one table however many partitions there are, and each partition still gets an index of its own choice.
+
+use super::Rules;
+use super::joins::equality;
+use super::key_conditions::KeyConditions;
+use crate::error::{PlanError, Result};
+use crate::partitions::{Append, OWN_COLUMNS_ID, Pruning, TABLEOID_ID, Tree};
+use crate::plan::*;
+use crate::scalar::Scalar;
+use crate::view::TableRef;
+use datum::{Datum, TypeId};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The scan of a partitioned table below projections.
+fn parent_scan(rel: &mut Rel) -> Option<&mut Rel> {
+    if matches!(&rel.kind, RelKind::Scan(scan) if scan.table.descriptor.is_partitioned()) {
+        return Some(rel);
+    }
+    match &mut rel.kind {
+        RelKind::Project { input, .. } => parent_scan(input),
+        _ => None,
+    }
+}
+
+/// What a limit reads, below its sort if it has one.
+fn below_sort(rel: &mut Rel) -> &mut Rel {
+    if !matches!(rel.kind, RelKind::Sort { .. }) {
+        return rel;
+    }
+    rel.inputs_mut().swap_remove(0)
+}
+
+impl Rules<'_, '_> {
+    pub(super) fn expand_partitions(&mut self, rel: &mut Rel) -> Result<()> {
+        let columns = &rel.columns;
+        match &mut rel.kind {
+            RelKind::Scan(scan) if scan.table.descriptor.is_partitioned() => {
+                *rel = self.appended(rel.clone(), &|_, rows| rows)?;
+                return Ok(());
+            }
+            // Each partition gives its own first rows, which its indexes may have in order.
+            RelKind::Limit { input, limit: Some(limit), offset: None, ties }
+                if ties.is_empty() && !super::is_volatile(limit) =>
+            {
+                let keys =
+                    if let RelKind::Sort { keys, .. } = &input.kind { Some(keys.clone()) } else { None };
+                let rows = below_sort(input);
+                if let Some(scan) = parent_scan(rows).map(|scan| scan.clone()) {
+                    let (above, limit) = (rows.clone(), limit.clone());
+                    let first_rows = |count: usize, of_leaf: Rel| {
+                        let mut own = above.clone();
+                        parent_scan(&mut own).into_iter().for_each(|place| *place = of_leaf.clone());
+                        if count == 1 { own } else { first(own, keys.clone(), limit.clone(), columns) }
+                    };
+                    *rows = self.appended(scan, &first_rows)?;
+                    if let RelKind::Values(_) = rows.kind {
+                        rows.columns = above.columns;
+                    }
+                    return Ok(());
+                }
+            }
+            // The keys become a condition on the left row, by which each look-up chooses its partition.
+            RelKind::Join(join) if join.strategy == JoinStrategy::Lookup => {
+                if let RelKind::Scan(scan) = &mut join.right.kind
+                    && scan.table.descriptor.is_partitioned()
+                {
+                    let keys = join
+                        .on
+                        .drain(..)
+                        .map(|key| equality(JoinKey { left: key.right, right: key.left, ..key }));
+                    scan.filter = Scalar::conjunction(
+                        keys.chain(scan.filter.take().into_iter().flat_map(Scalar::conjuncts)).collect(),
+                    );
+                }
+            }
+            _ => {}
+        }
+        rel.inputs_mut().into_iter().try_for_each(|input| self.expand_partitions(input))
+    }
+
+    /// The rows of the partitions that a scan's filter admits. `complete` gets their number and the rows of each.
+    fn appended(&mut self, parent: Rel, complete: &dyn Fn(usize, Rel) -> Rel) -> Result<Rel> {
+        let RelKind::Scan(scan) = &parent.kind else {
+            return Err(PlanError::internal("partitions of no scan"));
+        };
+        let (view, mut conditions) = (self.binder.view, Vec::new());
+        let mut of_keys = KeyConditions { binder: self.binder, scan, operands: Vec::new() };
+        let tree = Tree::chosen(&scan.table, view, &mut |level| {
+            let condition = of_keys.of_level(level);
+            let members = condition.members(&level.bounds, &[]);
+            conditions.push(condition);
+            members
+        })?;
+        let operands = of_keys.operands;
+        self.binder.uses_tree(&tree);
+
+        let mut inputs = Vec::with_capacity(tree.leaves.len());
+        for leaf in &tree.leaves {
+            let rows = complete(tree.leaves.len(), self.leaf_rows(scan, &parent.columns, &leaf.table)?);
+            inputs.push(self.order_joins(rows).0);
+        }
+        let (columns, rows) = match &inputs[..] {
+            [] => return Ok(Rel { rows: 1.0, ..Rel::new(RelKind::Values(Vec::new()), parent.columns) }),
+            [_] => return Ok(inputs.remove(0)),
+            [first, ..] => (first.columns.clone(), inputs.iter().map(|input| input.rows).sum()),
+        };
+        let append = Append { inputs, operands, pruning: Arc::new(Pruning { tree, conditions }) };
+        Ok(Rel { rows, ..Rel::new(RelKind::Append(Box::new(append)), columns) })
+    }
+
+    /// The rows of one leaf as `columns` of the parent, which keep their identities.
+    fn leaf_rows(&mut self, parent: &Scan, columns: &[Column], leaf: &TableRef) -> Result<Rel> {
+        let (above, own) = (&*parent.table.descriptor, &*leaf.descriptor);
+        let mut fetched: Vec<(u32, Column)> = Vec::new();
+        let mut fetch = |column: &catalog::ColumnDescriptor, id: usize| {
+            let (name, ty, source) =
+                (column.name.as_str().into(), column.sql_type(), Some((leaf.id, column.id)));
+            if fetched.iter().all(|(stored, _)| *stored != column.id) {
+                fetched.push((column.id, Column { id, name, ty, source }));
+            }
+            let found = fetched.iter().find(|(stored, _)| *stored == column.id);
+            Scalar::column(found.map_or(id, |(_, first)| first.id), ty)
+        };
+
+        let mut values: HashMap<usize, Scalar> = HashMap::new();
+        for (&column_id, &id) in parent.fetch.iter().zip(&parent.fetch_ids) {
+            let value = match column_id {
+                TABLEOID_ID => Scalar::constant(Datum::Oid(leaf.id), TypeId::OID),
+                OWN_COLUMNS_ID => Scalar::Row(
+                    own.columns_beyond(above).map(|column| fetch(column, self.binder.fresh())).collect(),
+                ),
+                // Outer joins and MERGE tell by the row id that there is a row.
+                _ if Some(column_id) == above.row_id() => {
+                    match own.row_id().and_then(|row_id| own.column(row_id)) {
+                        Some(column) => fetch(column, id),
+                        None => Scalar::constant(Datum::Int8(0), TypeId::INT8),
+                    }
+                }
+                _ => {
+                    let shared = above.column(column_id).and_then(|column| own.shared_column(column));
+                    let lacking = || {
+                        PlanError::internal(format!(
+                            "partition {} lacks column {column_id} of its parent",
+                            leaf.id
+                        ))
+                    };
+                    fetch(shared.ok_or_else(lacking)?, id)
+                }
+            };
+            values.insert(id, value);
+        }
+
+        let in_leaf = |mut expr: Scalar| {
+            expr.transform(&mut |part| {
+                if let Scalar::Column { index, .. } = part
+                    && let Some(value) = values.get(index)
+                {
+                    *part = value.clone();
+                }
+            });
+            expr
+        };
+        let (fetch, stored): (Vec<u32>, Vec<Column>) = fetched.into_iter().unzip();
+        let scan = Scan {
+            table: leaf.clone(),
+            index_id: own.primary.id,
+            output: (0..fetch.len()).collect(),
+            fetch,
+            fetch_ids: stored.iter().map(|column| column.id).collect(),
+            filter: parent.filter.clone().map(in_leaf),
+            ..parent.clone()
+        };
+        let exprs = columns.iter().map(|column| in_leaf(Scalar::column(column.id, column.ty))).collect();
+        let input = Box::new(Rel::new(RelKind::Scan(Box::new(scan)), stored));
+        Ok(Rel::new(RelKind::Project { input, exprs }, columns.to_vec()))
+    }
+}
+
+/// The first rows, by `keys` if there are any.
+fn first(mut rows: Rel, keys: Option<Vec<SortKey>>, limit: Scalar, columns: &[Column]) -> Rel {
+    if let Some(keys) = keys {
+        rows = Rel::new(RelKind::Sort { input: Box::new(rows), keys, fetch: None }, columns.to_vec());
+    }
+    Rel::new(
+        RelKind::Limit { input: Box::new(rows), limit: Some(limit), offset: None, ties: Vec::new() },
+        columns.to_vec(),
+    )
+}

@@ -1,0 +1,341 @@
+//! A table becomes a partition, or ceases to be one.
+
+use super::bound::{self, Rows};
+use super::{inherit, invalid_object, lock_subtree, member_ids, mismatch, subtree, table, wrong_type};
+use crate::ddl::defaults::{self, Dropped};
+use crate::ddl::{index, views};
+use crate::editor::{Editor, undefined_table};
+use catalog::partitioning::{
+    BOUND_CHECK, Bound, LEVELS_MAX, PartitionOf, UPDATED_BOUND_CHECK, is_bound_check,
+};
+use catalog::rights::Dependents;
+use catalog::{ConstraintDescriptor, TableDescriptor};
+use planner::bind::partitions::is_same_check;
+use planner::parse::ddl::ObjectName;
+use planner::parse::partitions::{AlterPartition, PartitionAction, WrittenBound};
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+fn not_now(text: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+}
+
+/// Gives the statement's tag.
+pub async fn alter_partition(edit: &mut Editor<'_>, statement: &AlterPartition) -> SqlResult<&'static str> {
+    let AlterPartition { parent: name, if_exists, partition, action } = statement;
+    let (tag, found) = match action {
+        PartitionAction::AttachIndex if edit.find_index(name)?.is_some() => {
+            return attach_index(edit, name, partition).await.map(|()| "ALTER INDEX");
+        }
+        PartitionAction::AttachIndex if edit.catalog.find_relation(name)?.is_some() => {
+            return Err(wrong_type(format!("\"{}\" is not an index", name.name)));
+        }
+        PartitionAction::AttachIndex => ("ALTER INDEX", None),
+        _ => ("ALTER TABLE", edit.find_table(name)?),
+    };
+    let Some((parent_id, parent)) = found else {
+        edit.notice(format!("relation \"{}\" does not exist, skipping", name.name));
+        return if *if_exists { Ok(tag) } else { Err(undefined_table(name)) };
+    };
+    edit.covered(parent_id)?;
+    if !parent.is_partitioned() {
+        return Err(invalid_object(format!("table \"{}\" is not partitioned", parent.name)));
+    }
+
+    let (id, own) = edit.find_table(partition)?.ok_or_else(|| undefined_table(partition))?;
+    if let PartitionAction::Attach(written) = action {
+        return attach(edit, parent_id, id, written).await.map(|()| tag);
+    }
+    if own.parent_id() != Some(parent_id) {
+        let text = format!("relation \"{}\" is not a partition of relation \"{}\"", own.name, parent.name);
+        return Err(SqlError::new(SqlState::UNDEFINED_TABLE, text));
+    }
+    detach(edit, parent_id, id, action).await.map(|()| tag)
+}
+
+async fn attach(edit: &mut Editor<'_>, parent_id: u32, id: u32, written: &WrittenBound) -> SqlResult<()> {
+    let (parent, own) = (table(edit, parent_id)?.descriptor, table(edit, id)?.descriptor);
+    edit.covered(id)?;
+    if own.view.is_some() {
+        return Err(wrong_type(format!(
+            "ALTER action ATTACH PARTITION cannot be performed on relation \"{}\"",
+            own.name
+        )));
+    }
+    if own.partition_of.is_some() {
+        return Err(wrong_type(format!("\"{}\" is already a partition", own.name)));
+    }
+    if subtree(edit, id)?.contains(&parent_id) {
+        return Err(SqlError::new(SqlState::DUPLICATE_TABLE, "circular inheritance not allowed")
+            .with_detail(format!("\"{}\" is already a child of \"{}\".", parent.name, own.name)));
+    }
+    check_persistence(edit, &parent, own.schema_id, "attach")?;
+
+    let bound = bound::resolve(edit, &parent, &own.name, written)?;
+    check_definition(edit, &parent, &own)?;
+    join(edit, parent_id, id, &bound).await
+}
+
+/// # Errors
+/// 42809: only one of the two is temporary.
+pub(super) fn check_persistence(
+    edit: &Editor<'_>,
+    parent: &TableDescriptor,
+    schema_id: u32,
+    verb: &str,
+) -> SqlResult<()> {
+    let [above, own] = [parent.schema_id, schema_id]
+        .map(|id| if edit.snapshot().is_temporary(id) { "temporary" } else { "permanent" });
+    if above == own {
+        return Ok(());
+    }
+    Err(wrong_type(format!(
+        "cannot {verb} a {own} relation as partition of {above} relation \"{}\"",
+        parent.name
+    )))
+}
+
+/// A table must bring the columns and checks of its parent. Indexes and foreign keys are made for it.
+fn check_definition(edit: &Editor<'_>, parent: &TableDescriptor, own: &TableDescriptor) -> SqlResult<()> {
+    if let Some(extra) = own.visible_columns().find(|column| parent.shared_column(column).is_none()) {
+        let text = format!(
+            "table \"{}\" contains column \"{}\" not found in parent \"{}\"",
+            own.name, extra.name, parent.name
+        );
+        return Err(
+            mismatch(text).with_detail("The new partition may contain only the columns present in parent.")
+        );
+    }
+
+    let is_same = |a: &str, b: &str| is_same_check(&edit.catalog, own, a, b);
+    for wanted in parent.visible_columns() {
+        let name = &wanted.name;
+        let column = own
+            .shared_column(wanted)
+            .ok_or_else(|| mismatch(format!("child table is missing column \"{name}\"")))?;
+        let generated = [wanted, column]
+            .map(|column| column.generated_sql.as_ref().map(|sql| format!("({sql}) IS NULL")));
+        return Err(mismatch(match generated {
+            _ if column.sql_type() != wanted.sql_type() => {
+                format!("child table \"{}\" has different type for column \"{name}\"", own.name)
+            }
+            _ if column.collation_oid() != wanted.collation_oid() => {
+                let text =
+                    format!("child table \"{}\" has different collation for column \"{name}\"", own.name);
+                return Err(SqlError::new(SqlState::COLLATION_MISMATCH, text));
+            }
+            _ if wanted.not_null && !column.not_null => {
+                format!("column \"{name}\" in child table must be marked NOT NULL")
+            }
+            [Some(_), None] => format!("column \"{name}\" in child table must be a generated column"),
+            // Rows are routed before it is computed.
+            [None, Some(_)] => format!("column \"{name}\" in child table must not be a generated column"),
+            [Some(a), Some(b)] if !is_same(&a, &b) => {
+                format!("column \"{name}\" in child table has a conflicting generation expression")
+            }
+            _ => continue,
+        }));
+    }
+
+    for ConstraintDescriptor { name, check_sql, .. } in parent.declared_checks() {
+        let Some(check) = own.checks.iter().find(|check| check.name == *name) else {
+            return Err(mismatch(format!("child table is missing constraint \"{name}\"")));
+        };
+        if !is_same(&check.check_sql, check_sql) {
+            return Err(mismatch(format!(
+                "child table \"{}\" has different definition for check constraint \"{name}\"",
+                own.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn default_partition(parent: &TableDescriptor) -> Option<u32> {
+    parent.members().last().filter(|member| member.is_default()).map(|member| member.table_id)
+}
+
+/// Makes a table with the right columns a partition, and has its rows and those of the default partition verified.
+pub(super) async fn join(edit: &mut Editor<'_>, parent_id: u32, id: u32, bound: &Bound) -> SqlResult<()> {
+    let (mut parent, mut own) = (edit.table_to_edit(parent_id)?, edit.table_to_edit(id)?);
+    let default_id = default_partition(&parent);
+    for id in [id].into_iter().chain(default_id) {
+        lock_subtree(edit, id).await?;
+        // Rows that a job is still moving could be verified only after the commit.
+        subtree(edit, id)?.into_iter().try_for_each(|id| index::must_rest(&table(edit, id)?.descriptor))?;
+    }
+
+    bound::enter(&mut parent, id, bound);
+    own.partition_of = Some(Box::new(PartitionOf { parent_id, ..Default::default() }));
+    edit.put_table(parent_id, parent.clone()).await?;
+    edit.put_table(id, own.clone()).await?;
+    subtree(edit, id)?.into_iter().try_for_each(|id| check_depth(edit, id))?;
+    if default_id.is_some() || !edit.schema.has_made(id) {
+        edit.lock(&[id].into_iter().chain(default_id).collect::<Vec<_>>()).await?;
+    }
+
+    Box::pin(inherit::take_over(edit, &parent, &TableDescriptor::default(), id)).await?;
+    if own.is_partitioned() {
+        Box::pin(inherit::pass_down(edit, id, own)).await?;
+    }
+    bound::renew_checks(edit, id, Rows::Unknown(BOUND_CHECK)).await?;
+    let Some(default_id) = default_id else { return Ok(()) };
+    bound::renew_checks(edit, default_id, Rows::Unknown(UPDATED_BOUND_CHECK)).await
+}
+
+fn check_depth(edit: &Editor<'_>, id: u32) -> SqlResult<()> {
+    let mut own = table(edit, id)?.descriptor;
+    let name = own.name.clone();
+    for _ in usize::from(own.is_partitioned())..=LEVELS_MAX {
+        let Some(parent_id) = own.parent_id() else { return Ok(()) };
+        own = table(edit, parent_id)?.descriptor;
+    }
+    let text = format!("table \"{name}\" would make more than {LEVELS_MAX} levels of partitions");
+    Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text)
+        .with_hint("Partition by several columns at once."))
+}
+
+async fn detach(edit: &mut Editor<'_>, parent_id: u32, id: u32, action: &PartitionAction) -> SqlResult<()> {
+    let mut own = edit.table_to_edit(id)?;
+    if *action == PartitionAction::FinalizeDetach {
+        return Err(not_now(format!("cannot complete detaching partition \"{}\"", own.name))
+            .with_detail("There's no pending concurrent detach."));
+    }
+    if *action == PartitionAction::DetachConcurrently {
+        if edit.session.in_block {
+            let text = "ALTER TABLE ... DETACH CONCURRENTLY cannot run inside a transaction block";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
+        }
+        if default_partition(&table(edit, parent_id)?.descriptor).is_some() {
+            return Err(not_now("cannot detach partitions concurrently when a default partition exists"));
+        }
+    }
+
+    lock_subtree(edit, id).await?;
+    let before = own.clone();
+    // As in PostgreSQL, the bound then stays as a check.
+    let bound = own
+        .checks
+        .iter()
+        .find(|check| is_bound_check(&check.name))
+        .filter(|_| *action == PartitionAction::DetachConcurrently);
+    if let Some(bound) = bound.cloned() {
+        let columns = planner::parse::stored::column_names(&planner::parse::parse_expr(&bound.check_sql)?);
+        let taken: Vec<String> = own.constraints().map(|(name, _)| name.clone()).collect();
+        let name = edit.choose_name(
+            own.schema_id,
+            &own.name,
+            if let [only] = &columns[..] { only } else { "" },
+            "check",
+            &taken,
+        );
+        own.checks.push(ConstraintDescriptor { oid: edit.new_id().await?, name, ..bound });
+    }
+    own.partition_of = None;
+    edit.put_table(id, own).await?;
+
+    if before.is_partitioned() {
+        Box::pin(inherit::pass_down(edit, id, before)).await?;
+    }
+    bound::renew_checks(edit, id, Rows::Fit).await?;
+    leave(edit, parent_id, id).await
+}
+
+/// Takes a partition from its parent's list. The default partition then takes its rows.
+async fn leave(edit: &mut Editor<'_>, parent_id: u32, id: u32) -> SqlResult<()> {
+    let mut parent = edit.table_to_edit(parent_id)?;
+    parent.partitioning.iter_mut().for_each(|by| by.members.retain(|member| member.table_id != id));
+    let default_id = default_partition(&parent);
+    edit.put_table(parent_id, parent).await?;
+
+    let Some(default_id) = default_id else { return Ok(()) };
+    bound::renew_checks(edit, default_id, Rows::Fit).await
+}
+
+/// The tables that DROP TABLE names, and their partitions, whoever owns these.
+pub fn with_partitions(edit: &mut Editor<'_>, mut ids: Vec<u32>) -> SqlResult<Vec<u32>> {
+    for id in ids.clone() {
+        if table(edit, id)?.descriptor.is_partitioned() {
+            let below: Vec<u32> = subtree(edit, id)?.into_iter().filter(|id| !ids.contains(id)).collect();
+            ids.extend(below);
+        }
+    }
+    Ok(ids)
+}
+
+/// Follows the drop of a table: its parent forgets it, and its partitions go too.
+pub async fn forget(edit: &mut Editor<'_>, id: u32, dropped: Arc<TableDescriptor>) -> SqlResult<()> {
+    if let Some(parent_id) = dropped.parent_id().filter(|id| edit.snapshot().table(*id).is_some()) {
+        leave(edit, parent_id, id).await?;
+    }
+
+    // One in another schema has not been released by DROP SCHEMA.
+    let ids = member_ids(&dropped);
+    views::release(edit, views::Going::Objects(&ids), Dependents::Cascade).await?;
+    for partition in ids.iter().filter_map(|id| edit.snapshot().table(*id)).collect::<Vec<_>>() {
+        let sequences =
+            partition.descriptor.columns.iter().map(|column| column.owned_sequence).filter(|id| *id != 0);
+        let owned: Vec<u32> = sequences.collect();
+        owned.iter().chain([&partition.id]).for_each(|id| edit.cascade_to(*id));
+        if !owned.is_empty() {
+            defaults::release(edit, Dropped::Relations(&ids), Dependents::Cascade).await?;
+        }
+        Box::pin(crate::ddl::table::forget(edit, partition.id)).await?;
+    }
+    Ok(())
+}
+
+async fn attach_index(edit: &mut Editor<'_>, parent_name: &ObjectName, name: &ObjectName) -> SqlResult<()> {
+    let find = |name: &ObjectName| match edit.find_index(name)? {
+        Some((id, table, index_id)) => {
+            Ok((id, table.index(index_id).cloned().ok_or_else(|| undefined_table(name))?, table))
+        }
+        None if edit.catalog.find_relation(name)?.is_some() => {
+            Err(invalid_object(format!("\"{}\" is not an index", name.name)))
+        }
+        None => Err(undefined_table(name)),
+    };
+    let (parent_id, wanted, parent) = find(parent_name)?;
+    if !parent.is_partitioned() {
+        return Err(wrong_type(format!(
+            "ALTER action ATTACH PARTITION cannot be performed on relation \"{}\"",
+            wanted.name
+        ))
+        .with_detail("This operation is not supported for indexes."));
+    }
+    let (id, index, own) = find(name)?;
+    edit.covered(id)?;
+    edit.let_jobs_end(id)?;
+
+    let above = own.inherited_from(index.oid).filter(|oid| {
+        own.parent_id() != Some(parent_id) || parent.all_indexes().any(|index| index.oid == *oid)
+    });
+    if above == Some(wanted.oid) {
+        return Ok(());
+    }
+    let text = format!("cannot attach index \"{}\" as a partition of index \"{}\"", index.name, wanted.name);
+    let error = if own.index_for(wanted.oid).is_some() {
+        not_now(text)
+            .with_detail(format!("Another index is already attached for partition \"{}\".", own.name))
+    } else if above.is_some() {
+        not_now(text).with_detail(format!("Index \"{}\" is already attached to another index.", index.name))
+    } else if own.parent_id() != Some(parent_id) {
+        not_now(text).with_detail(format!(
+            "Index \"{}\" is not an index on any partition of table \"{}\".",
+            index.name, parent.name
+        ))
+    } else if !inherit::is_alike(edit, (&parent, &wanted), (&own, &index)) {
+        invalid_object(text).with_detail("The index definitions do not match.")
+    } else if wanted.constraint && !index.constraint {
+        invalid_object(text).with_detail(format!(
+            "The index \"{}\" belongs to a constraint in table \"{}\" but no constraint exists for index \"{}\".",
+            wanted.name, parent.name, index.name
+        ))
+    } else {
+        index::must_rest(&own)?;
+        // A change of the parent's index must not miss this one.
+        edit.put_table(parent_id, (*parent).clone()).await?;
+        return inherit::link(edit, id, index.oid, wanted.oid).await;
+    };
+    Err(error)
+}

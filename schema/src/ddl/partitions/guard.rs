@@ -1,0 +1,233 @@
+//! What a partitioned table or a partition may not do, since the others in its tree would no longer fit it.
+
+use super::{invalid_table, table, wrong_type};
+use crate::editor::Editor;
+use catalog::{IndexDescriptor, LocalityKind, TableDescriptor};
+use planner::parse::ddl::{AlterTable, LocalityClause, TableConstraint};
+use tables::error::{SqlError, SqlResult, SqlState};
+
+fn for_partitions(what: &str, table: &TableDescriptor) -> SqlError {
+    SqlError::unsupported(format!("{what} is not supported on partitioned table \"{}\"", table.name))
+        .with_hint("It holds no rows. Each of its partitions can have that.")
+}
+
+/// Checks a partitioned table after a change.
+///
+/// # Errors
+/// 0A000.
+pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
+    if table.locality.kind() == LocalityKind::ByRow {
+        return Err(for_partitions("REGIONAL BY ROW", table));
+    }
+    if table.primary.shard_column_id != 0 || table.primary.together.is_some_and(|group| group.parent_id != 0)
+    {
+        return Err(for_partitions("SHARD BY or INTERLEAVE", table));
+    }
+    if table.columns.iter().any(|column| column.hidden && Some(column.id) != table.row_id()) {
+        return Err(for_partitions("a column that is NOT VISIBLE", table));
+    }
+    if table.column_by_name("tableoid").is_some() {
+        let text = "column name \"tableoid\" conflicts with a system column name";
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));
+    }
+    if !table.referenced_by.is_empty() {
+        return Err(crate::ddl::foreign_key::refers_to_partitioned(table));
+    }
+    table.all_indexes().filter(|index| index.is_named()).try_for_each(|index| check_index(table, index))
+}
+
+/// Each partition keeps only its own rows apart, so equal keys must mean the same partition.
+fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
+    if index.is_exclusion {
+        return Err(SqlError::unsupported("exclusion constraints are not supported on partitioned tables"));
+    }
+
+    let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
+    for key in table.partition_keys().iter().filter(|_| index.unique) {
+        let Some(column) = table.column(key.column_id) else {
+            return Err(SqlError::unsupported(format!(
+                "unsupported {kind} constraint with partition key definition"
+            ))
+            .with_detail(format!(
+                "{kind} constraints cannot be used when partition keys include expressions."
+            )));
+        };
+        if index.columns.iter().all(|own| own.declared_column_id() != column.id) {
+            return Err(SqlError::unsupported(
+                "unique constraint on partitioned table must include all partitioning columns",
+            )
+            .with_detail(format!(
+                "{kind} constraint on table \"{}\" lacks column \"{}\" which is part of the partition key.",
+                table.name, column.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// # Errors
+/// 42P16: the column is part of the partition key.
+pub fn check_dropped_column(table: &TableDescriptor, name: &str) -> SqlResult<()> {
+    check_key_column(table, name, "drop")
+}
+
+fn check_key_column(table: &TableDescriptor, name: &str, verb: &str) -> SqlResult<()> {
+    if !table.column_by_name(name).is_some_and(|column| table.is_partitioned_by(column.id)) {
+        return Ok(());
+    }
+    let why = format!("it is part of the partition key of relation \"{}\"", table.name);
+    Err(invalid_table(format!("cannot {verb} column \"{name}\" because {why}")))
+}
+
+/// # Errors
+/// 2BP01: the index stands for one of its table's parent.
+pub fn check_dropped_index(
+    edit: &Editor<'_>,
+    own: &TableDescriptor,
+    index: &IndexDescriptor,
+) -> SqlResult<()> {
+    let Some((parent_id, oid)) = own.parent_id().zip(own.inherited_from(index.oid)) else { return Ok(()) };
+    let parent = table(edit, parent_id)?.descriptor;
+    let Some(above) = parent.all_indexes().find(|above| above.oid == oid) else { return Ok(()) };
+
+    let text = format!("cannot drop index {} because index {} requires it", index.name, above.name);
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+        .with_hint(format!("You can drop index {} instead.", above.name)))
+}
+
+/// Checks an action on a partitioned table, be it named or a partition of the named one.
+pub fn check_on_partitioned(table: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
+    Err(match action {
+        AlterTable::DropColumn { name, .. } => return check_key_column(table, name, "drop"),
+        AlterTable::AlterColumnType { name, .. } => return check_key_column(table, name, "alter"),
+        AlterTable::AddColumn { column, .. } if column.identity.is_some() && !table.members().is_empty() => {
+            invalid_table("cannot recursively add identity column to table that has child tables")
+        }
+        AlterTable::AddConstraint(TableConstraint::UsingIndex { .. }) => SqlError::unsupported(
+            "ALTER TABLE / ADD CONSTRAINT USING INDEX is not supported on partitioned tables",
+        ),
+        AlterTable::AddConstraint(TableConstraint::ForeignKey(key)) if key.not_valid => wrong_type(format!(
+            "cannot add NOT VALID foreign key on partitioned table \"{}\" referencing relation \"{}\"",
+            table.name, key.parent.name
+        ))
+        .with_detail("This feature is not yet supported on partitioned tables."),
+        AlterTable::SetLocality(LocalityClause::ByRow { .. }) => for_partitions("REGIONAL BY ROW", table),
+        AlterTable::SetResidency { .. } => for_partitions("RESIDENCY", table),
+        AlterTable::Distribute(_) => for_partitions("a distribution", table),
+        _ => return Ok(()),
+    })
+}
+
+/// Checks an action that ONLY keeps from the partitions of `parent`.
+pub fn check_only(edit: &Editor<'_>, parent: &TableDescriptor, action: &AlterTable) -> SqlResult<()> {
+    let is_check = |name: &str| parent.declared_checks().any(|check| check.name == name);
+    let text = match action {
+        AlterTable::SetNotNull { column } => {
+            return check_not_null_below(edit, parent, std::slice::from_ref(column));
+        }
+        AlterTable::AddConstraint(TableConstraint::PrimaryKey { columns, .. }) => {
+            return check_not_null_below(edit, parent, columns);
+        }
+        AlterTable::AddConstraint(TableConstraint::ForeignKey(key)) => {
+            return Err(wrong_type(format!(
+                "cannot use ONLY for foreign key on partitioned table \"{}\" referencing relation \"{}\"",
+                parent.name, key.parent.name
+            )));
+        }
+        AlterTable::DropExpression { .. } => {
+            return Err(SqlError::unsupported(
+                "ALTER TABLE / DROP EXPRESSION must be applied to child tables too",
+            ));
+        }
+        AlterTable::AddColumn { .. } => "column must be added to child tables too".to_owned(),
+        AlterTable::AddConstraint(TableConstraint::Check { .. }) => {
+            "constraint must be added to child tables too".to_owned()
+        }
+        AlterTable::DropColumn { .. } => {
+            "cannot drop column from only the partitioned table when partitions exist".to_owned()
+        }
+        AlterTable::DropConstraint { name, .. } if !is_check(name) => return Ok(()),
+        AlterTable::DropConstraint { .. } | AlterTable::DropNotNull { .. } => {
+            "cannot remove constraint from only the partitioned table when partitions exist".to_owned()
+        }
+        AlterTable::AlterColumnType { name, .. } => {
+            format!("type of inherited column \"{name}\" must be changed in child tables too")
+        }
+        AlterTable::RenameColumn { from, .. } => {
+            format!("inherited column \"{from}\" must be renamed in child tables too")
+        }
+        AlterTable::RenameConstraint { from, .. } if is_check(from) => {
+            format!("inherited constraint \"{from}\" must be renamed in child tables too")
+        }
+        AlterTable::ValidateConstraint { name }
+            if parent.checks.iter().any(|check| check.name == *name && check.not_valid) =>
+        {
+            "constraint must be validated on child tables too".to_owned()
+        }
+        _ => return Ok(()),
+    };
+    Err(invalid_table(text))
+}
+
+fn check_not_null_below(edit: &Editor<'_>, parent: &TableDescriptor, columns: &[String]) -> SqlResult<()> {
+    for member in parent.members() {
+        let own = table(edit, member.table_id)?.descriptor;
+        if let Some(column) =
+            columns.iter().filter_map(|name| own.column_by_name(name)).find(|column| !column.not_null)
+        {
+            return Err(invalid_table("constraint must be added to child tables too")
+                .with_detail(format!(
+                    "Column \"{}\" of relation \"{}\" is not already NOT NULL.",
+                    column.name, own.name
+                ))
+                .with_hint("Do not specify the ONLY keyword."));
+        }
+    }
+    Ok(())
+}
+
+/// Checks an action of a statement that names a partition.
+pub fn check_on_partition(
+    own: &TableDescriptor,
+    parent: &TableDescriptor,
+    action: &AlterTable,
+) -> SqlResult<()> {
+    let above = |name: &str| parent.column_by_name(name).filter(|column| !column.hidden);
+    let is_check = |name: &str| parent.declared_checks().any(|check| check.name == name);
+    let is_inherited = |name: &str| {
+        let oid =
+            own.constraints().find(|(own, _)| *own == name).and_then(|(_, oid)| own.inherited_from(oid));
+        is_check(name) || parent.constraints().any(|(_, above)| Some(above) == oid)
+    };
+
+    Err(invalid_table(match action {
+        AlterTable::AddColumn { .. } => return Err(wrong_type("cannot add column to a partition")),
+        AlterTable::AlterConstraint { name, .. } if is_inherited(name) && !is_check(name) => {
+            let text = format!("cannot alter constraint \"{name}\" on relation \"{}\"", own.name);
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+                .with_hint("You may alter the constraint it derives from, instead."));
+        }
+        AlterTable::DropColumn { name, .. } if above(name).is_some() => {
+            format!("cannot drop inherited column \"{name}\"")
+        }
+        AlterTable::AlterColumnType { name, .. } if above(name).is_some() => {
+            format!("cannot alter inherited column \"{name}\"")
+        }
+        AlterTable::RenameColumn { from, .. } if above(from).is_some() => {
+            format!("cannot rename inherited column \"{from}\"")
+        }
+        AlterTable::DropExpression { column, .. } if above(column).is_some() => {
+            "cannot drop generation expression from inherited column".to_owned()
+        }
+        AlterTable::DropNotNull { column } if above(column).is_some_and(|column| column.not_null) => {
+            format!("column \"{column}\" is marked NOT NULL in parent table")
+        }
+        AlterTable::DropConstraint { name, .. } if is_inherited(name) => {
+            format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", own.name)
+        }
+        AlterTable::RenameConstraint { from, .. } if is_check(from) => {
+            format!("cannot rename inherited constraint \"{from}\"")
+        }
+        _ => return Ok(()),
+    }))
+}

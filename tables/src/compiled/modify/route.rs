@@ -1,0 +1,318 @@
+//! A write to a partitioned table: hands each row to the write of its partition, and moves those whose keys change.
+
+use super::leaf::{Carried, Leaf, reads_any};
+use super::{Progress, Write, WriteContext, give};
+use crate::compiled::eval::{Env, eval};
+use crate::compiled::generate::compute;
+use crate::compiled::stored::{OneTable, of_table};
+use crate::compiled::table::{Tables, show};
+use crate::error::{SqlError, SqlResult, SqlState};
+use crate::query::RowBatch;
+use catalog::partitioning::is_bound_check;
+use datum::Datum;
+use kv::Key;
+use kv::mvcc::LockStrength;
+use kv::request::WaitPolicy;
+use planner::Scalar;
+use planner::bind::{Style, index::shown_key};
+use planner::partitions::{Child, Level, Tree};
+use planner::plan::{Check, CopyFrom, Insert, Plan, PlanKind, Rel};
+use planner::rules::number_scalar;
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+
+/// See the module.
+pub(super) struct Routes {
+    tree: Arc<Tree>,
+    /// Of each level, over the statement's row.
+    keys: Vec<Vec<Scalar>>,
+    /// That of the named table, if it is a partition itself.
+    bound: Option<Check>,
+    /// The statement without its source. It is what each partition runs.
+    statement: PlanKind,
+    columns: Vec<u32>,
+    carried: Carried,
+    /// The assignments of an update that may move rows. They are computed here, and the partitions find them behind the row.
+    moving: Vec<(usize, Scalar)>,
+    /// Prepared when their first row comes.
+    leaves: Vec<OnceLock<Leaf>>,
+    by_id: HashMap<u32, usize>,
+}
+
+impl Write {
+    /// Lets the write of `statement`, a part of `plan`, go to the partitions if its table has any.
+    ///
+    /// # Errors
+    /// A descriptor is malformed.
+    pub fn routed(mut self, plan: &Plan, statement: &PlanKind) -> SqlResult<Write> {
+        if let Some(tree) = plan.written_partitions(self.codec.table.id) {
+            self.routes = Some(Box::new(Routes::new(tree.clone(), statement.clone())?));
+        }
+        Ok(self)
+    }
+
+    /// The write that takes the rows of COPY if its table is partitioned.
+    ///
+    /// # Errors
+    /// As `routed`.
+    pub fn of_copy(plan: &Plan, copy: &CopyFrom, tables: &mut Tables) -> SqlResult<Option<Box<Write>>> {
+        if !copy.table.descriptor.is_partitioned() {
+            return Ok(None);
+        }
+        let insert = Insert {
+            table: copy.table.clone(),
+            source: Rel::one_row(),
+            columns: copy.columns.clone(),
+            generated: Vec::new(),
+            checks: copy.checks.clone(),
+            view_checks: None,
+            on_conflict: None,
+            returning: None,
+            made_unique: Vec::new(),
+        };
+        Ok(Some(Box::new(Write::insert(&insert, tables)?.routed(plan, &PlanKind::Insert(Box::new(insert)))?)))
+    }
+}
+
+impl Routes {
+    fn new(tree: Arc<Tree>, mut statement: PlanKind) -> SqlResult<Routes> {
+        let source = statement.source_mut().map(|source| std::mem::replace(source, Rel::one_row()));
+        let (columns, checks) = match &statement {
+            PlanKind::Insert(insert) => (insert.columns.clone(), &insert.checks[..]),
+            PlanKind::Update(update) => (update.columns.clone(), &update.checks[..]),
+            PlanKind::Delete(delete) => (delete.columns.clone(), &[][..]),
+            _ => return Err(SqlError::internal("a statement that writes no partition")),
+        };
+        let bound = checks.iter().find(|check| is_bound_check(&check.name)).cloned();
+
+        let ids: Vec<usize> = columns.iter().map(|id| *id as usize).collect();
+        let mut keys: Vec<Vec<Scalar>> = tree.levels.iter().map(|level| level.keys.clone()).collect();
+        keys.iter_mut().flatten().try_for_each(|key| number_scalar(key, &ids))?;
+
+        let mut moving = Vec::new();
+        if let PlanKind::Update(update) = &mut statement {
+            let assigned: Vec<usize> = update.assignments.iter().map(|(at, _)| *at).collect();
+            let mut deciding = keys.iter().flatten().chain(bound.iter().map(|bound| &bound.condition));
+            if deciding.any(|key| reads_any(key, &assigned)) {
+                moving = update.assignments.clone();
+                let width = source.map_or(0, |source| source.columns.len());
+                for (at, (_, value)) in update.assignments.iter_mut().enumerate() {
+                    *value = Scalar::column(width + at, value.ty());
+                }
+            }
+        }
+
+        Ok(Routes {
+            leaves: tree.leaves.iter().map(|_| OnceLock::new()).collect(),
+            by_id: tree.leaves.iter().enumerate().map(|(at, leaf)| (leaf.table.id, at)).collect(),
+            carried: Carried::of(&columns)?,
+            tree,
+            keys,
+            bound,
+            statement,
+            columns,
+            moving,
+        })
+    }
+
+    /// As `Write::run` of `named`, the write to the table that the statement names.
+    pub async fn run(
+        &self,
+        named: &Write,
+        cx: &WriteContext,
+        batch: RowBatch,
+        progress: &mut Progress,
+        returned: &mut RowBatch,
+    ) -> SqlResult<()> {
+        let mut pass =
+            Pass { routes: self, named, cx, progress, returned, waiting: Vec::new(), gone: Vec::new() };
+        for mut row in batch {
+            if matches!(self.statement, PlanKind::Insert(_)) {
+                let leaf = pass.route(&row)?;
+                pass.label(leaf, &mut row)?;
+                pass.waiting.push((leaf, row));
+                continue;
+            }
+
+            let holder =
+                if let Datum::Oid(id) = &row[self.carried.tableoid] { self.by_id.get(id) } else { None };
+            let from = *holder.ok_or_else(|| SqlError::internal("a row is of no partition of its table"))?;
+            if self.moving.is_empty() {
+                pass.waiting.push((from, row));
+            } else {
+                pass.update(from, row).await?;
+            }
+        }
+
+        pass.write_waiting().await?;
+        if !pass.gone.is_empty() {
+            // The scan has locked the rows only against updates.
+            cx.txn
+                .lock_many(&pass.gone, txn::Values::None, LockStrength::Exclusive, WaitPolicy::Block)
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+/// The work on one batch.
+struct Pass<'a> {
+    routes: &'a Routes,
+    named: &'a Write,
+    cx: &'a WriteContext,
+    progress: &'a mut Progress,
+    returned: &'a mut RowBatch,
+    /// Rows with their leaves, which write them together.
+    waiting: Vec<(usize, Vec<Datum>)>,
+    /// The primary keys that moved rows had.
+    gone: Vec<Key>,
+}
+
+impl<'a> Pass<'a> {
+    fn leaf(&self, at: usize) -> SqlResult<&'a Leaf> {
+        let Routes { leaves, statement, columns, tree, .. } = self.routes;
+        if let Some(leaf) = leaves[at].get() {
+            return Ok(leaf);
+        }
+        let mut leaf = Leaf::new(statement, &self.named.codec.table, columns, tree, at)?;
+        leaf.write.has_extra = self.named.has_extra;
+        Ok(leaves[at].get_or_init(|| leaf))
+    }
+
+    /// The leaf that takes a row.
+    fn route(&self, row: &[Datum]) -> SqlResult<usize> {
+        let (Routes { tree, keys, bound, .. }, env) = (self.routes, self.cx.env());
+        if let Some(bound) = bound
+            && let Datum::Bool(false) = eval(&bound.condition, row, env)?
+        {
+            return Err(self.named.codec.check_violation(
+                &bound.name,
+                &self.named.spread(self.cx, row),
+                env.ctx,
+            ));
+        }
+
+        let mut at = 0;
+        loop {
+            let (level, values) = (&tree.levels[at], keys[at].iter().map(|key| eval(key, row, env)));
+            let values = values.collect::<Result<Vec<_>, _>>()?;
+            match level.bounds.find(&values).and_then(|member| level.children[member]) {
+                Some(Child::Level(below)) => at = below,
+                Some(Child::Leaf(leaf)) => return Ok(leaf),
+                None => return Err(no_partition(level, &values, env)),
+            }
+        }
+    }
+
+    /// Makes a row a new one of its leaf.
+    fn label(&self, at: usize, row: &mut [Datum]) -> SqlResult<()> {
+        let (leaf, carried) = (self.leaf(at)?, self.routes.carried);
+        row[carried.tableoid] = Datum::Oid(leaf.write.codec.table.id);
+        row[carried.own] = eval(&leaf.defaults, &[], self.cx.env())?;
+        Ok(())
+    }
+
+    async fn write_waiting(&mut self) -> SqlResult<()> {
+        let mut waiting = std::mem::take(&mut self.waiting);
+        // Clients match the rows of RETURNING with those of VALUES by their order.
+        if !self.named.returns_rows() {
+            waiting.sort_by_key(|(leaf, _)| *leaf);
+        }
+
+        let mut waiting = waiting.into_iter().peekable();
+        while let Some(&(at, _)) = waiting.peek() {
+            let rows =
+                std::iter::from_fn(|| waiting.next_if(|(leaf, _)| *leaf == at)).map(|(_, row)| row).collect();
+            let (write, before) = (&self.leaf(at)?.write, self.progress.count);
+            self.progress.changes.turn_to(&write.codec.table)?;
+            write.write_batch(self.cx, rows, self.progress, self.returned).await.map_err(of_conflict)?;
+            self.progress.changes.count_rows(self.progress.count - before);
+        }
+        Ok(())
+    }
+
+    async fn update(&mut self, from: usize, mut old: Vec<Datum>) -> SqlResult<()> {
+        let mut new = old.clone();
+        for (at, value) in &self.routes.moving {
+            new[*at] = eval(value, &old, self.cx.env())?;
+        }
+
+        let to = self.route(&new)?;
+        if to == from {
+            old.extend(self.routes.moving.iter().map(|(at, _)| new[*at].clone()));
+            self.waiting.push((from, old));
+            return Ok(());
+        }
+
+        // Of two changes of one row the first counts.
+        self.write_waiting().await?;
+        if self.leaf(from)?.write.is_first(&old, self.progress)? {
+            self.label(to, &mut new)?;
+            self.move_row((self.leaf(from)?, &old), (self.leaf(to)?, new)).await?;
+        }
+        Ok(())
+    }
+
+    /// As in PostgreSQL, the foreign keys of the two partitions see a deletion and an insertion.
+    async fn move_row(
+        &mut self,
+        (from, old): (&Leaf, &[Datum]),
+        (to, mut new): (&Leaf, Vec<Datum>),
+    ) -> SqlResult<()> {
+        let (cx, changes) = (self.cx, &mut self.progress.changes);
+        compute(&to.generated, std::slice::from_mut(&mut new), cx.env())?;
+        let (old_full, new_full) = (from.write.spread(cx, old), to.write.spread(cx, &new));
+        to.write.check(cx, &to.checks, &new, &new_full)?;
+        to.write.check_views(cx, &new, &new_full)?;
+
+        changes.turn_to(&from.write.codec.table)?;
+        from.write.codec.delete(&cx.txn, &old_full).await?;
+        self.gone.push(from.write.codec.primary().encode_key(&old_full)?);
+        changes.deleted(&old_full)?;
+        changes.count_rows(1);
+
+        changes.turn_to(&to.write.codec.table)?;
+        to.write.codec.insert_deferring(&cx.txn, &new_full, &[], Some(&mut changes.unsettled)).await?;
+        to.write.codec.show_written(&new_full, &cx.eval);
+        changes.inserted(&new_full)?;
+        changes.count_rows(1);
+
+        self.progress.count += 1;
+        let returning = if let PlanKind::Update(update) = &self.routes.statement {
+            update.returning.as_ref()
+        } else {
+            None
+        };
+        give(returning, &new, cx, self.returned)
+    }
+}
+
+/// A partition checks its bound only for ON CONFLICT DO UPDATE, which cannot move a row.
+fn of_conflict(error: SqlError) -> SqlError {
+    if error.code() != SqlState::CHECK_VIOLATION
+        || !error.0.message.ends_with(crate::compiled::table::OUT_OF_BOUND)
+    {
+        return error;
+    }
+    SqlError::unsupported("invalid ON UPDATE specification")
+        .with_detail("The result tuple would appear in a different partition than the original tuple.")
+}
+
+fn no_partition(level: &Level, values: &[Datum], env: Env<'_>) -> SqlError {
+    let table = &*level.table.descriptor;
+    let name = |key| shown_key(&OneTable(&level.table), table, key, Style::Pretty);
+    let names: Vec<String> = table.partition_keys().iter().map(name).collect();
+    let values: Vec<String> =
+        values.iter().zip(&level.bounds.types).map(|(value, ty)| show(value, *ty, env.ctx)).collect();
+
+    let error = SqlError::new(
+        SqlState::CHECK_VIOLATION,
+        format!("no partition of relation \"{}\" found for row", table.name),
+    );
+    let detail = format!(
+        "Partition key of the failing row contains ({}) = ({}).",
+        names.join(", "),
+        values.join(", ")
+    );
+    of_table(table, error.with_detail(detail))
+}
