@@ -40,6 +40,7 @@ mod programs;
 mod regions;
 mod releases;
 mod row_locks;
+mod partitions;
 mod past;
 mod pauses;
 mod schema_changes;

@@ -18,6 +18,8 @@ insert into s.t values (1, 1, '{1}');
 create table s.serials (id serial, v int);
 create table s.identities (id int generated always as identity, v int not null, twice int generated always as (v * 2) stored);
 create table s.parent (id int primary key);
+create table s.split (id int) partition by list (id);
+create index split_id on s.split (id);
 create sequence s.q;
 create table s.base (id int primary key, v int);
 create view s.v as select * from s.base;
@@ -32,6 +34,7 @@ grant usage on s.q to rt_writer;
 grant all on all tables in schema s to rt_grantee with grant option;
 grant all on all sequences in schema s to rt_grantee with grant option;
 revoke all on s.base from rt_reader, rt_writer, rt_grantee;
+create table s.slice partition of s.split for values in (1);
 create table s.child (id int constraint up references s.parent);
 reset role;
 

@@ -1,0 +1,124 @@
+//! Partitioned tables, where one session is not enough to show it: races, savepoints, plans, rights and regions.
+
+use crate::backends::{session, until};
+use crate::demo::Demo;
+use crate::sql::{refused, rows, run};
+use tokio_postgres::Client;
+
+const PLACES: &str = "select tableoid::regclass, id, v from t order by id";
+
+/// Three sessions at different routers, in a database of their own with the partitioned table `t`.
+struct Scene {
+    one: Client,
+    two: Client,
+    watcher: Client,
+    second_pid: String,
+}
+
+impl Scene {
+    async fn new(demo: &Demo, database: &str) -> Scene {
+        run(&session(demo, 0, "app").await.0, &format!("create database {database}")).await;
+        let one = session(demo, 0, database).await.0;
+        let tables = "create table t (id int primary key, v int) partition by range (id);
+            create table low partition of t for values from (0) to (10);
+            create table rest partition of t default;
+            insert into t values (1, 0), (100, 0)";
+        run(&one, tables).await;
+        let (two, second_pid) = session(demo, 1, database).await;
+        Scene { one, two, watcher: session(demo, 2, database).await.0, second_pid }
+    }
+
+    /// Commits the first session once the second one waits.
+    async fn commit_when_waited_for(&self) {
+        let waits = format!("select cardinality(pg_blocking_pids({})) > 0", self.second_pid);
+        until(&self.watcher, &waits, "t").await;
+        run(&self.one, "commit").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partitions_hold_beside_other_sessions() {
+    let demo = Demo::start();
+    a_new_bound_waits_for_writers(Scene::new(&demo, "writers").await).await;
+    savepoints_undo_changes_of_the_tree(Scene::new(&demo, "savepoints").await).await;
+    a_prepared_statement_follows_the_tree(Scene::new(&demo, "plans").await).await;
+    a_moved_row_is_not_updated_twice(Scene::new(&demo, "moves").await).await;
+    rights_are_those_of_the_named_table(Scene::new(&demo, "rights").await).await;
+    a_look_up_asks_only_the_region_of_its_partition(&demo).await;
+}
+
+async fn a_new_bound_waits_for_writers(s: Scene) {
+    run(&s.one, "begin; insert into t values (15, 0)").await;
+    let create = "create table mid partition of t for values from (10) to (20)";
+    tokio::join!(refused(&s.two, create, "23514", "default partition"), s.commit_when_waited_for());
+
+    run(&s.one, "delete from t where id = 15; create table mid (v int, id int not null)").await;
+    run(&s.one, "begin; insert into mid values (0, 25)").await;
+    let attach = "alter table t attach partition mid for values from (10) to (20)";
+    tokio::join!(refused(&s.two, attach, "23514", "mid"), s.commit_when_waited_for());
+
+    run(&s.one, "update mid set id = 15").await;
+    run(&s.two, attach).await;
+    run(&s.watcher, "insert into t values (16, 1)").await;
+    assert_eq!(rows(&s.one, PLACES).await, "low|1|0\nmid|15|0\nmid|16|1\nrest|100|0");
+}
+
+async fn savepoints_undo_changes_of_the_tree(s: Scene) {
+    run(&s.one, "begin; savepoint a; create table mid partition of t for values from (10) to (20)").await;
+    run(&s.one, "insert into t values (15, 0); alter table t detach partition low").await;
+    assert_eq!(rows(&s.one, PLACES).await, "mid|15|0\nrest|100|0");
+    run(&s.one, "rollback to a; insert into t values (15, 1); commit").await;
+    assert_eq!(rows(&s.two, PLACES).await, "low|1|0\nrest|15|1\nrest|100|0");
+}
+
+async fn a_prepared_statement_follows_the_tree(s: Scene) {
+    run(&s.two, "prepare put (int) as insert into t values ($1, 0) returning tableoid::regclass").await;
+    run(&s.two, "prepare get (int) as select tableoid::regclass from t where id = $1").await;
+    assert_eq!(rows(&s.two, "execute put (25)").await, "rest");
+    assert_eq!(rows(&s.two, "execute get (1)").await, "low");
+
+    run(&s.one, "create table mid partition of t for values from (10) to (20); drop table low").await;
+    assert_eq!(rows(&s.two, "execute put (15)").await, "mid");
+    assert_eq!(rows(&s.two, "execute get (15)").await, "mid");
+    assert_eq!(rows(&s.two, "execute get (1)").await, "");
+}
+
+async fn a_moved_row_is_not_updated_twice(s: Scene) {
+    run(&s.one, "begin; update t set id = 50 where id = 1").await;
+    let add = "begin isolation level read committed; update t set v = v + 1; commit";
+    tokio::join!(run(&s.two, add), s.commit_when_waited_for());
+    assert_eq!(rows(&s.one, PLACES).await, "rest|50|1\nrest|100|1");
+}
+
+async fn rights_are_those_of_the_named_table(s: Scene) {
+    run(&s.one, "create role sorter; grant select, insert, update on t to sorter; set role sorter").await;
+    run(&s.one, "insert into t values (2, 0); update t set id = 20 where id = 1").await;
+    assert_eq!(rows(&s.one, PLACES).await, "low|2|0\nrest|20|0\nrest|100|0");
+    for sql in ["table low", "insert into low values (3, 0)", "delete from t", "truncate t"] {
+        refused(&s.one, sql, "42501", "permission denied").await;
+    }
+}
+
+async fn a_look_up_asks_only_the_region_of_its_partition(demo: &Demo) {
+    let shop = r#"create database shop primary region "eu-west" regions "us-east""#;
+    run(&session(demo, 0, "app").await.0, shop).await;
+    let (client, _) = session(demo, 0, "shop").await;
+    let tables = r#"create table t (land text, id int, primary key (land, id)) partition by list (land);
+        create table eu partition of t for values in ('DE', 'FR');
+        create table us partition of t for values in ('US') locality regional by table in "us-east";
+        insert into t values ('DE', 1), ('US', 2), ('FR', 3);
+        update t set land = 'US' where id = 3;
+        prepare get (text) as select * from t where land = $1 and id = 1"#;
+    for sql in tables.split(';') {
+        run(&client, sql).await;
+    }
+    assert_eq!(rows(&client, "select id from us order by id").await, "2\n3");
+
+    let asks_us = async |land: &str| {
+        let plan = rows(&client, &format!("explain analyze execute get ('{land}')")).await;
+        let line = plan.lines().find(|line| line.starts_with("regions: ")).expect("a line of regions");
+        line.contains("us-east")
+    };
+    assert!(asks_us("US").await);
+    assert!(!asks_us("DE").await);
+}
