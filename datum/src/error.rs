@@ -103,6 +103,12 @@ pub enum DatumError {
     /// 22013: an offset of a window's frame.
     #[error("{0}")]
     InvalidPrecedingOrFollowingSize(String),
+    /// 2202H
+    #[error("{0}")]
+    InvalidSampleArgument(&'static str),
+    /// 2202G
+    #[error("TABLESAMPLE REPEATABLE parameter cannot be null")]
+    NullSampleSeed,
     /// 2201B
     #[error("invalid regular expression: {0}")]
     InvalidRegularExpression(String),

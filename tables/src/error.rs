@@ -64,6 +64,8 @@ states! {
     INVALID_ROW_COUNT_IN_OFFSET "2201X";
     SEQUENCE_LIMIT_EXCEEDED "2200H";
     ARRAY_SUBSCRIPT_ERROR "2202E";
+    INVALID_TABLESAMPLE_REPEAT "2202G";
+    INVALID_TABLESAMPLE_ARGUMENT "2202H";
     INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION "22031";
     INVALID_SQL_JSON_SUBSCRIPT "22033";
     NON_NUMERIC_SQL_JSON_ITEM "22036";
@@ -410,6 +412,8 @@ impl From<DatumError> for SqlError {
             DatumError::InvalidDatetimeFormat(_) => SqlState::INVALID_DATETIME_FORMAT,
             DatumError::DatetimeFieldOverflow(_) => SqlState::DATETIME_FIELD_OVERFLOW,
             DatumError::InvalidParameterValue(_) => SqlState::INVALID_PARAMETER_VALUE,
+            DatumError::InvalidSampleArgument(_) => SqlState::INVALID_TABLESAMPLE_ARGUMENT,
+            DatumError::NullSampleSeed => SqlState::INVALID_TABLESAMPLE_REPEAT,
             DatumError::SubstringError(_) => SqlState::SUBSTRING_ERROR,
             DatumError::InvalidArgumentForLogarithm(_) => SqlState::INVALID_ARGUMENT_FOR_LOGARITHM,
             DatumError::InvalidArgumentForPowerFunction(_) => SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION,

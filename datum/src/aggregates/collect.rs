@@ -130,8 +130,7 @@ impl Accumulator for StackAgg {
         self.stack.push(array)
     }
     fn state(&self) -> Vec<Datum> {
-        let stacked =
-            self.stack.to_array(self.element).expect("GROUP_BYTES_MAX is less than the largest array");
+        let stacked = self.stack.to_array(self.element).expect("`add` has checked bounds and size");
         vec![stacked.into()]
     }
     fn merge(&mut self, ctx: &EvalContext, state: &[Datum]) -> Result<(), DatumError> {

@@ -25,6 +25,7 @@ impl Stack {
             }
             check_dimension_count(array.dimension_count() + 1)?;
             self.dimensions = array.dimensions().collect();
+            super::count_of(&self.dimensions)?;
         } else if !array.dimensions().eq(self.dimensions.iter().copied()) {
             return Err(subscript_error("cannot accumulate arrays of different dimensionality"));
         }

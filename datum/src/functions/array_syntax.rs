@@ -31,7 +31,7 @@ pub static STACK: Function = f(
 pub static ACCUMULATE: Function =
     f(0, "array_accumulate", &[T::ANYARRAY], T::ANYARRAY, eval!(|a: &Array| accumulate(a)));
 
-/// The one of this name that programs and fragments may call.
+/// The one of this name, unless it assigns.
 pub fn by_name(name: &str) -> Option<&'static Function> {
     [&ELEMENT, &SLICE, &STACK, &ACCUMULATE].into_iter().find(|function| function.name == name)
 }

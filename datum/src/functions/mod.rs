@@ -24,10 +24,12 @@ pub mod math_numeric;
 pub mod money;
 pub mod network;
 mod of_operators;
+pub mod normalize;
 pub(crate) mod output;
 pub mod partitions;
 pub mod pattern;
 pub mod range_values;
+pub mod sample;
 pub mod send;
 pub mod session;
 pub mod string;
@@ -94,6 +96,7 @@ static CHAPTERS: &[&[Function]] = &[
     string::FUNCTIONS,
     string_any::FUNCTIONS,
     partitions::FUNCTIONS,
+    normalize::FUNCTIONS,
     pattern::FUNCTIONS,
     formatting::FUNCTIONS,
     datetime::FUNCTIONS,
@@ -146,6 +149,13 @@ pub fn by_name(name: &str) -> &'static [&'static Function] {
         names
     });
     names.get(name).map_or(&[], Vec::as_slice)
+}
+
+/// A function that stands for syntax, which programs and fragments may call and SQL cannot.
+pub fn unlisted(name: &str) -> Option<&'static Function> {
+    array_syntax::by_name(name).or_else(|| {
+        [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN].into_iter().find(|f| f.name == name)
+    })
 }
 
 /// The function of a `pg_proc` OID.

@@ -538,8 +538,6 @@ pub static FUNCTIONS: &[Function] = &[
     fs(3141, "has_type_privilege", &[T::OID, T::OID, T::TEXT], T::BOOL, catalog!("has_type_privilege")),
     fs(3142, "has_type_privilege", &[T::TEXT, T::TEXT], T::BOOL, catalog!("has_type_privilege")),
     fs(3143, "has_type_privilege", &[T::OID, T::TEXT], T::BOOL, catalog!("has_type_privilege")),
-    optional(1, f(4351, "is_normalized", &[T::TEXT, T::TEXT], T::BOOL, refused!("is_normalized"))),
-    optional(1, f(4350, "normalize", &[T::TEXT, T::TEXT], T::TEXT, refused!("normalize"))),
     fs(1215, "obj_description", &[T::OID, T::NAME], T::TEXT, catalog!("obj_description")),
     fs(1348, "obj_description", &[T::OID], T::TEXT, catalog!("obj_description")),
     fv(2561, "pg_blocking_pids", &[T::INT4], T::INT4_ARRAY, catalog!("pg_blocking_pids")),

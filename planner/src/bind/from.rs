@@ -50,6 +50,7 @@ impl Binder<'_> {
     pub(super) fn table_expr(&mut self, item: &TableExpr, left: &Scope) -> Result<(Rel, Scope)> {
         match item {
             TableExpr::Table { name, alias, at } => self.table(name, alias.as_ref(), *at),
+            TableExpr::Sampled { table, sample } => self.sampled(table, sample, left),
             TableExpr::Subquery { query, lateral, alias, at } => {
                 self.scopes.push(Scope { blocked: !lateral, ..left.clone() });
                 let rel = self.query(query);
@@ -513,5 +514,6 @@ fn at_of(item: &TableExpr) -> usize {
         | TableExpr::Function { at, .. }
         | TableExpr::Subquery { at, .. }
         | TableExpr::Join { at, .. } => *at,
+        TableExpr::Sampled { table, .. } => at_of(table),
     }
 }

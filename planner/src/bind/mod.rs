@@ -32,6 +32,7 @@ mod recursive;
 mod residency;
 pub mod resolve;
 pub(crate) mod same;
+mod sample;
 mod scope;
 mod shown_default;
 mod statement;

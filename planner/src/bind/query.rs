@@ -829,6 +829,7 @@ pub(super) fn set_names(e: &SetExpr, name: &str) -> bool {
     fn table(t: &TableExpr, name: &str) -> bool {
         match t {
             TableExpr::Table { name: n, .. } => n.schema.is_none() && n.name == name,
+            TableExpr::Sampled { table: whole, .. } => table(whole, name),
             TableExpr::Function { .. } => false,
             TableExpr::Subquery { query, .. } => query_names(query, name),
             TableExpr::Join { left, right, .. } => table(left, name) || table(right, name),

@@ -214,6 +214,11 @@ pub enum TableExpr {
         alias: Option<Alias>,
         at: usize,
     },
+    /// A `Table` with TABLESAMPLE.
+    Sampled {
+        table: Box<TableExpr>,
+        sample: Box<Sample>,
+    },
     /// `f(...)`, or ROWS FROM with several.
     Function {
         calls: Vec<FunctionItem>,
@@ -236,6 +241,14 @@ pub enum TableExpr {
         alias: Option<Alias>,
         at: usize,
     },
+}
+
+/// `TABLESAMPLE method (arguments) REPEATABLE (seed)`
+#[derive(Clone, Debug, PartialEq)]
+pub struct Sample {
+    pub method: ObjectName,
+    pub arguments: Vec<Expr>,
+    pub seed: Option<Expr>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

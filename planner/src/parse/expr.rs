@@ -22,6 +22,8 @@ const AT_ZONE: u8 = 11;
 const COLLATE: u8 = 12;
 const SIGN: u8 = 13;
 
+const NORMAL_FORMS: [&str; 4] = ["nfc", "nfd", "nfkc", "nfkd"];
+
 impl Parser<'_> {
     pub fn expr(&mut self) -> Result<Expr> {
         self.nested(|p| p.expr_above(0))
@@ -207,6 +209,12 @@ impl Parser<'_> {
         let right = self.nested(|p| p.expr_above(power))?;
         Ok(Expr::new(at, ExprKind::Binary { op, left: Box::new(left), right: Box::new(right) }))
     }
+    /// The name of one of Unicode's normal forms, as a literal.
+    fn normal_form(&mut self) -> Option<Expr> {
+        let at = self.at();
+        let form = NORMAL_FORMS.into_iter().find(|form| self.eat(form))?;
+        Some(Expr::new(at, ExprKind::String(form.to_uppercase())))
+    }
     fn is_test(&mut self, left: Expr, at: usize) -> Result<Expr> {
         let negated = self.eat("not");
         let expr = Box::new(left);
@@ -221,7 +229,12 @@ impl Parser<'_> {
         } else if self.eat_all(&["distinct", "from"]) {
             let right = Box::new(self.nested(|p| p.expr_above(IS))?);
             ExprKind::IsDistinct { left: expr, right, negated }
-        } else if self.is_any(&["document", "normalized", "nfc", "nfd", "nfkc", "nfkd", "json"]) {
+        } else if self.is("normalized") || self.is_any(&NORMAL_FORMS) {
+            let args = std::iter::once(*expr).chain(self.normal_form()).collect();
+            self.expect("normalized")?;
+            let test = Expr::call(at, "is_normalized", args);
+            if negated { ExprKind::Not(Box::new(test)) } else { test.kind }
+        } else if self.is_any(&["document", "json"]) {
             return Err(
                 PlanError::not_supported(format!("IS {}", self.word().unwrap_or("").to_uppercase())).at(at)
             );
@@ -556,8 +569,18 @@ impl Parser<'_> {
                 self.pos += 2;
                 self.trim(at).map(Some)
             }
-            "normalize" | "treat" | "xmlelement" | "xmlconcat" | "xmlforest" | "xmlparse" | "xmlpi"
-            | "xmlroot" | "xmlserialize" | "xmlexists"
+            "normalize" if opens => {
+                self.pos += 2;
+                let mut args = vec![self.expr()?];
+                if self.eat_punct(',') {
+                    let Some(form) = self.normal_form() else { return self.unexpected() };
+                    args.push(form);
+                }
+                self.expect_punct(')')?;
+                Ok(Some(Expr::call(at, "normalize", args)))
+            }
+            "treat" | "xmlelement" | "xmlconcat" | "xmlforest" | "xmlparse" | "xmlpi" | "xmlroot"
+            | "xmlserialize" | "xmlexists"
                 if opens =>
             {
                 Err(PlanError::not_supported(word.to_uppercase()).at(at))

@@ -449,10 +449,22 @@ impl Parser<'_> {
         self.pos = save;
         let name = self.table_name()?;
         let alias = self.alias()?;
-        if self.is("tablesample") {
-            return Err(PlanError::not_supported("TABLESAMPLE").at(self.at()));
+        let table = TableExpr::Table { name, alias, at };
+        if !self.eat("tablesample") {
+            return Ok(table);
         }
-        Ok(TableExpr::Table { name, alias, at })
+
+        let (method, arguments) = (self.object_name()?, self.paren_list(Self::expr)?);
+        let mut seed = None;
+        if self.eat("repeatable") {
+            self.expect_punct('(')?;
+            seed = Some(self.expr()?);
+            self.expect_punct(')')?;
+        }
+        Ok(TableExpr::Sampled {
+            table: Box::new(table),
+            sample: Box::new(Sample { method, arguments, seed }),
+        })
     }
     /// `name(` or `schema.name(` ahead.
     fn is_call_ahead(&self) -> bool {

@@ -108,6 +108,8 @@ fn is_about_value(error: &DatumError) -> bool {
             | E::BitStringTooLong(_)
             | E::DatetimeFieldOverflow(_)
             | E::SubstringError(_)
+            | E::InvalidSampleArgument(_)
+            | E::NullSampleSeed
             | E::InvalidArgumentForLogarithm(_)
             | E::InvalidArgumentForPowerFunction(_)
             | E::InvalidRegularExpression(_)

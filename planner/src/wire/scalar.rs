@@ -189,7 +189,7 @@ impl Reader<'_> {
                 let (name, types) = self.signature()?;
                 let listed =
                     datum::functions::by_name(name).iter().copied().find(|function| function.args == types);
-                let function = listed.or_else(|| datum::functions::array_syntax::by_name(name));
+                let function = listed.or_else(|| datum::functions::unlisted(name));
                 let is_it = |own: &&datum::Function| own.name == name && own.args == types;
                 let function = function.or_else(|| datum::collation::functions::all().find(is_it))?;
                 Scalar::Call { function, args, spread: self.flag()?, ty }

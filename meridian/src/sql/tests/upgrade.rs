@@ -12,12 +12,17 @@ use txn::Db;
 
 /// The first database. Its schema `public` has the next id.
 const APP: u32 = reserved::FIRST_USER_ID;
-const GATED: [&str; 9] = [
+const GATED: [&str; 14] = [
     "create table children (parent int references parents)",
     "create table spread (id int primary key using hash with (bucket_count = 2))",
     "create table inside (id int primary key) interleave in parents",
     "alter table parents alter column size type bigint",
     "create table peers (address text check (family(address::inet) = 4))",
+    "create table shifts (starts time)",
+    "create table masks (n int check (n::bit(2) <> B'11'))",
+    "create table boards (cells int[] default '{{1},{2}}')",
+    "create table corners (cells int[] check (cells[1][1] > 0))",
+    "create table grids (cells int[]); insert into grids values (array_fill(0, '{2,2}'))",
     "create table notes (doc jsonb)",
     "create table drafts (doc json check (doc ->> 'title' <> ''))",
     "create table shapes (doc json, kind text generated always as (json_typeof(doc)) stored)",

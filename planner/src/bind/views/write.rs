@@ -87,6 +87,7 @@ fn simple_select(query: Query) -> std::result::Result<Select, String> {
     match called {
         _ if select.distinct.is_some() => refuse("containing DISTINCT"),
         _ if !select.group_by.is_empty() => refuse("containing GROUP BY"),
+        _ if matches!(select.from[..], [TableExpr::Sampled { .. }]) => refuse("containing TABLESAMPLE"),
         _ if select.having.is_some() => refuse("containing HAVING"),
         Some(what) => refuse(what),
         None => Ok(select),

@@ -20,6 +20,17 @@ pub(super) fn direction(item: &OrderItem) -> &'static str {
     }
 }
 
+/// The key word that the second argument of a call stands for; empty if it has only one.
+fn normal_form(call: &Call) -> Option<&str> {
+    match call.args.get(1).map(|form| &form.expr.kind) {
+        None => Some(""),
+        Some(ExprKind::String(form)) if ["NFC", "NFD", "NFKC", "NFKD"].contains(&form.as_str()) => {
+            Some(form.as_str())
+        }
+        Some(_) => None,
+    }
+}
+
 impl Printer<'_> {
     pub(super) fn call(&mut self, e: &Expr, call: &Call) -> Result<Text> {
         let types = self.argument_types(e, call)?;
@@ -34,6 +45,14 @@ impl Printer<'_> {
                 if !field.is_empty() && field.bytes().all(|byte| byte.is_ascii_alphabetic()) =>
             {
                 return Ok(Text::closed(format!("EXTRACT({field} FROM {})", value.sql)));
+            }
+            ("normalize" | "is_normalized", _, [text, ..]) if normal_form(call).is_some() => {
+                return Ok(Text::closed(match (name, normal_form(call).unwrap_or_default()) {
+                    ("normalize", "") => format!("NORMALIZE({})", text.sql),
+                    ("normalize", form) => format!("NORMALIZE({}, {form})", text.sql),
+                    (_, "") => format!("(({}) IS NORMALIZED)", text.sql),
+                    (_, form) => format!("(({}) IS {form} NORMALIZED)", text.sql),
+                }));
             }
             ("timezone", Some(zone), [_, _]) if call.args[1].expr.at < zone.at => {
                 let sides: Vec<String> = args.into_iter().rev().map(Text::operand).collect();

@@ -64,6 +64,7 @@ impl Printer<'_> {
             TableExpr::Join { left, right, .. } => {
                 return [left, right].into_iter().try_for_each(|side| self.label(side, labels));
             }
+            TableExpr::Sampled { table, .. } => return self.label(table, labels),
             TableExpr::Table { alias: Some(alias), .. }
             | TableExpr::Function { alias: Some(alias), .. }
             | TableExpr::Subquery { alias: Some(alias), .. } => alias.name.clone(),
@@ -127,6 +128,17 @@ impl Printer<'_> {
                     joined.scope = rename(joined.scope.columns, alias.as_ref(), "", 0, 0)?;
                 }
                 return Ok(joined);
+            }
+            TableExpr::Sampled { table, sample } => {
+                let mut item = self.item(table, left, labels)?;
+                self.binder.scopes.push(left.clone());
+                item.sql +=
+                    &format!(" TABLESAMPLE {} ({})", sample.method.name, self.list(&sample.arguments, None)?);
+                if let Some(seed) = &sample.seed {
+                    item.sql += &format!(" REPEATABLE ({})", self.expr(seed)?.sql);
+                }
+                self.binder.scopes.pop();
+                return Ok(item);
             }
             TableExpr::Table { name, alias, .. } => {
                 let Called { name, sql } = self.called(name)?;
