@@ -1,4 +1,4 @@
-//! Array functions and operators (manual 9.19) .
+//! Array functions and operators (manual 9.19).
 //!
 //! Elements compare by their type's equality; NULL elements equal nothing in containment, and NULL in `array_position`,
 //! `array_remove` and `array_replace`.

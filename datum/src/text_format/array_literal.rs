@@ -114,7 +114,7 @@ impl Reader<'_> {
         let has_arrays = self.chars.peek() == Some(&'{');
 
         let mut length = 0;
-        let mut is_closed = self.chars.next_if_eq(&'}').is_some();
+        let mut is_closed = depth == 0 && self.chars.next_if_eq(&'}').is_some();
         while !is_closed {
             self.skip_space();
             match (self.chars.peek().copied(), has_arrays) {
@@ -141,18 +141,11 @@ impl Reader<'_> {
             };
         }
 
-        // Empty braces may not stand where others have elements, nor deeper than those.
-        let is_too_deep = self.element_depth.is_some_and(|deepest| depth > deepest);
-        if *self.lengths[depth].get_or_insert(length) == length && !is_too_deep {
-            Ok(())
-        } else {
-            self.fail(RAGGED)
-        }
+        if *self.lengths[depth].get_or_insert(length) == length { Ok(()) } else { self.fail(RAGGED) }
     }
 
     fn value(&mut self, depth: usize) -> Result<(), DatumError> {
-        let has_deeper_braces = self.lengths.get(depth + 1).is_some_and(Option::is_some);
-        if *self.element_depth.get_or_insert(depth) != depth || has_deeper_braces {
+        if *self.element_depth.get_or_insert(depth) != depth {
             return self.fail(RAGGED);
         }
 

@@ -1,4 +1,5 @@
-SELECT '{{1,2},{3,4}}'::int[], ' { { "a b" , NULL } , {"NULL", c\ } } '::text[], '{{},{}}'::int[]
+SELECT '{{1,2},{3,4}}'::int[], ' { { "a b" , NULL } , {"NULL", c\ } } '::text[]
+SELECT '{{},{}}'::int[]
 SELECT '[0:1][-1:0]={{1,2},{3,4}}'::int[], '[2][1]={{1},{2}}'::int[], '{{{{{{1}}}}}}'::int[]
 SELECT '{{1,2},{3}}'::int[]
 SELECT '{{1},2}'::int[]
@@ -96,3 +97,8 @@ SELECT * FROM json_to_record('{"a": [[1],2]}') AS r (a int[])
 CREATE VIEW corners AS SELECT g[1][1] AS a, (g[2:])[1] AS b, g[1:1][2:] AS c, ARRAY[[1, id], [2, 3]] AS d FROM grids
 SELECT replace(pg_get_viewdef('corners'), E'\n', '')
 SELECT * FROM corners
+CREATE DOMAIN pair AS int[] CHECK (cardinality(VALUE) = 2)
+CREATE TYPE spot AS (x int, ys int[])
+CREATE TABLE nested (ps pair[], ss spot[] UNIQUE)
+INSERT INTO nested VALUES (ARRAY['{1,2}'::pair, '{{3},{4}}'], ARRAY[[(1, '{{1}}')::spot], [(2, NULL)::spot]])
+SELECT ps, ps[2], (ps[2])[2][1], ss, (ss[1][1]).ys[1][1], to_jsonb(ss) FROM nested

@@ -23,3 +23,8 @@ SELECT U&'\00E4' IS NORMALIZED, U&'\00E4' IS NFD NORMALIZED, U&'\FB01' IS NOT NF
 SELECT "normalize"('a', 'other')
 CREATE VIEW normal_names AS SELECT normalize(name, NFKC) AS name FROM people WHERE name IS NFD NORMALIZED
 SELECT replace(pg_get_viewdef('normal_names'), E'\n', ''), count(*) FROM normal_names
+CREATE TABLE cut (n int) PARTITION BY LIST (n)
+CREATE TABLE cut_0 PARTITION OF cut FOR VALUES IN (0)
+CREATE TABLE cut_1 PARTITION OF cut FOR VALUES IN (1)
+INSERT INTO cut SELECT id % 2 FROM people
+SELECT n, count(*) BETWEEN 300 AND 700 FROM cut TABLESAMPLE BERNOULLI (50) GROUP BY n

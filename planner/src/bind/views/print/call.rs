@@ -46,12 +46,13 @@ impl Printer<'_> {
             {
                 return Ok(Text::closed(format!("EXTRACT({field} FROM {})", value.sql)));
             }
-            ("normalize" | "is_normalized", _, [text, ..]) if normal_form(call).is_some() => {
+            ("normalize" | "is_normalized", _, [_, ..]) if normal_form(call).is_some() => {
+                let text = args.swap_remove(0);
                 return Ok(Text::closed(match (name, normal_form(call).unwrap_or_default()) {
                     ("normalize", "") => format!("NORMALIZE({})", text.sql),
                     ("normalize", form) => format!("NORMALIZE({}, {form})", text.sql),
-                    (_, "") => format!("(({}) IS NORMALIZED)", text.sql),
-                    (_, form) => format!("(({}) IS {form} NORMALIZED)", text.sql),
+                    (_, "") => format!("({} IS NORMALIZED)", text.operand()),
+                    (_, form) => format!("({} IS {form} NORMALIZED)", text.operand()),
                 }));
             }
             ("timezone", Some(zone), [_, _]) if call.args[1].expr.at < zone.at => {
