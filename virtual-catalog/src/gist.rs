@@ -10,6 +10,10 @@ use datum::operator_class::gist::BTREE_GIST;
 use planner::bind::resolve::operator_of_type;
 use tables::SessionCatalog;
 
+const PG_OPCLASS: u32 = 2616;
+const PG_OPFAMILY: u32 = 2753;
+const PG_EXTENSION: u32 = 3079;
+
 /// The classes that the session's database has, each with its method and its schema.
 fn classes(catalog: &SessionCatalog) -> Vec<(Method, &'static OperatorClass, u32)> {
     let database = catalog.snapshot.database_by_id(catalog.database_id);
@@ -38,6 +42,17 @@ pub fn pg_opfamily(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             oid: class.family, opfmethod: method.oid(), opfname: class.tree_family(), opfnamespace: schema_id,
             opfowner: ROOT_ROLE_ID,
         });
+    }
+}
+
+/// Makes the classes and families of btree_gist members of that extension, so that pg_dump leaves them to it.
+pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let database = catalog.snapshot.database_by_id(catalog.database_id);
+    let Some(oid) = database.and_then(|database| Some(database.extension(BTREE_GIST)?.oid)) else { return };
+    for class in Method::Gist.tree_classes().iter().filter(|class| class.is_of_btree_gist()) {
+        for (relation, member) in [(PG_OPCLASS, class.oid), (PG_OPFAMILY, class.family)] {
+            row!(rows, { classid: relation, objid: member, refclassid: PG_EXTENSION, refobjid: oid, deptype: b'e' });
+        }
     }
 }
 

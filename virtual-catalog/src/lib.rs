@@ -195,6 +195,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             relations::pg_depend(rows, catalog);
             foreign_keys::pg_depend(rows, catalog);
             extensions::pg_depend(rows, catalog);
+            gist::pg_depend(rows, catalog);
             views::pg_depend(rows, catalog);
             usage::pg_depend(rows, catalog);
         }

@@ -27,6 +27,7 @@ SELECT id FROM stays WHERE during = '[20,30)' AND room = 1
 SELECT pg_get_constraintdef(oid), conexclop, conkey FROM pg_constraint WHERE conrelid = 'stays'::regclass AND contype = 'x'
 SELECT indisunique, indisexclusion, pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = 'stays'::regclass
 SELECT opcname FROM pg_index, pg_opclass o WHERE indrelid = 'stays'::regclass AND o.oid = ANY (indclass)
+SELECT classid::regclass, count(*) FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid WHERE extname = 'btree_gist' AND deptype = 'e' AND classid IN (2616, 2753) GROUP BY 1
 ALTER TABLE stays ADD EXCLUDE USING gist (during WITH &&)
 ALTER TABLE stays ADD EXCLUDE USING gist (room WITH <)
 ALTER TABLE stays ADD EXCLUDE USING gist (room WITH &&)
