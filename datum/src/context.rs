@@ -125,6 +125,8 @@ pub struct EvalContext {
     /// `bytea_output = escape`.
     pub bytea_escape: bool,
     pub extra_float_digits: i32,
+    /// The client's encoding, unless it needs no conversion.
+    pub client_encoding: Option<crate::encoding::Encoding>,
     /// `now()`: the transaction's start, microseconds since 2000-01-01 UTC.
     pub transaction_micros: i64,
     /// `statement_timestamp()`.
@@ -146,6 +148,7 @@ impl Default for EvalContext {
             interval_style: IntervalStyle::Postgres,
             bytea_escape: false,
             extra_float_digits: 1,
+            client_encoding: None,
             transaction_micros: 0,
             statement_micros: 0,
             enums: EnumTypes::default(),

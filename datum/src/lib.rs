@@ -13,6 +13,7 @@ pub mod collation;
 pub mod compare;
 pub mod context;
 pub mod datetime;
+pub mod encoding;
 pub mod enums;
 pub mod error;
 pub mod extensions;

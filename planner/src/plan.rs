@@ -617,6 +617,8 @@ pub struct CopyOptions {
     pub quote: u8,
     pub escape: u8,
     pub freeze: bool,
+    /// Absent: the client's.
+    pub encoding: Option<datum::encoding::Encoding>,
     /// CSV: columns (positions in the data) always quoted; `None`: FORCE_QUOTE *.
     pub force_quote: Option<Vec<usize>>,
     pub force_not_null: Vec<usize>,
@@ -930,6 +932,7 @@ impl Default for CopyOptions {
             quote: b'"',
             escape: b'"',
             freeze: false,
+            encoding: None,
             force_quote: Some(Vec::new()),
             force_not_null: Vec::new(),
             force_null: Vec::new(),

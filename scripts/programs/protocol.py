@@ -130,9 +130,9 @@ def ignored_clauses_warn(a, _):
     a.add_notice_handler(lambda notice: warnings.append(notice.message_primary.split(" is ignored")[0]))
     with a.transaction(force_rollback=True):
         a.execute("CREATE TABLE protocol_quiet (v text) TABLESPACE fast")
-        a.execute('CREATE INDEX protocol_v ON protocol_quiet (v COLLATE "de_DE") TABLESPACE pg_default')
+        a.execute('CREATE INDEX protocol_v ON protocol_quiet (v) TABLESPACE pg_default')
         a.execute("ALTER TABLE protocol_quiet CLUSTER ON protocol_v")
-    check("warnings", warnings, ['tablespace "fast"', 'collation "de_DE"', "CLUSTER ON"])
+    check("warnings", warnings, ['tablespace "fast"', "CLUSTER ON"])
 
 
 def abandoned_temporary_tables_go(a, b):

@@ -1,6 +1,7 @@
 //! `encode` and `decode`: hex, base64 and escape, with PostgreSQL's line breaks and errors.
 
 use crate::DatumError;
+use crate::encoding::Encoding;
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::general_purpose::GeneralPurpose;
@@ -112,36 +113,17 @@ fn decode_escape(text: &str) -> Result<Vec<u8>, DatumError> {
     Ok(out)
 }
 
-/// Text in a named encoding. Only UTF8 (and SQL_ASCII, which is no conversion) and LATIN1 are known.
-pub(crate) fn convert_to(text: &str, encoding: &str) -> Result<Vec<u8>, DatumError> {
-    match canonical(encoding).as_str() {
-        "utf8" | "unicode" | "sqlascii" => Ok(text.as_bytes().to_vec()),
-        "latin1" | "iso88591" => text
-            .chars()
-            .map(|c| {
-                u8::try_from(c as u32).map_err(|_| {
-                    let mut buffer = [0; 4];
-                    let bytes = c.encode_utf8(&mut buffer).bytes();
-                    let shown: Vec<String> = bytes.map(|b| format!("0x{b:02x}")).collect();
-                    DatumError::UntranslatableCharacter(format!(
-                        "character with byte sequence {} in encoding \"UTF8\" has no equivalent in encoding \"LATIN1\"",
-                        shown.join(" ")
-                    ))
-                })
-            })
-            .collect(),
-        _ => Err(invalid(format!("invalid destination encoding name \"{encoding}\""))),
-    }
+/// `role`: whether it is the source or the destination.
+fn encoding(name: &str, role: &str) -> Result<Encoding, DatumError> {
+    Encoding::named(name)
+        .ok_or_else(|| invalid(format!("invalid {role} encoding name \"{name}\"")))?
+        .supported()
 }
-pub(crate) fn convert_from(bytes: &[u8], encoding: &str) -> Result<String, DatumError> {
-    match canonical(encoding).as_str() {
-        "utf8" | "unicode" | "sqlascii" => utf8(bytes),
-        "latin1" | "iso88591" => Ok(bytes.iter().map(|b| char::from(*b)).collect()),
-        _ => Err(invalid(format!("invalid source encoding name \"{encoding}\""))),
-    }
+pub(crate) fn convert_to(text: &str, to: &str) -> Result<Vec<u8>, DatumError> {
+    encoding(to, "destination")?.encode(text)
 }
-fn canonical(encoding: &str) -> String {
-    encoding.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase()
+pub(crate) fn convert_from(bytes: &[u8], from: &str) -> Result<String, DatumError> {
+    encoding(from, "source")?.decode(bytes)
 }
 
 /// # Errors

@@ -6,6 +6,7 @@
 use super::args::{Oid, eval, get, pure, session};
 use super::output::output;
 use super::{f, fs, fv, ns, nv, optional};
+use crate::encoding::Encoding;
 use crate::function::Function;
 use crate::{Datum, DatumError, EvalContext, Numeric, SqlType, TypeId as T};
 
@@ -37,20 +38,10 @@ macro_rules! to_reg {
 }
 
 fn encoding_name(number: i32) -> &'static str {
-    match number {
-        0 => "SQL_ASCII",
-        6 => "UTF8",
-        8 => "LATIN1",
-        _ => "",
-    }
+    Encoding::numbered(number).map_or("", Encoding::name)
 }
 fn encoding_number(name: &str) -> i32 {
-    match name.to_ascii_uppercase().replace(['-', '_'], "").as_str() {
-        "SQLASCII" => 0,
-        "UTF8" | "UNICODE" => 6,
-        "LATIN1" | "ISO88591" => 8,
-        _ => -1,
-    }
+    Encoding::named(name).map_or(-1, Encoding::number)
 }
 fn current_setting(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let name: &str = get(args, 0)?;

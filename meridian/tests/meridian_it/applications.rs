@@ -90,7 +90,7 @@ async fn the_session_knows_its_connection(client: &Client) {
         where client_addr = inet_client_addr() and client_port = inet_client_port()";
     assert_eq!(rows(client, addresses).await, "127.0.0.1|t");
 
-    refused(client, "set client_encoding = 'LATIN1'", "0A000", "LATIN1").await;
+    refused(client, "set client_encoding = 'JOHAB'", "0A000", "JOHAB").await;
     run(client, "set client_encoding = 'sql_ascii'").await;
     assert_eq!(rows(client, "select pg_client_encoding(), length('é')").await, "SQL_ASCII|1");
 }

@@ -50,6 +50,7 @@ mod sql;
 mod statistics;
 mod statements;
 mod table_locks;
+mod text;
 mod together;
 mod turns;
 mod two_phase;

@@ -6,6 +6,8 @@ use super::lexer::Tok;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::plan::{CopyFormat, CopyOptions};
+use datum::DatumError;
+use datum::encoding::Encoding;
 
 impl Parser<'_> {
     pub fn insert(&mut self, with: Option<With>, at: usize) -> Result<Insert> {
@@ -250,7 +252,7 @@ impl Parser<'_> {
                 } else if self.eat_all(&["force", "null"]) {
                     out.force_null = self.name_list()?;
                 } else if self.eat("encoding") {
-                    self.copy_encoding()?;
+                    out.options.encoding = Some(self.copy_encoding()?);
                 } else {
                     break;
                 }
@@ -269,16 +271,18 @@ impl Parser<'_> {
         }
         Ok(out)
     }
-    fn copy_encoding(&mut self) -> Result<()> {
+    fn copy_encoding(&mut self) -> Result<Encoding> {
         let at = self.at();
-        let name = self.string()?;
-        if matches!(
-            name.to_ascii_lowercase().replace(['-', '_'], "").as_str(),
-            "utf8" | "unicode" | "sqlascii"
-        ) {
-            return Ok(());
-        }
-        Err(PlanError::not_supported(format!("encoding \"{name}\"")).at(at))
+        let name = if self.is_name() { self.name()? } else { self.string()? };
+        let invalid = || {
+            DatumError::InvalidParameterValue(
+                "argument to option \"encoding\" must be a valid encoding name".to_owned(),
+            )
+        };
+        Encoding::named(&name)
+            .ok_or_else(invalid)
+            .and_then(Encoding::supported)
+            .map_err(|error| PlanError::from(error).at(at))
     }
     fn copy_flag(&mut self) -> Result<bool> {
         if matches!(self.peek(), Tok::Punct(',' | ')')) {
@@ -338,7 +342,7 @@ impl Parser<'_> {
             }
             "force_not_null" => out.force_not_null = self.paren_names()?,
             "force_null" => out.force_null = self.paren_names()?,
-            "encoding" => self.copy_encoding()?,
+            "encoding" => out.options.encoding = Some(self.copy_encoding()?),
             other => {
                 return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
                     "option \"{other}\" not recognized"

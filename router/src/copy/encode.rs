@@ -1,9 +1,11 @@
 //! Rows to COPY data.
 
 use super::BINARY_SIGNATURE;
+use crate::wire::convert::last_value;
 use crate::wire::row::{Scratch, put_binary, put_text};
 use bytes::{BufMut, BytesMut};
-use datum::{Datum, EvalContext, TypeId};
+use datum::encoding::Encoding;
+use datum::{Datum, DatumError, EvalContext, TypeId};
 use planner::plan::{CopyFormat, CopyOptions};
 
 /// Writes rows in one format.
@@ -40,6 +42,35 @@ impl Encoder {
         if self.options.format == CopyFormat::Binary {
             out.put_i16(-1);
         }
+    }
+    /// As `row`, in another encoding.
+    ///
+    /// # Errors
+    /// `UntranslatableCharacter`.
+    pub fn row_in(
+        &mut self,
+        encoding: Encoding,
+        out: &mut BytesMut,
+        ctx: &EvalContext,
+        row: &[Datum],
+    ) -> Result<(), DatumError> {
+        if self.options.format != CopyFormat::Binary {
+            let start = out.len();
+            self.row(out, ctx, row);
+            return last_value(out, start, encoding, None);
+        }
+
+        out.put_i16(self.types.len() as i16);
+        for (value, ty) in row.iter().zip(&self.types) {
+            self.field.clear();
+            if !value.is_null() {
+                put_binary(&mut self.field, &mut self.scratch, *ty, value);
+                last_value(&mut self.field, 0, encoding, Some(*ty))?;
+            }
+            out.put_i32(if value.is_null() { -1 } else { self.field.len() as i32 });
+            out.put_slice(&self.field);
+        }
+        Ok(())
     }
     pub fn row(&mut self, out: &mut BytesMut, ctx: &EvalContext, row: &[Datum]) {
         if self.options.format == CopyFormat::Binary {

@@ -2,6 +2,7 @@
 
 mod decode;
 mod encode;
+pub mod recode;
 
 pub use decode::{Decoder, Record};
 pub use encode::Encoder;

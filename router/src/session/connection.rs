@@ -38,6 +38,7 @@ impl Session {
     /// Serves the client until it goes, or until the server must stop. The start-up messages are in `wire.out` already.
     pub async fn serve(mut self, mut wire: Wire) {
         self.shared.encryption.get_or_init(|| wire.encryption());
+        wire.encoding = self.shared.settings.lock().derived().client_encoding;
         backend::ready(&mut wire.out, TxnState::Idle);
         let mut skipping = false;
         loop {
@@ -164,16 +165,19 @@ impl Session {
         let is_hidden = catalog.hides(error.0.domicile, &self.services.options.region);
         let detail = tables::rights::row_details::visible(&catalog, error).filter(|_| !is_hidden);
         named.0.detail = detail.map(|d| catalog.name_types(d).into_owned());
-        backend::error(&mut wire.out, &named);
+        wire.error(&named);
     }
     fn ready(&mut self, wire: &mut Wire) {
         self.take_notices(wire);
-        for (name, value) in self.shared.settings.lock().take_changed() {
-            backend::parameter_status(&mut wire.out, name, &value);
+        let mut settings = self.shared.settings.lock();
+        wire.encoding = settings.derived().client_encoding;
+        for (name, value) in settings.take_changed() {
+            wire.parameter_status(name, &value);
         }
 
         // Before the client hears of it, so that nobody whom the client tells still sees the statement running.
         self.shared.activity.lock().rest(self.txn.state(), self.now_micros());
+        drop(settings);
         backend::ready(&mut wire.out, self.txn.state());
     }
 

@@ -212,11 +212,11 @@ impl Session {
             Command::Show { name } => self.show(wire, name.as_deref(), bound, compiled, mode),
             Command::ShowCreateTable { table } => {
                 let row = create_table_row(catalog, table)?;
-                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[row], "SHOW")))
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[row], "SHOW")?))
             }
             Command::CheckTable { tables } => {
                 let rows = Box::pin(self.check_tables(catalog, tables)).await?;
-                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "CHECK TABLE")))
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "CHECK TABLE")?))
             }
             Command::Split(split) => {
                 let rows = Box::pin(self.split(catalog, split, bound, &compiled.plan.parameters)).await?;
@@ -224,13 +224,13 @@ impl Session {
                     self.commit().await?;
                 }
                 let tag = format!("SELECT {}", rows.len());
-                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)))
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)?))
             }
             Command::Citus(call) => {
                 let rows =
                     Box::pin(self.call_citus(wire, call, (bound, &compiled.plan.parameters), mode)).await?;
                 let tag = format!("SELECT {}", rows.len());
-                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)))
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, &tag)?))
             }
             Command::Prepare { name, types, statement, .. } => {
                 if self.prepared.contains_key(name) {
@@ -315,7 +315,7 @@ impl Session {
                 if compiled.fields.is_empty() {
                     return Ok(Some(outcome.tag));
                 }
-                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &outcome.rows, &outcome.tag)))
+                Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &outcome.rows, &outcome.tag)?))
             }
             other => Err(SqlError::unsupported(format!("{} is not supported", name_of(other)))),
         }
@@ -330,14 +330,14 @@ impl Session {
         mode: Mode,
         rows: &[Vec<Datum>],
         tag: &str,
-    ) -> String {
+    ) -> SqlResult<String> {
         let mut writer = RowWriter::new(fields, &bound.formats);
         if mode.describe {
-            backend::row_description(&mut wire.out, fields, |at| writer.format(at));
+            wire.row_description(fields, |at| writer.format(at));
         }
         let ctx = self.eval_context();
-        rows.iter().for_each(|row| writer.write(&mut wire.out, &ctx, row));
-        Verb::Fixed(tag.to_owned()).tag(0)
+        rows.iter().try_for_each(|row| writer.write(&mut wire.out, &ctx, row))?;
+        Ok(Verb::Fixed(tag.to_owned()).tag(0))
     }
 
     fn need_block(&self, what: &str) -> SqlResult<()> {
@@ -484,7 +484,7 @@ impl Session {
                 .into_iter()
                 .map(|r| vec![Datum::text(r.name), Datum::text(r.value), Datum::text(r.description)])
                 .collect();
-            return Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "SHOW")));
+            return Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &rows, "SHOW")?));
         };
         let value = match name.to_ascii_lowercase().as_str() {
             "transaction_read_only" if self.in_block() => {
@@ -511,7 +511,7 @@ impl Session {
                 _ => error,
             }
         })?;
-        Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[vec![Datum::text(value)]], "SHOW")))
+        Ok(Some(self.rows(wire, &compiled.fields, bound, mode, &[vec![Datum::text(value)]], "SHOW")?))
     }
 
     pub(super) fn keep_prepared(&mut self, row: StatementRow, prepared: Arc<Prepared>) -> SqlResult<()> {

@@ -2,9 +2,11 @@
 
 use super::Session;
 use super::run::{Bound, Mode, read_only};
+use crate::copy::recode::{Recoder, encoding_of};
 use crate::copy::{Decoder, Encoder, Record};
+use crate::wire::convert::last_value;
 use crate::wire::{Frontend, OUTPUT_BYTES_FLUSH, Wire, backend};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use datum::{Datum, DatumError, EvalContext, SqlType, TypeId};
 use planner::plan::{CopyFormat, CopyFrom, PlanKind};
 use std::sync::Arc;
@@ -141,8 +143,13 @@ impl Session {
         let binary = plan.options.format == CopyFormat::Binary;
         backend::copy_response(&mut wire.out, false, binary, types.len());
         let mut encoder = Encoder::new(plan.options.clone(), types);
+        let encoding = encoding_of(&plan.options, ctx.client_encoding);
         if !binary && plan.options.header {
-            backend::copy_data(&mut wire.out, |out| encoder.head(out, &names));
+            try_copy_data(wire, |out| {
+                let start = out.len();
+                encoder.head(out, &names);
+                encoding.map_or(Ok(()), |encoding| last_value(out, start, encoding, None))
+            })?;
         }
         // The binary head goes with the first row (or the end), as PostgreSQL sends it and drivers expect it.
         let mut head = binary;
@@ -151,12 +158,16 @@ impl Session {
         while let Some(batch) = next {
             for row in &batch {
                 let head = std::mem::take(&mut head);
-                backend::copy_data(&mut wire.out, |out| {
+                try_copy_data(wire, |out| {
                     if head {
                         encoder.head(out, &names);
                     }
-                    encoder.row(out, ctx, row);
-                });
+                    match encoding {
+                        Some(encoding) => encoder.row_in(encoding, out, ctx, row)?,
+                        None => encoder.row(out, ctx, row),
+                    }
+                    Ok(())
+                })?;
                 if wire.out.len() >= OUTPUT_BYTES_FLUSH {
                     wire.flush().await?;
                 }
@@ -179,6 +190,16 @@ impl Session {
         }
         Ok(format!("COPY {rows}"))
     }
+}
+
+/// Writes a CopyData, or nothing.
+fn try_copy_data(
+    wire: &mut Wire,
+    body: impl FnOnce(&mut BytesMut) -> Result<(), DatumError>,
+) -> Result<(), DatumError> {
+    let (start, mut result) = (wire.out.len(), Ok(()));
+    backend::copy_data(&mut wire.out, |out| result = body(out));
+    result.inspect_err(|_| wire.out.truncate(start))
 }
 
 /// What the client sends, from the beginning as long as that is small.
@@ -294,18 +315,27 @@ impl CopyJob<'_> {
         let mut record = Record::default();
         let table = self.codec.clone();
         let line = |e: SqlError, line: u64| at_line(e, &table, line);
+        let encoding = encoding_of(&self.plan.options, self.ctx.client_encoding);
+        let mut recoder =
+            encoding.filter(|_| self.plan.options.format != CopyFormat::Binary).map(Recoder::new);
         loop {
             let piece = input.piece(wire).await?;
-            if let Some(data) = &piece {
+            let mut converted = Ok(());
+            if let Some(recoder) = &mut recoder {
+                let text;
+                (text, converted) = recoder.convert(piece.as_deref());
+                decoder.feed(text.as_bytes());
+            } else if let Some(data) = &piece {
                 decoder.feed(data);
             }
             loop {
-                match decoder.next(&mut record, piece.is_none()) {
+                match decoder.next(&mut record, piece.is_none() && converted.is_ok()) {
                     Ok(true) => self.row(&record, decoder.line).await.map_err(|e| line(e, decoder.line))?,
                     Ok(false) => break,
                     Err(e) => return Err(line(e, decoder.line)),
                 }
             }
+            converted.map_err(|e| line(e.into(), decoder.line + 1))?;
             if piece.is_none() {
                 self.write_pending().await?;
                 return Ok(self.rows);
@@ -322,7 +352,11 @@ impl CopyJob<'_> {
             let value = match record.field(at) {
                 None => Ok(Datum::Null),
                 Some(bytes) if self.plan.options.format == CopyFormat::Binary => {
-                    datum::binary_format::input(*ty, bytes, self.ctx)
+                    match self.ctx.client_encoding {
+                        Some(encoding) => datum::encoding::binary::from_client(encoding, ty.id, bytes)
+                            .and_then(|bytes| datum::binary_format::input(*ty, &bytes, self.ctx)),
+                        None => datum::binary_format::input(*ty, bytes, self.ctx),
+                    }
                 }
                 Some(bytes) => match std::str::from_utf8(bytes) {
                     Ok(text) => datum::text_format::input(*ty, text, self.ctx),

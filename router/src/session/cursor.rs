@@ -6,8 +6,8 @@ use super::cursor_place::Place;
 use super::prepared::{Portal, PortalState, Prepared, Suspended, Verb};
 use super::run::{Bound, Mode};
 use super::source::Source;
+use crate::wire::Wire;
 use crate::wire::row::RowWriter;
-use crate::wire::{Wire, backend};
 use datum::{Datum, SqlType};
 use planner::parse::Statement;
 use planner::parse::ddl::FetchCount;
@@ -141,7 +141,7 @@ impl Session {
         let formats = if mode.describe { &portal.formats[..] } else { formats };
         let mut writer = RowWriter::new(&compiled.fields, formats);
         if mode.describe && !is_move {
-            backend::row_description(&mut wire.out, &compiled.fields, |at| writer.format(at));
+            wire.row_description(&compiled.fields, |at| writer.format(at));
         }
         if matches!(portal.state, PortalState::Ready) {
             portal.state = PortalState::Suspended(self.open_cursor(catalog, portal).await?);

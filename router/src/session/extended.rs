@@ -201,7 +201,14 @@ impl Session {
 
         let mut out = Vec::with_capacity(types.len());
         for (at, ty) in types.iter().enumerate() {
-            let value = match bind.param(at) {
+            let converted = match (ctx.client_encoding, bind.param(at)) {
+                (Some(encoding), Some(bytes)) => {
+                    let form = if bind.param_is_binary(at) { ty.id } else { datum::TypeId::TEXT };
+                    Some(datum::encoding::binary::from_client(encoding, form, bytes)?)
+                }
+                _ => None,
+            };
+            let value = match converted.as_deref().or(bind.param(at)) {
                 None => Datum::Null,
                 Some(bytes) if bind.param_is_binary(at) => datum::binary_format::input(*ty, bytes, &ctx)?,
                 Some(bytes) => {
@@ -364,7 +371,7 @@ fn describe_rows(wire: &mut Wire, shown: &Compiled, formats: &[i16]) {
     if shown.fields.is_empty() && !matches!(shown.plan.kind, PlanKind::Query(_)) {
         backend::no_data(&mut wire.out);
     } else {
-        backend::row_description(&mut wire.out, &shown.fields, |at| format_at(formats, at));
+        wire.row_description(&shown.fields, |at| format_at(formats, at));
     }
 }
 

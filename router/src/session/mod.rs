@@ -267,6 +267,7 @@ impl Session {
             date_order: d.date_order,
             interval_style: d.interval_style,
             bytea_escape: d.bytea_escape,
+            client_encoding: d.client_encoding,
             extra_float_digits: d.extra_float_digits,
             entropy: None,
             transaction_micros: self.transaction_micros(now),

@@ -370,17 +370,8 @@ impl Parameter {
             Kind::Path => Ok(values.iter().map(|v| quote_ident(v)).collect::<Vec<_>>().join(", ")),
             Kind::Encoding => {
                 let v = one()?;
-                let plain: String =
-                    v.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
-                match plain.as_str() {
-                    "utf8" | "unicode" => Ok("UTF8".to_owned()),
-                    // Such a client asks for no conversion. Its bytes are still checked as UTF-8.
-                    "sqlascii" => Ok("SQL_ASCII".to_owned()),
-                    _ => Err(SqlError::unsupported(format!(
-                        "client encoding \"{v}\" is not supported, only UTF8 and SQL_ASCII are"
-                    ))
-                    .with_hint("Set PGCLIENTENCODING=UTF8, or the client encoding of the driver.")),
-                }
+                let encoding = datum::encoding::Encoding::named(&v).ok_or_else(|| invalid(self, &v))?;
+                Ok(encoding.supported()?.name().to_owned())
             }
             Kind::Isolation => {
                 let name = one()?;
@@ -511,7 +502,7 @@ mod tests {
         assert_eq!(check("statement_timeout", "5 parsecs"), Err("22023"));
         assert_eq!(check("extra_float_digits", "4"), Err("22023"));
         assert_eq!(check("server_version", "16"), Err("55P02"));
-        assert_eq!(check("client_encoding", "LATIN1"), Err("0A000"));
+        assert_eq!(check("client_encoding", "JOHAB"), Err("0A000"));
         assert_eq!(check("standard_conforming_strings", "off"), Err("0A000"));
     }
 

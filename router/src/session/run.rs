@@ -590,7 +590,7 @@ impl Session {
         let fields = &compiled.fields;
         let writer = RowWriter::new(fields, &bound.formats);
         if mode.describe {
-            backend::row_description(&mut wire.out, fields, |at| writer.format(at));
+            wire.row_description(fields, |at| writer.format(at));
         }
         let mut rest = Box::new(Suspended {
             compiled: compiled.clone(),
@@ -688,7 +688,7 @@ impl Session {
 
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {
         for notice in self.notices.drain(..) {
-            backend::error(&mut wire.out, &notice);
+            wire.error(&notice);
         }
     }
     /// Whether statements run within a block.
@@ -712,7 +712,7 @@ impl Suspended {
                 self.count += 1;
                 given += 1;
                 if let Some(wire) = &mut wire {
-                    self.writer.write(&mut wire.out, ctx, &row);
+                    self.writer.write(&mut wire.out, ctx, &row)?;
                     if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
                         wire.flush().await?;
                     }

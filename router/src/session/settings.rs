@@ -8,6 +8,7 @@ use super::parameter::{self, Kind, PARAMETERS, Parameter};
 use super::statement_log::LogLevel;
 use crate::wire::keepalive::Keepalive;
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
+use datum::encoding::Encoding;
 use planner::parse::ddl::IsolationLevel;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,6 +35,8 @@ pub struct Derived {
     pub date_order: DateOrder,
     pub interval_style: IntervalStyle,
     pub bytea_escape: bool,
+    /// `None`: it needs no conversion.
+    pub client_encoding: Option<Encoding>,
     pub extra_float_digits: i32,
     pub default_read_only: bool,
     pub default_isolation: IsolationLevel,
@@ -344,6 +347,9 @@ impl Settings {
                 "iso_8601" => IntervalStyle::Iso8601,
                 _ => IntervalStyle::Postgres,
             },
+            client_encoding: Some(get("client_encoding"))
+                .filter(|name| *name != "UTF8")
+                .and_then(|name| Encoding::named(&name)?.if_converted()),
             bytea_escape: get("bytea_output") == "escape",
             extra_float_digits: i32::try_from(int("extra_float_digits")).unwrap_or(1),
             default_read_only: get("default_transaction_read_only") == "on",

@@ -6,7 +6,7 @@ use super::run::{Bound, Finished, Mode, kind, read_only};
 use super::shortcut::{Shortcut, Work};
 use super::source::Source;
 use super::write::WriteInput;
-use crate::wire::{Wire, backend, frontend::format_at, row::write_only_row};
+use crate::wire::{Wire, frontend::format_at, row::write_only_row};
 use datum::{Datum, EvalContext};
 use std::pin::pin;
 use std::sync::{Arc, atomic::Ordering};
@@ -83,7 +83,7 @@ impl Session {
         let (eval, fields) =
             (self.eval_context_by(shortcut, self.statement_micros), &shortcut.compiled.fields);
         if mode.describe {
-            backend::row_description(&mut wire.out, fields, |at| format_at(&bound.formats, at));
+            wire.row_description(fields, |at| format_at(&bound.formats, at));
         }
 
         let is_sole = mode.autocommit && self.txn.txn.is_none() && !single.locks();
@@ -92,7 +92,7 @@ impl Session {
             false => self.read_one(shortcut, single, env(bound, &eval)).await?,
         };
         if let Some(row) = &row {
-            write_only_row(&mut wire.out, &eval, fields, &bound.formats, row);
+            write_only_row(&mut wire.out, &eval, fields, &bound.formats, row)?;
         }
 
         if is_sole {

@@ -2,7 +2,7 @@
 
 use super::Session;
 use super::shared::SessionShared;
-use crate::wire::{Wire, backend};
+use crate::wire::Wire;
 use schema::{StatementWaits, Uses, Waiter};
 use std::sync::Arc;
 use tables::error::{SqlError, SqlResult, SqlState};
@@ -20,7 +20,7 @@ impl Reporter {
             loop {
                 let notice = self.waits.next_notice().await;
                 if self.shared.settings.lock().derived().min_messages < 1 {
-                    backend::error(&mut wire.out, &notice);
+                    wire.error(&notice);
                     // The connection finds the same error after the statement.
                     let _ = wire.flush().await;
                     wire.set_mark();

@@ -2,15 +2,16 @@
 
 use super::WireError;
 use bytes::Bytes;
-use tables::error::NotUtf8;
+use datum::DatumError;
+use datum::encoding::Encoding;
 
 /// A message of the client.
 #[derive(Debug)]
 pub enum Frontend {
-    Query(Result<String, NotUtf8>),
+    Query(Result<String, DatumError>),
     Parse {
         name: String,
-        query: Result<String, NotUtf8>,
+        query: Result<String, DatumError>,
         type_oids: Vec<u32>,
     },
     Bind(Bind),
@@ -75,6 +76,7 @@ struct Reader<'a> {
     frame: &'a Bytes,
     at: usize,
     what: &'static str,
+    encoding: Encoding,
 }
 
 impl Reader<'_> {
@@ -97,14 +99,16 @@ impl Reader<'_> {
         self.take(4).map(|b| i32::from_be_bytes([b[0], b[1], b[2], b[3]]))
     }
     fn string(&mut self) -> Result<String, WireError> {
-        let invalid = |NotUtf8| WireError::Protocol("invalid byte sequence for encoding \"UTF8\"".to_owned());
-        self.text()?.map_err(invalid)
+        self.text()?.map_err(|error| WireError::Protocol(error.to_string()))
     }
-    fn text(&mut self) -> Result<Result<String, NotUtf8>, WireError> {
+    fn text(&mut self) -> Result<Result<String, DatumError>, WireError> {
         let len = self.frame[self.at..].iter().position(|b| *b == 0).ok_or_else(|| self.bad())?;
         let bytes = &self.frame[self.at..self.at + len];
         self.at += len + 1;
-        Ok(std::str::from_utf8(bytes).map(str::to_owned).map_err(|_| NotUtf8))
+        Ok(match std::str::from_utf8(bytes) {
+            Ok(text) if self.encoding == Encoding::UTF8 => Ok(text.to_owned()),
+            _ => self.encoding.decode(bytes),
+        })
     }
     fn formats(&mut self) -> Result<Vec<i16>, WireError> {
         let n = usize::from(self.u16()?);
@@ -122,7 +126,16 @@ impl Frontend {
     /// # Errors
     /// `Protocol`: the message is malformed or of an unknown type.
     pub fn decode(kind: u8, frame: Bytes) -> Result<Frontend, WireError> {
-        let mut r = Reader { frame: &frame, at: 0, what: name(kind) };
+        Frontend::decode_in(None, kind, frame)
+    }
+
+    /// As `decode`, for a client with another encoding than UTF-8.
+    ///
+    /// # Errors
+    /// As `decode`.
+    pub fn decode_in(encoding: Option<Encoding>, kind: u8, frame: Bytes) -> Result<Frontend, WireError> {
+        let mut r =
+            Reader { frame: &frame, at: 0, what: name(kind), encoding: encoding.unwrap_or(Encoding::UTF8) };
         let message = match kind {
             b'Q' => Frontend::Query(r.text()?),
             b'P' => {
@@ -229,7 +242,7 @@ mod tests {
         assert!(Frontend::decode(b'?', Bytes::new()).is_err());
         let latin = Frontend::decode(b'Q', Bytes::from_static(b"select '\xe9'\0"));
         assert!(
-            matches!(latin, Ok(Frontend::Query(Err(NotUtf8)))),
+            matches!(latin, Ok(Frontend::Query(Err(DatumError::CharacterNotInRepertoire(_))))),
             "the statement fails, not the connection"
         );
     }

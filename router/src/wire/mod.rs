@@ -4,6 +4,7 @@
 
 pub mod backend;
 pub mod encryption;
+pub mod convert;
 pub mod frontend;
 pub mod hangup;
 pub mod keepalive;

@@ -3,7 +3,7 @@
 use super::backend::set_len;
 use super::frontend::format_at;
 use bytes::{BufMut, BytesMut};
-use datum::{Datum, EvalContext, TypeId};
+use datum::{Datum, DatumError, EvalContext, TypeId};
 use tables::compiled::Field;
 
 /// Writes rows of one result: type and format of each column, and a scratch buffer for text.
@@ -28,21 +28,27 @@ impl RowWriter {
     pub fn format(&self, at: usize) -> i16 {
         self.columns.get(at).map_or(0, |c| i16::from(c.1))
     }
-    /// Appends a DataRow.
-    pub fn write(&mut self, out: &mut BytesMut, ctx: &EvalContext, row: &[Datum]) {
-        data_row(out, &mut self.scratch, ctx, self.columns.iter().copied(), row);
+    /// Appends a DataRow, or nothing.
+    ///
+    /// # Errors
+    /// `UntranslatableCharacter`: the client's encoding lacks a character.
+    pub fn write(&mut self, out: &mut BytesMut, ctx: &EvalContext, row: &[Datum]) -> Result<(), DatumError> {
+        data_row(out, &mut self.scratch, ctx, self.columns.iter().copied(), row)
     }
 }
 
 /// Appends the DataRow of a result that has no other.
+///
+/// # Errors
+/// As `RowWriter::write`.
 pub fn write_only_row(
     out: &mut BytesMut,
     ctx: &EvalContext,
     fields: &[Field],
     formats: &[i16],
     row: &[Datum],
-) {
-    data_row(out, &mut Scratch::default(), ctx, columns(fields, formats), row);
+) -> Result<(), DatumError> {
+    data_row(out, &mut Scratch::default(), ctx, columns(fields, formats), row)
 }
 
 /// The type of each column, and whether it goes out in binary.
@@ -56,14 +62,22 @@ fn data_row(
     ctx: &EvalContext,
     columns: impl ExactSizeIterator<Item = (TypeId, bool)>,
     row: &[Datum],
-) {
+) -> Result<(), DatumError> {
     let at = out.len() + 1;
     let [high, low] = (columns.len() as u16).to_be_bytes();
     out.extend_from_slice(&[b'D', 0, 0, 0, 0, high, low]);
     for (value, (ty, binary)) in row.iter().zip(columns) {
+        let start = out.len() + 4;
         write_value(out, scratch, ctx, ty, binary, value);
+        if let Some(encoding) = ctx.client_encoding.filter(|_| !value.is_null()) {
+            super::convert::last_value(out, start, encoding, binary.then_some(ty))
+                .inspect_err(|_| out.truncate(at - 1))?;
+            let len = (out.len() - start) as u32;
+            out[start - 4..start].copy_from_slice(&len.to_be_bytes());
+        }
     }
     set_len(out, at);
+    Ok(())
 }
 
 /// Appends length and bytes of one value; -1 for NULL.
@@ -161,7 +175,9 @@ mod tests {
         let mut writer =
             RowWriter::new(&[field(TypeId::INT4), field(TypeId::TEXT), field(TypeId::INT8)], &[1, 0, 0]);
         let mut out = BytesMut::new();
-        writer.write(&mut out, &EvalContext::default(), &[Datum::Int4(5), Datum::text("hi"), Datum::Null]);
+        writer
+            .write(&mut out, &EvalContext::default(), &[Datum::Int4(5), Datum::text("hi"), Datum::Null])
+            .unwrap();
         assert_eq!(&out[..], b"D\0\0\0\x18\0\x03\0\0\0\x04\0\0\0\x05\0\0\0\x02hi\xff\xff\xff\xff");
     }
 }

@@ -100,6 +100,8 @@ pub struct Wire {
     read: BytesMut,
     /// Whole messages that wait to be sent.
     pub out: BytesMut,
+    /// The encoding that the client was last told of, unless it needs no conversion.
+    pub encoding: Option<datum::encoding::Encoding>,
     /// How often output has left for the client.
     sendings: u64,
     mark: Mark,
@@ -119,6 +121,7 @@ impl Wire {
             socket,
             read: BytesMut::with_capacity(8 << 10),
             out: BytesMut::with_capacity(8 << 10),
+            encoding: None,
             sendings: 0,
             mark: Mark::default(),
             keepalive: None,
@@ -180,7 +183,9 @@ impl Wire {
             self.read.advance(SYNC.len());
             return Ok(Some(Frontend::Sync));
         }
-        self.take_frame(MESSAGE_BYTES_MAX)?.map(|(kind, frame)| Frontend::decode(kind, frame)).transpose()
+        self.take_frame(MESSAGE_BYTES_MAX)?
+            .map(|(kind, frame)| Frontend::decode_in(self.encoding, kind, frame))
+            .transpose()
     }
 
     /// Takes the next messages out of the buffer if they ask for all rows of the unnamed portal.

@@ -7,8 +7,10 @@ use super::draft;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rewrite::Assignment;
 use catalog::{ColumnDescriptor, TableDescriptor};
+use datum::collation::{Collation, DEFAULT};
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
+use planner::CatalogView;
 use planner::bind::conversion::{assigned_value, converted_default, is_plain_cast, no_cast};
 use planner::bind::resolve::can_coerce;
 use planner::parse::collation::Collate;
@@ -51,10 +53,15 @@ impl TypeChange<'_> {
     pub fn rewrites(&self, edit: &Editor<'_>, table: &TableDescriptor) -> bool {
         let is_cast = self.is_cast(edit);
         position(table, self.column).map(|at| &table.columns[at]).is_ok_and(|old| {
-            // Indexes and checks must be made anew under another collation.
+            // Indexes and checks must be made anew under other rules.
+            let rules = |oid| {
+                edit.catalog
+                    .collation(if oid == 0 { DEFAULT } else { oid })
+                    .map(|own| Collation { oid: 0, ..own })
+            };
             !is_cast
                 || !keeps_rows(old.sql_type(), self.ty)
-                || old.collation_id != stored_id(edit, self.collate)
+                || rules(old.collation_id) != rules(stored_id(edit, self.collate))
         })
     }
 }
@@ -103,7 +110,7 @@ pub async fn change(
         assignments.retain(|earlier| earlier.column.id != old.id);
 
         let rewrites = change.rewrites(edit, &table);
-        if !rewrites && old.sql_type() == change.ty {
+        if !rewrites && old.sql_type() == change.ty && old.collation_id == stored_id(edit, change.collate) {
             continue;
         }
 

@@ -40,7 +40,14 @@ pub async fn create(
     if let Some(e) = encoding.filter(|e| {
         !matches!(e.to_ascii_lowercase().as_str(), "utf8" | "utf-8" | "unicode" | "6" | "default")
     }) {
-        return Err(SqlError::unsupported(format!("encoding \"{e}\" is not supported, only UTF8 is")));
+        if datum::encoding::Encoding::named(e).is_none() && e.parse::<i32>().is_err() {
+            return Err(SqlError::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("{e} is not a valid encoding name"),
+            ));
+        }
+        return Err(SqlError::unsupported(format!("encoding \"{e}\" is not supported, only UTF8 is"))
+            .with_hint("A client may have another encoding: see client_encoding."));
     }
     if let Some(t) = template.filter(|t| !matches!(*t, "template0" | "template1" | "default")) {
         return Err(SqlError::unsupported(format!("template database \"{t}\" is not supported")));

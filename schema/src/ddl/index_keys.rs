@@ -33,7 +33,8 @@ pub fn of_statement(
             descending: column.descending,
             // By default NULLs come last ascending and first descending.
             nulls_reversed: column.nulls_first != column.descending,
-            collation_id: super::collation::stored_id(edit, &column.collate),
+            // Release 0.5 accepts and ignores any collation here.
+            collation_id: if version.allows(catalog::Feature::Collations) { column.collate.id } else { 0 },
             ..Default::default()
         };
         match &column.key {
