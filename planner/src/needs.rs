@@ -236,6 +236,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::DropPolicyModules { names, .. } => names.iter().map(|name| Own(PolicyModule(name))).collect(),
 
         Ddl::Collation(statement) => match statement {
+            CollationStatement::RefreshDatabase(name) => vec![Own(Database(name))],
             CollationStatement::Create { name, .. } => vec![Create(name)],
             CollationStatement::Alter { name, action: AlterCollation::SetSchema(to) } => {
                 vec![OwnCollation(name, statement), CreateIn(to)]

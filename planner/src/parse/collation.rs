@@ -29,9 +29,22 @@ impl Collate {
 
 #[derive(Clone, Debug)]
 pub enum CollationStatement {
-    Create { name: ObjectName, if_not_exists: bool, source: CollationSource },
-    Alter { name: ObjectName, action: AlterCollation },
-    Drop { names: Vec<ObjectName>, if_exists: bool, cascade: bool },
+    /// ALTER DATABASE ... REFRESH COLLATION VERSION.
+    RefreshDatabase(String),
+    Create {
+        name: ObjectName,
+        if_not_exists: bool,
+        source: CollationSource,
+    },
+    Alter {
+        name: ObjectName,
+        action: AlterCollation,
+    },
+    Drop {
+        names: Vec<ObjectName>,
+        if_exists: bool,
+        cascade: bool,
+    },
 }
 
 #[derive(Clone, Debug)]

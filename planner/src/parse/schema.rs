@@ -609,6 +609,9 @@ impl Parser<'_> {
             if self.eat_all(&["with", "connection"]) || self.eat("connection") {
                 return Ok(Ddl::LimitConnections { database: name, limit: self.connection_limit()? });
             }
+            if self.eat_all(&["refresh", "collation", "version"]) {
+                return Ok(Ddl::Collation(super::collation::CollationStatement::RefreshDatabase(name)));
+            }
             if self.eat_all(&["record", "script"]) {
                 let script = self.string()?;
                 self.expect_all(&["hash"])?;

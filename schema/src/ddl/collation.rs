@@ -5,7 +5,7 @@ use super::views::{self, Going};
 use crate::editor::Editor;
 use catalog::collation::{CollationDescriptor, Rules, actual_version};
 use catalog::rights::Dependents;
-use catalog::{Feature, TableDescriptor};
+use catalog::{DescriptorKind, Feature, TableDescriptor};
 use datum::collation::{self, DEFAULT, locale, predefined};
 use planner::CatalogView;
 use planner::bind::collate::find_collation;
@@ -33,6 +33,19 @@ pub async fn run(edit: &mut Editor<'_>, statement: &CollationStatement) -> SqlRe
                 }
             }
             Ok("CREATE COLLATION")
+        }
+        CollationStatement::RefreshDatabase(name) => {
+            let missing = || {
+                SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+            };
+            let (id, old) =
+                edit.snapshot().database(name).map(|(id, old)| (id, old.clone())).ok_or_else(missing)?;
+            let mut new = (*old).clone();
+            refresh_version(edit, new.locale.as_deref_mut().unwrap_or(&mut CollationDescriptor::default()));
+            if new != *old {
+                edit.put(id, DescriptorKind::Database(new)).await?;
+            }
+            Ok("ALTER DATABASE")
         }
         CollationStatement::Alter { name, action } => {
             alter(edit, name, action).await?;
@@ -188,6 +201,14 @@ fn must_be_free(edit: &Editor<'_>, new: &CollationDescriptor) -> SqlResult<()> {
     Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("collation \"{}\" already exists", new.name)))
 }
 
+fn refresh_version(edit: &mut Editor<'_>, collation: &mut CollationDescriptor) {
+    let old = std::mem::replace(&mut collation.version, actual_version(&collation.rules.locale));
+    edit.notice(match (old, &collation.version) {
+        (Some(from), Some(to)) if from != *to => format!("changing version from {from} to {to}"),
+        _ => "version has not changed".to_owned(),
+    });
+}
+
 async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterCollation) -> SqlResult<()> {
     let old = find(edit, name)?;
     let mut new = old.clone();
@@ -198,13 +219,7 @@ async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterCollation
             new.schema_id = schema_for(edit, &ObjectName { schema: Some(to.clone()), ..name.clone() })?
         }
         AlterCollation::Comment(text) => new.comment.clone_from(text),
-        AlterCollation::RefreshVersion => {
-            new.version = actual_version(&old.rules.locale);
-            edit.notice(match (&old.version, &new.version) {
-                (Some(from), Some(to)) if from != to => format!("changing version from {from} to {to}"),
-                _ => "version has not changed".to_owned(),
-            });
-        }
+        AlterCollation::RefreshVersion => refresh_version(edit, &mut new),
     }
 
     if matches!(action, AlterCollation::Rename(_)) || new.schema_id != old.schema_id {

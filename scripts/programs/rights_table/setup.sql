@@ -26,6 +26,7 @@ create view s.v as select * from s.base;
 create view s.invoked with (security_invoker) as select * from s.base;
 create materialized view s.m as select * from s.base;
 create type s.e as enum ('a');
+create collation s.c from "C";
 create table bare.t (id int not null);
 grant select on all tables in schema s to rt_reader;
 grant select on s.q to rt_reader;
