@@ -152,7 +152,9 @@ impl TableDescriptor {
         let of_indexes = self.indexes.iter().flat_map(|index| index.expressions()).map(|e| &e.sql);
         let texts = of_columns.chain(of_indexes).chain(self.checks.iter().map(|check| &check.check_sql));
         let marked = texts.chain(self.conversions().map(|a| &a.sql)).flat_map(|sql| collation::marked(sql));
-        columns.chain(keys).chain(of_view).chain(marked).filter(|oid| *oid != 0).collect()
+        let of_types =
+            self.enums.iter().flat_map(|used| &used.definition).flat_map(|own| own.named_collations());
+        columns.chain(keys).chain(of_view).chain(of_types).chain(marked).filter(|oid| *oid != 0).collect()
     }
 
     /// The order of a column whose values can be equal though their bytes differ.

@@ -18,6 +18,7 @@ fn catalog_type(id: u32, members: &[EnumMember], definition: Option<&TypeDefinit
             CatalogType::Domain(Arc::new(DomainType {
                 id: TypeId(id),
                 base: value.sql_type(),
+                collation_id: value.collation_id,
                 not_null: value.not_null,
                 default_sql: value.default_sql.clone(),
                 checks,
@@ -50,6 +51,16 @@ impl EnumDescriptor {
 }
 
 impl TypeDefinition {
+    /// The collations that it names itself, and 0.
+    pub fn named_collations(&self) -> impl Iterator<Item = u32> {
+        let defaults = self.columns.iter().flat_map(|column| &column.default_sql);
+        let texts = defaults.chain(self.checks.iter().map(|check| &check.check_sql));
+        self.columns
+            .iter()
+            .map(|column| column.collation_id)
+            .chain(texts.flat_map(|sql| datum::collation::marked(sql)))
+    }
+
     /// The types of the catalog that it names itself. One may come several times.
     pub fn named_types(&self) -> impl Iterator<Item = TypeId> {
         let defaults = self.columns.iter().flat_map(|column| &column.default_sql);

@@ -95,6 +95,8 @@ pub struct DomainType {
     pub id: TypeId,
     /// It may be a domain itself.
     pub base: SqlType,
+    /// Its own, or that of the domain below it; 0: that of the base type.
+    pub collation_id: u32,
     pub not_null: bool,
     pub default_sql: Option<String>,
     /// Names and conditions over `value`, in the order of the names.

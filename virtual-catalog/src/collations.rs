@@ -7,6 +7,7 @@ use datum::collation::{self, DEFAULT, predefined};
 use planner::bind::collate::index::collation_of;
 use tables::SessionCatalog;
 
+const PG_TYPE: u32 = 1247;
 const PG_CLASS: u32 = 1259;
 const PG_NAMESPACE: u32 = 2615;
 const PG_REWRITE: u32 = 2618;
@@ -61,6 +62,11 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         let oid = c.rules.oid;
         row!(rows, { classid: PG_COLLATION, objid: oid, refclassid: PG_NAMESPACE, refobjid: c.schema_id, deptype: b'n' });
 
+        for (id, ty) in catalog.snapshot.enum_descriptors(catalog.database_id) {
+            if ty.definition.iter().flat_map(|own| own.named_collations()).any(|named| named == oid) {
+                row!(rows, { classid: PG_TYPE, objid: id, refclassid: PG_COLLATION, refobjid: oid, deptype: b'n' });
+            }
+        }
         for (id, table) in catalog.snapshot.tables_and_views(catalog.database_id) {
             let mut depends = |class: u32, id: u32, column: u32| {
                 row!(rows, {

@@ -99,7 +99,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             typisdefined: true, typdelim: b',', typarray: id.array(), typinput: input, typoutput: output,
             typreceive: receive, typsend: send, typanalyze: analyze, typalign: layout.align, typstorage: layout.storage,
             typnotnull: value.not_null, typbasetype: ty.declared().id, typtypmod: ty.declared().typmod,
-            typndims: i32::from(ty.declared().id.element().is_some()), typcollation: layout.collation,
+            typndims: i32::from(ty.declared().id.element().is_some()), typcollation: value.collation_oid().unwrap_or(0),
             typdefaultbin: default.clone(), typdefault: default,
         });
         types::array_row(rows, id, &descriptor.name, descriptor.schema_id, descriptor.owner);

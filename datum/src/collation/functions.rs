@@ -24,8 +24,8 @@ pub static SORT_KEY: Function =
     f(0, "sort_key", &[T::ANY, T::TEXT], T::ANY, eval!(|value: &Datum, order: &str| key(order, value)));
 /// `(value [, order])`: bytes that sort as the value's key, and from which `UNPACK` gets the value back.
 pub static PACK: Function = f(0, "with_sort_key", &[T::ANY, T::TEXT], T::BYTEA, pack);
-pub static UNPACK: Function =
-    f(0, "without_sort_key", &[T::BYTEA], T::ANY, eval!(|packed: &[u8]| unpack(packed)));
+/// `(packed [, element type])`. An array of packed values gives an array.
+pub static UNPACK: Function = f(0, "without_sort_key", &[T::BYTEA], T::ANY, unpack_all);
 /// `(order, values...)`
 pub static GREATEST: Function =
     n(0, "greatest_by", &[T::TEXT], T::ANY, |_, args| extreme(args, Ordering::Greater));
@@ -109,7 +109,18 @@ fn pack(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     Ok(Datum::bytea(out))
 }
 
-fn unpack(packed: &[u8]) -> Result<Datum, DatumError> {
+fn unpack_all(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    match args {
+        [Datum::Array(array), Datum::Oid(element)] => {
+            let values = array.values.iter().map(unpack).collect::<Result<Vec<_>, _>>()?;
+            Ok(Datum::Array(Arc::new(array.with_values(T(*element), values))))
+        }
+        _ => unpack(get::<&Datum>(args, 0)?),
+    }
+}
+
+fn unpack(packed: &Datum) -> Result<Datum, DatumError> {
+    let Datum::Bytea(packed) = packed else { return Ok(Datum::Null) };
     let value = packed
         .split_last_chunk::<4>()
         .and_then(|(all, start)| all.get(u32::from_be_bytes(*start) as usize..));

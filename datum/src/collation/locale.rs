@@ -107,6 +107,7 @@ pub fn of_libc(name: &str) -> Option<String> {
         return Some(String::new());
     }
     let tag = language.replace('_', "-");
-    let is_known = predefined::locales().any(|known| Some(known) == tag.split('-').next());
+    let is_known = tag.len() <= "fil-PH".len()
+        && predefined::locales().any(|known| Some(known) == tag.split('-').next());
     LanguageIdentifier::try_from_str(&tag).ok().filter(|_| is_known).map(|id| id.to_string())
 }

@@ -124,7 +124,7 @@ impl Binder<'_> {
                 }
             };
             self.check_sortable(&expr, o.expr.at)?;
-            keys.push(sort_key(self.keyed(expr, Purpose::Sort, o.expr.at)?, o));
+            keys.push(sort_key(self.keyed(expr, Purpose::Compare, o.expr.at)?, o));
         }
         let rel = if keys.is_empty() { rel } else { sort(rel, keys.clone()) };
 

@@ -87,6 +87,9 @@ impl Binder<'_> {
             columns[at] = options;
         }
         columns.iter_mut().zip(&row_type.types).for_each(|(column, ty)| column.ty = *ty);
+        columns
+            .iter_mut()
+            .try_for_each(|column| self.resolve_collate(&mut column.collate, Some(column.ty)))?;
         table.columns = columns;
         Ok(())
     }

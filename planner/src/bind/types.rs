@@ -90,7 +90,7 @@ impl Binder<'_> {
                 if let Some(name) = type_name {
                     *ty = self.resolve_type(name)?;
                 }
-                self.resolve_collate(collate, Some(ty.id))?;
+                self.resolve_collate(collate, Some(*ty))?;
                 using_sql.iter_mut().try_for_each(|sql| self.mark_types(sql))
             }
             AlterTable::SetDefault { sql, .. } => self.mark_types(sql),
@@ -103,7 +103,7 @@ impl Binder<'_> {
         if let Some(name) = &c.type_name {
             c.ty = self.resolve_type(name)?;
         }
-        self.resolve_collate(&mut c.collate, Some(c.ty.id))?;
+        self.resolve_collate(&mut c.collate, Some(c.ty))?;
         let generated = c.generated.as_mut().map(|g| &mut g.sql);
         c.default_sql.iter_mut().chain(generated).try_for_each(|sql| self.mark_types(sql))?;
         if let Some(g) =

@@ -108,11 +108,6 @@ impl Parser<'_> {
             let what = format!("type \"{}\" does not exist", ty.name);
             return Err(PlanError::new(PlanErrorKind::UndefinedObject(what)).at(ty.at));
         }
-        if column.collate.name.is_some() {
-            return Err(PlanError::not_supported("COLLATE of a domain or of an attribute")
-                .at(ty.at)
-                .with_hint("Give the collation to the columns, or write it in the queries."));
-        }
         Ok((column, constraints))
     }
 
@@ -176,6 +171,11 @@ impl Parser<'_> {
         let (name, ty) = (self.name()?, self.type_name()?);
         let options = self.pos;
         let (column, constraints) = self.without_serial(name, ty)?;
+        if let Some(collation) = &column.collate.name {
+            return Err(PlanError::not_supported("COLLATE of an attribute")
+                .with_hint("Give the attribute a domain with that collation.")
+                .at(collation.at));
+        }
         let has_value = column.default_sql.is_some() || column.generated.is_some();
         if has_value || column.not_null || column.hidden || !constraints.is_empty() {
             return Err(self.unexpected_at(options));

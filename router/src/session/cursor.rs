@@ -157,7 +157,7 @@ impl Session {
         while let Some(row) = portal.place.step(rest.as_deref_mut(), &mut walk).await? {
             given += 1;
             if !is_move {
-                writer.write(&mut wire.out, &ctx, row);
+                writer.write(&mut wire.out, &ctx, row)?;
             }
             if wire.out.len() >= crate::wire::OUTPUT_BYTES_FLUSH {
                 wire.flush().await?;

@@ -284,6 +284,16 @@ async fn drop_one(
         let text = format!("cannot drop {what} because it is required by the database system");
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text));
     }
+    for (_, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
+        if ty.definition.iter().flat_map(|own| own.named_collations()).any(|named| named == oid) {
+            let detail = format!("type {} depends on {what}", ty.name);
+            let text = format!("DROP ... CASCADE is not supported while type {} uses {what}", ty.name);
+            return Err(match dependents {
+                Dependents::Restrict => is_needed(&what, detail),
+                Dependents::Cascade => SqlError::unsupported(text).with_hint("Drop that first."),
+            });
+        }
+    }
     views::release(edit, Going::Collation(oid), dependents).await?;
 
     let all = edit.snapshot().tables_and_views(edit.session.database_id);

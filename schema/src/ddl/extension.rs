@@ -241,6 +241,22 @@ async fn drop_one(edit: &mut Editor<'_>, name: &str, dependents: Dependents) -> 
 }
 
 async fn release_citext(edit: &mut Editor<'_>, dependents: Dependents) -> SqlResult<()> {
+    for (_, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
+        let Some(own) = &ty.definition else { continue };
+        let mut texts = own
+            .columns
+            .iter()
+            .flat_map(|column| &column.default_sql)
+            .chain(own.checks.iter().map(|check| &check.check_sql));
+        if own.columns.iter().any(|column| column.sql_type().id.is_of_citext())
+            || texts.any(|sql| sql.contains(citext::MARK))
+        {
+            let error =
+                is_needed("extension citext", format!("type {} depends on extension citext", ty.name));
+            return Err(error.with_hint("Drop that type first."));
+        }
+    }
+
     let uses = super::users::Uses {
         text: &|sql| sql.contains(citext::MARK),
         column: &|column| column.sql_type().id.is_of_citext(),

@@ -28,6 +28,7 @@ SELECT id % 2, max(sv) FROM words GROUP BY 1 HAVING max(sv) > 'Zebra'
 SELECT min(de) FROM words WHERE false
 SELECT string_agg(de, ' ' ORDER BY de), array_agg(DISTINCT sv) FROM words
 SELECT percentile_disc(0.3) WITHIN GROUP (ORDER BY de), rank('b') WITHIN GROUP (ORDER BY sv) FROM words
+SELECT percentile_disc(ARRAY[0.3, NULL, 1]) WITHIN GROUP (ORDER BY sv DESC) FROM words
 SELECT id, rank() OVER (ORDER BY sv), max(de) OVER (ORDER BY id) FROM words ORDER BY id
 SELECT DISTINCT lower(de) FROM words ORDER BY 1
 SELECT DISTINCT ON (lower(de)) de FROM words ORDER BY lower(de), de DESC
@@ -106,7 +107,7 @@ SELECT lower(tag), (SELECT max(n) FROM tags i WHERE i.tag = o.tag) FROM tags o G
 SELECT lower(tag) FROM (SELECT DISTINCT tag FROM tags) s
 SELECT DISTINCT ON (tag) n FROM tags ORDER BY tag, n DESC
 SELECT count(DISTINCT tag), lower(string_agg(DISTINCT tag, ' ')), cardinality(array_agg(DISTINCT tag) FILTER (WHERE n > 2)) FROM tags
-SELECT n, count(*) OVER (PARTITION BY tag), dense_rank() OVER (ORDER BY tag) FROM tags
+SELECT n, count(*) OVER (PARTITION BY tag), dense_rank() OVER (ORDER BY tag) FROM tags ORDER BY n
 SELECT a.n, b.n FROM tags a JOIN tags b USING (tag) WHERE a.n < b.n
 SELECT lower(tag) FROM (SELECT tag FROM tags UNION SELECT 'GREEN') s
 SELECT lower(tag) FROM (SELECT tag FROM tags INTERSECT VALUES ('RED'), ('RED'), (NULL)) s
@@ -120,6 +121,7 @@ SELECT strpos(tag, 'r') FROM tags
 SELECT n FROM tags WHERE tag COLLATE "C" LIKE 'r%'
 CREATE INDEX wrong ON tags (tag text_pattern_ops)
 CREATE UNIQUE INDEX wrong ON tags (tag)
+DELETE FROM tags WHERE tag IS NULL
 ALTER TABLE tags ADD PRIMARY KEY (tag)
 CREATE TABLE users (name text COLLATE caseless PRIMARY KEY, mail text COLLATE caseless UNIQUE, visits int)
 INSERT INTO users VALUES ('Ann', 'Ann@x', 1), ('Bob', 'Bob@x', 1)
@@ -139,6 +141,17 @@ DELETE FROM users WHERE name = 'aNN'
 UPDATE users SET name = 'Anne' WHERE name = 'ann'
 DELETE FROM users WHERE name = 'BOB'
 SELECT * FROM posts
+CREATE DOMAIN login AS text COLLATE caseless CHECK (VALUE <> 'root')
+CREATE DOMAIN guest AS login
+CREATE TYPE pair AS (who login, n int)
+CREATE TABLE logins (a guest UNIQUE, b login COLLATE "C", p pair)
+INSERT INTO logins VALUES ('b', 'b', '(b,1)'), ('A', 'A', '(B,1)'), ('C', 'C', '(c,1)')
+INSERT INTO logins VALUES ('B')
+INSERT INTO logins VALUES ('ROOT')
+SELECT a FROM logins ORDER BY a
+SELECT b FROM logins ORDER BY b
+SELECT count(DISTINCT p), count(*) FILTER (WHERE (p).who = 'b'), count(*) FILTER (WHERE p = '(C,1)'::pair) FROM logins
+SELECT 'a'::login = 'A', collation for ('a'::guest), (SELECT collname FROM pg_collation c, pg_type t WHERE c.oid = typcollation AND typname = 'guest')
 CREATE TABLE later (a text, b text UNIQUE)
 INSERT INTO later VALUES ('x', 'x'), ('Y', 'X')
 ALTER TABLE later ALTER b TYPE text COLLATE caseless

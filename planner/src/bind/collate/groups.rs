@@ -68,7 +68,12 @@ impl Binder<'_> {
     pub(in crate::bind) fn value_of_call(&mut self, index: usize, ty: SqlType, outcome: &Outcome) -> Scalar {
         self.note_result(index, &outcome.args);
         let placeholder = Scalar::Placeholder { index, ty };
-        if ty == outcome.ty { placeholder } else { call(&UNPACK, vec![placeholder], outcome.ty) }
+        if ty == outcome.ty {
+            return placeholder;
+        }
+        let element =
+            outcome.ty.id.element().map(|element| Scalar::constant(Datum::Oid(element.0), TypeId::OID));
+        call(&UNPACK, [placeholder].into_iter().chain(element).collect(), outcome.ty)
     }
 
     pub(in crate::bind) fn collate_aggregate(&self, bound: &mut AggregateCall, at: usize) -> Result<Outcome> {
@@ -84,7 +89,21 @@ impl Binder<'_> {
         else {
             return Ok(outcome);
         };
-        self.collate_order(order_by, at)?;
+        // An ordered set sorts by its last argument itself.
+        if let ("percentile_disc" | "mode", [.., value], [key]) =
+            (function.name, &mut args[..], &mut order_by[..])
+            && let Some(order) = self.order_of(&[&*value], Purpose::Sort, at)?
+            && (order.is_exact() || function.name != "mode")
+        {
+            let is_single = ty.id == value.ty().id;
+            *ty = if is_single { TypeId::BYTEA.plain() } else { TypeId::BYTEA_ARRAY.plain() };
+            *value = call(&PACK, vec![value.clone(), constant(&order)], TypeId::BYTEA);
+            key.expr = value.clone();
+            return Ok(outcome);
+        }
+        if function.direct_args.is_none() {
+            self.collate_order(order_by, at)?;
+        }
 
         if self.collate_extreme(function, args, ty, at)? {
             return Ok(outcome);

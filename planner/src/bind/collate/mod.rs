@@ -137,7 +137,7 @@ pub(crate) fn collate_clause(expr: &Scalar) -> Option<(&Scalar, u32)> {
 
 /// `result`, or NULL if `value` is. A row of NULLs is not NULL here.
 fn unless_null(value: Scalar, result: Scalar) -> Scalar {
-    let is_row = value.ty().id == TypeId::RECORD;
+    let is_row = value.ty().id.is_row();
     let arg =
         Box::new(if is_row { call(&collation::functions::PACK, vec![value], TypeId::BYTEA) } else { value });
     let whens = vec![(Scalar::IsNull { arg, negated: false }, Scalar::null(result.ty()))];
@@ -191,6 +191,19 @@ impl Binder<'_> {
         }
         let Some(of_type) = collation::of_type(value.ty().id) else { return Ok(Derived::None) };
 
+        // What is cast to a domain loses its own collation.
+        let takes_domain = matches!(
+            value,
+            Scalar::Const { .. }
+                | Scalar::Param { .. }
+                | Scalar::Checked { .. }
+                | Scalar::Relabel { .. }
+                | Scalar::Field { .. }
+        );
+        if takes_domain && let Some(oid) = self.collation_of_domain(value.ty()) {
+            return Ok(Derived::Implicit(oid));
+        }
+
         let noted = |id: usize| self.collations.columns.get(&id).copied().unwrap_or(Derived::None);
         let derived = match (arguments_of(&collation::functions::UNPACK, value).and_then(<[_]>::first), value)
         {
@@ -208,7 +221,10 @@ impl Binder<'_> {
             }
             _ => self.derive_common(value.children(), at)?,
         };
-        Ok(if derived == Derived::None { Derived::Implicit(of_type) } else { derived })
+        if derived != Derived::None {
+            return Ok(derived);
+        }
+        Ok(Derived::Implicit(self.collation_of_domain(value.ty()).unwrap_or(of_type)))
     }
 
     pub(super) fn derive_common<'s>(
@@ -305,7 +321,8 @@ impl Binder<'_> {
 
     /// The order under which values meet, the first of which gives the type; `None`: their own will do.
     fn order_of(&self, values: &[&Scalar], purpose: Purpose, at: usize) -> Result<Option<Order>> {
-        let Some(ty) = values.first().map(|first| first.ty().id).filter(|ty| self.may_have_keys(*ty)) else {
+        let has_keys = |ty: &SqlType| self.may_have_keys(ty.id) || self.collation_of_domain(*ty).is_some();
+        let Some(ty) = values.first().map(|first| first.ty()).filter(has_keys).map(|ty| ty.id) else {
             return Ok(None);
         };
         if matches!(purpose, Purpose::Sort | Purpose::Group)
@@ -331,7 +348,8 @@ impl Binder<'_> {
         purpose: Purpose,
         at: usize,
     ) -> Result<Option<Scalar>> {
-        let Some(fields) = self.fields_of(model) else {
+        let of_type = self.attributes_of(model.ty().id)?;
+        let Some(fields) = self.fields_of(model).or(of_type.as_deref()) else {
             return Ok(self.order_of(&[model], purpose, at)?.map(|order| sort_key(value.clone(), &order)));
         };
 
@@ -344,6 +362,14 @@ impl Binder<'_> {
         }
 
         Ok(differs.then(|| unless_null(value.clone(), Scalar::Row(keys))))
+    }
+
+    /// A value of each attribute of a composite type.
+    fn attributes_of(&self, ty: TypeId) -> Result<Option<Vec<Scalar>>> {
+        if !ty.is_composite() {
+            return Ok(None);
+        }
+        Ok(Some(self.composite(ty)?.types.iter().map(|ty| Scalar::null(*ty)).collect()))
     }
 
     /// As `key_of`.

@@ -111,15 +111,33 @@ impl Binder<'_> {
     }
 
     /// Finds the collation that a definition names. `ty`: of its column, if that is known here.
-    pub(in crate::bind) fn resolve_collate(&self, clause: &mut Collate, ty: Option<TypeId>) -> Result<()> {
-        let Some(name) = &clause.name else { return Ok(()) };
+    pub(in crate::bind) fn resolve_collate(&self, clause: &mut Collate, ty: Option<SqlType>) -> Result<()> {
+        let Some(name) = &clause.name else {
+            clause.id = ty.and_then(|ty| self.collation_of_domain(ty)).unwrap_or(clause.id);
+            return Ok(());
+        };
         let oid = self.find_collation(name)?;
-        clause.id = match ty.map(|ty| (ty, collation::of_type(ty))) {
+        clause.id = match ty.map(|ty| (ty.id, collation::of_type(ty.id))) {
             Some((ty, None)) => return not_collatable(ty, name.at),
-            Some((_, Some(of_type))) if of_type == oid => 0,
+            Some((_, Some(of_type)))
+                if of_type == oid && ty.and_then(|ty| self.collation_of_domain(ty)).is_none() =>
+            {
+                0
+            }
             _ => oid,
         };
         Ok(())
+    }
+
+    /// The collation that a domain gives to its values, or to the elements of an array of it.
+    pub(super) fn collation_of_domain(&self, ty: SqlType) -> Option<u32> {
+        let domain = ty.domain.catalog_type().filter(|_| collation::of_type(ty.id).is_some())?;
+        Some(self.view.enums().domain(domain).ok()?.collation_id).filter(|oid| *oid != 0)
+    }
+
+    /// Notes that the statement has a value of this type.
+    pub(in crate::bind) fn meet_domain(&mut self, ty: SqlType) {
+        self.collations.is_used |= self.collation_of_domain(ty).is_some();
     }
 
     /// The text to keep for an expression that a statement has written.
@@ -130,6 +148,10 @@ impl Binder<'_> {
     /// See `column_collations`. `what`: what an error calls a column.
     pub(in crate::bind) fn stored_collations(&self, columns: &[Column], what: &str) -> Result<Vec<u32>> {
         let stored = |column: &Column| match self.derive(&Scalar::column(column.id, column.ty), 0)? {
+            Derived::Conflict(..) if what == "column" => Err(indeterminate(&format!(
+                "no collation was derived for column \"{}\" with collatable type {}",
+                column.name, column.ty.id
+            ))),
             Derived::Conflict(..) => Err(indeterminate(&format!(
                 "could not determine which collation to use for {what} \"{}\"",
                 column.name

@@ -48,7 +48,7 @@ impl Binder<'_> {
         match &mut expr {
             Scalar::Operator { operator, args, .. } => {
                 let Some(ty) = args.first().map(|first| first.ty().id) else { return Ok(expr) };
-                if ty == TypeId::RECORD {
+                if ty.is_row() {
                     self.compare_records(operator, args, at)?;
                 } else if self.may_have_keys(ty) {
                     let searched = self.compare(operator, args.iter_mut().collect(), at)?;
@@ -137,7 +137,8 @@ impl Binder<'_> {
 
     /// Rows that are values compare under the collations of the first one whose fields are known.
     fn compare_records(&self, operator: &Operator, args: &mut [Scalar], at: usize) -> Result<()> {
-        let model = args.iter().find(|arg| self.fields_of(arg).is_some()).cloned();
+        let model =
+            args.iter().find(|arg| self.fields_of(arg).is_some() || arg.ty().id.is_composite()).cloned();
         let Some((purpose, model)) = purpose_of(operator).zip(model) else { return Ok(()) };
         for arg in args {
             if let Some(key) = self.key_like(arg, &model, purpose, at)? {

@@ -33,6 +33,7 @@ pub async fn create(
             .clone()
             .or(below.and_then(|below| below.default_sql))
             .filter(|sql| !is_null(sql)),
+        collation_id: value.collate.id,
         ..ColumnDescriptor::of_type(1, VALUE, value.ty)
     };
 

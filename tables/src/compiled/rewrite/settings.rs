@@ -36,6 +36,7 @@ pub fn restore(settings: &StepSettings, enums: EnumTypes) -> EvalContext {
         date_order: numbered(&DATE_ORDERS, settings.date_order),
         interval_style: numbered(&INTERVAL_STYLES, settings.interval_style),
         bytea_escape: settings.bytea_escape,
+        client_encoding: None,
         extra_float_digits: settings.extra_float_digits,
         transaction_micros: settings.transaction_micros,
         statement_micros: settings.statement_micros,
