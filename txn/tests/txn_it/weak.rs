@@ -91,7 +91,7 @@ async fn a_stored_lock_needs_no_reminder_and_is_free_when_the_commit_returns() {
     statement(&txn).get_for_update(parent(), WaitPolicy::Block).await.unwrap();
     txn.put(row(17, 1), bytes(1)).await.unwrap();
 
-    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(_))));
+    *faults.filter.lock() = Some(Box::new(|r| !matches!(r, Request::Get(get) if get.lock != 0)));
     move_lease(&db).await;
     assert!(begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
 
