@@ -289,7 +289,11 @@ fn receive_array(id: TypeId, element: SqlType, body: &[u8], ctx: &EvalContext) -
     if !rest.is_empty() {
         return Err(invalid(id, "bytes left over"));
     }
-    Array::shaped(element.id, dimensions, values).map(Datum::from)
+    match dimensions {
+        // An empty int2vector or oidvector still begins at 0.
+        [only] => Ok(Array::starting_at(element.id, only.lower, values).into()),
+        _ => Array::shaped(element.id, dimensions, values).map(Datum::from),
+    }
 }
 
 #[cfg(test)]

@@ -124,7 +124,7 @@ pub fn type_name(ty: T) -> String {
     if ty.kind().is_some() || ty == T::CITEXT {
         return "USER-DEFINED".to_owned();
     }
-    SqlType::new(ty, -1).to_string()
+    ty.to_string()
 }
 /// Schema and name in pg_type.
 pub fn udt(catalog: &SessionCatalog, ty: T) -> (Option<String>, Option<String>) {

@@ -4,7 +4,7 @@ use super::{definition, print, relations, routines};
 use catalog::reserved;
 use datum::extensions::citext;
 use datum::functions::string_any::quote_ident;
-use datum::{DatumError, SqlType, TypeId as T, operators};
+use datum::{DatumError, TypeId as T, operators};
 use planner::CatalogView;
 use tables::SessionCatalog;
 use tables::names::split_name;
@@ -286,7 +286,7 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
         T::REGCLASS => relation_name(catalog, oid),
         T::REGTYPE if T(oid).is_of_citext() => Some(catalog.name_types(&T(oid).to_string()).into_owned()),
         T::REGTYPE if T(oid).info().is_none() => enum_name(catalog, T(oid)),
-        T::REGTYPE => Some(SqlType::new(T(oid), -1).to_string()),
+        T::REGTYPE => Some(T(oid).to_string()),
         T::REGPROC => routines::by_oid(oid).map(|r| {
             // An ambiguous name is told with its schema, as PostgreSQL does.
             let one = routines::by_name(r.name).nth(1).is_none();

@@ -72,9 +72,9 @@ fn format_type(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     }
     Ok(Datum::text(match typmod {
         _ if oid.0 == 0 => "-".to_string(),
-        // Without a modifier at all, char(n) shows as the SQL name.
-        None if ty == T::BPCHAR => "character".to_string(),
-        modifier => SqlType::new(ty, modifier.unwrap_or(-1)).to_string(),
+        // Without a modifier at all, char(n) and bit(n) show as their SQL names.
+        None => ty.to_string(),
+        Some(modifier) => SqlType::new(ty, modifier).to_string(),
     }))
 }
 

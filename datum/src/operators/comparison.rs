@@ -65,7 +65,7 @@ fn micros(ctx: &EvalContext, moment: &Datum, zoned: bool) -> Result<i128, DatumE
         Datum::Date(i32::MIN) | Datum::Timestamp(i64::MIN) | Datum::Timestamptz(i64::MIN) => i128::MIN,
         Datum::Timestamptz(micros) => (*micros).into(),
         Datum::Timestamp(micros) if !zoned => (*micros).into(),
-        Datum::Timestamp(_) => zone(ctx, moment, T::TIMESTAMP)?,
+        Datum::Timestamp(local) => crate::datetime::Zone::of_session(ctx).to_utc(*local).into(),
         Datum::Date(days) if zoned => match zone(ctx, moment, T::DATE) {
             // Dates reach further than timestamps: behind the last of these the zone does not matter.
             Err(DatumError::DatetimeFieldOverflow(_)) => i128::from(*days) * DAY_MICROS,

@@ -50,6 +50,9 @@ impl Binder<'_> {
                     return self.coerce(array, target, CastContext::Explicit, at);
                 }
                 let arg = self.expr(expr)?;
+                if target.id == TypeId::ANYARRAY && arg.ty().id.element().is_some() {
+                    return Ok(arg);
+                }
                 // a literal's input error points at the literal, a missing cast at the cast
                 let at = if arg.ty().id == TypeId::UNKNOWN { expr.at } else { at };
                 self.coerce(arg, target, CastContext::Explicit, at)

@@ -373,6 +373,7 @@ fn input_is_immutable(ty: TypeId, text: &str) -> bool {
     match ty {
         TypeId::DATE | TypeId::TIMESTAMP => iso(text),
         TypeId::TIME => is_clock(text.trim_end_matches(['a', 'p', 'm', 'A', 'P', 'M'])),
+        TypeId::TIME_ARRAY => text.split(['{', '}', ',', '"']).all(is_clock),
         TypeId::TIMETZ => text
             .split_once(['+', '-'])
             .is_some_and(|(time, offset)| time.contains(':') && is_clock(time) && is_clock(offset)),

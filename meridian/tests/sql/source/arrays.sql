@@ -99,6 +99,8 @@ SELECT replace(pg_get_viewdef('corners'), E'\n', '')
 SELECT * FROM corners
 CREATE DOMAIN pair AS int[] CHECK (cardinality(VALUE) = 2)
 CREATE TYPE spot AS (x int, ys int[])
-CREATE TABLE nested (ps pair[], ss spot[] UNIQUE)
-INSERT INTO nested VALUES (ARRAY['{1,2}'::pair, '{{3},{4}}'], ARRAY[[(1, '{{1}}')::spot], [(2, NULL)::spot]])
-SELECT ps, ps[2], (ps[2])[2][1], ss, (ss[1][1]).ys[1][1], to_jsonb(ss) FROM nested
+CREATE TABLE nested (p pair, ss spot[] UNIQUE)
+INSERT INTO nested VALUES ('{{3},{4}}', ARRAY[[(1, '{{1}}')::spot], [(2, NULL)::spot]])
+SELECT p[2][1], p[2:], ss, (ss[1][1]).ys[1][1], to_jsonb(ss) FROM nested
+UPDATE nested SET p[1][1] = 5, ss[2][1].ys[1][1] = 7 RETURNING *
+SELECT '{{1}}'::int[]::anyarray

@@ -34,7 +34,7 @@ SELECT starts FROM shifts WHERE zoned >= '11:00+00' ORDER BY zoned
 SELECT min(starts), max(starts), min(zoned), max(zoned), sum(starts), avg(starts) FROM shifts
 SELECT ends, count(*), max(starts) FROM shifts GROUP BY ends
 SELECT a.starts, b.starts FROM shifts a JOIN shifts b ON a.starts < b.starts AND b.starts < a.starts + interval '1 hour'
-SELECT starts, count(*) OVER (ORDER BY starts RANGE BETWEEN '45 min' PRECEDING AND '30 hours' FOLLOWING), count(*) OVER (ORDER BY zoned DESC RANGE '1 hour' PRECEDING) FROM shifts
+SELECT starts, count(*) OVER (ORDER BY starts RANGE BETWEEN '45 min' PRECEDING AND '30 hours' FOLLOWING), count(*) OVER (ORDER BY zoned DESC RANGE '1 hour' PRECEDING) FROM shifts ORDER BY starts
 SELECT count(*) OVER (ORDER BY starts RANGE '-1 min' PRECEDING) FROM shifts
 SELECT column_name, data_type, datetime_precision, column_default FROM information_schema.columns WHERE table_name = 'shifts'
 SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'shifts'::regclass AND attnum BETWEEN 1 AND 4
