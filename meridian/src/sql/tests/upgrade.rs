@@ -22,7 +22,7 @@ const GATED: [&str; 14] = [
     "create table masks (n int check (n::bit(2) <> B'11'))",
     "create table boards (cells int[] default '{{1},{2}}')",
     "create table corners (cells int[] check (cells[1][1] > 0))",
-    "create table grids (cells int[]); insert into grids values (array_fill(0, '{2,2}'))",
+    "insert into grids values (array_fill(0, '{2,2}'))",
     "create table notes (doc jsonb)",
     "create table drafts (doc json check (doc ->> 'title' <> ''))",
     "create table shapes (doc json, kind text generated always as (json_typeof(doc)) stored)",
@@ -56,6 +56,7 @@ async fn new_features_and_formats_wait_until_the_upgrade_is_finished() {
         )
         .await
         .unwrap();
+    client.batch_execute("create table grids (cells int[])").await.unwrap();
     for sql in GATED {
         let error = client.batch_execute(sql).await.expect_err(sql);
         assert_eq!(error.code(), Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE), "{sql}");
