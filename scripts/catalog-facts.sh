@@ -24,6 +24,7 @@ facts virtual-catalog/src/procs.txt \
   "Functions that other catalogs name: oid, name, who names it (t: a type or method, o: an operator or cast), volatility, result, arguments." \
   "with named (oid, who) as (
      select unnest(array[typsubscript, typinput, typoutput, typreceive, typsend, typmodin, typmodout, typanalyze])::oid, 't' from pg_type
+     union select oid, 't' from pg_proc where proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send')
      union select amhandler, 't' from pg_am union select unnest(array[rngcanonical, rngsubdiff]), 't' from pg_range
      union select unnest(array[oprcode, oprrest, oprjoin]), 'o' from pg_operator union select castfunc, 'o' from pg_cast)
    select oid, proname, max(who), provolatile, prorettype, proargtypes from pg_proc join named using (oid) group by oid order by 1"

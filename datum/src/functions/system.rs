@@ -54,6 +54,13 @@ fn list_includes(_: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     Ok(Datum::Bool(false))
 }
 
+/// The names of the types in a list of a routine's arguments.
+fn type_names(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let name = |ty: &Datum| crate::text_format::output(ty, T::REGTYPE, ctx);
+    let names: Vec<String> = get::<&Array>(args, 0)?.values.iter().map(name).collect();
+    Ok(Datum::text(names.join(", ")))
+}
+
 fn no_recovery() -> Result<bool, DatumError> {
     Err(DatumError::ObjectNotInPrerequisiteState("recovery is not in progress".into()))
 }
@@ -71,6 +78,7 @@ pub static FUNCTIONS: &[Function] = &[
     fv(3820, "pg_last_wal_receive_lsn", &[], T::PG_LSN, pure!(|| Datum::Null)),
     fv(3821, "pg_last_wal_replay_lsn", &[], T::PG_LSN, pure!(|| Datum::Null)),
     fv(3830, "pg_last_xact_replay_timestamp", &[], T::TIMESTAMPTZ, pure!(|| Datum::Null)),
+    fs(1349, "oidvectortypes", &[T::OIDVECTOR], T::TEXT, type_names),
     fs(1365, "makeaclitem", &[T::OID, T::OID, T::TEXT, T::BOOL], T::ACLITEM, catalog!("makeaclitem")),
     fs(636, "pg_indexam_has_property", &[T::OID, T::TEXT], T::BOOL, catalog!("pg_indexam_has_property")),
     fs(637, "pg_index_has_property", &[T::REGCLASS, T::TEXT], T::BOOL, catalog!("pg_index_has_property")),

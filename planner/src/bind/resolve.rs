@@ -62,7 +62,9 @@ fn find_path(from: TypeId, to: TypeId, context: CastContext) -> Option<Path> {
         return Some(Path::Relabel);
     }
     if let Some(cast) = datum::cast::find_cast(from, to) {
-        return if cast.context <= context { Some(Path::Cast(cast)) } else { None };
+        // `item = ANY (list)` compares by the operator of text.
+        let is_access_list = (from, to) == (TypeId::ACLITEM_ARRAY, TypeId::TEXT_ARRAY);
+        return if cast.context <= context || is_access_list { Some(Path::Cast(cast)) } else { None };
     }
     if let (Some(f), Some(t)) = (from.element(), to.element())
         && !matches!(from, TypeId::INT2VECTOR | TypeId::OIDVECTOR)

@@ -10,6 +10,7 @@ SELECT oid, castsource::regtype, casttarget::regtype, castfunc::regprocedure, ca
 SELECT oid::regprocedure, prokind, provolatile, proisstrict, proargnames, proargmodes, proallargtypes, pg_get_function_arguments(oid), pg_get_function_identity_arguments(oid), pg_get_function_result(oid) FROM pg_proc WHERE proname IN ('jsonb_set', 'pg_get_keywords', 'concat_ws', 'row_number', 'int4pl', 'pg_typeof', 'parse_ident', 'array_in', 'mode') ORDER BY oid
 SELECT replace(pg_get_functiondef('lower(text)'::regprocedure), E'\n', '|'), pg_get_function_arg_default('parse_ident'::regproc, 2), pg_get_function_arg_default('parse_ident'::regproc, 1)
 SELECT ordinal_position, parameter_mode, parameter_name, data_type FROM information_schema.parameters WHERE specific_name = 'pg_get_keywords_1686' ORDER BY 1
+SELECT oidvectortypes(proargtypes) FROM pg_proc WHERE proname IN ('parse_ident', 'enum_in', 'version')
 SELECT int4pl(1, 2), booleq(true, false), texteq('a', 'a'), textcat('a', 'b'), int8um(4), float8div(1, 4), date_mi('2000-01-05', '2000-01-01'), int4lt(1, NULL)
 SELECT int4div(1, 0)
 SELECT int4pl('a'::text, 1)
