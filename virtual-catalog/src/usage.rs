@@ -36,9 +36,10 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     catalog.sequences().for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
 }
 
-/// Relations depend on their schemas, and checks on the columns that they read.
+/// Tables and sequences depend on their schemas, and checks on the columns that they read.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let tables = relations::tables_and_views(catalog).map(|(id, table)| (id, table.schema_id));
+    let tables = relations::tables(catalog).filter(|(_, table)| table.view.is_none());
+    let tables = tables.map(|(id, table)| (id, table.schema_id));
     for (id, schema_id) in tables.chain(catalog.sequences().map(|(id, sequence)| (id, sequence.schema_id))) {
         row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_NAMESPACE, refobjid: schema_id, deptype: b'n' });
     }
