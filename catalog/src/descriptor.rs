@@ -83,6 +83,9 @@ pub struct Grant {
     /// In the owner's own entry: the privileges that it has revoked from itself.
     #[prost(uint32, tag = "90")]
     pub withheld: u32,
+    /// The column of a table that it is about; 0: the whole object.
+    #[prost(uint32, tag = "440")]
+    pub column_id: u32,
 }
 
 /// Privilege bits, as PostgreSQL numbers them.
@@ -100,6 +103,7 @@ pub mod privilege {
     pub const TEMPORARY: u32 = 1 << 10;
     pub const CONNECT: u32 = 1 << 11;
     pub const TABLE_ALL: u32 = INSERT | SELECT | UPDATE | DELETE | TRUNCATE | REFERENCES | TRIGGER;
+    pub const COLUMN_ALL: u32 = INSERT | SELECT | UPDATE | REFERENCES;
     pub const SEQUENCE_ALL: u32 = SELECT | UPDATE | USAGE;
     pub const SCHEMA_ALL: u32 = USAGE | CREATE;
     pub const DATABASE_ALL: u32 = CREATE | TEMPORARY | CONNECT;
@@ -145,6 +149,8 @@ pub struct DatabaseDescriptor {
     /// CONNECTION LIMIT: its sessions on one router at most.
     #[prost(int32, optional, tag = "90")]
     pub connection_limit: Option<i32>,
+    #[prost(string, optional, tag = "440")]
+    pub comment: Option<String>,
     #[prost(message, repeated, tag = "360")]
     pub extensions: Vec<crate::extension::InstalledExtension>,
     #[prost(message, repeated, tag = "430")]
@@ -238,6 +244,9 @@ pub struct SchemaDescriptor {
     /// Set in the schema of a session's temporary objects.
     #[prost(message, optional, tag = "150")]
     pub temporary: Option<TemporarySession>,
+    /// Empty: it was removed, which matters for `public`, since that has one from the start.
+    #[prost(string, optional, tag = "440")]
+    pub comment: Option<String>,
 }
 
 /// The session with which a temporary schema ends.
@@ -279,6 +288,10 @@ pub struct RoleDescriptor {
     /// The roles in `member_of` that it holds WITH ADMIN OPTION.
     #[prost(uint32, repeated, tag = "35")]
     pub admin_of: Vec<u32>,
+    #[prost(string, optional, tag = "440")]
+    pub comment: Option<String>,
+    #[prost(bool, tag = "441")]
+    pub bypass_rls: bool,
     /// `default_transaction_isolation` of its new sessions, which goes before that of the database; empty: not set.
     #[prost(string, tag = "320")]
     pub default_isolation: String,
@@ -296,6 +309,8 @@ pub struct EnumDescriptor {
     pub schema_id: u32,
     #[prost(uint32, tag = "4")]
     pub owner: u32,
+    #[prost(string, optional, tag = "440")]
+    pub comment: Option<String>,
     /// In order.
     #[prost(message, repeated, tag = "5")]
     pub members: Vec<EnumMember>,
@@ -607,6 +622,12 @@ pub struct TableDescriptor {
     /// The views whose queries name it. One that was dropped or replaced may stay listed.
     #[prost(uint32, repeated, tag = "351")]
     pub used_by_views: Vec<u32>,
+    /// Absent while nothing of it is set.
+    #[prost(message, optional, boxed, tag = "440")]
+    pub row_security: Option<Box<crate::row_security::RowSecurity>>,
+    /// The other tables whose row-security policies name it. One that no longer does may stay listed.
+    #[prost(uint32, repeated, tag = "441")]
+    pub used_by_row_policies: Vec<u32>,
     #[prost(message, repeated, tag = "140")]
     pub scaffolds: Vec<crate::scaffold::Scaffold>,
 }
@@ -661,6 +682,8 @@ pub struct SequenceDescriptor {
     /// The value of the last restart. While it is the next one, the sequence counts as not called.
     #[prost(sint64, optional, tag = "86")]
     pub restarted_at: Option<i64>,
+    #[prost(string, optional, tag = "440")]
+    pub comment: Option<String>,
 }
 
 /// A router's promise to use no catalog older than `version` after `expiration`, and to commit below it.
@@ -677,6 +700,21 @@ pub struct CatalogLease {
 impl Descriptor {
     pub fn new(id: u32, kind: DescriptorKind) -> Descriptor {
         Descriptor { format: DESCRIPTOR_FORMAT, id, version: 1, kind: Some(kind), has_states: true }
+    }
+}
+
+impl DescriptorKind {
+    /// What COMMENT ON has stored for the object. Tables keep theirs with those of their columns.
+    pub fn comment(&self) -> Option<&String> {
+        match self {
+            DescriptorKind::Database(d) => d.comment.as_ref(),
+            DescriptorKind::Schema(d) => d.comment.as_ref(),
+            DescriptorKind::Sequence(d) => d.comment.as_ref(),
+            DescriptorKind::Role(d) => d.comment.as_ref(),
+            DescriptorKind::Enum(d) => d.comment.as_ref(),
+            DescriptorKind::PolicyModule(d) => d.comment.as_ref(),
+            DescriptorKind::Table(_) | DescriptorKind::Cluster(_) => None,
+        }
     }
 }
 

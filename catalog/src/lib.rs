@@ -7,6 +7,7 @@ pub mod policy;
 pub mod foreign_key;
 pub mod together;
 pub mod view;
+pub mod row_security;
 pub mod descriptor;
 pub mod collation;
 pub mod types;

@@ -23,6 +23,8 @@ pub struct PolicyModuleDescriptor {
     pub database_id: u32,
     #[prost(uint32, tag = "3")]
     pub owner: u32,
+    #[prost(string, optional, tag = "440")]
+    pub comment: Option<String>,
     #[prost(enumeration = "PolicyKind", tag = "4")]
     pub kind: i32,
     /// Of the code, as it was given.

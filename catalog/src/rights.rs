@@ -8,6 +8,7 @@
 mod acl;
 pub mod defaults;
 pub mod predefined;
+pub mod rows;
 
 pub use acl::{Acl, AclError, Dependents};
 
@@ -20,6 +21,9 @@ use std::collections::BTreeSet;
 
 /// The grantee that stands for every role.
 pub const PUBLIC: u32 = 0;
+
+/// In place of a column's id: a privilege on any one column is enough.
+pub const ANY_COLUMN: u32 = u32::MAX;
 
 /// The roles of a catalog.
 pub trait Roles {
@@ -36,12 +40,24 @@ pub struct Object<'a> {
     /// All privileges that exist for its kind.
     pub privileges: u32,
     grants: &'a [Grant],
+    /// The column whose grants count beside those on the whole table; 0: none.
+    column_id: u32,
 }
 
 impl<'a> Object<'a> {
     /// An object of which only the owner matters.
     pub fn owned(kind: &'a str, name: &'a str, owner: u32) -> Self {
-        Object { kind, name, owner, privileges: 0, grants: &[] }
+        Object { kind, name, owner, privileges: 0, grants: &[], column_id: 0 }
+    }
+
+    /// One column of a table, or `ANY_COLUMN`.
+    pub fn column(self, column_id: u32) -> Self {
+        Object { column_id, ..self }
+    }
+
+    /// Whether any privilege was granted on single columns.
+    pub fn has_column_grants(&self) -> bool {
+        self.grants.iter().any(|grant| grant.column_id != 0)
     }
 
     /// The object that a descriptor describes, if it has an owner.
@@ -136,6 +152,7 @@ pub enum Need<'a> {
     Inspect(Object<'a>),
     CreateRole,
     CreateDatabase,
+    BypassRowSecurity,
     Superuser,
 }
 
@@ -189,7 +206,7 @@ pub fn may(roles: &impl Roles, who: u32, need: Need<'_>) -> Result<(), Denied> {
         Need::AdminOption(role) | Need::GrantRole(role) => Denied::NoAdminOption(name(role)),
         Need::CreateRole => Denied::CannotCreate("role"),
         Need::CreateDatabase => Denied::CannotCreate("database"),
-        Need::Manage(_) | Need::Superuser => Denied::NoAttribute,
+        Need::Manage(_) | Need::BypassRowSecurity | Need::Superuser => Denied::NoAttribute,
     })
 }
 
@@ -221,6 +238,7 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
         Need::Inspect(database) => has(Need::Own(database)) || has(Need::Monitor),
         Need::CreateRole => roles.find_role(who).is_some_and(|role| role.create_role),
         Need::CreateDatabase => roles.find_role(who).is_some_and(|role| role.create_database),
+        Need::BypassRowSecurity => roles.find_role(who).is_some_and(|role| role.bypass_rls),
         Need::Superuser => false,
     }
 }
@@ -228,6 +246,19 @@ fn meets(roles: &impl Roles, who: u32, need: Need<'_>) -> bool {
 /// Whether a descriptor records a membership WITH ADMIN OPTION.
 pub(crate) fn has_admin_option(role: &RoleDescriptor) -> bool {
     !role.admin_of.is_empty()
+}
+
+/// Whether a descriptor has BYPASSRLS, row-level security or privileges on columns.
+pub(crate) fn is_fine_grained(kind: &DescriptorKind) -> bool {
+    match kind {
+        DescriptorKind::Role(role) => role.bypass_rls,
+        DescriptorKind::Table(table) => {
+            table.row_security.is_some()
+                || !table.used_by_row_policies.is_empty()
+                || Object::table(table).has_column_grants()
+        }
+        _ => false,
+    }
 }
 
 fn is_superuser(roles: &impl Roles, id: u32) -> bool {
@@ -252,7 +283,9 @@ fn held(roles: &impl Roles, who: u32, object: Object<'_>) -> Held {
     for role in &inherited {
         held.privileges |= predefined::privileges(*role, object);
     }
-    for grant in object.grants {
+    let counts =
+        |grant: &&Grant| object.column_id == ANY_COLUMN || [0, object.column_id].contains(&grant.column_id);
+    for grant in object.grants.iter().filter(counts) {
         if grant.grantee == PUBLIC {
             held.privileges |= grant.privileges;
         } else if inherited.contains(&grant.grantee) {

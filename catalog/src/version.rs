@@ -76,6 +76,8 @@ pub enum Feature {
     Collations,
 
     RowSecurity,
+    /// On objects other than tables, their parts, and extensions.
+    ObjectComments,
 
     Partitions,
 
@@ -126,6 +128,7 @@ impl Feature {
             Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
             Feature::Collations => (ClusterVersion::V0_6, "collations"),
             Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
+            Feature::ObjectComments => (ClusterVersion::V0_6, "comments on this kind of object"),
             Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
             Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
@@ -154,6 +157,8 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
         DescriptorKind::Role(role) => !role.default_isolation.is_empty(),
         _ => false,
     };
+    used.extend(rights::is_fine_grained(kind).then_some(Feature::RowSecurity));
+    used.extend(kind.comment().map(|_| Feature::ObjectComments));
     used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
     used

@@ -17,6 +17,7 @@ mod outline;
 pub mod parse;
 pub mod partitions;
 pub mod plan;
+pub mod row_check;
 pub mod policy;
 pub mod program;
 pub mod rules;

@@ -13,6 +13,7 @@ use crate::parse::ddl::{
 use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
 use crate::parse::partitions::PartitionAction;
+use crate::parse::reindex::Reindexed;
 use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
@@ -48,7 +49,7 @@ pub enum Requirement<'a> {
     Truncate(&'a ObjectName, Dependents),
     /// To own the sequences of the same tables.
     RestartIdentity(&'a ObjectName, Dependents),
-    /// REFERENCES, unless `parent` means the table that the statement creates.
+    /// REFERENCES on some column, unless `parent` means the table that the statement creates.
     Refer {
         parent: &'a ObjectName,
         created: Option<&'a ObjectName>,
@@ -211,6 +212,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
 
         Ddl::View(statement) => of_view(statement),
+        Ddl::RowPolicy(statement) => vec![Own(Relation(&statement.table))],
         Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
         Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
@@ -272,15 +274,18 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             roles.iter().map(|role| DisposeOf { role, heir: Some(to) }).collect()
         }
         Ddl::DropOwned { roles, .. } => roles.iter().map(|role| DisposeOf { role, heir: None }).collect(),
-        Ddl::Comment { on: CommentObject::Extension(name), .. } => vec![OwnExtension(name)],
-        Ddl::Comment { on, .. } => commented(on).map(Own).into_iter().collect(),
-
+        Ddl::Comment { on, .. } => vec![of_comment(on)],
+        Ddl::Reindex(reindex) => vec![Own(match &reindex.object {
+            Reindexed::Index(name) | Reindexed::Table(name) => Relation(name),
+            Reindexed::Schema(name) => Schema(name),
+            Reindexed::Database(name) | Reindexed::System(name) => Database(name),
+        })],
         Ddl::SetAutovacuum { .. } => vec![Superuser("execute ALTER SYSTEM command")],
         // It skips the tables of others with a warning.
         Ddl::Analyze(_) => vec![],
 
-        // These have no effect, or are refused for everybody.
-        Ddl::Reindex | Ddl::Cluster => vec![],
+        // It is refused for everybody.
+        Ddl::Cluster => vec![],
     }
 }
 
@@ -342,6 +347,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::RenameColumn { .. }
         | AlterTable::RenameConstraint { .. }
         | AlterTable::SetLocality(_)
+        | AlterTable::RowSecurity(_)
         | AlterTable::Distribute(_)
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)
@@ -377,7 +383,8 @@ fn of_type_action(action: &AlterType) -> Option<Requirement<'_>> {
 fn of_new_role(options: &RoleOptions) -> Vec<Requirement<'_>> {
     let superuser = (options.superuser == Some(true)).then_some(Superuser("create superusers"));
     let joined = options.in_roles.iter().map(|role| GrantRole(role));
-    superuser.into_iter().chain([CreateRole]).chain(joined).collect()
+    let bypass = (options.bypass_rls == Some(true)).then_some(Superuser("create bypassrls users"));
+    superuser.into_iter().chain(bypass).chain([CreateRole]).chain(joined).collect()
 }
 
 fn of_altered_role<'a>(name: &'a str, options: &RoleOptions) -> Vec<Requirement<'a>> {
@@ -388,7 +395,8 @@ fn of_altered_role<'a>(name: &'a str, options: &RoleOptions) -> Vec<Requirement<
 
     let superuser =
         options.superuser.map(|_| Superuser("alter superuser roles or change superuser attribute"));
-    superuser.into_iter().chain([ManageRole(name)]).collect()
+    let bypass = options.bypass_rls.map(|_| Superuser("change bypassrls attribute"));
+    superuser.into_iter().chain(bypass).chain([ManageRole(name)]).collect()
 }
 
 fn owned(object: &OwnedObject) -> Target<'_> {
@@ -400,16 +408,20 @@ fn owned(object: &OwnedObject) -> Target<'_> {
     }
 }
 
-fn commented(object: &CommentObject) -> Option<Target<'_>> {
+fn of_comment(object: &CommentObject) -> Requirement<'_> {
     match object {
         CommentObject::Table(name)
         | CommentObject::View(_, name)
         | CommentObject::Column(name, _)
         | CommentObject::Constraint(name, _)
-        | CommentObject::Sequence(name) => Some(Relation(name)),
-        CommentObject::Index(name) => Some(Index(name)),
-        CommentObject::Schema(name) => Some(Schema(name)),
-        CommentObject::Database(name) => Some(Database(name)),
-        CommentObject::Extension(_) | CommentObject::Other(_) => None,
+        | CommentObject::RowPolicy(name, _)
+        | CommentObject::Sequence(name) => Own(Relation(name)),
+        CommentObject::Index(name) => Own(Index(name)),
+        CommentObject::Type(name) => Own(Type(name)),
+        CommentObject::Schema(name) => Own(Schema(name)),
+        CommentObject::Database(name) => Own(Database(name)),
+        CommentObject::PolicyModule(name) => Own(PolicyModule(name)),
+        CommentObject::Role(name) => ManageRole(name),
+        CommentObject::Extension(name) => OwnExtension(name),
     }
 }

@@ -5,6 +5,7 @@
 //! the operator's input (joins: left columns, then right ones).
 
 use crate::parse::ddl::{Ddl, Session};
+use crate::row_check::RowCheck;
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use datum::table_functions::TableFunction;
@@ -521,6 +522,7 @@ pub struct Insert {
     pub checks: Vec<Check>,
     /// Present if the statement names a view: the conditions of CHECK OPTION, named after their views. NULL fails them.
     pub view_checks: Option<Vec<Check>>,
+    pub row_checks: Vec<RowCheck>,
     pub on_conflict: Option<OnConflict>,
     pub returning: Option<Returning>,
     /// Ids of columns that every new row gets from a default that makes values that are nowhere else.
@@ -559,6 +561,7 @@ pub struct Update {
     pub checks: Vec<Check>,
     /// As `Insert::view_checks`.
     pub view_checks: Option<Vec<Check>>,
+    pub row_checks: Vec<RowCheck>,
     /// Over new row ++ extra columns.
     pub returning: Option<Returning>,
 }
@@ -570,6 +573,7 @@ pub struct Delete {
     /// Its row: `columns` of the old row, then extra columns of USING. A target row may come more than once.
     pub source: Rel,
     pub columns: Vec<u32>,
+    pub row_checks: Vec<RowCheck>,
     /// Over old row ++ extra columns.
     pub returning: Option<Returning>,
 }
@@ -633,6 +637,8 @@ pub struct Access {
     pub privileges: u32,
     /// The owner of the view that names the object; `None`: the current role.
     pub role: Option<u32>,
+    /// Privileges with the ids of the columns on which they are enough. One that is not listed is needed on the whole object.
+    pub columns: std::collections::BTreeSet<(u32, u32)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -751,6 +757,10 @@ impl PlanKind {
 impl PlanKind {
     /// Whether what a write does with each row (beyond its source) reads a slot.
     pub fn writes_by_slots(&self) -> bool {
+        if self.row_checks().iter().filter_map(RowCheck::condition).any(reads_slot) {
+            return true;
+        }
+
         let returned = |r: &Option<Returning>| r.iter().flat_map(|r| &r.exprs).any(reads_slot);
         let checked = |checks: &Option<Vec<Check>>| checks.iter().flatten().any(|c| reads_slot(&c.condition));
         match self {

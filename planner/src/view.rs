@@ -95,6 +95,16 @@ impl Default for Methods {
     }
 }
 
+/// Which rows of a table with row-level security a role may use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RowRights {
+    All,
+    /// Those that the row-security policies with these OIDs allow.
+    ByPolicies(Vec<u32>),
+    /// Policies apply, and the session has turned `row_security` off to get an error instead.
+    Refused,
+}
+
 /// The catalog as one session sees it. Names are as stored (already folded to lower case).
 pub trait CatalogView {
     fn current_database(&self) -> &str;
@@ -172,6 +182,11 @@ pub trait CatalogView {
     fn methods(&self) -> Methods {
         Methods::default()
     }
+    /// `role`: the owner of the view that names the table; `None`: the current role.
+    fn row_rights(&self, _table: &TableRef, _role: Option<u32>) -> RowRights {
+        RowRights::ByPolicies(Vec::new())
+    }
+
     /// Whether reading all of a table takes a request to another region.
     fn is_remote(&self, _table: &TableRef) -> bool {
         false
@@ -184,4 +199,16 @@ pub trait CatalogView {
     fn statistics(&self, _table_id: u32) -> Option<Arc<TableStatistics>> {
         None
     }
+}
+
+/// The statistics that may shape a plan of the current role. Estimates would tell of the values in rows that are hidden from it.
+pub(crate) fn visible_statistics(view: &dyn CatalogView, table: &TableRef) -> Option<Arc<TableStatistics>> {
+    let mut known = view.statistics(table.id)?;
+    if table.descriptor.secures_rows() && view.row_rights(table, None) != RowRights::All {
+        for column in Arc::make_mut(&mut known).columns.values_mut() {
+            column.common.clear();
+            column.histogram.clear();
+        }
+    }
+    Some(known)
 }

@@ -54,3 +54,12 @@ grant usage on schema "Odd schema" to "dump reader";
 grant select, update on authors to "dump reader" with grant option;
 grant select on keyless to public;
 grant usage on authors_id_seq, "Odd schema".book_numbers to "dump reader";
+grant select (path), update (path, client) on visits to "dump reader";
+
+-- Not enabled: pg_dump refuses to dump a table for a role that policies bind.
+alter table visits force row level security;
+create policy near on visits for select to "dump reader" using (client << network or path = current_user);
+create policy known on visits as restrictive with check (exists (select from authors a where a.name = visits.path));
+comment on policy near on visits is 'of a policy';
+comment on schema "Odd schema" is 'of a schema';
+comment on sequence "Odd schema".book_numbers is 'of a sequence';

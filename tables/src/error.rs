@@ -211,8 +211,8 @@ pub struct SqlErrorFields {
     pub domicile: DomicileId,
     /// The names and values of the columns, if the detail shows a whole row.
     pub failing_row: Vec<(String, String)>,
-    /// What a role that may not read the table sees in place of the detail.
-    pub detail_for_writer: Option<String>,
+    /// Those of them whose values the statement gave. Its role sees these even if it may not read the table.
+    pub given_columns: Vec<String>,
     pub table: Option<String>,
     pub column: Option<String>,
     pub data_type: Option<String>,
@@ -262,7 +262,7 @@ impl SqlError {
             schema_id: 0,
             domicile: DomicileId(0),
             failing_row: Vec::new(),
-            detail_for_writer: None,
+            given_columns: Vec::new(),
             table: None,
             column: None,
             data_type: None,

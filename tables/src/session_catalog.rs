@@ -14,7 +14,7 @@ use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
 use planner::statistics::TableStatistics;
-use planner::view::{CatalogView, VirtualTable};
+use planner::view::{CatalogView, RowRights, VirtualTable};
 use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
 use std::borrow::Cow;
 use std::sync::{Arc, Weak};
@@ -61,6 +61,8 @@ pub struct SessionCatalog {
     /// Of the session's temporary tables, once it has had one.
     pub temporary_schema: Option<Arc<str>>,
     pub methods: planner::Methods,
+    /// The setting `row_security`.
+    pub row_security: bool,
     /// The region of the session's router; empty if it has none.
     pub gateway_region: Arc<str>,
     /// For views and schema changes that concern the state of the session.
@@ -218,6 +220,17 @@ impl CatalogView for SessionCatalog {
     fn methods(&self) -> planner::Methods {
         self.methods
     }
+    fn row_rights(&self, table: &planner::TableRef, role: Option<u32>) -> RowRights {
+        let (roles, who) = (&*self.snapshot, role.unwrap_or(self.user_id));
+        match rights::rows::is_bound(roles, who, &table.descriptor) {
+            false => RowRights::All,
+            true if self.row_security => {
+                RowRights::ByPolicies(rights::rows::policies_for(roles, who, &table.descriptor))
+            }
+            true => RowRights::Refused,
+        }
+    }
+
     fn is_remote(&self, table: &planner::TableRef) -> bool {
         let table = &table.descriptor;
         let is_other = |region: &str| !region.is_empty() && region != &*self.gateway_region;

@@ -103,6 +103,7 @@ pub const RIGHTS: &[(&str, &[&str])] = &[
     (".withheld", &["catalog/src/rights"]),
     (".superuser", ROLE_KEEPERS),
     (".create_role", ROLE_KEEPERS),
+    (".bypass_rls", ROLE_KEEPERS),
     (".create_database", ROLE_KEEPERS),
     (".no_inherit", ROLE_KEEPERS),
     (".member_of", MEMBERSHIP_KEEPERS),

@@ -27,10 +27,3 @@ pub fn pg_depend(rows: &mut Rows<'_>) {
         row!(rows, { classid: class, objid: oid, refclassid: PG_EXTENSION, refobjid: EXTENSION_OID, deptype: b'e' });
     }
 }
-
-/// The comment that the schema `public` has from the start.
-pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    if let Some((id, _)) = catalog.snapshot.schema(catalog.database_id, "public") {
-        row!(rows, { objoid: id, classoid: PG_NAMESPACE, description: "standard public schema" });
-    }
-}

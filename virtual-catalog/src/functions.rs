@@ -102,14 +102,19 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         "pg_opclass_is_visible" | "pg_opfamily_is_visible" => Datum::Bool(true),
         "obj_description" => match args.get(1).and_then(Datum::as_str) {
             None | Some("pg_class") if catalog.snapshot.table(first).is_some() => comment(catalog, first, 0),
-            None | Some("pg_class") => text(relations::element_comment(catalog, relations::PG_CLASS, first)),
+            None | Some("pg_class") => {
+                text(relations::element_comment(catalog, relations::PG_CLASS, first).or_else(|| {
+                    super::comments::of_object(catalog, first, args.get(1).and_then(Datum::as_str))
+                }))
+            }
             Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
             Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
                 text(relations::element_comment(catalog, relations::PG_CONSTRAINT, first))
             }
-            Some(_) => Datum::Null,
+            other => text(super::comments::of_object(catalog, first, other)),
         },
+        "shobj_description" => text(super::comments::of_shared(catalog, first, arg_text(args, 1))),
         "col_description" => comment(catalog, first, arg_oid(args, 1)),
         "pg_get_function_arguments"
         | "pg_get_function_identity_arguments"
@@ -117,12 +122,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_get_function_arg_default"
         | "pg_get_functiondef" => text(signatures::describe(catalog, name, first, arg_oid(args, 1))),
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
-        // Rules, triggers and functions of users do not exist, nor do comments on shared objects.
+        // Rules, triggers and functions of users do not exist.
         "pg_get_ruledef"
         | "pg_get_triggerdef"
         | "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"
-        | "shobj_description"
         | "pg_relation_filepath"
         | "pg_relation_filenode"
         | "pg_conversion_is_visible"

@@ -23,7 +23,14 @@ pub fn yes(b: bool) -> &'static str {
 }
 /// Whether the role may see a table.
 pub fn is_seen(catalog: &SessionCatalog, id: u32) -> bool {
-    privileges::on_relation(catalog, catalog.user_id, id, (privilege::TABLE_ALL, false)) == Some(true)
+    privileges::on_column(catalog, catalog.user_id, id, rights::ANY_COLUMN, (privilege::TABLE_ALL, false))
+        == Some(true)
+}
+
+fn is_column_seen(catalog: &SessionCatalog, table: &TableDescriptor, column_id: u32) -> bool {
+    let table = rights::Object::table(table);
+    catalog.may(Need::Own(table)).is_ok()
+        || catalog.may(Need::Any(table.column(column_id), privilege::COLUMN_ALL)).is_ok()
 }
 /// Tables and views that the role may see, with the name of their schema. The standard knows no materialised views.
 pub fn seen_tables(catalog: &SessionCatalog) -> impl Iterator<Item = (String, &TableDescriptor)> {
@@ -157,7 +164,7 @@ pub fn columns(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, schema, t) in seen_with_ids(catalog) {
         let assignable = views::assignable_columns(catalog, id).unwrap_or_default();
         // PostgreSQL tells attnum, with holes where columns were dropped.
-        for c in t.visible_columns() {
+        for c in t.visible_columns().filter(|c| is_column_seen(catalog, t, c.id)) {
             let value = user_types::domain_value(catalog, c.sql_type());
             let ty = value.unwrap_or(c).sql_type().declared();
             let (f, (domain_schema, domain_name)) =
@@ -299,7 +306,9 @@ pub fn check_constraints(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn key_column_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, t) in seen_tables(catalog) {
         for index in standard_keys(t) {
-            for (i, c) in index.columns.iter().enumerate() {
+            for (i, c) in
+                index.columns.iter().enumerate().filter(|(_, c)| is_column_seen(catalog, t, c.column_id))
+            {
                 row!(rows, {
                     constraint_catalog: &catalog.database, constraint_schema: &schema, constraint_name: &index.name,
                     table_catalog: &catalog.database, table_schema: &schema, table_name: &t.name,
@@ -357,15 +366,22 @@ pub fn table_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
 /// column_privileges and role_column_grants: a privilege on a table holds for each of its columns.
 pub fn column_privileges(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    const OF_COLUMNS: u32 = privilege::SELECT | privilege::INSERT | privilege::UPDATE | privilege::REFERENCES;
     let role = |id| if id == 0 { "PUBLIC".to_owned() } else { names::role_name(&catalog.snapshot, id) };
     let is_mine = |id| id == 0 || catalog.may(Need::Inherit(id)).is_ok();
 
     for (schema, t) in seen_tables(catalog) {
-        let grants = rights::Acl::of(rights::Object::table(t)).into_listed(privilege::TABLE_ALL);
+        let acl = rights::Acl::of(rights::Object::table(t));
+        let grants =
+            [acl.clone().into_listed(privilege::TABLE_ALL), acl.on_columns().cloned().collect()].concat();
+        let mut listed = std::collections::BTreeSet::new();
         for g in grants.iter().filter(|g| is_mine(g.grantee) || is_mine(g.grantor)) {
-            let granted = print::PRIVILEGES.iter().filter(|p| g.privileges & OF_COLUMNS & p.0 != 0);
-            for ((bit, _, name), column) in granted.flat_map(|p| t.visible_columns().map(move |c| (p, c))) {
+            let granted =
+                print::PRIVILEGES.iter().filter(|p| g.privileges & privilege::COLUMN_ALL & p.0 != 0);
+            let columns = || t.visible_columns().filter(|c| [0, c.id].contains(&g.column_id));
+            for ((bit, _, name), column) in granted.flat_map(|p| columns().map(move |c| (p, c))) {
+                if !listed.insert((g.grantor, g.grantee, column.id, *bit, g.grant_options & bit)) {
+                    continue;
+                }
                 row!(rows, {
                     grantor: role(g.grantor), grantee: role(g.grantee), table_catalog: &catalog.database,
                     table_schema: &schema, table_name: &t.name, column_name: &column.name, privilege_type: *name,

@@ -30,18 +30,21 @@
 //! views               their rules and their SQL text
 //! usage               what objects use of each other and of roles
 //! access_lists        aclexplode, makeaclitem
+//! comments            on objects other than tables and their parts
+//! row_security        row-security policies
 //! privileges          has_*_privilege
 //! functions           all other functions over the catalog
 //! ```
 //!
 //! A table that is in `tables.txt` and that nothing fills has no rows: what it would show does not exist in Meridian
-//! (triggers, publications, ...). Comments on objects other than tables and columns are not kept.
+//! (triggers, publications, ...).
 
 mod access_lists;
 mod audience;
 mod backends;
 mod built_in;
 pub mod cluster;
+mod comments;
 mod create_table;
 mod defaults;
 mod definition;
@@ -64,6 +67,7 @@ mod regions;
 mod relations;
 mod roles;
 mod routines;
+mod row_security;
 mod sequences;
 mod sessions;
 mod signatures;
@@ -198,14 +202,18 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             gist::pg_depend(rows, catalog);
             views::pg_depend(rows, catalog);
             usage::pg_depend(rows, catalog);
+            row_security::pg_depend(rows, catalog);
         }
         "pg_shdepend" => usage::pg_shdepend(rows, catalog),
         "pg_statio_all_sequences" | "pg_statio_user_sequences" => usage::pg_statio_sequences(rows, catalog),
         "pg_description" => relations::pg_description(rows, catalog),
+        "pg_shdescription" => comments::pg_shdescription(rows, catalog),
         "pg_tables" => relations::pg_tables(rows, catalog),
         "pg_views" => views::pg_views(rows, catalog),
         "pg_matviews" => views::pg_matviews(rows, catalog),
         "pg_rewrite" => views::pg_rewrite(rows, catalog),
+        "pg_policy" => row_security::pg_policy(rows, catalog),
+        "pg_policies" => row_security::pg_policies(rows, catalog),
         "pg_indexes" => relations::pg_indexes(rows, catalog),
         "pg_stat_all_tables" | "pg_stat_user_tables" => statistics::pg_stat_tables(rows, catalog),
         "pg_statio_all_tables" | "pg_statio_user_tables" => relations::pg_statio_tables(rows, catalog),

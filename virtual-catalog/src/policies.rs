@@ -28,7 +28,7 @@ pub fn policy_modules(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             database: snapshot.database_by_id(d.database_id).map(|d| &d.name), name: &d.name, kind: kind,
             owner: names::role_name(snapshot, d.owner), bytes: i64::from(d.code_bytes), sha256: sha256,
             settings: audience::sees_settings(catalog, d).then(|| texts(settings)),
-            used_by: texts(users.map(|(_, t)| t.name.clone())),
+            used_by: texts(users.map(|(_, t)| t.name.clone())), comment: d.comment.as_ref(),
         });
     }
 }

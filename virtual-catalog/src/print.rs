@@ -202,11 +202,22 @@ fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {
 
 /// An object's access list; NULL if it is that of a new object.
 pub fn access_list(snapshot: &CatalogSnapshot, object: rights::Object<'_>) -> Datum {
-    let acl = Acl::of(object);
+    let acl = Acl::of(object).without_columns(|_| true);
     if acl == Acl::initial(object.owner, object.privileges & privilege::DATABASE_PUBLIC) {
         return Datum::Null;
     }
     access_items(snapshot, &acl.into_listed(object.privileges))
+}
+
+/// The access list of a column, if it has one.
+pub fn column_access_list(
+    snapshot: &CatalogSnapshot,
+    table: &TableDescriptor,
+    column_id: u32,
+) -> Option<Datum> {
+    let acl = Some(rights::Object::table(table)).filter(rights::Object::has_column_grants).map(Acl::of)?;
+    let own: Vec<Grant> = acl.on_columns().filter(|grant| grant.column_id == column_id).cloned().collect();
+    (!own.is_empty()).then(|| access_items(snapshot, &own))
 }
 
 /// Entries as `aclitem[]` prints them.

@@ -26,6 +26,17 @@ fn is_superuser(catalog: &SessionCatalog, role: u32) -> bool {
 
 /// Whether `role` may do any of `wanted` to the relation; `None`: there is no such relation.
 pub fn on_relation(catalog: &SessionCatalog, role: u32, oid: u32, wanted: (u32, bool)) -> Option<bool> {
+    on_column(catalog, role, oid, 0, wanted)
+}
+
+/// As `on_relation`, but what was granted on the column counts too.
+pub fn on_column(
+    catalog: &SessionCatalog,
+    role: u32,
+    oid: u32,
+    column_id: u32,
+    wanted: (u32, bool),
+) -> Option<bool> {
     if catalog.is_foreign(oid) {
         return None;
     }
@@ -36,7 +47,9 @@ pub fn on_relation(catalog: &SessionCatalog, role: u32, oid: u32, wanted: (u32, 
         return Some(is_superuser(catalog, role) || readable);
     }
     match catalog.snapshot.entry(oid).map(|e| &e.object) {
-        Some(Object::Table(t)) => Some(has_any(catalog, role, rights::Object::table(t), wanted)),
+        Some(Object::Table(t)) => {
+            Some(has_any(catalog, role, rights::Object::table(t).column(column_id), wanted))
+        }
         Some(Object::Sequence(s)) => Some(has_any(catalog, role, rights::Object::sequence(s), wanted)),
         _ => {
             let (t, index) = catalog.snapshot.index_by_oid(oid)?;
@@ -122,7 +135,10 @@ fn any(wanted: &str, mut holds: impl FnMut((u32, bool)) -> Option<bool>) -> Resu
 pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
     Some(match name {
         "has_sequence_privilege" => sequence(catalog, args),
-        "has_table_privilege" | "has_any_column_privilege" => relation(catalog, args),
+        "has_table_privilege" => relation(catalog, args),
+        "has_any_column_privilege" => any_column(catalog, args),
+        "row_security_active" => relation_oid(catalog, args.first()?)
+            .map(|id| Datum::Bool(super::row_security::is_active(catalog, id))),
         "has_column_privilege" => column(catalog, args),
         "has_schema_privilege" => schema(catalog, args),
         "has_database_privilege" => database(catalog, args),
@@ -193,7 +209,21 @@ fn has_column(catalog: &SessionCatalog, oid: u32, number: i16) -> bool {
     }
 }
 
-/// Privileges are held on whole tables only.
+/// As `any`, for the privileges that columns have.
+fn any_of_column(wanted: &str, holds: impl FnMut((u32, bool)) -> Option<bool>) -> Result<Datum, DatumError> {
+    let mut words = wanted.split(',').zip(parse(wanted)?);
+    match words.find(|(_, (bit, _))| bit & privilege::COLUMN_ALL == 0) {
+        Some((word, _)) => Err(unrecognized(word.trim())),
+        None => any(wanted, holds),
+    }
+}
+
+fn any_column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let oid = relation_oid(catalog, &args[0])?;
+    any_of_column(text(&args[1]), |one| on_column(catalog, role, oid, rights::ANY_COLUMN, one))
+}
+
 fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 3)?;
     let oid = relation_oid(catalog, &args[0])?;
@@ -211,7 +241,13 @@ fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
             return Err(DatumError::UndefinedObject(why));
         }
     }
-    any(text(&args[2]), |one| on_relation(catalog, role, oid, one))
+    let column_id = match &args[1] {
+        Datum::Text(name) => {
+            catalog.snapshot.table(oid).and_then(|t| Some(t.descriptor.column_by_name(name)?.id)).unwrap_or(0)
+        }
+        number => super::functions::oid(number),
+    };
+    any_of_column(text(&args[2]), |one| on_column(catalog, role, oid, column_id, one))
 }
 fn schema(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 2)?;

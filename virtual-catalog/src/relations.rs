@@ -67,7 +67,8 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 
             relispopulated: t.view.as_ref().is_none_or(|view| view.is_populated || t.is_plain_view()),
             relreplident: if t.is_plain_view() { b'n' } else { b'd' },
-            relhasrules: t.view.is_some(), reloptions: views::options(t), relhastriggers: t.has_references(),
+            relhasrules: t.view.is_some(), reloptions: views::options(t), relrowsecurity: t.secures_rows(), relforcerowsecurity: t.forces_row_security(),
+            relhastriggers: t.has_references(),
             relacl: print::access_list(snapshot, rights::Object::table(t)),
         });
         for index in shown_indexes(t) {
@@ -103,6 +104,7 @@ pub struct Attribute<'a> {
     pub is_inherited: bool,
     /// 0: that of its type.
     pub collation: u32,
+    pub access_list: Option<Datum>,
 }
 pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
     let (layout, ty) = (types::layout(ty.id), ty.declared());
@@ -111,7 +113,7 @@ pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
         attalign: layout.align, attstorage: layout.storage, attnotnull: a.not_null, atthasdef: a.has_default,
         attidentity: a.identity, attgenerated: a.generated, attislocal: !a.is_inherited, attinhcount: i32::from(a.is_inherited),
-        attcollation: if a.collation == 0 { layout.collation } else { a.collation },
+        attcollation: if a.collation == 0 { layout.collation } else { a.collation }, attacl: a.access_list.clone(),
     });
 }
 
@@ -175,6 +177,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 identity: identity(c),
                 generated: if c.generated_sql.is_some() { b's' } else { 0 },
                 collation: c.collation_id,
+                access_list: print::column_access_list(&catalog.snapshot, t, c.id),
             };
             attribute(rows, &a, c.sql_type());
         }
@@ -414,7 +417,7 @@ pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option
 }
 
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    super::built_in::pg_description(rows, catalog);
+    super::comments::pg_description(rows, catalog);
     super::extensions::pg_description(rows, catalog);
     super::collations::pg_description(rows, catalog);
     for (id, t) in tables_and_views(catalog) {
@@ -441,7 +444,7 @@ pub fn pg_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             schemaname: catalog.snapshot.schema_name(t.schema_id), tablename: &t.name, tableowner: owner(catalog, t.owner),
             hasindexes: shown_indexes(t).next().is_some(), hasrules: false, hastriggers: t.has_references(),
-            rowsecurity: false,
+            rowsecurity: t.secures_rows(),
         });
     }
 }

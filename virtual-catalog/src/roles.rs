@@ -14,11 +14,17 @@ const PASSWORD_HIDDEN: &str = "********";
 const TABLESPACE_DEFAULT: u32 = 1663;
 const TABLESPACE_GLOBAL: u32 = 1664;
 
+/// As in PostgreSQL, the first superuser has every attribute.
+fn bypasses(id: u32, role: &RoleDescriptor) -> bool {
+    role.bypass_rls || id == reserved::ROOT_ROLE_ID
+}
+
 pub fn pg_authid(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, r) in catalog.snapshot.roles() {
         row!(rows, {
             oid: id, rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
             rolcreatedb: r.create_database, rolcanlogin: r.login, rolconnlimit: r.connection_limit,
+            rolbypassrls: bypasses(id, r),
         });
     }
 }
@@ -27,7 +33,7 @@ pub fn pg_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         row!(rows, {
             rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
             rolcreatedb: r.create_database, rolcanlogin: r.login, rolreplication: false,
-            rolconnlimit: r.connection_limit, rolpassword: PASSWORD_HIDDEN, rolbypassrls: false, oid: id,
+            rolconnlimit: r.connection_limit, rolpassword: PASSWORD_HIDDEN, rolbypassrls: bypasses(id, r), oid: id,
             rolconfig: config(&r.default_isolation),
         });
     }
@@ -40,7 +46,7 @@ pub fn pg_user(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, r) in users(catalog) {
         row!(rows, {
             usename: &r.name, usesysid: id, usecreatedb: r.create_database, usesuper: r.superuser, userepl: false,
-            usebypassrls: false, passwd: PASSWORD_HIDDEN, useconfig: config(&r.default_isolation),
+            usebypassrls: bypasses(id, r), passwd: PASSWORD_HIDDEN, useconfig: config(&r.default_isolation),
         });
     }
 }

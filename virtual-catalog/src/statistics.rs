@@ -5,7 +5,7 @@
 use super::definition::{self, Rows, row, texts};
 use super::relations::tables;
 use catalog::statistics::{Runs, TableCounts};
-use catalog::{ColumnDescriptor, TableDescriptor, descriptor::privilege};
+use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{Datum, EvalContext, TypeId, text_format};
 use planner::plan::Lookups;
 use planner::statistics::ColumnStatistics;
@@ -84,17 +84,19 @@ pub fn pg_stat_tables(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// The columns of the tables that the role may read.
+/// The columns that the role may read in all rows.
 pub fn pg_stats(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return };
     let shown = Shown::of(catalog);
     let eval = EvalContext { enums: catalog.snapshot.enums_of(catalog.database_id), ..Default::default() };
 
-    for (id, table) in tables(catalog).filter(|(id, _)| catalog.need(*id, privilege::SELECT).is_ok()) {
+    for (id, table) in tables(catalog) {
         let found = shown.0.get(&id).and_then(|analysis| analysis.fit(database, table));
         let Some(found) = found.filter(|found| found.rows > 0.0) else { continue };
 
-        for column in table.visible_columns() {
+        for column in
+            table.visible_columns().filter(|c| catalog.snapshot.shows_values(catalog.user_id, table, c.id))
+        {
             let Some(known) = found.columns.get(&column.id) else { continue };
             let print = |value: &Datum| text_format::output(value, TypeId(column.type_oid), &eval);
             let (common, histogram) = (&known.common, &known.histogram);

@@ -149,6 +149,7 @@ fn catalog() -> Arc<SessionCatalog> {
         search_path: Arc::from(vec!["public".to_owned()]),
         temporary_schema: None,
         methods: Default::default(),
+        row_security: true,
         gateway_region: "".into(),
         session: Default::default(),
         virtuals: Arc::new(Virtuals::new(Arc::new(NoCluster))),

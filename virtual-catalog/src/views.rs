@@ -80,8 +80,13 @@ fn definition(
             view.descriptor.name
         ))
     })?;
-    let sql = rename_relations(&sql, |oid| names::relation_name(catalog, oid.parse().ok()?));
-    Ok(Some(catalog.name_types(&sql).into_owned()))
+    Ok(Some(with_names(catalog, &sql)))
+}
+
+/// Puts names in the place of the OIDs and marks in a printed query.
+pub fn with_names(catalog: &SessionCatalog, sql: &str) -> String {
+    let sql = rename_relations(sql, |oid| names::relation_name(catalog, oid.parse().ok()?));
+    catalog.name_types(&sql).into_owned()
 }
 
 /// As a column shows it. One view that does not bind must not hide the others.
@@ -157,7 +162,7 @@ pub fn pg_rewrite(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 }
 
 /// The relations that a view names, each with the ids of the columns that it reads, or else with 0.
-fn used_columns(view: &ViewDefinition) -> BTreeSet<(u32, u32)> {
+pub fn used_columns(view: &ViewDefinition) -> BTreeSet<(u32, u32)> {
     let mut used = BTreeSet::new();
     for source in view.sources.iter().filter(|source| !source.is_system) {
         let mut read = source.columns.iter().filter(|column| column.is_read).peekable();

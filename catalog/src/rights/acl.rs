@@ -1,4 +1,4 @@
-//! Access lists: one entry for each pair of grantee and grantor.
+//! Access lists: one entry for each pair of grantee and grantor, on the whole object or on one column of a table.
 //!
 //! Every privilege in a list goes back to the owner along a chain of grant options. What a superuser or a member of the owner
 //! grants counts as granted by the owner. The owner's own privileges are implied: only those that it has revoked are stored.
@@ -46,9 +46,7 @@ impl Acl {
     /// it counts as granted by the owner, so that it stays in force and the owner can revoke it.
     pub fn of(object: Object<'_>) -> Acl {
         let owner = object.owner;
-        let options = options_by_role(owner, object.grants.iter());
-        let by_true_grantor = object.grants.iter().flat_map(|grant| {
-            let backed = options.get(&grant.grantor).copied().unwrap_or(0);
+        let by_true_grantor = with_backing(owner, object.grants).flat_map(|(grant, backed)| {
             [only(grant, backed), Grant { grantor: owner, ..only(grant, !backed) }]
         });
         Acl::merged(owner, object.withheld(), by_true_grantor)
@@ -67,8 +65,8 @@ impl Acl {
         let mut grants: Vec<Grant> = Vec::new();
         let mut places = HashMap::new();
         for entry in entries {
-            let key = (entry.grantee, entry.grantor);
-            if key == (owner, owner) {
+            let key = (entry.grantee, entry.grantor, entry.column_id);
+            if key == (owner, owner, 0) {
                 withheld &= !entry.privileges;
                 continue;
             }
@@ -97,14 +95,26 @@ impl Acl {
         (owner, grants)
     }
 
-    /// The entries as PostgreSQL lists them, the owner's first. `all`: the privileges that exist for the kind of object.
+    /// The entries on the whole object as PostgreSQL lists them, the owner's first. `all`: the privileges that exist for the kind of object.
     pub fn into_listed(self, all: u32) -> Vec<Grant> {
         let Acl { owner, withheld, mut grants } = self;
+        grants.retain(|grant| grant.column_id == 0);
         let privileges = all & !withheld;
         if privileges != 0 {
             grants.insert(0, Grant { grantee: owner, grantor: owner, privileges, ..Grant::default() });
         }
         grants
+    }
+
+    /// The entries on single columns.
+    pub fn on_columns(&self) -> impl Iterator<Item = &Grant> {
+        self.grants.iter().filter(|grant| grant.column_id != 0)
+    }
+
+    /// The list without the entries on the columns that `is_gone` picks.
+    pub fn without_columns(mut self, is_gone: impl Fn(u32) -> bool) -> Acl {
+        self.grants.retain(|grant| grant.column_id == 0 || !is_gone(grant.column_id));
+        self
     }
 
     /// The role in whose name `who` grants or revokes `wanted`, and the part of `wanted` for which that role has grant options.
@@ -122,30 +132,30 @@ impl Acl {
         }
         may(roles, who, Need::Any(object, object.privileges))?;
 
-        let options = options_by_role(object.owner, Acl::of(object).grants.iter());
+        let options = options_by_role(object.owner, object.column_id, Acl::of(object).grants.iter());
         let grantable = |role: u32| (role, options.get(&role).map_or(0, |held| held & wanted));
         let candidates = inherited(roles, who).into_iter().map(grantable);
         Ok(candidates.min_by_key(|(_, bits)| Reverse(bits.count_ones())).unwrap_or((who, 0)))
     }
 
-    /// Adds to what `grantee` holds from `grantor`, a role that [`Acl::grantor`] chose.
+    /// Adds to what `grantee` holds from `grantor`, a role that [`Acl::grantor`] chose. Column 0 is the whole object.
     ///
     /// # Errors
     /// `OptionToPublic`, `CircularOption`.
-    pub fn grant(mut self, grantee: u32, grantor: u32, given: Held) -> Result<Acl, AclError> {
+    pub fn grant(mut self, column_id: u32, grantee: u32, grantor: u32, given: Held) -> Result<Acl, AclError> {
         let Held { privileges, grant_options } = given;
         if grant_options != 0 {
             if grantee == PUBLIC {
                 return Err(AclError::OptionToPublic);
             }
             let without_grantee =
-                options_by_role(self.owner, self.grants.iter().filter(|g| g.grantee != grantee));
+                options_by_role(self.owner, column_id, self.grants.iter().filter(|g| g.grantee != grantee));
             if without_grantee.get(&grantor).is_none_or(|held| grant_options & !held != 0) {
                 return Err(AclError::CircularOption);
             }
         }
 
-        self.grants.push(Grant { grantee, grantor, privileges, grant_options, withheld: 0 });
+        self.grants.push(Grant { grantee, grantor, privileges, grant_options, withheld: 0, column_id });
         Ok(Acl::merged(self.owner, self.withheld, self.grants))
     }
 
@@ -155,33 +165,37 @@ impl Acl {
     /// `DependentPrivileges`.
     pub fn revoke(
         mut self,
+        column_id: u32,
         grantee: u32,
         grantor: u32,
         taken: Held,
         dependents: Dependents,
     ) -> Result<Acl, AclError> {
-        if (grantee, grantor) == (self.owner, self.owner) {
+        if (grantee, grantor, column_id) == (self.owner, self.owner, 0) {
             self.withheld |= taken.privileges;
         }
-        if let Some(grant) = self.grants.iter_mut().find(|g| (g.grantee, g.grantor) == (grantee, grantor)) {
+        let is_meant = |g: &&mut Grant| (g.grantee, g.grantor, g.column_id) == (grantee, grantor, column_id);
+        if let Some(grant) = self.grants.iter_mut().find(is_meant) {
             *grant = only(grant, !taken.privileges);
             grant.grant_options &= !taken.grant_options;
         }
 
-        let options = options_by_role(self.owner, self.grants.iter());
-        let backed = |grant: &Grant| only(grant, options.get(&grant.grantor).copied().unwrap_or(0));
-        if dependents == Dependents::Restrict && self.grants.iter().any(|grant| backed(grant) != *grant) {
+        let backed = self.backed();
+        if dependents == Dependents::Restrict && backed != self.grants {
             return Err(AclError::DependentPrivileges);
         }
-        Ok(Acl::merged(self.owner, self.withheld, self.grants.iter().map(backed)))
+        Ok(Acl::merged(self.owner, self.withheld, backed))
+    }
+
+    /// Of each entry, the part for which its grantor has grant options.
+    fn backed(&self) -> Vec<Grant> {
+        with_backing(self.owner, &self.grants).map(|(grant, backed)| only(grant, backed)).collect()
     }
 
     /// The list without anything that was granted to the role, or passed on by it.
     pub fn without(mut self, role: u32) -> Acl {
         self.grants.retain(|grant| grant.grantee != role);
-        let options = options_by_role(self.owner, self.grants.iter());
-        let backed = |grant: &Grant| only(grant, options.get(&grant.grantor).copied().unwrap_or(0));
-        Acl::merged(self.owner, self.withheld, self.grants.iter().map(backed))
+        Acl::merged(self.owner, self.withheld, self.backed())
     }
 
     /// The list with all privileges for the owner, which is all that releases before 0.3 know.
@@ -210,10 +224,26 @@ fn only(grant: &Grant, privileges: u32) -> Grant {
     }
 }
 
-/// The grant options that reach each role from the owner.
-fn options_by_role<'a>(owner: u32, grants: impl Iterator<Item = &'a Grant>) -> HashMap<u32, u32> {
+/// Each entry with the grant options that its grantor has for it.
+fn with_backing(owner: u32, grants: &[Grant]) -> impl Iterator<Item = (&Grant, u32)> {
+    let mut by_column = HashMap::new();
+    grants.iter().map(move |grant| {
+        let options = by_column
+            .entry(grant.column_id)
+            .or_insert_with(|| options_by_role(owner, grant.column_id, grants.iter()));
+        (grant, options.get(&grant.grantor).copied().unwrap_or(0))
+    })
+}
+
+/// The grant options that reach each role from the owner. Those on a table hold for each of its columns.
+fn options_by_role<'a>(
+    owner: u32,
+    column_id: u32,
+    grants: impl Iterator<Item = &'a Grant>,
+) -> HashMap<u32, u32> {
     let mut given_by: HashMap<u32, Vec<&Grant>> = HashMap::new();
-    for grant in grants.filter(|grant| grant.grant_options != 0) {
+    for grant in grants.filter(|grant| grant.grant_options != 0 && [0, column_id].contains(&grant.column_id))
+    {
         given_by.entry(grant.grantor).or_default().push(grant);
     }
 
@@ -246,7 +276,7 @@ mod tests {
             grantor,
             privileges,
             grant_options,
-            withheld: 0,
+            ..Grant::default()
         };
         let stored = [
             grant(ann, owner, SELECT, SELECT),

@@ -120,12 +120,14 @@ pub fn apply(database_id: u32, database: &DatabaseDescriptor, new: &mut Descript
         everywhere.unwrap_or(&implied).entries.iter().chain(in_schema.iter().flat_map(|set| &set.entries));
     let add = |acl: Acl, entry: &Grant| {
         acl.grant(
+            0,
             entry.grantee,
             owner,
             Held { privileges: entry.privileges, grant_options: entry.grant_options },
         )
     };
     let none = Acl::initial(owner, 0).revoke(
+        0,
         owner,
         owner,
         Held { privileges: all, grant_options: 0 },

@@ -55,6 +55,7 @@ mod together;
 mod turns;
 mod two_phase;
 mod user_types;
+mod row_security;
 mod views;
 
 use std::cell::RefCell;

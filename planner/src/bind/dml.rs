@@ -4,6 +4,7 @@ use super::aggregate::SelectState;
 use super::generated::retain_changed;
 use super::query::filter;
 use super::resolve::can_coerce;
+use super::row_security::Writing;
 use super::scope::{Scope, ScopeColumn, ScopeTable, column_named};
 use super::views::WriteTarget;
 use super::whole_row::Presence;
@@ -17,6 +18,7 @@ use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::descriptor::{ElementState, privilege};
+use catalog::row_security::Command;
 use datum::{CastContext, Datum, SqlType, TypeId};
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -198,7 +200,7 @@ impl Binder<'_> {
         }
         let into = self.write_target(&s.table, "insert into")?;
         let (s, table) = (&*self.insert_into(&into, s)?, into.table.clone());
-        self.need(AccessObject::Table(into.id), privilege::INSERT);
+
         let columns = written(&into.with_defaults);
         let mut targets: Vec<(ColumnDescriptor, usize)> = Vec::new();
         if s.columns.is_empty() {
@@ -213,6 +215,7 @@ impl Binder<'_> {
             }
             targets.push((c.clone(), *at));
         }
+        let mut given = 0;
         let source = match &s.source {
             None => {
                 let row = columns.iter().map(|c| self.default_value(c)).collect::<Result<Vec<_>>>()?;
@@ -222,11 +225,19 @@ impl Binder<'_> {
                 let simple =
                     q.with.is_none() && q.order_by.is_empty() && q.limit.is_none() && q.offset.is_none();
                 match &q.body {
-                    SetExpr::Values(rows) if simple => self.insert_values(s, rows, &columns, &targets)?,
-                    _ => self.insert_query(s, q, &columns, &targets)?,
+                    SetExpr::Values(rows) if simple => {
+                        given = rows.iter().map(Vec::len).max().unwrap_or(0);
+                        self.insert_values(s, rows, &columns, &targets)?
+                    }
+                    _ => {
+                        let rel = self.insert_query(s, q, &columns, &targets)?;
+                        given = rel.inputs().first().map_or(targets.len(), |query| query.columns.len());
+                        rel
+                    }
                 }
             }
         };
+        self.need_on_target(&into, privilege::INSERT, targets.iter().take(given).map(|(c, _)| c.id));
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
         let on_conflict = match &s.on_conflict {
@@ -235,11 +246,14 @@ impl Binder<'_> {
         };
         let alias = s.alias.clone().unwrap_or_else(|| table.descriptor.name.clone());
         let (scope, ids) = self.row_scope(&table, &alias, &columns);
-        self.mark_target(&table, &ids);
+        self.mark_target(&table, &scope.columns);
         let scope = self.target_scope(&into, scope)?;
         let returning = self.returning(&s.returning, scope, &ids)?;
         let view_checks = self.view_checks(&into, &columns)?;
-        self.pass_needs_down(&into);
+        let is_upsert = s.on_conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
+        let writing = if is_upsert { Writing::Upsert } else { Writing::Insert };
+        let row_checks = self.row_checks(&table, into.role(), writing, &columns)?;
+        self.pass_reads_down(&into);
         self.cte_names.truncate(named);
         let is_given = |c: &ColumnDescriptor| s.source.is_some() && targets.iter().any(|(t, _)| t.id == c.id);
         let made_unique = columns.iter().filter(|c| !is_given(c) && c.makes_unique_values()).map(|c| c.id);
@@ -252,6 +266,7 @@ impl Binder<'_> {
             generated,
             checks,
             view_checks,
+            row_checks,
             on_conflict,
             returning,
             made_unique,
@@ -420,22 +435,29 @@ impl Binder<'_> {
             return Err(datum::DatumError::ObjectNotInPrerequisiteState(what.to_owned()).into());
         }
         if !arbiters.is_empty() {
-            self.need(AccessObject::Table(into.id), privilege::SELECT);
+            let indexes = unique().filter(|index| arbiters.contains(&index.id));
+            let read = indexes.flat_map(|index| {
+                index.columns.iter().map(|key| key.column_id).chain(index.input_column_ids())
+            });
+            self.need_on_target(into, privilege::SELECT, read.filter(|id| *id != 0));
+            self.reads.has_read_target = true;
         }
         let Some((assignments, condition)) = &c.update else {
             return Ok(OnConflict { arbiters, action: ConflictAction::Nothing });
         };
-        self.need(AccessObject::Table(into.id), privilege::UPDATE | privilege::SELECT);
+
         let alias = s.alias.clone().unwrap_or_else(|| descriptor.name.clone());
         let (scope, mut ids) = self.row_scope(table, &alias, columns);
         let (excluded, excluded_ids) = self.row_scope(table, "excluded", columns);
         ids.extend(excluded_ids);
+        [&scope, &excluded].into_iter().for_each(|row| self.mark_target(table, &row.columns));
         let (mut scope, excluded) = (self.target_scope(into, scope)?, self.target_scope(into, excluded)?);
         // unqualified names mean the table, as in PostgreSQL they would be ambiguous only if excluded shared the scope
         scope.tables.extend(excluded.tables);
         self.scopes.push(scope);
         let out = (|| {
             let mut bound = self.assignments(table, columns, assignments)?;
+            self.need_on_target(into, privilege::UPDATE, bound.iter().map(|(at, _)| columns[*at].id));
             for (_, e) in &mut bound {
                 number_scalar(e, &ids)?;
             }
@@ -462,7 +484,7 @@ impl Binder<'_> {
         strength: LockStrength,
     ) -> (Rel, Scope) {
         let (scope, ids) = self.row_scope(table, alias, columns);
-        self.mark_target(table, &ids);
+        self.mark_target(table, &scope.columns);
         let out: Vec<Column> = columns
             .iter()
             .zip(&ids)
@@ -517,7 +539,7 @@ impl Binder<'_> {
         }
         let into = self.write_target(&s.table, "update")?;
         let table = into.table.clone();
-        self.need(AccessObject::Table(into.id), privilege::UPDATE);
+
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
         // Only the values tell whether a key changes: the executor then asks for the stronger lock.
@@ -538,6 +560,7 @@ impl Binder<'_> {
         })();
         self.scopes.pop();
         let (predicate, mut assignments) = out?;
+        self.need_on_target(&into, privilege::UPDATE, assignments.iter().map(|(at, _)| columns[*at].id));
         if let Some(p) = predicate {
             rel = filter(rel, p);
         }
@@ -566,9 +589,21 @@ impl Binder<'_> {
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
         let view_checks = self.view_checks(&into, &columns)?;
-        self.pass_needs_down(&into);
+        self.restrict_target(&into, Command::Update, &mut rel)?;
+        let row_checks = self.row_checks(&table, into.role(), Writing::Update, &columns)?;
+        self.pass_reads_down(&into);
         let columns = columns.iter().map(|c| c.id).collect();
-        Ok(Update { table, source: rel, columns, assignments, generated, checks, view_checks, returning })
+        Ok(Update {
+            table,
+            source: rel,
+            columns,
+            assignments,
+            generated,
+            checks,
+            view_checks,
+            row_checks,
+            returning,
+        })
     }
     pub(super) fn delete(&mut self, s: &ast::Delete) -> Result<Delete> {
         let named = self.cte_names.len();
@@ -577,7 +612,7 @@ impl Binder<'_> {
         }
         let into = self.write_target(&s.table, "delete from")?;
         let table = into.table.clone();
-        self.need(AccessObject::Table(into.id), privilege::DELETE);
+        self.need_on_target(&into, privilege::DELETE, std::iter::empty());
         let columns = written(&table);
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
         let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::Exclusive);
@@ -592,9 +627,10 @@ impl Binder<'_> {
         let ids: Vec<usize> = rel.columns.iter().map(|c| c.id).collect();
         let returning = self.returning(&s.returning, scope, &ids)?;
         self.cte_names.truncate(named);
-        self.pass_needs_down(&into);
+        self.restrict_target(&into, Command::Delete, &mut rel)?;
+        self.pass_reads_down(&into);
         let columns = columns.iter().map(|c| c.id).collect();
-        Ok(Delete { table, source: rel, columns, returning })
+        Ok(Delete { table, source: rel, columns, row_checks: Vec::new(), returning })
     }
 
     pub(super) fn copy(&mut self, s: &CopyStatement) -> Result<PlanKind> {
@@ -656,7 +692,11 @@ impl Binder<'_> {
             return error(PlanErrorKind::SyntaxError("COPY FROM needs a table".into()), s.at);
         };
         let table = self.target_table(name, "copy to")?;
-        self.need(AccessObject::Table(table.id), privilege::INSERT);
+        if self.policies(&table, None)?.is_some() {
+            let what = "COPY FROM not supported with row-level security".to_owned();
+            return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+                .with_hint("Use INSERT statements instead."));
+        }
         let columns = written(&table);
         let mut input = Vec::new();
         let index = |id: u32| columns.iter().position(|c| c.id == id);
@@ -670,6 +710,7 @@ impl Binder<'_> {
                 }
             }
         }
+        self.need_columns(None, &table, privilege::INSERT, input.iter().map(|at| columns[*at].id));
         let mut values = Vec::new();
         for (i, c) in columns.iter().enumerate() {
             values.push(match input.iter().position(|x| *x == i) {

@@ -120,7 +120,7 @@ impl Binder<'_> {
                 for name in names {
                     let l = using_column(&lscope, name, "left", at)?;
                     let r = using_column(&rscope, name, "right", at)?;
-                    [&l, &r].into_iter().for_each(|side| self.note_read(&side.scalar()));
+                    [&l, &r].into_iter().for_each(|side| self.note_named(side));
                     let equal = self.operator(&OperatorName::plain("="), Some(l.scalar()), r.scalar(), at)?;
                     parts.push(equal);
                     let mut column = match kind {
@@ -207,9 +207,11 @@ impl Binder<'_> {
         match relation {
             Relation::Table(table) | Relation::View(table) => {
                 self.uses(table.id, table.version);
-                self.need(AccessObject::Table(table.id), privilege::SELECT);
+                self.need_columns(self.views.role(), &table, privilege::SELECT, []);
                 let label = alias.map_or(name.name.as_str(), |a| a.name.as_str());
-                let (rel, columns) = self.rows_of(&table, label)?;
+                let (mut rel, columns) = self.rows_of(&table, label)?;
+                self.restrict_read(&table, &mut rel)?;
+                self.mark_source(&table, &columns);
                 let schema =
                     if alias.is_none() { self.view.schema_name(table.descriptor.schema_id) } else { None };
                 let mut scope = rename(columns, alias, &name.name, table.id, at)?;

@@ -3,6 +3,7 @@
 
 use super::dml::written;
 use super::query::filter;
+use super::row_security::Writing;
 use super::scope::Scope;
 use super::steps::Part;
 use super::{Binder, CteEntry};
@@ -10,6 +11,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{self, Expr, OperatorName};
 use crate::parse::merge::{Merge, MergeAction};
 use crate::plan::{AccessObject, Column, Delete, JoinKind, PlanKind, Rel, RelKind, Update};
+use crate::row_check::RowCheck;
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
 use catalog::ColumnDescriptor;
@@ -43,28 +45,31 @@ impl Binder<'_> {
 
         let mut actions = Vec::new();
         for (at, clause) in s.clauses.iter().enumerate() {
-            let (write, privileges) = match &clause.action {
+            actions.push(match &clause.action {
                 MergeAction::Nothing => continue,
                 MergeAction::Insert(insert) => {
                     let pairs = self.pairs_of(cte, at)?;
-                    (self.merged_insert(insert, pairs, &matches)?, privilege::INSERT)
+                    self.merged_insert(insert, pairs, &matches)?
                 }
                 MergeAction::Update(assignments) => {
                     let pairs = self.pairs_of(cte, at)?;
-                    (self.merged_update(assignments, pairs, &matches)?, privilege::UPDATE)
+                    self.merged_update(assignments, pairs, &matches)?
                 }
-                MergeAction::Delete => (delete(self.pairs_of(cte, at)?, &matches), privilege::DELETE),
-            };
-            self.need(AccessObject::Table(matches.table.id), privileges);
-            actions.push(write);
+                MergeAction::Delete => {
+                    self.need(AccessObject::Table(matches.table.id), privilege::DELETE);
+                    let checks =
+                        self.row_checks(&matches.table, None, Writing::MergedDelete, &matches.columns)?;
+                    delete(self.pairs_of(cte, at)?, &matches, checks)
+                }
+            });
         }
 
         let last = match actions.pop() {
             Some(last) => last,
             // No pair has this number, but the join still runs.
             None => {
-                self.need(AccessObject::Table(matches.table.id), privilege::SELECT);
-                delete(self.pairs_of(cte, s.clauses.len())?, &matches)
+                self.need_columns(None, &matches.table, privilege::SELECT, []);
+                delete(self.pairs_of(cte, s.clauses.len())?, &matches, Vec::new())
             }
         };
         self.declared.parts.extend(actions.into_iter().map(Part::Action));
@@ -96,6 +101,7 @@ impl Binder<'_> {
         {
             scan.lock = None;
         }
+        self.restrict_read(&table, &mut target)?;
         let (rows, source) = self.table_list(std::slice::from_ref(&s.source))?;
         both.check_aliases(&source, s.at)?;
         both.merge(source.clone());
@@ -186,6 +192,7 @@ impl Binder<'_> {
         }
         let mut generated = self.generated(table, columns)?;
         let assigned: Vec<usize> = assignments.iter().map(|(at, _)| *at).collect();
+        self.need_columns(None, table, privilege::UPDATE, assigned.iter().map(|at| columns[*at].id));
         super::generated::retain_changed(&mut generated, columns, &assigned);
 
         Ok(PlanKind::Update(Box::new(Update {
@@ -196,16 +203,18 @@ impl Binder<'_> {
             generated,
             checks: self.checks(table, columns)?,
             view_checks: None,
+            row_checks: self.row_checks(table, None, Writing::MergedUpdate, columns)?,
             returning: None,
         })))
     }
 }
 
-fn delete(pairs: Rel, matches: &Matches) -> PlanKind {
+fn delete(pairs: Rel, matches: &Matches, row_checks: Vec<RowCheck>) -> PlanKind {
     PlanKind::Delete(Box::new(Delete {
         table: matches.table.clone(),
         source: pairs.project(matches.row.clone(), Vec::new()),
         columns: matches.columns.iter().map(|column| column.id).collect(),
+        row_checks,
         returning: None,
     }))
 }

@@ -7,6 +7,7 @@ pub(crate) mod arrays;
 mod assign;
 mod call;
 pub mod collate;
+mod column_rights;
 mod composites;
 pub mod conversion;
 mod copy_filter;
@@ -31,13 +32,13 @@ mod range_types;
 mod recursive;
 mod residency;
 pub mod resolve;
+mod row_security;
 pub(crate) mod same;
 mod sample;
 mod scope;
 mod shown_default;
 mod statement;
 pub(crate) mod steps;
-mod target_reads;
 mod type_statements;
 mod types;
 pub mod views;
@@ -72,8 +73,9 @@ pub struct Binder<'a> {
     /// Names of CTEs in force: (name, index in `ctes`), innermost last.
     cte_names: Vec<(String, usize)>,
     pub(crate) access: Vec<Access>,
-    /// The table that the statement writes, by the identities of its columns.
-    target_columns: HashMap<usize, u32>,
+    reads: column_rights::Reads,
+    /// Row-security policies filter one of its tables.
+    pub(crate) has_policies: bool,
     pub(crate) versions: Vec<(u32, u64)>,
     /// What the SELECT at hand has met; innermost last.
     selects: Vec<aggregate::SelectState>,
@@ -117,7 +119,8 @@ impl<'a> Binder<'a> {
             ctes: vec![],
             cte_names: vec![],
             access: vec![],
-            target_columns: HashMap::new(),
+            reads: column_rights::Reads::default(),
+            has_policies: false,
             versions: vec![],
             selects: vec![],
             untyped: false,
@@ -140,11 +143,17 @@ impl<'a> Binder<'a> {
         self.need_as(self.views.role(), object, privileges);
     }
 
-    fn need_as(&mut self, role: Option<u32>, object: AccessObject, privileges: u32) {
-        match self.access.iter_mut().find(|a| a.object == object && a.role == role) {
-            Some(a) => a.privileges |= privileges,
-            None => self.access.push(Access { object, privileges, role }),
+    fn need_as(&mut self, role: Option<u32>, object: AccessObject, privileges: u32) -> &mut Access {
+        let at = self
+            .access
+            .iter()
+            .position(|a| a.object == object && a.role == role)
+            .unwrap_or(self.access.len());
+        if at == self.access.len() {
+            self.access.push(Access { object, privileges, role, columns: Default::default() });
         }
+        self.access[at].privileges |= privileges;
+        &mut self.access[at]
     }
     pub(crate) fn uses(&mut self, id: u32, version: u64) {
         if !self.versions.contains(&(id, version)) {

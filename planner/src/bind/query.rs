@@ -311,7 +311,7 @@ impl Binder<'_> {
                         [table] => self.scope_table(None, table, at)?.columns,
                         [.., schema, table] => self.scope_table(Some(schema), table, at)?.columns,
                     };
-                    columns.iter().for_each(|c| self.note_read(&c.scalar()));
+                    self.note_star(&columns);
                     out.extend(columns.iter().filter(|c| !c.hidden).map(|c| Target {
                         expr: c.scalar(),
                         name: c.column.name.to_string(),
@@ -690,7 +690,8 @@ impl Binder<'_> {
                     }
                     found.push(name.to_string());
                     s.lock = Some(s.lock.map_or(lock, |other| other.and(lock)));
-                    self.need_to_lock(s);
+                    let (table, role) = (s.table.clone(), self.need_to_lock(s));
+                    self.restrict_locked(&table, role, rel)?;
                 }
             }
             RelKind::Aggregate(_)

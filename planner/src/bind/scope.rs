@@ -132,7 +132,7 @@ impl Binder<'_> {
                 return error(PlanErrorKind::FeatureNotSupported(what), at);
             }
         };
-        self.note_read(&found);
+        self.views.note_read(&found);
         Ok(found)
     }
     fn unqualified(&mut self, name: &str, at: usize) -> Result<Scalar> {
@@ -142,6 +142,8 @@ impl Binder<'_> {
                 if hits.next().is_some() {
                     return error(PlanErrorKind::AmbiguousColumn(name.into()), at);
                 }
+                let first = first.clone();
+                self.note_named(&first);
                 return Ok(first.scalar());
             }
         }
@@ -172,6 +174,8 @@ impl Binder<'_> {
             if hits.next().is_some() {
                 return error(PlanErrorKind::AmbiguousColumn(format!("{table}.{name}")), at);
             }
+            let first = first.clone();
+            self.note_named(&first);
             return Ok(first.scalar());
         }
         if name == "tableoid" && t.oid != 0 {

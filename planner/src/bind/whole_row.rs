@@ -92,6 +92,7 @@ impl Binder<'_> {
         let is_dropped = |c: &ScopeColumn| table.oid != 0 && c.expr.is_some() && c.column.source.is_none();
         let visible =
             || table.columns.iter().filter(|c| (!c.hidden || c.column.name.is_empty()) && !is_dropped(c));
+        visible().for_each(|column| self.note_named(column));
         // A stored table's row has the table's type, whatever an alias calls the columns.
         let stored = self.view.table_by_id(table.oid);
         let own_name = |column: &Column| {
@@ -119,7 +120,7 @@ impl Binder<'_> {
         let table = parts.last().map_or("", String::as_str);
         let schema = parts.len().checked_sub(2).map(|i| parts[i].as_str());
         let table = self.scope_table(schema, table, at)?;
-        table.columns.iter().for_each(|c| self.note_read(&c.scalar()));
+        self.note_star(&table.columns);
         Ok(table)
     }
 

@@ -205,6 +205,7 @@ pub enum Ddl {
     },
     View(super::view::ViewStatement),
     Statistics(super::statistics_object::StatisticsStatement),
+    RowPolicy(Box<super::row_security::RowPolicyStatement>),
     CreateIndex(CreateIndex),
     DropIndex {
         names: Vec<ObjectName>,
@@ -345,7 +346,7 @@ pub enum Ddl {
         if_exists: bool,
         cascade: bool,
     },
-    Reindex,
+    Reindex(super::reindex::Reindex),
     Cluster,
     /// DISCARD TEMP, and the end of a session: its temporary tables go.
     DropTemporary,
@@ -568,6 +569,7 @@ pub enum AlterTable {
         to: String,
     },
     SetLocality(LocalityClause),
+    RowSecurity(super::row_security::RowSecuritySwitch),
     /// What a function of Citus does.
     Distribute(Distribution),
     /// SET RESIDENCY; `monitor`: the policy is looked at and not followed.
@@ -730,8 +732,11 @@ pub enum CommentObject {
     Index(ObjectName),
     Extension(String),
     Sequence(ObjectName),
-    /// Accepted without effect.
-    Other(String),
+    Type(ObjectName),
+    Role(String),
+    /// The table, and the name of its row-security policy.
+    RowPolicy(ObjectName, String),
+    PolicyModule(String),
 }
 
 /// The right-hand side of SET.

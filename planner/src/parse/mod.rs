@@ -31,6 +31,8 @@ mod query;
 pub mod range_type;
 pub mod redact;
 mod region;
+pub mod reindex;
+pub mod row_security;
 mod release_0_5;
 mod schema;
 mod session;

@@ -42,10 +42,7 @@ impl Parser<'_> {
             "comment" => self.comment()?,
             "vacuum" => self.vacuum_statement()?,
             "analyze" | "analyse" => self.analyze_statement()?,
-            "reindex" => {
-                self.skip_to_end();
-                Ddl::Reindex
-            }
+            "reindex" => self.reindex()?,
             "cluster" => {
                 self.skip_to_end();
                 Ddl::Cluster
@@ -158,6 +155,9 @@ impl Parser<'_> {
             let options = self.role_options()?;
             return Ok(Ddl::CreateRole { name, user, if_not_exists, options });
         }
+        if self.eat_row_policy() {
+            return self.create_row_policy();
+        }
         if self.eat_all(&["policy", "module"]) {
             return self.create_policy_module();
         }
@@ -215,7 +215,6 @@ impl Parser<'_> {
             "operator",
             "cast",
             "rule",
-            "policy",
             "server",
             "foreign",
             "publication",
@@ -524,6 +523,9 @@ impl Parser<'_> {
         if self.eat_all(&["owned", "by"]) {
             return Ok(Ddl::DropOwned { roles: self.comma_list(Self::role)?, cascade: self.cascade() });
         }
+        if self.eat_row_policy() {
+            return self.drop_row_policy();
+        }
         if self.eat_all(&["policy", "module"]) {
             return self.drop_policy_module();
         }
@@ -655,6 +657,9 @@ impl Parser<'_> {
         if self.eat_all(&["default", "privileges"]) {
             return self.alter_default_privileges();
         }
+        if self.eat_row_policy() {
+            return self.alter_row_policy();
+        }
         if self.eat_all(&["policy", "module"]) {
             return self.alter_policy_module();
         }
@@ -687,6 +692,9 @@ impl Parser<'_> {
             let if_not_exists = self.eat_if_not_exists();
             let (column, constraints) = self.column_def(table)?;
             return Ok(AlterTable::AddColumn { column, if_not_exists, constraints });
+        }
+        if let Some(action) = self.row_security_action() {
+            return Ok(action);
         }
         if let Some(action) = self.residency_action()? {
             return Ok(action);
@@ -822,6 +830,9 @@ impl Parser<'_> {
             "constraint" => {
                 let name = self.name()?;
                 self.expect("on")?;
+                if self.is("domain") && !self.is_at(1, "is") && *self.peek_at(1) != Tok::Punct('.') {
+                    return Err(PlanError::not_supported("COMMENT ON CONSTRAINT ... ON DOMAIN").at(self.at()));
+                }
                 CommentObject::Constraint(self.object_name()?, name)
             }
             "database" => CommentObject::Database(self.name()?),
@@ -830,14 +841,19 @@ impl Parser<'_> {
             "extension" => CommentObject::Extension(self.name()?),
             "index" => CommentObject::Index(self.object_name()?),
             "sequence" => CommentObject::Sequence(self.object_name()?),
+            "type" | "domain" => CommentObject::Type(self.object_name()?),
+            "role" => CommentObject::Role(self.name()?),
+            "policy" if !self.is_at(1, "on") && self.eat("module") => {
+                CommentObject::PolicyModule(self.name()?)
+            }
+            "policy" => {
+                let name = self.name()?;
+                self.expect("on")?;
+                CommentObject::RowPolicy(self.object_name()?, name)
+            }
             _ => {
-                while !self.is("is") {
-                    if *self.peek() == Tok::End {
-                        return self.unexpected();
-                    }
-                    self.pos += 1;
-                }
-                CommentObject::Other(kind)
+                self.pos -= 1;
+                return Err(self.refuse("COMMENT ON", self.at()));
             }
         };
         self.expect("is")?;

@@ -1,6 +1,7 @@
-//! Conditions that tell nothing about a row but whether it passes, and so may be evaluated on rows that a view hides.
+//! Conditions that tell nothing about a row but whether it passes, and so may be evaluated on rows that a view or a
+//! row-security policy hides.
 
-use super::{for_each_rel_mut, used_by};
+use super::{for_each_rel_mut, is_volatile, used_by};
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
 use datum::{Operator, TypeId};
@@ -10,6 +11,32 @@ use std::collections::HashSet;
 pub fn barrier(rel: Rel) -> Rel {
     let columns = rel.columns.clone();
     Rel::new(RelKind::Limit { input: Box::new(rel), limit: None, offset: None, ties: Vec::new() }, columns)
+}
+
+pub fn is_barrier(rel: &Rel) -> bool {
+    matches!(rel.kind, RelKind::Limit { limit: None, offset: None, .. })
+}
+
+/// Moves conditions into a scan behind a barrier, so that it neither locks nor sends rows that fail them. They stand under a CASE,
+/// which evaluates them only for rows that pass the scan's filter, in whatever order its parts are tried.
+pub fn guard(conditions: &mut Vec<Scalar>, behind: &mut Rel) {
+    let RelKind::Scan(scan) = &mut behind.kind else { return };
+    if scan.filter.as_ref().is_some_and(is_volatile) {
+        return;
+    }
+    let Some(condition) = Scalar::conjunction(conditions.extract_if(.., |c| !is_volatile(c)).collect())
+    else {
+        return;
+    };
+
+    scan.filter = Some(match scan.filter.take() {
+        None => condition,
+        Some(own) => {
+            let (whens, otherwise) = (vec![(own.clone(), condition)], Box::new(Scalar::bool(false)));
+            let guarded = Scalar::Case { whens, otherwise, ty: TypeId::BOOL.plain() };
+            Scalar::And(own.conjuncts().into_iter().chain([guarded]).collect())
+        }
+    });
 }
 
 /// Splits conditions into those that may move into the tree behind a barrier, and the others.
@@ -43,17 +70,24 @@ pub fn is_leakproof(scalar: &Scalar) -> bool {
         | Scalar::Not(_)
         | Scalar::IsNull { .. }
         | Scalar::IsBool { .. } => true,
+        Scalar::Cast { cast, .. } => {
+            is_integer(cast.from) && is_integer(cast.to) && cast.from.width() <= cast.to.width()
+        }
+        Scalar::Call { .. } => crate::bind::collate::keyed_value(scalar).is_some(),
+        other => is_comparison(other),
+    };
+    is_safe && scalar.children().into_iter().all(is_leakproof)
+}
+
+/// Whether it is a comparison that is leakproof if its operands are.
+pub fn is_comparison(scalar: &Scalar) -> bool {
+    match scalar {
         Scalar::Operator { operator, .. }
         | Scalar::InList { operator, .. }
         | Scalar::Quantified { operator, .. }
         | Scalar::IsDistinct { equal: operator, .. } => is_plain_comparison(operator),
-        Scalar::Call { .. } => crate::bind::collate::keyed_value(scalar).is_some(),
-        Scalar::Cast { cast, .. } => {
-            is_integer(cast.from) && is_integer(cast.to) && cast.from.width() <= cast.to.width()
-        }
         _ => false,
-    };
-    is_safe && scalar.children().into_iter().all(is_leakproof)
+    }
 }
 
 fn is_integer(ty: TypeId) -> bool {

@@ -2,6 +2,7 @@
 //! are identities: a rule moves an expression without renumbering it.
 
 pub mod backends;
+mod barriers;
 mod lookups;
 mod choose_index;
 mod compare_indexes;
@@ -40,6 +41,7 @@ use crate::bind::Binder;
 use crate::error::Result;
 use crate::plan::*;
 use crate::program::Chain;
+use crate::row_check::RowCheck;
 use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::Methods;
 use datum::function::Volatility;
@@ -299,7 +301,13 @@ impl Rules<'_, '_> {
             // What stood in subqueries has not been folded, and estimates need its constants.
             for_each_scalar_mut(&mut rel, &mut fold);
         }
+        if self.binder.has_policies {
+            self.settle_operands(&mut rel);
+        }
         rel = push_down_filter::push_down(rel, vec![]);
+        if self.binder.has_policies {
+            barriers::lift(&mut rel);
+        }
         if has_join {
             self.needed = prune_columns::needed(&mut rel);
         }
@@ -368,6 +376,10 @@ fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
         }
         PlanKind::CopyTo(c) => c.source = r.run(std::mem::replace(&mut c.source, empty()))?,
         _ => {}
+    }
+    for condition in kind.row_checks_mut().iter_mut().filter_map(RowCheck::condition_mut) {
+        fold(condition);
+        r.only_slots(vec![condition])?;
     }
     Ok(columns)
 }

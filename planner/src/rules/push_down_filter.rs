@@ -189,9 +189,10 @@ fn push_into(mut rel: Rel, mut predicates: Vec<Scalar>) -> Rel {
             rel
         }
         RelKind::Limit { mut input, limit: None, offset: None, ties } => {
-            let (down, stay) = leakproof::split(predicates, &mut input);
-            rel.kind =
-                RelKind::Limit { input: Box::new(push_down(*input, down)), limit: None, offset: None, ties };
+            let (down, mut stay) = leakproof::split(predicates, &mut input);
+            let mut input = Box::new(push_down(*input, down));
+            leakproof::guard(&mut stay, &mut input);
+            rel.kind = RelKind::Limit { input, limit: None, offset: None, ties };
             wrap(rel, stay)
         }
         RelKind::Distinct { input } => {

@@ -164,7 +164,7 @@ impl Session {
         named.0.message = catalog.name_types(&error.0.message).into_owned();
         let is_hidden = catalog.hides(error.0.domicile, &self.services.options.region);
         let detail = tables::rights::row_details::visible(&catalog, error).filter(|_| !is_hidden);
-        named.0.detail = detail.map(|d| catalog.name_types(d).into_owned());
+        named.0.detail = detail.map(|d| catalog.name_types(&d).into_owned());
         wire.error(&named);
     }
     fn ready(&mut self, wire: &mut Wire) {

@@ -95,6 +95,11 @@ impl CatalogView for Recorder<'_> {
         self.ask(("methods", None, ""), |c, _, _| c.methods, PartialEq::eq)
     }
 
+    fn row_rights(&self, table: &TableRef, role: Option<u32>) -> planner::view::RowRights {
+        let (name, table) = (format!("{} {role:?}", table.id), table.clone());
+        self.ask(("row_rights", None, &name), move |c, _, _| c.row_rights(&table, role), PartialEq::eq)
+    }
+
     fn is_remote(&self, table: &TableRef) -> bool {
         let (id, table) = (table.id.to_string(), table.clone());
         self.ask(("is_remote", None, &id), move |c, _, _| c.is_remote(&table), PartialEq::eq)

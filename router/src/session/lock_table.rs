@@ -37,6 +37,11 @@ impl Session {
 
         for name in names {
             let (named, below) = match catalog.relation(name.schema.as_deref(), &name.name) {
+                Some(Relation::Table(table)) if table.descriptor.view.is_some() => {
+                    let text = format!("cannot lock relation \"{}\"", name.name);
+                    return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text)
+                        .with_detail("This operation is not supported for materialized views."));
+                }
                 Some(Relation::Table(table)) if name.only => (table, Vec::new()),
                 Some(Relation::Table(table)) => {
                     let below = planner::partitions::below(&table, catalog)

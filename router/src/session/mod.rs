@@ -45,6 +45,7 @@ mod absent;
 pub mod activity;
 mod analyze;
 mod check;
+mod check_queries;
 mod extended;
 mod explain;
 mod forecast;
@@ -185,6 +186,7 @@ impl Session {
             search_path: Arc::from(Vec::new()),
             temporary_schema: None,
             methods: Default::default(),
+            row_security: true,
             gateway_region: services.options.region.as_str().into(),
             session: Default::default(),
             virtuals: services.virtuals.clone(),
@@ -322,6 +324,7 @@ impl Session {
         let path: Vec<String> =
             path.into_iter().map(|s| if s == "$user" { self.user.to_string() } else { s }).collect();
         let methods = self.shared.settings.lock().methods();
+        let row_security = self.shared.settings.lock().row_security();
         let shared = Arc::downgrade(&self.shared);
         let surveyor = shared.clone();
         let catalog = Arc::new(SessionCatalog {
@@ -334,6 +337,7 @@ impl Session {
             search_path: path.into(),
             temporary_schema: self.temporary_schema.clone(),
             methods,
+            row_security,
             gateway_region: self.services.options.region.as_str().into(),
             session: Some(shared.clone()),
             virtuals: self.services.virtuals.clone(),

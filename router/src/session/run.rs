@@ -412,6 +412,14 @@ impl Session {
                 if mode.autocommit {
                     self.consider_deferring(std::slice::from_ref(&bound.prepared));
                 }
+                if let Ddl::Reindex(reindex) = ddl.as_ref()
+                    && let Some(name) = reindex
+                        .standing_alone()
+                        .filter(|_| self.txn.block == super::transaction::Block::Explicit)
+                {
+                    let text = format!("{name} cannot run inside a transaction block");
+                    return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
+                }
                 let emptied = self.use_ddl(ddl, &catalog).await?;
                 let tag = match ddl.as_ref() {
                     Ddl::Analyze(statement) => Box::pin(self.analyze_tables(&catalog, statement)).await?,
@@ -486,7 +494,14 @@ impl Session {
                     Ok((source, slots::evaluate(&self.services, &compiled, &query, &txn).await?))
                 };
                 let (source, slots) = opened.await.map_err(|e| self.name_conflict(e))?;
-                let input = WriteInput { write, source, slots, eval: ctx };
+                let queries = write.asks_queries().then(|| {
+                    let txn = self.transaction().at_snapshot(self.txn.reading.since);
+                    self.check_queries(
+                        self.query_context(bound, &catalog, &ctx, token),
+                        txn.open_cursor(Some(&txn.cursor())),
+                    )
+                });
+                let input = WriteInput { write, source, slots, eval: ctx, queries };
                 self.write_rows(wire, &compiled, bound, mode, input).await
             }
             _ => Err(SqlError::internal("a plan of no kind")),

@@ -159,6 +159,9 @@ impl Settings {
             region_round_trip_ms: self.derived.region_round_trip_ms,
         }
     }
+    pub fn row_security(&self) -> bool {
+        self.lookup("row_security").is_none_or(|value| value != "off")
+    }
     pub fn search_path(&self) -> Vec<String> {
         parameter::split_idents(&self.get("search_path").unwrap_or_default())
     }

@@ -64,7 +64,7 @@ impl Session {
 
         match &compiled.kind {
             CompiledKind::Write { write, .. } => {
-                let input = WriteInput { write, source, slots: Arc::default(), eval };
+                let input = WriteInput { write, source, slots: Arc::default(), eval, queries: None };
                 self.write_rows(wire, compiled, bound, mode, input).await
             }
             _ => self.give_rows(wire, compiled, bound, mode, &eval, source, Verb::Select).await,

@@ -105,6 +105,7 @@ impl Session {
             || plan.needs_backends
             || !plan.slots.is_empty()
             || !plan.steps.is_empty()
+            || matches!(&compiled.kind, CompiledKind::Write { write, .. } if write.asks_queries())
             || shows_catalog(plan, catalog)
             || !snapshot.rewritten_tables().is_empty();
         if needs_more {

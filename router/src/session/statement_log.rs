@@ -136,8 +136,11 @@ fn cut(text: &str) -> &str {
 fn is_audited(ddl: &Ddl) -> bool {
     match ddl {
         Ddl::AlterTable { actions, .. } => actions.iter().any(|action| {
-            use AlterTable::{DropColumn, DropConstraint, DropResidency, Owner};
-            matches!(action, Owner { .. } | DropColumn { .. } | DropConstraint { .. } | DropResidency(_))
+            use AlterTable::{DropColumn, DropConstraint, DropResidency, Owner, RowSecurity};
+            matches!(
+                action,
+                Owner { .. } | DropColumn { .. } | DropConstraint { .. } | DropResidency(_) | RowSecurity(_)
+            )
         }),
         Ddl::CreateRole { .. }
         | Ddl::AlterRole { .. }
@@ -148,6 +151,7 @@ fn is_audited(ddl: &Ddl) -> bool {
         | Ddl::RevokeRole { .. }
         | Ddl::Grant { .. }
         | Ddl::Revoke { .. }
+        | Ddl::RowPolicy(_)
         | Ddl::Owner { .. }
         | Ddl::ReassignOwned { .. }
         | Ddl::DropOwned { .. }

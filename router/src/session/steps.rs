@@ -94,7 +94,7 @@ impl Session {
             plan: plan.clone(),
             query,
             before_statement: txn.open_cursor(Some(&txn.cursor())),
-            changed: ChangedRows::default(),
+            changed: ChangedRows::of(plan),
             scope: None,
             changes: Changes::default(),
             held_bytes: 0,
@@ -194,7 +194,10 @@ impl Session {
         slots: Arc<[Datum]>,
     ) -> SqlResult<Outcome> {
         let (eval, params) = (attempt.query.eval.clone(), attempt.query.params.clone());
-        let cx = self.write_context(eval, params, slots);
+        let queries = write
+            .asks_queries()
+            .then(|| self.check_queries(attempt.query.clone(), attempt.before_statement.clone()));
+        let cx = self.write_context(eval, params, slots, queries);
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);
         progress.changed = Some(std::mem::take(&mut attempt.changed));

@@ -10,6 +10,7 @@ use futures::TryFutureExt;
 use std::sync::Arc;
 use tables::compiled::Compiled;
 use tables::compiled::modify::{Progress, Write, WriteContext};
+use tables::compiled::row_checks::CheckQueries;
 use tables::error::{Retry, SqlResult};
 use tables::query::RowBatch;
 use tables::rights::Allowed;
@@ -24,6 +25,7 @@ pub(super) struct WriteInput<'a> {
     pub source: Source,
     pub slots: Arc<[Datum]>,
     pub eval: EvalContext,
+    pub queries: Option<Arc<dyn CheckQueries>>,
 }
 
 impl Session {
@@ -32,9 +34,10 @@ impl Session {
         eval: EvalContext,
         params: Arc<[Datum]>,
         slots: Arc<[Datum]>,
+        queries: Option<Arc<dyn CheckQueries>>,
     ) -> WriteContext {
         let (txn, row_ids) = (self.transaction().for_checks(), self.services.row_ids.clone());
-        WriteContext { eval, params, slots, txn, row_ids }
+        WriteContext { eval, params, slots, txn, row_ids, queries }
     }
 
     /// Writes the rows, checks their constraints, and commits if the statement is a transaction by itself.
@@ -49,8 +52,8 @@ impl Session {
         mode: Mode,
         input: WriteInput<'_>,
     ) -> SqlResult<Finished> {
-        let WriteInput { write, mut source, slots, eval } = input;
-        let cx = self.write_context(eval, bound.params.clone(), slots);
+        let WriteInput { write, mut source, slots, eval, queries } = input;
+        let cx = self.write_context(eval, bound.params.clone(), slots, queries);
         let (scope, changes) = self.begin_write(&self.shared.catalog(), &write.codec.table, &cx.eval)?;
 
         if let Source::Cursor(cursor) = &mut source {

@@ -182,6 +182,7 @@ fn snapshot() -> CatalogSnapshot {
                     database_id: 100,
                     owner: 10,
                     temporary: None,
+                    comment: None,
                 }),
             ),
             Descriptor::new(102, DescriptorKind::Table(account)),

@@ -298,6 +298,7 @@ pub async fn one(
         AlterTable::SetLocality(clause) => {
             return locality::set(edit, id, table, clause, locality::Move::of(edit)).await;
         }
+        AlterTable::RowSecurity(switch) => super::row_security::switch(&mut table, *switch),
         AlterTable::Distribute(wanted) => return distribution::set(edit, id, table, wanted).await,
         AlterTable::SetResidency { call, monitor } => {
             return policy_column::set_residency(edit, id, table, call, *monitor).await;
@@ -437,6 +438,7 @@ async fn drop_alone(edit: &mut Editor<'_>, id: u32, name: &str) -> SqlResult<()>
     if column.owned_sequence != 0 {
         create_table::forget(edit, column.owned_sequence).await?;
     }
+    super::grant::forget_column(edit, id, column.id).await?;
     let mut table = (*edit.snapshot().table(id).expect("it was just written").descriptor).clone();
     if in_steps::is_needed(edit, id, &table) {
         return in_steps::drop_column(edit, id, table, column.id).await;

@@ -1,11 +1,12 @@
-//! COMMENT ON tables, views, columns, indexes, constraints and extensions; other objects take none yet.
+//! COMMENT ON. Each comment lies in the descriptor of its object.
 
-use super::views;
-use crate::editor::{Editor, undefined_table};
-use catalog::{TableDescriptor, descriptor::Comment};
+use super::{enums, role, row_security, views};
+use crate::editor::{Editor, descriptor_of, undefined_table};
+use catalog::{DescriptorKind, TableDescriptor, descriptor::Comment};
+use planner::CatalogView;
 use planner::parse::ddl::{CommentObject, ObjectName};
 use std::collections::BTreeMap;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 
 pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&str>) -> SqlResult<()> {
     let (name, column) = match on {
@@ -15,13 +16,24 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         CommentObject::Index(name) => return on_index(edit, name, text).await,
         CommentObject::Constraint(table, name) => return on_constraint(edit, table, name, text).await,
         CommentObject::Extension(name) => return super::extension::comment(edit, name, text).await,
-        CommentObject::Database(_)
-        | CommentObject::Schema(_)
-        | CommentObject::Sequence(_)
-        | CommentObject::Other(_) => {
-            return Err(SqlError::unsupported(
-                "COMMENT is supported on tables, views, columns, indexes, constraints and extensions only",
-            ));
+        CommentObject::RowPolicy(table, name) => return on_row_policy(edit, table, name, text).await,
+        CommentObject::Database(name) => return on_database(edit, name, text).await,
+        CommentObject::Schema(name) => return on_object(edit, edit.schema(name)?.0, text).await,
+        CommentObject::Type(name) => return on_object(edit, enums::named(edit, name)?.0, text).await,
+        CommentObject::Sequence(name) => {
+            let (id, _) = edit.find_sequence(name)?.ok_or_else(|| undefined_table(name))?;
+            return on_object(edit, id, text).await;
+        }
+        CommentObject::Role(name) => {
+            let (id, _) = edit.role(name)?;
+            role::must_not_be_predefined(id, name)?;
+            return on_object(edit, id, text).await;
+        }
+        CommentObject::PolicyModule(name) => {
+            let missing = || {
+                SqlError::new(SqlState::UNDEFINED_OBJECT, format!("policy module \"{name}\" does not exist"))
+            };
+            return on_object(edit, edit.catalog.policy_module(name).ok_or_else(missing)?, text).await;
         }
     };
     let (id, table) = edit.find_relation(name)?.ok_or_else(|| undefined_table(name))?;
@@ -36,6 +48,47 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         table.comments.push(Comment { column_id, text: text.to_owned() });
     }
     edit.put_table(id, table).await
+}
+
+/// For an object with a descriptor of its own, other than a table.
+async fn on_object(edit: &mut Editor<'_>, id: u32, text: Option<&str>) -> SqlResult<()> {
+    edit.covered(id)?;
+    let comment = text.filter(|text| !text.is_empty()).map(str::to_owned);
+    let mut kind = edit.snapshot().entry(id).and_then(|entry| descriptor_of(entry).kind);
+    match &mut kind {
+        Some(DescriptorKind::Database(d)) => d.comment = comment,
+        Some(DescriptorKind::Schema(d)) => {
+            d.comment = comment.or_else(|| (d.name == "public").then(String::new))
+        }
+        Some(DescriptorKind::Sequence(d)) => d.comment = comment,
+        Some(DescriptorKind::Role(d)) => d.comment = comment,
+        Some(DescriptorKind::Enum(d)) => d.comment = comment,
+        Some(DescriptorKind::PolicyModule(d)) => d.comment = comment,
+        _ => kind = None,
+    }
+    edit.put(id, kind.ok_or_else(|| SqlError::internal(format!("object {id} takes no comment")))?).await
+}
+
+/// As in PostgreSQL an unknown name is only a warning, since a dump may be restored under another.
+async fn on_database(edit: &mut Editor<'_>, name: &str, text: Option<&str>) -> SqlResult<()> {
+    let Some(id) = edit.snapshot().database(name).map(|(id, _)| id) else {
+        let text = format!("database \"{name}\" does not exist");
+        edit.outcome.notices.push(SqlError::warning(SqlState::INVALID_CATALOG_NAME, text));
+        return Ok(());
+    };
+    on_object(edit, id, text).await
+}
+
+async fn on_row_policy(
+    edit: &mut Editor<'_>,
+    table: &ObjectName,
+    name: &str,
+    text: Option<&str>,
+) -> SqlResult<()> {
+    let (id, table) = edit.owned_table(table)?;
+    let mut policy = row_security::named(&table, name)?;
+    policy.comment = text.filter(|text| !text.is_empty()).map(str::to_owned);
+    row_security::put(edit, id, policy).await
 }
 
 async fn on_index(edit: &mut Editor<'_>, name: &ObjectName, text: Option<&str>) -> SqlResult<()> {

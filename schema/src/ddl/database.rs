@@ -87,7 +87,7 @@ pub fn public_database(owner: u32) -> Vec<Grant> {
 /// The schema `public`: everybody may use it, the database's owner may create in it (as in PostgreSQL 15).
 pub fn public_schema(database_id: u32, owner: u32) -> SchemaDescriptor {
     let grants = vec![Grant { grantee: 0, grantor: owner, privileges: privilege::USAGE, ..Grant::default() }];
-    SchemaDescriptor { name: "public".into(), database_id, owner, grants, temporary: None }
+    SchemaDescriptor { name: "public".into(), database_id, owner, grants, ..Default::default() }
 }
 
 pub async fn drop_one(edit: &mut Editor<'_>, name: &str, if_exists: bool) -> SqlResult<()> {

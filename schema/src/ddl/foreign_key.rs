@@ -72,7 +72,7 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
     let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;
     let parent_column_ids = parent_columns(&parent, &def.parent_columns)?;
     // An earlier action of the statement may have dropped what the name meant when the rights were asked.
-    edit.catalog.need(parent_id, privilege::REFERENCES)?;
+    edit.catalog.need_on_columns(parent_id, privilege::REFERENCES, &parent_column_ids)?;
     check_generated(table, def, &column_ids)?;
     if column_ids.len() != parent_column_ids.len() {
         return Err(invalid("number of referencing and referenced columns for foreign key disagree"));

@@ -1,23 +1,24 @@
 //! GRANT and REVOKE of privileges, over all kinds of objects.
 
 use crate::editor::{Editor, undefined_table};
-use catalog::rights::{Acl, AclError, Dependents, Held, PUBLIC};
+use catalog::rights::{self, Acl, AclError, Dependents, Held, PUBLIC};
 use catalog::{Feature, descriptor::privilege};
 use planner::parse::ddl::{GrantObject, Privilege};
+use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
-/// The objects meant, with all privileges of their kind.
-fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
+/// The objects meant.
+fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<u32>> {
     let mut out = Vec::new();
     match on {
         GrantObject::Tables(names) => {
             for name in names {
                 match edit.find_sequence(name) {
-                    Ok(Some((id, _))) => out.push((id, privilege::SEQUENCE_ALL)),
+                    Ok(Some((id, _))) => out.push(id),
                     _ => {
                         let (id, _) = edit.find_relation(name)?.ok_or_else(|| undefined_table(name))?;
-                        out.push((id, privilege::TABLE_ALL));
+                        out.push(id);
                     }
                 }
             }
@@ -25,7 +26,7 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
         GrantObject::Sequences(names) => {
             for name in names {
                 let (id, _) = edit.find_sequence(name)?.ok_or_else(|| undefined_table(name))?;
-                out.push((id, privilege::SEQUENCE_ALL));
+                out.push(id);
             }
         }
         GrantObject::AllTablesInSchemas(schemas) | GrantObject::AllSequencesInSchemas(schemas) => {
@@ -33,21 +34,21 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<(u32, u32)>> {
             for schema in schemas {
                 let (schema_id, _) = edit.schema(schema)?;
                 out.extend(edit.snapshot().in_schema(schema_id).filter_map(|e| match &e.object {
-                    Object::Table(_) if want_tables => Some((e.id, privilege::TABLE_ALL)),
-                    Object::Sequence(_) if !want_tables => Some((e.id, privilege::SEQUENCE_ALL)),
+                    Object::Table(_) if want_tables => Some(e.id),
+                    Object::Sequence(_) if !want_tables => Some(e.id),
                     _ => None,
                 }));
             }
         }
         GrantObject::Schemas(names) => {
             for name in names {
-                out.push((edit.schema(name)?.0, privilege::SCHEMA_ALL));
+                out.push(edit.schema(name)?.0);
             }
         }
         GrantObject::Databases(names) => {
             for name in names {
                 let found = edit.snapshot().database(name).map(|(id, _)| id);
-                out.push((found.ok_or_else(|| super::database::undefined(name))?, privilege::DATABASE_ALL));
+                out.push(found.ok_or_else(|| super::database::undefined(name))?);
             }
         }
     }
@@ -60,7 +61,10 @@ pub fn grantees(edit: &Editor<'_>, names: &[String]) -> SqlResult<Vec<u32>> {
 
 pub fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
     if privileges.iter().any(|p| !p.columns.is_empty()) {
-        return Err(SqlError::unsupported("privileges on columns are not supported"));
+        return Err(SqlError::new(
+            SqlState::INVALID_GRANT_OPERATION,
+            "default privileges cannot be set for columns",
+        ));
     }
     let bits = privileges.iter().fold(0, |bits, p| bits | if p.bits == u32::MAX { all } else { p.bits });
     if bits & !all != 0 {
@@ -90,46 +94,123 @@ pub async fn change(
 ) -> SqlResult<()> {
     let targets = targets(edit, on)?;
     let grantees = grantees(edit, roles)?;
-    for (id, all) in targets {
-        let wanted = bits(privileges, all)?;
-        let named = privileges.iter().all(|p| p.bits != u32::MAX).then_some(wanted);
-        change_one(edit, id, named, &grantees, change).await?;
+    for id in targets {
+        change_one(edit, id, privileges, &grantees, change).await?;
     }
     Ok(())
 }
 
-/// As `change`, for one object. `named`: the privileges; none for ALL.
+/// Privileges on the whole object (column 0) or on one column.
+struct Part {
+    column_id: u32,
+    bits: u32,
+    /// It says ALL, which means as many as the role may grant.
+    is_all: bool,
+    /// What a warning calls it. `None`: it only follows from a REVOKE on the table.
+    shown: Option<String>,
+}
+
+fn parts(
+    edit: &Editor<'_>,
+    id: u32,
+    object: rights::Object<'_>,
+    privileges: &[Privilege],
+    change: Change,
+) -> SqlResult<Vec<Part>> {
+    let (whole, by_column): (Vec<Privilege>, Vec<Privilege>) =
+        privileges.iter().cloned().partition(|p| p.columns.is_empty());
+    let mut parts = Vec::new();
+    if !whole.is_empty() {
+        let (bits, is_all) = (bits(&whole, object.privileges)?, whole.iter().any(|p| p.bits == u32::MAX));
+        parts.push(Part { column_id: 0, bits, is_all, shown: Some(format!("\"{}\"", object.name)) });
+
+        // What is revoked on a table is revoked on each of its columns.
+        if matches!(change, Change::Revoke(_) | Change::RevokeOption(_)) {
+            let columns: BTreeSet<u32> = Acl::of(object).on_columns().map(|grant| grant.column_id).collect();
+            let bits = bits & privilege::COLUMN_ALL;
+            parts.extend(columns.into_iter().map(|column_id| Part { column_id, bits, is_all, shown: None }));
+        }
+    }
+
+    let invalid = |text: &str| SqlError::new(SqlState::INVALID_GRANT_OPERATION, text);
+    for Privilege { bits, columns } in by_column {
+        let table = edit
+            .snapshot()
+            .table(id)
+            .ok_or_else(|| invalid("column privileges are only valid for relations"))?
+            .descriptor;
+        let is_all = bits == u32::MAX;
+        if !is_all && bits & !privilege::COLUMN_ALL != 0 {
+            return Err(invalid("invalid privilege type for column")
+                .with_hint("Columns have the privileges SELECT, INSERT, UPDATE and REFERENCES."));
+        }
+        for name in columns {
+            let column_id = table.columns[super::alter::position(&table, &name)?].id;
+            let shown = Some(format!("column \"{name}\" of relation \"{}\"", table.name));
+            parts.push(Part { column_id, bits: bits & privilege::COLUMN_ALL, is_all, shown });
+        }
+    }
+    Ok(parts)
+}
+
+/// As `change`, for one object.
 pub async fn change_one(
     edit: &mut Editor<'_>,
     id: u32,
-    named: Option<u32>,
+    privileges: &[Privilege],
     grantees: &[u32],
     change: Change,
 ) -> SqlResult<()> {
     let Some(object) = edit.catalog.snapshot.guarded(id) else { return Ok(()) };
-    let wanted = named.unwrap_or(object.privileges);
-    let (grantor, allowed) = Acl::grantor(edit.snapshot(), edit.session.role_id, object, wanted)?;
-    if allowed == 0 || named.is_some_and(|named| named != allowed) {
-        edit.outcome.notices.push(shortfall(change, allowed, object.name));
+    let old = Acl::of(object);
+    let mut new = old.clone();
+
+    // The columns come first: their grants may rest on a grant option for the table.
+    for part in parts(edit, id, object, privileges, change)?.into_iter().rev() {
+        let chosen =
+            Acl::grantor(edit.snapshot(), edit.session.role_id, object.column(part.column_id), part.bits);
+        if chosen.is_err() && part.shown.is_none() {
+            continue;
+        }
+        let (grantor, allowed) = chosen?;
+        if let Some(shown) =
+            part.shown.as_ref().filter(|_| allowed == 0 || !part.is_all && allowed != part.bits)
+        {
+            edit.outcome.notices.push(shortfall(change, allowed, shown));
+        }
+        let apply = |acl, grantee: &u32| apply(acl, change, part.column_id, *grantee, grantor, allowed);
+        new = grantees.iter().try_fold(new, apply).map_err(refusal)?;
     }
 
-    let old = Acl::of(object);
-    let apply = |acl, grantee: &u32| apply(acl, change, *grantee, grantor, allowed);
-    let mut new = grantees.iter().try_fold(old.clone(), apply).map_err(refusal)?;
     if !edit.snapshot().cluster_version.allows(Feature::RevokeFromOwner) {
         new = new.withholding_nothing();
     }
     if new == old { Ok(()) } else { put_acl(edit, id, new).await }
 }
 
-fn apply(acl: Acl, change: Change, grantee: u32, grantor: u32, bits: u32) -> Result<Acl, AclError> {
+/// Takes away the grants on a column that is being dropped.
+pub async fn forget_column(edit: &mut Editor<'_>, id: u32, column_id: u32) -> SqlResult<()> {
+    let Some(acl) = edit.snapshot().guarded(id).filter(rights::Object::has_column_grants).map(Acl::of) else {
+        return Ok(());
+    };
+    put_acl(edit, id, acl.without_columns(|column| column == column_id)).await
+}
+
+fn apply(
+    acl: Acl,
+    change: Change,
+    column_id: u32,
+    grantee: u32,
+    grantor: u32,
+    bits: u32,
+) -> Result<Acl, AclError> {
     let both = Held { privileges: bits, grant_options: bits };
     match change {
-        Change::Grant => acl.grant(grantee, grantor, Held { grant_options: 0, ..both }),
-        Change::GrantWithOption => acl.grant(grantee, grantor, both),
-        Change::Revoke(dependents) => acl.revoke(grantee, grantor, both, dependents),
+        Change::Grant => acl.grant(column_id, grantee, grantor, Held { grant_options: 0, ..both }),
+        Change::GrantWithOption => acl.grant(column_id, grantee, grantor, both),
+        Change::Revoke(dependents) => acl.revoke(column_id, grantee, grantor, both, dependents),
         Change::RevokeOption(dependents) => {
-            acl.revoke(grantee, grantor, Held { privileges: 0, ..both }, dependents)
+            acl.revoke(column_id, grantee, grantor, Held { privileges: 0, ..both }, dependents)
         }
     }
 }
@@ -141,7 +222,7 @@ fn shortfall(change: Change, allowed: u32, name: &str) -> SqlError {
         Change::Grant | Change::GrantWithOption => (SqlState::PRIVILEGE_NOT_GRANTED, "were granted"),
         Change::Revoke(_) | Change::RevokeOption(_) => (SqlState::PRIVILEGE_NOT_REVOKED, "could be revoked"),
     };
-    SqlError::warning(code, format!("{amount} privileges {verb} for \"{name}\""))
+    SqlError::warning(code, format!("{amount} privileges {verb} for {name}"))
 }
 
 fn refusal(error: AclError) -> SqlError {

@@ -25,6 +25,7 @@ mod lasting_draft;
 pub mod draft;
 mod keys;
 mod index;
+mod reindex;
 mod key_layout;
 mod distribution;
 mod interleave;
@@ -44,6 +45,7 @@ mod views;
 mod membership;
 mod role;
 mod grant;
+mod row_security;
 mod owner;
 mod owned;
 mod users;
@@ -173,9 +175,14 @@ pub async fn execute(
         }
         Ddl::AlterPartition(statement) => Box::pin(partitions::alter_partition(edit, statement)).await?,
         Ddl::View(statement) => Box::pin(views::execute(edit, statement)).await?,
+        Ddl::RowPolicy(statement) => Box::pin(row_security::execute(edit, statement)).await?,
         Ddl::CreateIndex(create) => {
             Box::pin(partitions::create_index(edit, create)).await?;
             "CREATE INDEX"
+        }
+        Ddl::Reindex(statement) => {
+            Box::pin(reindex::execute(edit, statement)).await?;
+            "REINDEX"
         }
         Ddl::DropIndex { names, if_exists, cascade, .. } => {
             index::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
@@ -324,7 +331,6 @@ pub async fn execute(
         | Ddl::CreateSchemaWith { .. }
         | Ddl::Analyze(_)
         | Ddl::SetAutovacuum { .. }
-        | Ddl::Reindex
         | Ddl::Cluster => {
             return Err(SqlError::internal("this statement does not change the catalog"));
         }

@@ -8,6 +8,7 @@ use super::{
 use crate::editor::Editor;
 use catalog::reserved::ROOT_ROLE_ID;
 use catalog::rights::{Acl, Dependents, Need, predefined};
+use planner::parse::ddl::Privilege;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
 
@@ -57,6 +58,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
 
     for role in roles {
         revoke_all(edit, role).await?;
+        super::row_security::forget_role(edit, role).await?;
     }
     Ok(())
 }
@@ -113,7 +115,8 @@ async fn revoke_all(edit: &mut Editor<'_>, role: u32) -> SqlResult<()> {
         if before.may(Need::Own(object)).is_ok() {
             grant::put_acl(edit, id, Acl::of(object).without(role)).await?;
         } else {
-            grant::change_one(edit, id, None, &[role], grant::Change::Revoke(Dependents::Cascade)).await?;
+            let all = [Privilege { bits: u32::MAX, columns: Vec::new() }];
+            grant::change_one(edit, id, &all, &[role], grant::Change::Revoke(Dependents::Cascade)).await?;
         }
     }
     Ok(())

@@ -9,14 +9,17 @@ use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
-    if options.replication == Some(true) || options.bypass_rls == Some(true) {
-        return Err(SqlError::unsupported("REPLICATION and BYPASSRLS are not supported"));
+    if options.replication == Some(true) {
+        return Err(SqlError::unsupported("REPLICATION is not supported"));
     }
     if options.valid_until.as_deref().is_some_and(|v| v != "infinity") {
         return Err(SqlError::unsupported("VALID UNTIL is not supported"));
     }
     if let Some(v) = options.superuser {
         role.superuser = v;
+    }
+    if let Some(v) = options.bypass_rls {
+        role.bypass_rls = v;
     }
     if let Some(v) = options.login {
         role.login = v;
@@ -172,6 +175,14 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
     let mut lines = Vec::new();
     let mut elsewhere: BTreeMap<u32, usize> = BTreeMap::new();
     for entry in snapshot.entries() {
+        if let tables::snapshot::Object::Table(table) = &entry.object {
+            for policy in table.row_policies().iter().filter(|policy| policy.roles.contains(&role)) {
+                match table.database_id == edit.session.database_id {
+                    true => lines.push(format!("target of policy {} on table {}", policy.name, table.name)),
+                    false => *elsewhere.entry(table.database_id).or_default() += 1,
+                }
+            }
+        }
         let Some(object) = snapshot.guarded(entry.id).filter(|o| o.owner == role || o.has_grantee(role))
         else {
             continue;

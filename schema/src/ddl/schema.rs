@@ -123,6 +123,7 @@ pub async fn create_temporary(edit: &mut Editor<'_>) -> SqlResult<()> {
         owner: reserved::ROOT_ROLE_ID,
         grants: Vec::new(),
         temporary: catalog::descriptor::TemporarySession::named(&name),
+        comment: None,
     };
     edit.put(id, DescriptorKind::Schema(schema)).await
 }

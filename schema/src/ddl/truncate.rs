@@ -58,7 +58,7 @@ pub async fn run(
                 *restart_identity && !owned_sequences(&session.catalog.snapshot, &tables).is_empty();
             Ok((!restarts).then_some("TRUNCATE TABLE"))
         }
-        Ddl::Reindex => Err(SqlError::unsupported("REINDEX is not supported: indexes do not bloat")),
+
         Ddl::Cluster => {
             Err(SqlError::unsupported("CLUSTER is not supported: rows lie in the order of the primary key"))
         }

@@ -324,7 +324,7 @@ impl<'a> Editor<'a> {
     }
 }
 
-fn descriptor_of(entry: &Entry) -> Descriptor {
+pub fn descriptor_of(entry: &Entry) -> Descriptor {
     let kind = match &entry.object {
         Object::Database(d) => DescriptorKind::Database((**d).clone()),
         Object::Schema(d) => DescriptorKind::Schema((**d).clone()),

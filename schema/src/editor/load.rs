@@ -21,7 +21,10 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
 
     let name = match ddl {
         Ddl::AlterTable { actions, .. } if actions.iter().any(places_rows) => return snapshot.need(database),
-        Ddl::Truncate { .. } | Ddl::AlterSequence { .. } | Ddl::ReplacePolicyModule { .. } => {
+        Ddl::Truncate { .. }
+        | Ddl::Reindex(_)
+        | Ddl::AlterSequence { .. }
+        | Ddl::ReplacePolicyModule { .. } => {
             return snapshot.need(database);
         }
         Ddl::AlterTable { name, .. } => name,

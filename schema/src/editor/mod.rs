@@ -14,7 +14,7 @@ mod names;
 mod load;
 mod lock;
 
-pub use edit::{Desk, Editor, Run};
+pub use edit::{Desk, Editor, Run, descriptor_of};
 pub use ids::IdAllocator;
 pub use load::look_ahead;
 pub use names::undefined_table;

@@ -85,8 +85,12 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
     let is_compatible = match (before, after) {
         (Kind::Table(old), Some(Kind::Table(new))) => return table_conflict(old, new),
         (Kind::Sequence(old), Some(Kind::Sequence(new))) => {
-            let bare =
-                |d: &SequenceDescriptor| SequenceDescriptor { owner: 0, grants: Vec::new(), ..d.clone() };
+            let bare = |d: &SequenceDescriptor| SequenceDescriptor {
+                owner: 0,
+                grants: Vec::new(),
+                comment: None,
+                ..d.clone()
+            };
             bare(old) == bare(new)
         }
         (Kind::Database(old), Some(Kind::Database(new))) => {
@@ -96,6 +100,7 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
                 grants: Vec::new(),
                 scripts: Vec::new(),
                 connection_limit: None,
+                comment: None,
                 has_isolation_levels: false,
                 default_isolation: String::new(),
                 ..d.without_listed()
@@ -103,7 +108,11 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
             bare(old) == bare(new)
         }
         (Kind::PolicyModule(old), Some(Kind::PolicyModule(new))) => {
-            *new == catalog::PolicyModuleDescriptor { owner: new.owner, ..old.clone() }
+            *new == catalog::PolicyModuleDescriptor {
+                owner: new.owner,
+                comment: new.comment.clone(),
+                ..old.clone()
+            }
         }
         // No stored row depends on these: a table has its own copy of its enum types.
         (Kind::Schema(_) | Kind::Role(_) | Kind::Enum(_) | Kind::Cluster(_), _) => true,
@@ -118,6 +127,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
         table.defined_statistics.clear();
         table.used_by_views.clear();
+        table.used_by_row_policies.clear();
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.
         table.enums.retain(|used| used.definition.is_some());
         table.lends_row_type = false;

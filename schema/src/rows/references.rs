@@ -33,6 +33,15 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
             let types = d.columns.iter().filter(|c| !c.is_leaving()).filter_map(|c| c.declared_type());
             ids.extend(types.map(TypeId::descriptor_id).chain([d.of_type]));
             ids.extend(tables::policy::all_uses(d).map(|used| used.module));
+            for policy in d.row_policies() {
+                ids.extend(policy.roles.iter().copied().chain(policy.other_relation_ids()));
+                ids.extend(
+                    policy
+                        .expressions()
+                        .flat_map(|query| query.enum_ids())
+                        .map(|id| TypeId(id).descriptor_id()),
+                );
+            }
             for view in d.view.iter() {
                 ids.extend(view.relation_ids().chain(view.enum_ids().map(|id| TypeId(id).descriptor_id())));
             }

@@ -5,6 +5,7 @@
 
 use crate::error::{SqlError, SqlResult, SqlState};
 use kv::Key;
+use planner::plan::{Plan, PlanKind};
 use std::collections::HashSet;
 
 /// See the module.
@@ -13,9 +14,19 @@ pub struct ChangedRows {
     keys: HashSet<Key>,
     /// MERGE refuses a row that comes again. Other writes pass over it.
     pub refuses_repeats: bool,
+    /// A step has ON CONFLICT, which meets the rows of earlier steps.
+    pub(super) has_upserts: bool,
+    /// Only then: the primary keys of the rows that the steps have inserted or updated.
+    pub(super) written: HashSet<Key>,
 }
 
 impl ChangedRows {
+    pub fn of(plan: &Plan) -> ChangedRows {
+        let has_upserts =
+            plan.parts().any(|part| matches!(part, PlanKind::Insert(insert) if insert.on_conflict.is_some()));
+        ChangedRows { has_upserts, ..ChangedRows::default() }
+    }
+
     /// Says whether the row with this primary key may be changed.
     ///
     /// # Errors

@@ -11,6 +11,7 @@ pub mod eval;
 pub mod exclusion;
 pub mod foreign_key;
 pub mod generate;
+pub mod row_checks;
 pub mod row_entries;
 pub mod row_ids;
 pub mod modify;

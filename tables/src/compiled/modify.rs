@@ -9,6 +9,7 @@ use super::eval::{Env, eval, passes};
 use super::exclusion::Checker;
 use super::foreign_key::Changes;
 use super::generate::compute;
+use super::row_checks::{CheckQueries, RowChecks};
 use super::row_ids::RowIds;
 use super::row_locks::{Rekeyed, read_to_update};
 use super::table::{TableCodec, Tables};
@@ -18,8 +19,10 @@ use crate::error::{SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
 use catalog::descriptor::ElementState;
 use datum::{Datum, EvalContext};
+use futures::future::BoxFuture;
 use kv::Key;
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, Update};
+use planner::row_check::CheckedRow;
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -34,6 +37,8 @@ pub struct WriteContext {
     pub txn: Transaction,
     /// Makes hidden row ids.
     pub row_ids: Arc<RowIds>,
+    /// Present if the write `asks_queries`.
+    pub queries: Option<Arc<dyn CheckQueries>>,
 }
 
 impl WriteContext {
@@ -51,6 +56,7 @@ pub struct Write {
     kind: Kind,
     /// Present if the statement names a view.
     view_checks: Option<Vec<Check>>,
+    row_checks: RowChecks,
     /// Columns of the source beyond `positions`.
     has_extra: bool,
     /// Of INSERT ... ON CONFLICT DO UPDATE, which reads the rows that are there.
@@ -155,6 +161,7 @@ impl Write {
             positions: codec.positions(&plan.columns)?,
             generated: plan.generated.clone(),
             view_checks: plan.view_checks.clone(),
+            row_checks: RowChecks::new(&plan.row_checks)?,
             kind: Kind::Insert {
                 checks: plan.checks.clone(),
                 conflict,
@@ -176,6 +183,7 @@ impl Write {
             positions: codec.positions(&plan.columns)?,
             generated: plan.generated.clone(),
             view_checks: plan.view_checks.clone(),
+            row_checks: RowChecks::new(&plan.row_checks)?,
             kind: Kind::Update {
                 assignments: plan.assignments.clone(),
                 checks: plan.checks.clone(),
@@ -196,6 +204,7 @@ impl Write {
             positions: codec.positions(&plan.columns)?,
             generated: Vec::new(),
             view_checks: None,
+            row_checks: RowChecks::new(&plan.row_checks)?,
             kind: Kind::Delete { returning: plan.returning.clone() },
             has_extra: plan.source.columns.len() > plan.columns.len(),
             travel: None,
@@ -243,11 +252,15 @@ impl Write {
         progress: &mut Progress,
         returned: &mut RowBatch,
     ) -> SqlResult<()> {
+        let is_judged = !self.row_checks.is_empty();
         match &self.kind {
             Kind::Insert { checks, conflict: None, returning, known_unique } => {
                 let mut batch = batch;
                 compute(&self.generated, &mut batch, cx.env())?;
                 for row in batch {
+                    if is_judged {
+                        self.judge(cx, CheckedRow::Proposed, &row).await?;
+                    }
                     let full = self.spread(cx, &row);
                     self.check(cx, checks, &row, &full)?;
                     self.check_views(cx, &row, &full)?;
@@ -255,6 +268,7 @@ impl Write {
                         .insert_deferring(&cx.txn, &full, known_unique, Some(&mut progress.changes.unsettled))
                         .await?;
                     progress.changes.inserted(&full)?;
+                    self.note_written(&full, progress)?;
                     self.codec.show_written(&full, &cx.eval);
                     progress.count += 1;
                     give(returning.as_ref(), &self.gather(&full), cx, returned)?;
@@ -271,12 +285,18 @@ impl Write {
                     if !self.is_first(&row, progress)? {
                         continue;
                     }
+                    if is_judged {
+                        self.judge(cx, CheckedRow::Existing, &row).await?;
+                    }
                     let env = cx.env();
                     let mut new = row.clone();
                     for (at, value) in assignments {
                         new[*at] = eval(value, &row, env)?;
                     }
                     compute(&self.generated, std::slice::from_mut(&mut new), env)?;
+                    if is_judged {
+                        self.judge(cx, CheckedRow::Updated, &new).await?;
+                    }
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
                     self.check_views(cx, &new, &new_full)?;
@@ -284,6 +304,7 @@ impl Write {
                     self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
                     progress.changes.updated(&old_full, &new_full)?;
+                    self.note_written(&new_full, progress)?;
                     self.codec.show_written(&new_full, &cx.eval);
                     progress.count += 1;
                     give(returning.as_ref(), &new, cx, returned)?;
@@ -294,6 +315,9 @@ impl Write {
                 for row in batch {
                     if !self.is_first(&row, progress)? {
                         continue;
+                    }
+                    if is_judged {
+                        self.judge(cx, CheckedRow::Existing, &row).await?;
                     }
                     let full = self.spread(cx, &row);
                     self.codec.delete(&cx.txn, &full).await?;
@@ -342,6 +366,33 @@ impl Write {
     fn check(&self, cx: &WriteContext, checks: &[Check], row: &[Datum], full: &[Datum]) -> SqlResult<()> {
         self.codec.check_row(checks, row, full, cx.env())
     }
+    fn judge<'a>(
+        &'a self,
+        cx: &'a WriteContext,
+        which: CheckedRow,
+        row: &'a [Datum],
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        self.row_checks.judge(which, row, cx.env(), cx.queries.as_deref())
+    }
+
+    /// Whether a check of a row-security policy runs a query for each row.
+    pub fn asks_queries(&self) -> bool {
+        self.row_checks.has_queries()
+    }
+
+    /// ON CONFLICT DO UPDATE of a later step must not change the row again.
+    fn note_written(&self, full: &[Datum], progress: &mut Progress) -> SqlResult<()> {
+        if let Some(changed) = progress.changed.as_mut().filter(|changed| changed.has_upserts) {
+            changed.written.insert(self.codec.primary().encode_key(full)?);
+        }
+        Ok(())
+    }
+
+    fn is_written(&self, full: &[Datum], progress: &Progress) -> SqlResult<bool> {
+        let key = self.codec.primary().encode_key(full)?;
+        Ok(progress.changed.as_ref().is_some_and(|changed| changed.written.contains(&key)))
+    }
+
     /// CHECK OPTION, for a row that is about to be written.
     fn check_views(&self, cx: &WriteContext, row: &[Datum], full: &[Datum]) -> SqlResult<()> {
         for check in self.view_checks.iter().flatten() {
@@ -379,7 +430,11 @@ impl Write {
         compute(&self.generated, &mut batch, cx.env())?;
         let rows: Vec<_> = batch.iter().map(|r| self.spread(cx, r)).collect();
         // Also those that will not be written must be fit for the table, as in PostgreSQL.
+        let is_judged = !self.row_checks.is_empty();
         for (row, full) in batch.iter().zip(&rows) {
+            if is_judged {
+                self.judge(cx, CheckedRow::Proposed, row).await?;
+            }
             self.check(cx, checks, row, full)?;
         }
         // The keys of all rows are locked and read together.
@@ -404,10 +459,16 @@ impl Write {
                 };
                 let Some(existing) = self.existing(cx, index, key, value).await? else { continue };
                 let both = [self.gather(&existing), self.gather(full)].concat();
+                // The statement's own condition must not see a hidden row.
+                if is_judged {
+                    self.judge(cx, CheckedRow::Existing, &both).await?;
+                }
                 if !passes(filter.as_ref(), &both, cx.env())? {
                     continue;
                 }
-                if progress.changed.is_some() && !self.is_first(&both, progress)? {
+                if progress.changed.is_some()
+                    && (self.is_written(&existing, progress)? || !self.is_first(&both, progress)?)
+                {
                     return Err(twice());
                 }
                 let mut new = both[..self.positions.len()].to_vec();
@@ -415,6 +476,9 @@ impl Write {
                     new[*column] = eval(value, &both, cx.env())?;
                 }
                 compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
+                if is_judged {
+                    self.judge(cx, CheckedRow::Updated, &new).await?;
+                }
                 let new_full = self.spread(cx, &new);
                 self.check(cx, checks, &new, &new_full)?;
                 self.check_views(cx, &new, &new_full)?;
@@ -424,6 +488,7 @@ impl Write {
                 rekeyed.note(&self.codec, &existing, &new_full)?;
                 self.move_arbiters(conflict, &existing, &new_full, progress)?;
                 progress.changes.updated(&existing, &new_full)?;
+                self.note_written(&new_full, progress)?;
                 self.codec.show_written(&new_full, &cx.eval);
                 progress.count += 1;
                 give(returning, &new, cx, returned)?;
@@ -439,6 +504,7 @@ impl Write {
                 .insert_deferring(&cx.txn, full, &settled, Some(&mut progress.changes.unsettled))
                 .await?;
             progress.changes.inserted(full)?;
+            self.note_written(full, progress)?;
             self.codec.show_written(full, &cx.eval);
             progress.seen.extend(mine.iter().map(|k| k.1.clone()));
             progress.count += 1;

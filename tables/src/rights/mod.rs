@@ -2,6 +2,7 @@
 //! a path that forgets to ask does not compile. `planner::needs` says what to ask, and `catalog::rights::may` answers.
 
 mod change;
+mod columns;
 mod function;
 mod past;
 mod requirement;

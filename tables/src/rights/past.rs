@@ -3,10 +3,11 @@
 use crate::snapshot::{CatalogSnapshot, Entry, Object};
 use catalog::rights::Acl;
 use catalog::view::ViewDefinition;
-use catalog::{Descriptor, DescriptorKind};
+use catalog::{Descriptor, DescriptorKind, TableDescriptor};
 
 impl CatalogSnapshot {
-    /// Who was allowed to read then may not be now: roles, and owners and grants of what is still there, are those of `present`.
+    /// Who was allowed to read then may not be now: roles, and the owners, grants and row-level security of what is still
+    /// there, are those of `present`.
     pub fn take_privileges(&mut self, present: &CatalogSnapshot) {
         self.privileges_version = Some(present.version);
         let old: Vec<u32> = self.roles().map(|(id, _)| id).collect();
@@ -26,7 +27,22 @@ impl CatalogSnapshot {
             {
                 self.set_acl(entry.id, now);
             }
+            self.take_row_security(entry.id, present);
         }
+    }
+
+    fn take_row_security(&mut self, id: u32, present: &CatalogSnapshot) {
+        let Some(old) = self.table(id) else { return };
+        let Some(now) =
+            present.table(id).filter(|now| now.descriptor.row_security != old.descriptor.row_security)
+        else {
+            return;
+        };
+        let table = TableDescriptor {
+            row_security: now.descriptor.row_security.clone(),
+            ..(*old.descriptor).clone()
+        };
+        self.put(Descriptor { version: old.version, ..Descriptor::new(id, DescriptorKind::Table(table)) });
     }
 
     /// Leaves tables and sequences that are gone to their owners. The catalog does not keep what was revoked before the drop.

@@ -8,13 +8,13 @@ use catalog::descriptor::privilege::{
     CREATE, DELETE, INSERT, REFERENCES, SELECT, TEMPORARY, TRUNCATE, UPDATE,
 };
 use catalog::locks::LockMode;
-use catalog::rights::{Acl, Dependents, Need, Object};
+use catalog::rights::{ANY_COLUMN, Acl, Dependents, Need, Object};
 use datum::extensions::{self, Home};
 use planner::bind::views::locked_below;
 use planner::needs::{Requirement, Target};
 use planner::parse::collation::{AlterCollation, CollationStatement};
 use planner::parse::ddl::{GrantObject, ObjectName, TEMPORARY_SCHEMA};
-use planner::plan::AccessObject;
+
 use std::collections::BTreeSet;
 
 /// The questions of one statement, and what their answers have allowed so far.
@@ -48,15 +48,13 @@ impl<'a> Asking<'a> {
         let on = |id: Option<u32>, privileges| id.map_or(Ok(()), |id| catalog.need(id, privileges));
 
         match requirement {
-            R::Privileges(access) => {
-                let (AccessObject::Table(id) | AccessObject::Sequence(id)) = access.object;
-                catalog.need_as(access.role.unwrap_or(catalog.user_id), id, access.privileges)
-            }
+            R::Privileges(access) => catalog.need_access(access),
             R::Read(name) => on(catalog.find_relation(name)?.map(|(_, id)| id), SELECT),
             R::Lock(name, mode) => self.lock(name, mode),
             R::Truncate(name, children) => self.truncate(name, children),
             R::RestartIdentity(name, children) => self.restart_identity(name, children),
-            R::Refer { parent, created } => on(target::parent(catalog, parent, created)?, REFERENCES),
+            R::Refer { parent, created } => target::parent(catalog, parent, created)?
+                .map_or(Ok(()), |id| catalog.need_on_columns(id, REFERENCES, &[ANY_COLUMN])),
             R::GrantOn(objects) => self.grant_on(objects),
 
             R::Own(name) => self.if_found(name, |me, found| me.cover(found.id, Need::Own(found.object))),
@@ -200,7 +198,12 @@ impl<'a> Asking<'a> {
 
     fn grant_on(&mut self, objects: &'a GrantObject) -> SqlResult<()> {
         for Found { id, object, .. } in target::granted(self.catalog, objects)? {
-            Acl::grantor(&*self.catalog.snapshot, self.catalog.user_id, object, object.privileges)?;
+            Acl::grantor(
+                &*self.catalog.snapshot,
+                self.catalog.user_id,
+                object.column(ANY_COLUMN),
+                object.privileges,
+            )?;
             self.change.objects.insert(id);
         }
         Ok(())

@@ -1,10 +1,13 @@
-//! The DETAIL of a violated constraint shows stored values. A role without SELECT on the table sees only those that it gave.
+//! The DETAIL of a violated constraint shows stored values. A role sees those of the columns that it may read or that it gave,
+//! and none if row-level security binds it.
 
 use crate::SessionCatalog;
 use crate::error::{SqlError, SqlState};
-use catalog::descriptor::privilege::SELECT;
+use catalog::TableDescriptor;
+use catalog::rights::rows;
 use planner::parse::ast::{Insert, SetExpr, StatementKind};
 use planner::parse::ddl::CopySource;
+use std::borrow::Cow;
 
 /// Foreign keys are not among these: they word their DETAIL by the role's rights.
 const SHOWING_VALUES: [SqlState; 5] = [
@@ -16,23 +19,45 @@ const SHOWING_VALUES: [SqlState; 5] = [
 ];
 
 /// The DETAIL that the current role may see.
-pub fn visible<'e>(catalog: &SessionCatalog, error: &'e SqlError) -> Option<&'e str> {
+pub fn visible<'e>(catalog: &SessionCatalog, error: &'e SqlError) -> Option<Cow<'e, str>> {
+    let (snapshot, whole) = (&*catalog.snapshot, error.0.detail.as_deref().map(Cow::Borrowed));
     let name = error.0.table.as_deref().filter(|_| SHOWING_VALUES.contains(&error.code()));
-    match name.and_then(|name| catalog.snapshot.relation(catalog.database_id, error.0.schema_id, name)) {
-        Some(table) if catalog.need(table.id, SELECT).is_err() => error.0.detail_for_writer.as_deref(),
-        _ => error.0.detail.as_deref(),
+    let entry = name.and_then(|name| snapshot.relation(catalog.database_id, error.0.schema_id, name));
+    let Some(table) = entry.and_then(|entry| snapshot.table(entry.id)).map(|table| table.descriptor) else {
+        return whole;
+    };
+
+    let shows = |column_id: u32| snapshot.shows_values(catalog.user_id, &table, column_id);
+    if shows(0) {
+        return whole;
     }
+    if rows::is_bound(snapshot, catalog.user_id, &table) {
+        return None;
+    }
+    if error.0.failing_row.is_empty() {
+        return whole.filter(|_| key_of(&table, error).is_some_and(|key| key.into_iter().all(shows)));
+    }
+
+    let is_shown = |name: &String| {
+        error.0.given_columns.contains(name)
+            || table.column_by_name(name).is_some_and(|column| shows(column.id))
+    };
+    let (names, values): (Vec<String>, Vec<String>) =
+        error.0.failing_row.iter().filter(|(name, _)| is_shown(name)).cloned().unzip();
+    (!names.is_empty())
+        .then(|| format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", ")).into())
 }
 
-/// Adds the DETAIL for a role without SELECT to an error about one of the statement's own rows.
+/// The columns of the index that an error names; 0 for an expression.
+fn key_of(table: &TableDescriptor, error: &SqlError) -> Option<Vec<u32>> {
+    let index = table.all_indexes().find(|index| Some(&index.name) == error.0.constraint.as_ref())?;
+    Some(index.columns.iter().map(|key| key.column_id).collect())
+}
+
+/// Notes in an error about one of the statement's own rows which values the statement gave.
 pub fn with_given_values(mut error: SqlError, statement: &StatementKind) -> SqlError {
     let given = error.0.failing_row.iter().enumerate().filter(|(at, (name, _))| gives(statement, *at, name));
-    let (names, values): (Vec<String>, Vec<String>) = given.map(|(_, column)| column.clone()).unzip();
-
-    if !names.is_empty() {
-        let detail = format!("Failing row contains ({}) = ({}).", names.join(", "), values.join(", "));
-        error.0.detail_for_writer = Some(detail);
-    }
+    error.0.given_columns = given.map(|(_, (name, _))| name.clone()).collect();
     error
 }
 

@@ -4,6 +4,7 @@
 //! names      what the names in a view's query mean, and how that is noted when the view is made
 //! read       a view in FROM becomes its query
 //! write      a write to a view becomes one to its table
+//! row_policy the expression of a row-security policy, which is kept like a view
 //! refresh    the statements that fill a materialised view
 //! lock       what LOCK TABLE of a view locks
 //! print      a view's query as SQL, with the names of today
@@ -12,13 +13,15 @@
 mod names;
 mod read;
 mod write;
+mod row_policy;
 mod refresh;
 mod lock;
 mod print;
 
 pub use lock::locked_below;
-pub use names::{Described, check_view, describe_view, view_holds};
-pub use print::{Parentheses, print_view};
+pub use names::{Described, check_view, describe_policy, describe_view, view_holds};
+pub use print::{Parentheses, print_policy, print_view};
+pub use row_policy::policy_query;
 pub(super) use write::WriteTarget;
 pub use write::{updatable_columns, why_not_updatable};
 
@@ -64,6 +67,14 @@ fn role_of(view: &TableRef) -> Option<u32> {
 impl Views {
     pub fn is_inside(&self) -> bool {
         !self.frames.is_empty()
+    }
+
+    pub fn depth(&self) -> usize {
+        self.frames.len()
+    }
+
+    pub fn is_describing(&self) -> bool {
+        self.is_describing
     }
 
     /// As `role_of`, for the query at hand.

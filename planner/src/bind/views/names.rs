@@ -5,7 +5,7 @@ use crate::bind::Binder;
 use crate::bind::from::rename;
 use crate::bind::scope::{Scope, ScopeColumn};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{Alias, Query, TypeName};
+use crate::parse::ast::{Alias, Expr, Query, TableExpr, TypeName};
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
 use crate::plan::{Column, Rel};
@@ -45,9 +45,33 @@ pub struct Described {
 /// # Errors
 /// For the client.
 pub fn describe_view(query: &Query, catalog: &dyn CatalogView) -> Result<Described> {
+    describe(catalog, |binder| Ok(binder.query(query)?.columns))
+}
+
+/// As `describe_view`, for an expression of a row-security policy.
+///
+/// # Errors
+/// For the client.
+pub fn describe_policy(
+    table: &ObjectName,
+    expression: &Expr,
+    catalog: &dyn CatalogView,
+) -> Result<Described> {
+    describe(catalog, |binder| {
+        let (_, scope) =
+            binder.table_list(&[TableExpr::Table { name: table.clone(), alias: None, at: table.at }])?;
+        binder.scopes.push(scope);
+        binder.policy_condition(expression).map(|_| Vec::new())
+    })
+}
+
+fn describe(
+    catalog: &dyn CatalogView,
+    bind: impl FnOnce(&mut Binder<'_>) -> Result<Vec<Column>>,
+) -> Result<Described> {
     let mut binder = Binder::new(catalog, Vec::new());
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
-    let columns = binder.query(query)?.columns;
+    let columns = bind(&mut binder)?;
     let column_collations = binder.stored_collations(&columns, "view column")?;
     let Notes { sources, types, literals, extensions, collations, .. } =
         binder.views.notes.unwrap_or_default();

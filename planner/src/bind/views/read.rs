@@ -5,7 +5,7 @@ use crate::bind::Binder;
 use crate::bind::scope::ScopeColumn;
 use crate::error::{PlanError, Result};
 use crate::parse::view::parse_query;
-use crate::plan::{AccessObject, Rel, Scan};
+use crate::plan::{Rel, Scan};
 use crate::rules::barrier;
 use crate::view::TableRef;
 use catalog::descriptor::privilege;
@@ -57,14 +57,15 @@ impl Binder<'_> {
         origin.and_then(|views| views.get(self.views.frames.len())).map_or(&scan.alias, |v| &v.alias).clone()
     }
 
-    /// Locking rows takes UPDATE on their table, and on each view on the way to it.
-    pub(in crate::bind) fn need_to_lock(&mut self, scan: &Scan) {
+    /// Locking rows takes UPDATE on their table, and on each view on the way to it. Gives the role that names the table.
+    pub(in crate::bind) fn need_to_lock(&mut self, scan: &Scan) -> Option<u32> {
         let origin = scan.fetch_ids.first().and_then(|id| self.views.origins.get(id)).cloned();
         let mut role = self.views.role();
         for frame in origin.iter().flatten().skip(self.views.frames.len()) {
-            self.need_as(role, AccessObject::Table(frame.view.id), privilege::UPDATE);
+            self.need_columns(role, &frame.view, privilege::UPDATE, []);
             role = role_of(&frame.view);
         }
-        self.need_as(role, AccessObject::Table(scan.table.id), privilege::UPDATE);
+        self.need_columns(role, &scan.table, privilege::UPDATE, []);
+        role
     }
 }

@@ -18,7 +18,13 @@ impl Binder<'_> {
         let columns = all.iter().map(|column| column.id).collect();
         if half == Refill::Clear {
             let (source, _) = self.target_scan(&table, &name, &all, LockStrength::Exclusive);
-            return Ok(PlanKind::Delete(Box::new(Delete { table, source, columns, returning: None })));
+            return Ok(PlanKind::Delete(Box::new(Delete {
+                table,
+                source,
+                columns,
+                row_checks: Vec::new(),
+                returning: None,
+            })));
         }
 
         let rows = self.query_of(&table, &name)?;
@@ -40,6 +46,7 @@ impl Binder<'_> {
             table,
             columns,
             view_checks: None,
+            row_checks: Vec::new(),
             on_conflict: None,
             returning: None,
             made_unique: Vec::new(),

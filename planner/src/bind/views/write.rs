@@ -15,11 +15,12 @@ use crate::parse::ast::{
 };
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
-use crate::plan::{AccessObject, Check, Column, Rel};
+use crate::plan::{Check, Column, Rel};
 use crate::rules::{barrier, number_scalar};
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
 use catalog::ColumnDescriptor;
+use catalog::descriptor::privilege;
 use catalog::view::CheckOption;
 use datum::DatumError;
 use std::borrow::Cow;
@@ -30,8 +31,6 @@ const NO_SINGLE_SOURCE: &str =
 
 /// What INSERT, UPDATE or DELETE names.
 pub(in crate::bind) struct WriteTarget {
-    /// Of the named relation, on which the current role needs its privileges.
-    pub id: u32,
     pub table: TableRef,
     /// The table with the defaults of the views.
     pub with_defaults: TableRef,
@@ -44,6 +43,19 @@ pub(in crate::bind) struct WriteTarget {
 struct Layer {
     view: TableRef,
     select: Select,
+    /// For each column of the view, the id of the table's column that it shows.
+    shown_ids: Vec<Option<u32>>,
+}
+
+impl Layer {
+    /// The view's columns that show one of these of the table.
+    fn showing(&self, ids: &[u32]) -> Vec<u32> {
+        let columns = self.view.descriptor.columns.iter().zip(&self.shown_ids);
+        columns
+            .filter(|(_, shown)| shown.is_some_and(|id| ids.contains(&id)))
+            .map(|(own, _)| own.id)
+            .collect()
+    }
 }
 
 /// The columns of a view and its condition, over a row of the table.
@@ -109,15 +121,20 @@ fn multiplying_call(expr: &Expr) -> Option<&'static str> {
     }
 }
 
+fn computed_column(verb: &str, column: &str, view: &str) -> PlanError {
+    let what = format!("cannot {verb} column \"{column}\" of view \"{view}\"");
+    PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+        .with_detail("View columns that are not columns of their base relation are not updatable.")
+}
+
 impl WriteTarget {
     fn of_table(table: TableRef) -> WriteTarget {
-        WriteTarget {
-            id: table.id,
-            with_defaults: table.clone(),
-            table,
-            layers: Vec::new(),
-            shown: Vec::new(),
-        }
+        WriteTarget { with_defaults: table.clone(), table, layers: Vec::new(), shown: Vec::new() }
+    }
+
+    /// The role whose rights count on the table; `None`: the current one.
+    pub fn role(&self) -> Option<u32> {
+        role_of(&self.layers.last()?.view)
     }
 
     /// The table's name for a column that the statement assigns.
@@ -127,11 +144,7 @@ impl WriteTarget {
             let what = format!("column \"{name}\" of relation \"{}\" does not exist", view.name);
             return error(PlanErrorKind::UndefinedColumn(what), at);
         };
-        self.shown[position].clone().ok_or_else(|| {
-            let what = format!("cannot {verb} column \"{name}\" of view \"{}\"", view.name);
-            PlanError::new(PlanErrorKind::FeatureNotSupported(what))
-                .with_detail("View columns that are not columns of their base relation are not updatable.")
-        })
+        self.shown[position].clone().ok_or_else(|| computed_column(verb, name, &view.name))
     }
 
     /// A SET clause with the table's names.
@@ -150,6 +163,7 @@ impl WriteTarget {
 impl Binder<'_> {
     /// `verb` completes "cannot ... view".
     pub(in crate::bind) fn write_target(&mut self, name: &ObjectName, verb: &str) -> Result<WriteTarget> {
+        self.reads.has_read_target = false;
         match self.relation(name)? {
             Relation::View(view) => self.view_target(&view, verb),
             _ => self.target_table(name, verb).map(WriteTarget::of_table),
@@ -166,16 +180,17 @@ impl Binder<'_> {
             below = next;
         }
         self.uses(below.id, below.version);
-        let mut target = WriteTarget { id: view.id, layers, ..WriteTarget::of_table(below) };
+        let mut target = WriteTarget { layers, ..WriteTarget::of_table(below) };
 
         // The default of an outer view goes before that of an inner one. As in PostgreSQL, UPDATE knows only those of the named view.
         let mut table = (*target.table.descriptor).clone();
         let (scope, ids) = self.row_scope(&target.table, "", &table.columns);
-        for (seen, layer) in self.see(&target, scope)?.iter().zip(target.layers.iter().rev()) {
+        for (seen, layer) in self.see(&target, scope)?.iter().zip(target.layers.iter_mut().rev()) {
             target.shown.clear();
             for (column, own) in seen.columns.iter().zip(&layer.view.descriptor.columns) {
                 let at = ids.iter().position(|id| column.expr.is_none() && *id == column.column.id);
                 target.shown.push(at.map(|at| table.columns[at].name.clone()));
+                layer.shown_ids.push(at.map(|at| table.columns[at].id));
                 let is_decided = own.default_sql.is_some() || verb == "update";
                 if let Some(base) =
                     at.map(|at| &mut table.columns[at]).filter(|c| is_decided && c.identity == 0)
@@ -203,7 +218,7 @@ impl Binder<'_> {
             Relation::Table(below) if below.descriptor.view.is_none() => below,
             _ => return Err(refusal(NO_SINGLE_SOURCE.into())),
         };
-        Ok((Layer { view: view.clone(), select }, below))
+        Ok((Layer { view: view.clone(), select, shown_ids: Vec::new() }, below))
     }
 
     /// What each view makes of a row of the table, the innermost first.
@@ -216,7 +231,7 @@ impl Binder<'_> {
         Ok(all)
     }
 
-    fn see_layer(&mut self, Layer { view, select }: &Layer, below: Vec<ScopeColumn>) -> Result<Seen> {
+    fn see_layer(&mut self, Layer { view, select, .. }: &Layer, below: Vec<ScopeColumn>) -> Result<Seen> {
         let [TableExpr::Table { name, alias, .. }] = &select.from[..] else {
             return Err(PlanError::internal("an updatable view without a table"));
         };
@@ -267,8 +282,9 @@ impl Binder<'_> {
         }
 
         // Reading a column takes SELECT on the view, and the assignment to a part of one finds it by the table's id.
+        self.reads.forget(&row.columns);
+        self.mark_target(&named.view, &columns);
         for base in row.columns.iter().map(|base| &base.column) {
-            self.target_columns.entry(base.id).and_modify(|id| *id = target.id);
             columns.iter_mut().filter(|c| c.column.id == base.id).for_each(|c| c.column.source = base.source);
         }
         let (alias, view) = (row.tables[0].alias.clone(), &named.view.descriptor);
@@ -285,6 +301,16 @@ impl Binder<'_> {
         let Some(view) = target.layers.first().map(|layer| &layer.view.descriptor) else {
             return Ok(Cow::Borrowed(s));
         };
+        // A default counts as given, and a computed column takes no value.
+        for layer in &target.layers {
+            let mut columns = layer.view.descriptor.columns.iter().zip(&layer.shown_ids);
+            if let Some((column, _)) =
+                columns.find(|(column, shown)| column.default_sql.is_some() && shown.is_none())
+            {
+                return Err(computed_column("insert into", &column.name, &layer.view.descriptor.name));
+            }
+        }
+
         let mut insert = s.clone();
         insert.alias.get_or_insert_with(|| view.name.clone());
         if let Some(source) = s.source.as_ref().filter(|_| s.columns.is_empty()) {
@@ -347,14 +373,36 @@ impl Binder<'_> {
         Ok(Some(checks))
     }
 
-    /// Asks of each view's owner, on the relation below the view, what the statement needs on the named one.
-    pub(in crate::bind) fn pass_needs_down(&mut self, target: &WriteTarget) {
-        let named =
-            self.access.iter().find(|a| a.object == AccessObject::Table(target.id) && a.role.is_none());
-        let privileges = named.map_or(0, |access| access.privileges);
-        let below = target.layers.iter().skip(1).map(|layer| layer.view.id).chain([target.table.id]);
-        for (layer, id) in target.layers.iter().zip(below) {
-            self.need_as(role_of(&layer.view), AccessObject::Table(id), privileges);
+    /// Needs a privilege for these columns of the table: on the named relation, and of each view's owner on the relation below.
+    pub(in crate::bind) fn need_on_target(
+        &mut self,
+        target: &WriteTarget,
+        privilege: u32,
+        ids: impl Iterator<Item = u32>,
+    ) {
+        if target.layers.is_empty() {
+            return self.need_columns(None, &target.table, privilege, ids);
+        }
+
+        let (ids, mut role) = (ids.collect::<Vec<u32>>(), None);
+        for layer in &target.layers {
+            self.need_columns(role, &layer.view, privilege, layer.showing(&ids));
+            role = role_of(&layer.view);
+        }
+        self.need_columns(role, &target.table, privilege, ids);
+    }
+
+    /// If the statement reads its view, each view's owner needs SELECT on all that the view reads of the relation below.
+    pub(in crate::bind) fn pass_reads_down(&mut self, target: &WriteTarget) {
+        if !self.reads.has_read_target {
+            return;
+        }
+        let below = target.layers.iter().skip(1).map(|layer| &layer.view).chain([&target.table]);
+        for (layer, below) in target.layers.iter().zip(below) {
+            let view = layer.view.descriptor.view.as_deref();
+            let ids = below.descriptor.columns.iter().map(|column| column.id);
+            let read = ids.filter(|id| view.is_some_and(|view| view.reads_column(below.id, *id)));
+            self.need_columns(role_of(&layer.view), below, privilege::SELECT, read);
         }
     }
 }

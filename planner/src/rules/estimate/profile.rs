@@ -38,7 +38,7 @@ pub struct ComputedIndex {
 
 impl TableFacts {
     pub fn of(table: &TableRef, view: &dyn CatalogView, far_ns: Option<f64>) -> TableFacts {
-        let statistics = view.statistics(table.id).filter(|known| known.rows >= 1.0);
+        let statistics = crate::view::visible_statistics(view, table).filter(|known| known.rows >= 1.0);
         let of_partitions = || {
             let partitions = crate::partitions::below(table, view);
             let rows: f64 = partitions.iter().filter_map(|leaf| Some(view.statistics(leaf.id)?.rows)).sum();

@@ -19,26 +19,17 @@ use tables::snapshot::Entry;
 
 pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::Views)?;
-    let Described { columns, mut sources, types, literals, extensions, collations, column_collations } =
-        describe_view(&create.query, &edit.catalog)?;
-    let mut columns = columns_of(create, &columns)?;
-    columns.iter_mut().zip(column_collations).for_each(|(column, oid)| column.collation_id = oid);
-    let sql = with_oids(edit, &create.sql, &mut sources)?;
+    let described = describe_view(&create.query, &edit.catalog)?;
+    let mut columns = columns_of(create, &described.columns)?;
+    columns.iter_mut().zip(&described.column_collations).for_each(|(column, oid)| column.collation_id = *oid);
     let definition = ViewDefinition {
-        sql,
-        sources,
-        types,
         kind: create.kind as i32,
         options: create.options,
         rule_oid: edit.new_id().await?,
         is_populated: create.with_data,
-        literals: literals
-            .into_iter()
-            .map(|(ty, written)| settle(edit, ty, written))
-            .collect::<SqlResult<_>>()?,
-        extensions,
-        collations,
+        ..definition_of(edit, &create.sql, described)?
     };
+
     let named: BTreeSet<u32> = definition.relation_ids().collect();
 
     let (schema_id, name) = (schema_for(edit, create, &named).await?, &create.name.name);
@@ -65,6 +56,16 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
         edit.put_table(source_id, TableDescriptor { used_by_views, ..(*source.descriptor).clone() }).await?;
     }
     Ok(())
+}
+
+/// A query as it is stored, with what its names and literals mean now.
+pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlResult<ViewDefinition> {
+    let Described { columns: _, column_collations: _, mut sources, types, literals, extensions, collations } =
+        described;
+    let sql = with_oids(edit, sql, &mut sources)?;
+    let literals =
+        literals.into_iter().map(|(ty, written)| settle(edit, ty, written)).collect::<SqlResult<_>>()?;
+    Ok(ViewDefinition { sql, sources, types, literals, extensions, collations, ..ViewDefinition::default() })
 }
 
 fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDescriptor>> {

@@ -1,6 +1,7 @@
 //! The views that need an object: they refuse its drop or go with it, and keep the columns that they read from changing type.
 
-use crate::ddl::table;
+use super::row_policies;
+use crate::ddl::{row_security, table};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use catalog::rights::Dependents;
@@ -45,7 +46,7 @@ pub fn views_of(edit: &Editor<'_>, id: u32) -> Vec<TableRef> {
 }
 
 /// The kind and name of an object, with its schema if the search path does not find it.
-fn described(edit: &Editor<'_>, id: u32) -> String {
+pub(super) fn described(edit: &Editor<'_>, id: u32) -> String {
     let (kind, names) = match edit.snapshot().entry(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => (table.kind_name(), TypeId::REGCLASS),
         Some(Object::Enum(_)) => ("type", TypeId::REGTYPE),
@@ -95,7 +96,7 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
     views.into_iter().map(|view| (view, described(edit, id))).chain(of_sequences).collect()
 }
 
-/// What goes, unless there are several, and the views that need it themselves.
+/// What goes, unless it is whole objects, and the views that need it themselves.
 fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Vec<Dependent>)> {
     let those = |table: u32, what: &String, test: &dyn Fn(&ViewDefinition) -> bool| -> Vec<Dependent> {
         let views = views_of(edit, table).into_iter().filter(|view| holds(&view.descriptor, test));
@@ -105,7 +106,7 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
         Going::Objects(ids) => {
             let all = ids.iter().flat_map(|id| needing_object(edit, *id));
             let found: Vec<Dependent> = all.filter(|(view, _)| !ids.contains(view)).collect();
-            ((ids.len() == 1 && !found.is_empty()).then(|| described(edit, ids[0])), found)
+            (None, found)
         }
         Going::Column { table, column } => {
             let own = edit.table_to_edit(table)?.column(column).cloned().unwrap_or_default();
@@ -141,7 +142,7 @@ fn needing(edit: &Editor<'_>, going: Going<'_>) -> SqlResult<(Option<String>, Ve
     })
 }
 
-/// Drops, under CASCADE, the views that need what is about to go, whoever owns them.
+/// Drops, under CASCADE, the views and row-security policies that need what is about to go, whoever owns them.
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
@@ -159,30 +160,40 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
             pending.extend(needing_object(edit, view).into_iter().rev());
         }
     }
-    if found.is_empty() {
+    let views: Vec<u32> = found.iter().map(|(view, _)| *view).collect();
+    let policies = row_policies::needing(edit, going, what.as_deref().unwrap_or_default(), &views);
+    if found.is_empty() && policies.is_empty() {
         return Ok(());
     }
+
+    let named = found.iter().map(|(view, on)| (described(edit, *view), on.clone()));
+    let named: Vec<_> =
+        named.chain(policies.iter().map(|policy| (policy.name.clone(), policy.on.clone()))).collect();
+    let what = match going {
+        Going::Objects(&[only]) => Some(described(edit, only)),
+        _ => what,
+    };
 
     if dependents == Dependents::Restrict {
         let text = match what {
             Some(what) => format!("cannot drop {what} because other objects depend on it"),
             None => "cannot drop desired object(s) because other objects depend on them".to_owned(),
         };
-        let lines: Vec<_> =
-            found.iter().map(|(view, on)| format!("{} depends on {on}", described(edit, *view))).collect();
+        let lines: Vec<_> = named.iter().map(|(name, on)| format!("{name} depends on {on}")).collect();
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
             .with_detail(lines.join("\n"))
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
     }
 
-    let lines: Vec<_> =
-        found.iter().map(|(view, _)| format!("drop cascades to {}", described(edit, *view))).collect();
+    let lines: Vec<_> = named.iter().map(|(name, _)| format!("drop cascades to {name}")).collect();
     edit.outcome.notices.push(match &lines[..] {
         [line] => SqlError::notice(line),
         _ => SqlError::notice(format!("drop cascades to {} other objects", lines.len()))
             .with_detail(lines.join("\n")),
     });
-    let views: Vec<u32> = found.iter().map(|(view, _)| *view).collect();
+    for policy in policies {
+        row_security::remove(edit, policy.table_id, policy.oid).await?;
+    }
     Box::pin(crate::ddl::types::release(edit, &views, dependents)).await?;
     for (view, _) in found {
         edit.cascade_to(view);
@@ -192,7 +203,7 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
 }
 
 /// # Errors
-/// 0A000: an action changes the type of a column that a view reads.
+/// 0A000: an action changes the type of a column that a view or a row-security policy reads.
 pub fn check_new_types(
     edit: &Editor<'_>,
     id: u32,
@@ -202,6 +213,10 @@ pub fn check_new_types(
     for action in actions {
         let AlterTable::AlterColumnType { name, .. } = action else { continue };
         let Some(column) = table.column_by_name(name) else { continue };
+        if let Some(policy) = row_policies::reading_column(edit, id, column.id, name).first() {
+            return Err(SqlError::unsupported("cannot alter type of a column used in a policy definition")
+                .with_detail(format!("{} depends on column \"{name}\"", policy.name)));
+        }
         let reads_it = |view: &TableRef| holds(&view.descriptor, |view| view.reads_column(id, column.id));
         if let Some(view) = views_of(edit, id).into_iter().find(reads_it) {
             return Err(SqlError::unsupported("cannot alter type of a column used by a view or rule")

@@ -3,6 +3,7 @@
 //! ```text
 //! create       CREATE, and the lists by which a table knows its views
 //! dependents   what a drop or another type of a column does to the views that need the object
+//! row_policies the same for row-security policies, whose expressions are kept like views
 //! alter        ALTER, and the part of REFRESH that concerns the catalog
 //! residency    which rows a materialised view may copy
 //! ```
@@ -11,10 +12,12 @@
 
 mod create;
 mod dependents;
+mod row_policies;
 mod alter;
 mod residency;
 
 pub use alter::{alter_as_table, relabel};
+pub use create::definition_of;
 pub use dependents::{Going, check_new_types, release, views_of};
 pub use residency::check_copies;
 

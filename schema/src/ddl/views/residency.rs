@@ -61,12 +61,14 @@ fn check_view(
             .map(|source| source.id)
             .collect()
     };
+    check_statistics(database, view, view)?;
     let (mut pending, mut seen) = (read_by(view), BTreeSet::new());
     while let Some(id) = pending.pop() {
         let Some(table) = catalog.table(id).filter(|_| seen.insert(id)).map(|table| table.descriptor) else {
             continue;
         };
         if table.is_plain_view() {
+            check_statistics(database, view, &table)?;
             pending.extend(read_by(&table));
         } else if let Some(reason) = why_confined(database, &table) {
             let text = format!(
@@ -78,6 +80,24 @@ fn check_view(
         }
     }
     Ok(seen)
+}
+
+/// `pg_stats` shows values of rows from the reader's region. `reader` is the view, or a plain one below it.
+fn check_statistics(
+    database: &DatabaseDescriptor,
+    view: &TableDescriptor,
+    reader: &TableDescriptor,
+) -> SqlResult<()> {
+    let mut sources = reader.view.iter().flat_map(|definition| &definition.sources);
+    if !database.restricted || !sources.any(|source| source.is_system && source.name == "pg_stats") {
+        return Ok(());
+    }
+    let text = format!(
+        "materialized view \"{}\" would store values of pg_stats in region \"{}\", which PLACEMENT RESTRICTED forbids",
+        view.name, database.primary_region
+    );
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
+        .with_hint("Use a view, which stores nothing."))
 }
 
 fn why_confined(database: &DatabaseDescriptor, table: &TableDescriptor) -> Option<&'static str> {

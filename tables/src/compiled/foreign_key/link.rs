@@ -7,8 +7,6 @@ use crate::compiled::table::{Tables, show};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::CatalogSnapshot;
 use catalog::ForeignKey;
-use catalog::descriptor::privilege;
-use catalog::rights::{Need, Object};
 use datum::collation::Order;
 use datum::{Datum, EvalContext};
 use parking_lot::Mutex;
@@ -192,8 +190,9 @@ impl Link {
     fn describe(&self, scope: &Scope, side: Side, key: &[Datum]) -> String {
         let end = self.end(side);
         let table = end.codec.descriptor();
-        if scope.links.catalog.may(scope.role_id, Need::All(Object::table(table), privilege::SELECT)).is_err()
-        {
+        let is_shown =
+            |at: &usize| scope.links.catalog.shows_values(scope.role_id, table, table.columns[*at].id);
+        if !end.positions.iter().all(is_shown) {
             return "Key".to_owned();
         }
 

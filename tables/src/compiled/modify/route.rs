@@ -17,6 +17,7 @@ use planner::Scalar;
 use planner::bind::{Style, index::shown_key};
 use planner::partitions::{Child, Level, Tree};
 use planner::plan::{Check, CopyFrom, Insert, Plan, PlanKind, Rel};
+use planner::row_check::CheckedRow;
 use planner::rules::number_scalar;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -66,6 +67,7 @@ impl Write {
             generated: Vec::new(),
             checks: copy.checks.clone(),
             view_checks: None,
+            row_checks: Vec::new(),
             on_conflict: None,
             returning: None,
             made_unique: Vec::new(),
@@ -261,6 +263,8 @@ impl<'a> Pass<'a> {
     ) -> SqlResult<()> {
         let (cx, changes) = (self.cx, &mut self.progress.changes);
         compute(&to.generated, std::slice::from_mut(&mut new), cx.env())?;
+        from.write.judge(cx, CheckedRow::Existing, old).await?;
+        to.write.judge(cx, CheckedRow::Updated, &new).await?;
         let (old_full, new_full) = (from.write.spread(cx, old), to.write.spread(cx, &new));
         to.write.check(cx, &to.checks, &new, &new_full)?;
         to.write.check_views(cx, &new, &new_full)?;

@@ -319,7 +319,7 @@ impl Printer<'_> {
             |parts: &[Scalar]| parts.iter().map(|part| Ok(self.named(part)?.sql)).collect::<Result<Vec<_>>>();
         Ok(Text::closed(match (bound, &bound.children()[..]) {
             (Scalar::Column { index, .. }, _) => match self.labels.get(index).ok_or_else(unknown)? {
-                Label { table, column } if table.is_empty() => quote_ident(column),
+                Label { table, column } if table.is_empty() || self.is_bare() => quote_ident(column),
                 Label { table, column } => format!("{}.{}", quote_ident(table), quote_ident(column)),
             },
             (Scalar::WholeRow { fields, .. }, _) => match self.table_of_row(bound) {

@@ -13,11 +13,13 @@ mod query;
 
 pub use text::Parentheses;
 
-use super::definition;
+use super::{definition, row_policy};
 use crate::bind::Binder;
 use crate::error::Result;
+use crate::parse::ast::TableExpr;
 use crate::parse::view::parse_query;
 use crate::view::{CatalogView, TableRef};
+use catalog::view::ViewDefinition;
 use query::Output;
 use std::collections::HashMap;
 
@@ -27,16 +29,27 @@ const QUERY_INDENT: usize = 8;
 /// # Errors
 /// The view does not bind any more.
 pub fn print_view(view: &TableRef, catalog: &dyn CatalogView, parentheses: Parentheses) -> Result<String> {
-    let mut printer = Printer {
-        binder: Binder::describing(view, catalog),
-        parentheses,
-        labels: HashMap::new(),
-        taken: Vec::new(),
-        indent: 0,
-    };
+    let mut printer = Printer::new(view, catalog, parentheses);
     let names: Vec<String> = view.descriptor.visible_columns().map(|column| column.name.clone()).collect();
     let query = parse_query(&definition(view)?.sql)?;
     Ok(printer.query(&query, Output { names: &names, ..Output::NAMED })? + ";")
+}
+
+/// An expression of a row-security policy, as `pg_get_expr` prints it.
+///
+/// # Errors
+/// It does not bind any more.
+pub fn print_policy(expression: &ViewDefinition, catalog: &dyn CatalogView) -> Result<String> {
+    let view = row_policy::as_view(0, expression, None);
+    let mut printer = Printer { bare_scopes: 1, ..Printer::new(&view, catalog, Parentheses::Always) };
+    let (name, written) = row_policy::parts(&view)?;
+
+    let (table, mut labels) = (TableExpr::Table { name, alias: None, at: 0 }, from::Labels::new());
+    printer.label(&table, &mut labels)?;
+    let (_, scope) = printer.items(&[table], labels)?;
+    printer.binder.scopes.push(scope);
+    printer.binder.selects.push(Default::default());
+    Ok(printer.literal_or_expr(&written, Some(datum::TypeId::BOOL))?.sql)
 }
 
 struct Printer<'a> {
@@ -48,6 +61,19 @@ struct Printer<'a> {
     taken: Vec<String>,
     /// Where a query or a CASE within the expression at hand begins.
     indent: usize,
+    /// Columns are printed without their table while just so many scopes are open; 0: never.
+    bare_scopes: usize,
+}
+
+impl<'a> Printer<'a> {
+    fn new(view: &TableRef, catalog: &'a dyn CatalogView, parentheses: Parentheses) -> Printer<'a> {
+        let binder = Binder::describing(view, catalog);
+        Printer { binder, parentheses, labels: HashMap::new(), taken: Vec::new(), indent: 0, bare_scopes: 0 }
+    }
+
+    fn is_bare(&self) -> bool {
+        self.bare_scopes != 0 && self.binder.scopes.len() == self.bare_scopes
+    }
 }
 
 /// What the printed text calls a column.

@@ -1,0 +1,69 @@
+//! The expression of a row-security policy is kept like a view's query, and bound like one.
+
+use super::definition;
+use crate::bind::Binder;
+use crate::bind::scope::ScopeColumn;
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::parse::ast::{Expr, SetExpr, TableExpr};
+use crate::parse::ddl::ObjectName;
+use crate::parse::view::parse_query;
+use crate::scalar::Scalar;
+use crate::view::TableRef;
+use catalog::TableDescriptor;
+use catalog::view::{ViewDefinition, ViewOptions};
+use std::sync::Arc;
+
+/// The query that stores an expression.
+pub fn policy_query(table: &ObjectName, expression: &str) -> String {
+    let table = ObjectName { database: None, ..table.clone() };
+    format!("SELECT FROM {} WHERE ({expression})", table.quoted())
+}
+
+/// The table and the expression of such a query.
+pub(super) fn parts(view: &TableRef) -> Result<(ObjectName, Expr)> {
+    if let SetExpr::Select(select) = parse_query(&definition(view)?.sql)?.body
+        && let ([TableExpr::Table { name, .. }], Some(filter)) = (&select.from[..], &select.filter)
+    {
+        return Ok((name.clone(), Expr::clone(filter)));
+    }
+    Err(PlanError::internal("a row-security policy without an expression"))
+}
+
+/// A view that stands for an expression of the policy `oid`, and reads with the rights of `role`.
+pub(super) fn as_view(oid: u32, expression: &ViewDefinition, role: Option<u32>) -> TableRef {
+    let options = ViewOptions { security_invoker: Some(role.is_none()), ..ViewOptions::default() };
+    let view = Some(Box::new(ViewDefinition { options, ..expression.clone() }));
+    let descriptor = TableDescriptor { owner: role.unwrap_or_default(), view, ..TableDescriptor::default() };
+    TableRef { id: oid, version: 0, descriptor: Arc::new(descriptor) }
+}
+
+impl Binder<'_> {
+    /// An expression of the policy `oid`, over these columns of its table.
+    pub(in crate::bind) fn row_policy(
+        &mut self,
+        table: &TableRef,
+        oid: u32,
+        expression: &ViewDefinition,
+        role: Option<u32>,
+        columns: &[ScopeColumn],
+    ) -> Result<Scalar> {
+        if self.views.frames.iter().any(|frame| frame.view.id == oid) {
+            let what =
+                format!("infinite recursion detected in policy for relation \"{}\"", table.descriptor.name);
+            return Err(PlanErrorKind::InvalidObjectDefinition(what).into());
+        }
+
+        let view = as_view(oid, expression, role);
+        let (name, written) = parts(&view)?;
+        self.in_view(&view, "", |binder| {
+            let scope = binder.as_defined(&name, None, columns.to_vec())?;
+            binder.scopes.push(scope);
+            binder.policy_condition(&written)
+        })
+    }
+
+    pub(super) fn policy_condition(&mut self, written: &Expr) -> Result<Scalar> {
+        let bound = self.plain_expr(written, "policy expressions")?;
+        self.coerce_bool(bound, "POLICY", written.location())
+    }
+}

@@ -1,0 +1,140 @@
+//! REINDEX. An index gets a new id, and so an empty span, which is filled as that of a new index is. Other transactions use the old
+//! entries until the commit. The index of a primary key holds the rows, so its table is rewritten, with all of its indexes.
+
+use super::{draft, index};
+use crate::attached::{self, Need};
+use crate::editor::{Editor, undefined_table};
+use catalog::{Feature, TableDescriptor};
+use planner::parse::ddl::ObjectName;
+use planner::parse::reindex::{Reindex, Reindexed};
+use planner::{CatalogView, Relation};
+use std::collections::BTreeMap;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// A table, and the ids of some of its indexes.
+type Chosen = (u32, Vec<u32>);
+
+pub async fn execute(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<()> {
+    edit.snapshot().cluster_version.require(Feature::IndependentChanges)?;
+    let named = choose(edit, statement)?;
+    named.iter().try_for_each(|(id, _)| edit.covered(*id))?;
+    let chosen = stored_indexes(edit, named);
+
+    // A lock that is taken after the first job would make the statement run again.
+    for id in chosen.keys() {
+        edit.let_jobs_end(*id)?;
+        let table = edit.table_to_edit(*id)?;
+        index::must_rest(&table)?;
+        edit.put_table(*id, table).await?;
+    }
+    edit.lock(&chosen.keys().copied().collect::<Vec<_>>()).await?;
+
+    for (id, indexes) in chosen {
+        let table = edit.table_to_edit(id)?;
+        if indexes.contains(&table.primary.id) {
+            draft::begin(edit, id).await?;
+            draft::end_statement(edit, id).await?;
+        } else {
+            refill(edit, id, &indexes).await?;
+        }
+
+        let rebuilt = indexes.iter().filter_map(|id| table.index(*id)).filter(|_| statement.verbose);
+        rebuilt.for_each(|index| edit.notice(format!("index \"{}\" was reindexed", index.name)));
+    }
+    Ok(())
+}
+
+/// Puts the indexes of partitions in the place of their parent's, which have no entries.
+fn stored_indexes(edit: &mut Editor<'_>, mut pending: Vec<Chosen>) -> BTreeMap<u32, Vec<u32>> {
+    let mut stored = BTreeMap::new();
+    while let Some((id, indexes)) = pending.pop() {
+        let Some(table) = edit.snapshot().table(id).filter(|_| !indexes.is_empty()) else { continue };
+        if !table.descriptor.is_partitioned() {
+            // A partition may be named itself, with all of its indexes.
+            let own: &mut Vec<u32> = stored.entry(id).or_default();
+            if own.len() < indexes.len() {
+                *own = indexes;
+            }
+            continue;
+        }
+
+        let oids: Vec<u32> = indexes.iter().filter_map(|id| Some(table.descriptor.index(*id)?.oid)).collect();
+        for partition in planner::partitions::below(&table, &edit.catalog) {
+            let own = oids.iter().filter_map(|oid| Some(partition.descriptor.index_for(*oid)?.id));
+            pending.push((partition.id, own.collect()));
+            edit.cascade_to(partition.id);
+        }
+    }
+    stored
+}
+
+async fn refill(edit: &mut Editor<'_>, table_id: u32, indexes: &[u32]) -> SqlResult<()> {
+    for old_id in indexes {
+        let mut table = edit.table_to_edit(table_id)?;
+        if !table.primary.partitions.is_empty() {
+            super::locality::regions_must_rest(&*edit.database()?)?;
+        }
+        let new_id = table.next_index_id;
+        table.next_index_id += 1;
+        table.indexes.iter_mut().filter(|index| index.id == *old_id).for_each(|index| index.id = new_id);
+        attached::declare(edit, table_id, table, Need::Index(new_id)).await?;
+    }
+    Ok(())
+}
+
+fn all_of(id: u32, table: &TableDescriptor) -> Chosen {
+    (id, table.all_indexes().filter(|index| index.is_named()).map(|index| index.id).collect())
+}
+
+fn choose(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<Vec<Chosen>> {
+    let schema_id = match &statement.object {
+        Reindexed::Index(name) => return Ok(vec![of_index(edit, name)?]),
+        Reindexed::Table(name) => return of_table(edit, name),
+        Reindexed::Schema(name) => Some(edit.schema(name)?.0),
+        Reindexed::Database(name) | Reindexed::System(name) if *name != *edit.catalog.database => {
+            return Err(SqlError::unsupported("can only reindex the currently open database"));
+        }
+        Reindexed::Database(_) => None,
+        Reindexed::System(_) if statement.concurrently => {
+            return Err(SqlError::unsupported("cannot reindex system catalogs concurrently"));
+        }
+        // The catalogs are computed, and have no indexes.
+        Reindexed::System(_) => return Ok(Vec::new()),
+    };
+
+    let snapshot = edit.snapshot();
+    let is_meant = |table: &TableDescriptor| {
+        let is_of_others = snapshot.is_temporary(table.schema_id)
+            && snapshot.schema_name(table.schema_id).as_deref() != edit.catalog.temporary_schema.as_deref();
+        !is_of_others && schema_id.is_none_or(|id| id == table.schema_id)
+    };
+    let tables = snapshot.tables(edit.session.database_id).filter(|(_, table)| is_meant(table));
+    Ok(tables.map(|(id, table)| all_of(id, table)).collect())
+}
+
+fn of_index(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<Chosen> {
+    match edit.find_index(name)? {
+        Some((table_id, _, index_id)) => Ok((table_id, vec![index_id])),
+        None if edit.catalog.relation(name.schema.as_deref(), &name.name).is_some() => {
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not an index", name.name)))
+        }
+        None => Err(undefined_table(name)),
+    }
+}
+
+fn of_table(edit: &mut Editor<'_>, name: &ObjectName) -> SqlResult<Vec<Chosen>> {
+    edit.catalog.use_schema_of(name)?;
+    let chosen = match edit.catalog.relation(name.schema.as_deref(), &name.name) {
+        Some(Relation::Table(table)) => vec![all_of(table.id, &table.descriptor)],
+        Some(Relation::Virtual(_)) => Vec::new(),
+        None if edit.find_index(name)?.is_none() => return Err(undefined_table(name)),
+        _ => {
+            let text = format!("\"{}\" is not a table or materialized view", name.name);
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text));
+        }
+    };
+    if chosen.iter().all(|(_, indexes)| indexes.is_empty()) {
+        edit.notice(format!("table \"{}\" has no indexes to reindex", name.name));
+    }
+    Ok(chosen)
+}

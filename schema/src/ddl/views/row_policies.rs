@@ -1,0 +1,111 @@
+//! Finds the row-security policies that need an object. `dependents` treats them like views.
+
+use super::dependents::{Going, described};
+use crate::editor::Editor;
+use catalog::view::ViewDefinition;
+use tables::snapshot::Object;
+
+/// A policy that needs something.
+pub struct Needing {
+    pub table_id: u32,
+    pub oid: u32,
+    /// The policy, as messages name it.
+    pub name: String,
+    /// What it needs.
+    pub on: String,
+}
+
+/// The policies of these tables with an expression that passes the test.
+fn among(
+    edit: &Editor<'_>,
+    table_ids: Vec<u32>,
+    on: &dyn Fn() -> String,
+    test: &dyn Fn(&ViewDefinition) -> bool,
+) -> Vec<Needing> {
+    let mut found = Vec::new();
+    for table in table_ids.into_iter().filter_map(|id| edit.snapshot().table(id)) {
+        for policy in table.descriptor.row_policies().iter().filter(|policy| policy.expressions().any(test)) {
+            let name = format!("policy {} on {}", policy.name, described(edit, table.id));
+            found.push(Needing { table_id: table.id, oid: policy.oid, name, on: on() });
+        }
+    }
+    found
+}
+
+/// The tables whose policies may name a table or a view.
+fn users_of(edit: &Editor<'_>, id: u32) -> Vec<u32> {
+    let listed = edit.snapshot().table(id).map(|table| table.descriptor.used_by_row_policies.clone());
+    listed.into_iter().flatten().chain([id]).collect()
+}
+
+fn with_policies(edit: &Editor<'_>) -> Vec<u32> {
+    let tables = edit.snapshot().tables(edit.session.database_id);
+    tables.filter(|(_, table)| !table.row_policies().is_empty()).map(|(id, _)| id).collect()
+}
+
+fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Needing> {
+    let catalog = edit.snapshot();
+    let (on, names_it) =
+        (|| described(edit, id), |query: &ViewDefinition| query.relation_ids().any(|named| named == id));
+    let naming_type = |ty: u32| {
+        let users = catalog.tables_using_enum(ty).map(|(id, _)| id).collect();
+        among(edit, users, &on, &|query| query.enum_ids().any(|named| named == ty))
+    };
+    match catalog.entry(id).map(|entry| &entry.object) {
+        Some(Object::Table(table)) => {
+            let of_sequences =
+                table.columns.iter().flat_map(|column| needing_object(edit, column.owned_sequence));
+            let of_rows = if table.lends_row_type {
+                naming_type(datum::TypeKind::TableRow.type_id(id).0)
+            } else {
+                Vec::new()
+            };
+            among(edit, users_of(edit, id), &on, &names_it)
+                .into_iter()
+                .chain(of_sequences)
+                .chain(of_rows)
+                .collect()
+        }
+        Some(Object::Sequence(sequence)) if catalog.is_temporary(sequence.schema_id) => {
+            among(edit, catalog.in_schema(sequence.schema_id).map(|entry| entry.id).collect(), &on, &names_it)
+        }
+        Some(Object::Sequence(_)) => among(edit, with_policies(edit), &on, &names_it),
+        Some(Object::Enum(_)) => naming_type(id),
+        _ => Vec::new(),
+    }
+}
+
+pub fn reading_column(edit: &Editor<'_>, table: u32, column: u32, what: &str) -> Vec<Needing> {
+    among(edit, users_of(edit, table), &|| what.to_owned(), &|query| query.reads_column(table, column))
+}
+
+/// The policies that need what goes, or one of the views that go with it. `what` names a part of a table, or an extension.
+pub fn needing(edit: &Editor<'_>, going: Going<'_>, what: &str, views: &[u32]) -> Vec<Needing> {
+    let on = || what.to_owned();
+    let mut all = match going {
+        Going::Objects(ids) => ids.iter().flat_map(|id| needing_object(edit, *id)).collect(),
+        Going::Column { table, column } => {
+            let sequence = edit
+                .snapshot()
+                .table(table)
+                .and_then(|table| Some(table.descriptor.column(column)?.owned_sequence));
+            let of_sequence = sequence.into_iter().flat_map(|id| needing_object(edit, id));
+            reading_column(edit, table, column, what).into_iter().chain(of_sequence).collect()
+        }
+        Going::PrimaryKey { table } => {
+            among(edit, users_of(edit, table), &on, &|query| query.needs_primary_key_of(table))
+        }
+        Going::Collation(oid) => among(edit, with_policies(edit), &on, &|query| {
+            query.collations.iter().any(|named| named.oid == oid)
+        }),
+        Going::Extension(name) => {
+            among(edit, with_policies(edit), &on, &|query| query.extensions.iter().any(|e| e == name))
+        }
+    };
+    all.extend(views.iter().flat_map(|view| needing_object(edit, *view)));
+
+    let mut seen = std::collections::BTreeSet::new();
+    let goes_anyway = |table: &u32| matches!(going, Going::Objects(ids) if ids.contains(table));
+    all.retain(|policy| !goes_anyway(&policy.table_id) && seen.insert(policy.oid));
+    all
+}

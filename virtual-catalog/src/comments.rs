@@ -1,0 +1,66 @@
+//! Comments on schemas, sequences, types, row-security policies, databases and roles.
+
+use super::built_in::PG_NAMESPACE;
+use super::definition::{Rows, row};
+use super::relations::PG_CLASS;
+use super::row_security::{self, PG_POLICY};
+use tables::SessionCatalog;
+use tables::snapshot::{Entry, Object};
+
+const PG_TYPE: u32 = 1247;
+const PG_AUTHID: u32 = 1260;
+const PG_DATABASE: u32 = 1262;
+
+/// The OID and the name of the catalog that lists an object, and the comment on the object.
+fn of_entry(entry: &Entry) -> Option<(u32, &'static str, &str)> {
+    let (class, catalog, text) = match &entry.object {
+        Object::Schema(d) if d.name == "public" && d.comment.is_none() => {
+            (PG_NAMESPACE, "pg_namespace", "standard public schema")
+        }
+        Object::Schema(d) => (PG_NAMESPACE, "pg_namespace", d.comment.as_deref()?),
+        Object::Sequence(d) => (PG_CLASS, "pg_class", d.comment.as_deref()?),
+        Object::Enum(d) => (PG_TYPE, "pg_type", d.comment.as_deref()?),
+        Object::Database(d) => (PG_DATABASE, "pg_database", d.comment.as_deref()?),
+        Object::Role(d) => (PG_AUTHID, "pg_authid", d.comment.as_deref()?),
+        Object::Table(_) | Object::PolicyModule(_) => return None,
+    };
+    (!text.is_empty()).then_some((class, catalog, text))
+}
+
+fn add(rows: &mut Rows<'_>, catalog: &SessionCatalog, ids: impl Iterator<Item = u32>) {
+    for entry in ids.filter_map(|id| catalog.snapshot.entry(id)) {
+        if let Some((class, _, text)) = of_entry(entry) {
+            row!(rows, { objoid: entry.id, classoid: class, description: text });
+        }
+    }
+}
+
+pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    let own = catalog.snapshot.guarded_from(catalog.database_id).map(|(id, _)| id);
+    add(rows, catalog, own.filter(|id| catalog.snapshot.database_by_id(*id).is_none()));
+    for (_, _, policy) in row_security::all(catalog).filter(|(.., policy)| policy.comment.is_some()) {
+        row!(rows, { objoid: policy.oid, classoid: PG_POLICY, description: policy.comment.as_ref() });
+    }
+}
+
+pub fn pg_shdescription(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    add(rows, catalog, catalog.snapshot.databases().map(|(id, _)| id));
+    add(rows, catalog, catalog.snapshot.roles().map(|(id, _)| id));
+}
+
+/// `obj_description`. `listed_in`: the name of the object's catalog, if it is given.
+pub fn of_object(catalog: &SessionCatalog, oid: u32, listed_in: Option<&str>) -> Option<String> {
+    if listed_in == Some("pg_policy") {
+        return row_security::all(catalog).find(|(.., policy)| policy.oid == oid)?.2.comment.clone();
+    }
+    let (_, own, text) =
+        of_entry(catalog.snapshot.entry(oid).filter(|entry| entry.database_id().is_some())?)?;
+    listed_in.is_none_or(|name| name == own).then(|| text.to_owned())
+}
+
+/// `shobj_description`.
+pub fn of_shared(catalog: &SessionCatalog, oid: u32, listed_in: &str) -> Option<String> {
+    let (_, own, text) =
+        of_entry(catalog.snapshot.entry(oid).filter(|entry| entry.database_id().is_none())?)?;
+    (listed_in == own).then(|| text.to_owned())
+}
