@@ -16,7 +16,7 @@ pub enum Form {
 }
 
 /// The words after DROP, and what messages call the kind.
-const KINDS: [(&[&str], &str, Form); 17] = [
+const KINDS: [(&[&str], &str, Form); 16] = [
     (&["trigger"], "trigger", Form::OfTable),
     (&["rule"], "rule", Form::OfTable),
     (&["function"], "function", Form::Routine),
@@ -28,7 +28,6 @@ const KINDS: [(&[&str], &str, Form); 17] = [
     (&["foreign", "data", "wrapper"], "foreign-data wrapper", Form::Named),
     (&["publication"], "publication", Form::Named),
     (&["server"], "server", Form::Named),
-    (&["statistics"], "statistics object", Form::Named),
     (&["subscription"], "subscription", Form::Named),
     (&["text", "search", "configuration"], "text search configuration", Form::Named),
     (&["text", "search", "dictionary"], "text search dictionary", Form::Named),

@@ -28,5 +28,6 @@ SELECT pg_get_statisticsobjdef(oid), pg_get_statisticsobjdef_columns(oid) FROM p
 ALTER TABLE places DROP size
 DROP STATISTICS some_kinds
 DROP STATISTICS IF EXISTS some_kinds, alone CASCADE
+DROP STATISTICS public.more_places_expr_stat
 DROP TABLE more_places
 SELECT stxname FROM pg_statistic_ext
