@@ -93,7 +93,7 @@ async fn a_database_sorts_by_its_locale(client: &Client) {
     answers().await;
     run(client, "create index on words (word)").await;
     answers().await;
-    assert_eq!(rows(client, "check table words").await, "");
+    assert!(rows(client, "check table words").await.contains("words|words_word_idx|index|6000|0|"));
 }
 
 /// The binary form of any type.
@@ -130,6 +130,13 @@ async fn values_arrive_in_the_clients_encoding(client: &Client) {
     refused(client, "select 'ä'::int", "22P02", "\"ä\"").await;
     refused(client, "select chr(8364)", "22P05", "0xe2 0x82 0xac").await;
     refused(client, "insert into texts values (chr(8364)) returning t", "22P05", "LATIN1").await;
+    refused(
+        client,
+        "with w as (insert into texts values (chr(8364)) returning t) table w",
+        "22P05",
+        "LATIN1",
+    )
+    .await;
     assert_eq!(rows(client, "select count(*) from texts").await, "0");
 
     let query = "select ascii($1), $1, array[$1, null], to_jsonb($1), row(1, $1), convert_to($1, 'UTF8')";

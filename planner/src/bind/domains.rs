@@ -44,7 +44,7 @@ pub fn checked_value(view: &dyn CatalogView, ty: SqlType) -> Result<Scalar> {
 
 /// A condition of a domain as PostgreSQL prints it; `None` if it is to be shown as written.
 pub fn shown_domain_check(view: &dyn CatalogView, base: SqlType, sql: &str, style: Style) -> Option<String> {
-    let bound = Binder::new(view, Vec::new()).domain_check(base, 0, sql).ok()?;
+    let bound = Binder::new(view, Vec::new()).domain_check(base, sql).ok()?;
     deparse(&bound, &[VALUE.to_uppercase()], style)
 }
 
@@ -165,7 +165,7 @@ impl Binder<'_> {
             _ => (below.clone(), false, Vec::new()),
         };
         for (name, sql) in &domain.checks {
-            checks.push((name.clone(), self.domain_check(domain.base, domain.collation_id, sql)?));
+            checks.push((name.clone(), self.domain_check(domain.base, sql)?));
         }
 
         let not_null = not_null || domain.not_null;
@@ -182,9 +182,11 @@ impl Binder<'_> {
     }
 
     /// Binds a condition over a row that holds only the value. It sees no name of the statement, nor of a view.
-    fn domain_check(&mut self, base: SqlType, collation_id: u32, sql: &str) -> Result<Scalar> {
+    fn domain_check(&mut self, base: SqlType, sql: &str) -> Result<Scalar> {
         let mut binder =
             Binder { rules: std::mem::take(&mut self.rules), ..Binder::new(self.view, Vec::new()) };
+        // As in PostgreSQL, the value has the collation of the base type.
+        let collation_id = self.collation_of_domain(base).unwrap_or(0);
         let value =
             NamedColumn { collation_id, ..NamedColumn::from(&ColumnDescriptor::of_type(1, VALUE, base)) };
         let (scope, ids) = binder.definition_scope("", &[value]);

@@ -163,7 +163,10 @@ impl Rules<'_, '_> {
                 continue;
             }
             // an uncovered index only for its order costs a look-up for each row
-            if is_whole && !choice.covered {
+            // Sort keys never cover their text, but the first rows need few look-ups.
+            let has_sort_keys = index.columns.iter().any(|key| key.sort_keys().is_some());
+            let ends_early = has_sort_keys && wanted == Wanted::First && conditions.is_empty();
+            if is_whole && !choice.covered && !ends_early {
                 score -= 30;
             }
             choices.push((score, choice, reverse));

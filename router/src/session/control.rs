@@ -6,7 +6,6 @@ use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
 use super::{Session, distribute, identity, isolation, planning};
 use crate::wire::Wire;
-use crate::wire::backend::{self};
 use crate::wire::row::RowWriter;
 use datum::{Datum, TypeId};
 use planner::parse::ddl::Session as Command;

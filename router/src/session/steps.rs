@@ -103,6 +103,7 @@ impl Session {
         let (scope, changes, eval) =
             (attempt.scope.take(), std::mem::take(&mut attempt.changes), attempt.query.eval.clone());
         drop(attempt);
+        crate::wire::row::check_encoding(&eval, &compiled.fields, &bound.formats, &outcome.rows)?;
         self.end_write(scope, changes, mode).await?;
 
         let verb = match &compiled.kind {

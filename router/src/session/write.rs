@@ -92,6 +92,7 @@ impl Session {
         drop(source);
         written.map_err(|e| self.name_conflict(e))?;
 
+        crate::wire::row::check_encoding(&cx.eval, &compiled.fields, &bound.formats, &returned)?;
         let tag = write.tag(progress.count);
         self.end_write(scope, progress.changes, mode).await?;
         self.counters.count_write(&compiled.plan.kind, progress.count);

@@ -51,6 +51,22 @@ pub fn write_only_row(
     data_row(out, &mut Scratch::default(), ctx, columns(fields, formats), row)
 }
 
+/// Finds out, before a write commits, whether the client's encoding has all characters of the rows that it returns.
+///
+/// # Errors
+/// As `RowWriter::write`.
+pub fn check_encoding(
+    ctx: &EvalContext,
+    fields: &[Field],
+    formats: &[i16],
+    rows: &[Vec<Datum>],
+) -> Result<(), DatumError> {
+    if ctx.client_encoding.is_none() {
+        return Ok(());
+    }
+    rows.iter().try_for_each(|row| write_only_row(&mut BytesMut::new(), ctx, fields, formats, row))
+}
+
 /// The type of each column, and whether it goes out in binary.
 fn columns(fields: &[Field], formats: &[i16]) -> impl ExactSizeIterator<Item = (TypeId, bool)> {
     fields.iter().enumerate().map(|(at, field)| (field.ty.id, format_at(formats, at) == 1))

@@ -223,7 +223,10 @@ async fn alter(edit: &mut Editor<'_>, name: &ObjectName, action: &AlterCollation
     }
 
     if matches!(action, AlterCollation::Rename(_)) || new.schema_id != old.schema_id {
-        must_be_free(edit, &new)?;
+        must_be_free(edit, &new).map_err(|mut error| {
+            error.0.message += &format!(" in schema \"{}\"", edit.catalog.schema_of_collation(&new));
+            error
+        })?;
     }
     if new != old && predefined::by_oid(old.rules.oid).is_some() {
         return Err(SqlError::unsupported(format!(

@@ -285,6 +285,7 @@ impl Binder<'_> {
         }
 
         self.note_result(id, values);
+        self.collations.explicit.remove(&id);
         if let Some(derived) = self.collations.columns.get_mut(&id)
             && let Derived::Explicit(oid) = *derived
         {

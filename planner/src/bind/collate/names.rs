@@ -130,7 +130,7 @@ impl Binder<'_> {
     }
 
     /// The collation that a domain gives to its values, or to the elements of an array of it.
-    pub(super) fn collation_of_domain(&self, ty: SqlType) -> Option<u32> {
+    pub(in crate::bind) fn collation_of_domain(&self, ty: SqlType) -> Option<u32> {
         let domain = ty.domain.catalog_type().filter(|_| collation::of_type(ty.id).is_some())?;
         Some(self.view.enums().domain(domain).ok()?.collation_id).filter(|oid| *oid != 0)
     }
