@@ -97,6 +97,12 @@ async fn rights_are_those_of_the_named_table(s: Scene) {
     for sql in ["table low", "insert into low values (3, 0)", "delete from t", "truncate t"] {
         refused(&s.one, sql, "42501", "permission denied").await;
     }
+
+    run(&s.two, "alter table t enable row level security; create policy small on t using (id < 50)").await;
+    assert_eq!(rows(&s.one, PLACES).await, "low|2|0\nrest|20|0");
+    for sql in ["insert into t values (60, 0)", "update t set id = 60 where id = 2"] {
+        refused(&s.one, sql, "42501", "row-level security").await;
+    }
 }
 
 async fn a_look_up_asks_only_the_region_of_its_partition(demo: &Demo) {
@@ -107,16 +113,18 @@ async fn a_look_up_asks_only_the_region_of_its_partition(demo: &Demo) {
         create table eu partition of t for values in ('DE', 'FR');
         create table us partition of t for values in ('US') locality regional by table in "us-east";
         insert into t values ('DE', 1), ('US', 2), ('FR', 3);
-        update t set land = 'US' where id = 3;
-        prepare get (text) as select * from t where land = $1 and id = 1"#;
+        update t set land = 'US' where id = 3"#;
     for sql in tables.split(';') {
         run(&client, sql).await;
     }
     assert_eq!(rows(&client, "select id from us order by id").await, "2\n3");
 
+    let get =
+        client.prepare("explain analyze select * from t where land = $1 and id = 1").await.expect("a plan");
     let asks_us = async |land: &str| {
-        let plan = rows(&client, &format!("explain analyze execute get ('{land}')")).await;
-        let line = plan.lines().find(|line| line.starts_with("regions: ")).expect("a line of regions");
+        let plan = client.query(&get, &[&land]).await.expect("its lines");
+        let mut lines = plan.iter().map(|row| row.get::<_, &str>(0));
+        let line = lines.find(|line| line.starts_with("regions: ")).expect("a line of regions");
         line.contains("us-east")
     };
     assert!(asks_us("US").await);
