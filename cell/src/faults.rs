@@ -20,6 +20,7 @@ pub struct Faults {
     ask_without_refusing: AtomicBool,
     vote_alone: AtomicBool,
     forget_stored_locks: AtomicBool,
+    hold_no_reads: AtomicBool,
 }
 
 impl Faults {
@@ -74,6 +75,15 @@ impl Faults {
 
     pub(crate) fn forget_stored_locks(&self) -> bool {
         self.forget_stored_locks.load(Ordering::Relaxed)
+    }
+
+    /// What a prepared transaction has read is not locked.
+    pub fn set_hold_no_reads(&self, on: bool) {
+        self.hold_no_reads.store(on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn hold_no_reads(&self) -> bool {
+        self.hold_no_reads.load(Ordering::Relaxed)
     }
 
     /// A vote does not name the other parts of its commit.

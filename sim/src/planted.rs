@@ -23,6 +23,7 @@ pub enum Planted {
     AskWithoutRefusing,
     TrustLocks,
     ForgetStoredLocks,
+    HoldNoReads,
     /// A session drops a commit and tells its client that it was cancelled.
     CancelWithoutSettling,
     /// A cursor reads each page as the statement does that runs then.
@@ -51,6 +52,7 @@ impl Planted {
             Planted::AskWithoutRefusing => faults.set_ask_without_refusing(true),
             Planted::TrustLocks => faults.set_trust_locks(true),
             Planted::ForgetStoredLocks => faults.set_forget_stored_locks(true),
+            Planted::HoldNoReads => faults.set_hold_no_reads(true),
             Planted::TrustNewVoters => faults.set_trust_new_voters(true),
             Planted::UnguardedClocks => cluster.clocks.leave_unguarded(),
             _ => {}

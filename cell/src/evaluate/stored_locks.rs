@@ -51,7 +51,7 @@ impl Evaluator<'_> {
         let resume =
             resolve::rest_after(&self.workspace, &r.span, &mut self.refreshes_left).map_err(Self::bad_row)?;
         let span = resolve::scanned_part(&r.span, resume.as_ref(), false);
-        if !span.is_point() && span.start >= span.end {
+        if (!span.is_point() && span.start >= span.end) || self.input.faults.hold_no_reads() {
             return Ok(Reply::Done(DoneReply { count: 0, resume }));
         }
 

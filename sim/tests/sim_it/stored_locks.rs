@@ -29,9 +29,9 @@ fn assert_sound(options: &(dyn Fn(u64) -> Options + Sync), kinds: &[&str]) {
     assert!(!is_whole || never.is_empty(), "never happened: {never:?}");
 }
 
-fn assert_found(options: impl Fn(u64) -> Options, sign: &str) {
+fn assert_found(planted: Planted, options: impl Fn(u64) -> Options, sign: &str) {
     let shows = |seed: &u64| {
-        let faulty = Options { planted: Planted::ForgetStoredLocks, ..options(*seed) };
+        let faulty = Options { planted, ..options(*seed) };
         matches!(run(*seed, &faulty), Err(Failure::Wrong(e)) if e.contains(sign))
     };
     let seed = (1..=FOUND_WITHIN).find(shows).expect("no seed has found the fault");
@@ -50,10 +50,10 @@ fn prepared_transactions_commit_and_stay_serializable() {
 
 #[test]
 fn finds_two_holders_of_a_forgotten_lock() {
-    assert_found(|_| mutexes(), "two holders at once");
+    assert_found(Planted::ForgetStoredLocks, |_| mutexes(), "two holders at once");
 }
 
 #[test]
-fn finds_a_write_into_the_forgotten_reads_of_a_prepared_transaction() {
-    assert_found(prepared, "not serializable");
+fn finds_a_write_into_the_unlocked_reads_of_a_prepared_transaction() {
+    assert_found(Planted::HoldNoReads, prepared, "not serializable");
 }
