@@ -121,6 +121,18 @@ DROP OWNED BY rs_bob; DROP ROLE rs_bob
 SELECT policyname, roles FROM pg_policies WHERE schemaname = 'rs'
 SET LOCAL ROLE rs_own; ALTER TABLE rs.notes NO FORCE ROW LEVEL SECURITY, DISABLE ROW LEVEL SECURITY
 SET LOCAL ROLE rs_ann; SELECT count(*) FROM rs.notes
+SET LOCAL ROLE rs_own; CREATE TABLE rs.split (id int PRIMARY KEY, who text, body text) PARTITION BY RANGE (id); CREATE TABLE rs.low PARTITION OF rs.split FOR VALUES FROM (0) TO (10); CREATE TABLE rs.high PARTITION OF rs.split DEFAULT; CREATE INDEX by_who ON rs.split (who); INSERT INTO rs.split VALUES (1, 'rs_ann', '1'), (2, 'x', 'secret'), (11, 'x', 'secret')
+SET LOCAL ROLE rs_own; ALTER TABLE rs.split ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON rs.split USING (who = current_user); GRANT SELECT (id, body), INSERT, UPDATE, DELETE ON rs.split TO rs_ann
+SET LOCAL ROLE rs_ann; SELECT id FROM rs.split WHERE body::int > 0
+SET LOCAL ROLE rs_ann; SELECT who FROM rs.split
+SET LOCAL ROLE rs_ann; INSERT INTO rs.split VALUES (12, 'x')
+SET LOCAL ROLE rs_ann; INSERT INTO rs.split VALUES (11, 'rs_ann') ON CONFLICT (id) DO UPDATE SET body = '0'
+SET LOCAL ROLE rs_ann; UPDATE rs.split SET id = 20, who = 'x'
+SET LOCAL ROLE rs_ann; UPDATE rs.split SET id = id + 20 WHERE body::int > 0 RETURNING id
+REINDEX INDEX rs.by_who
+REINDEX TABLE rs.split
+SET LOCAL ROLE rs_ann; DELETE FROM rs.split RETURNING id
+SELECT id FROM rs.split WHERE who = 'x'
 ALTER ROLE rs_ann CREATEROLE
 SET LOCAL ROLE rs_ann; ALTER ROLE rs_team BYPASSRLS
 SET LOCAL ROLE rs_ann; CREATE ROLE rs_more BYPASSRLS
