@@ -76,7 +76,7 @@ impl Session {
             let (scope, mut changes) = self.begin_write(catalog, &codec.table, ctx)?;
             let routed = routed
                 .as_deref()
-                .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default())));
+                .map(|write| (write, self.write_context(ctx.clone(), Arc::default(), Arc::default(), None)));
             let job = CopyJob {
                 routed,
                 scope: scope.as_ref(),
