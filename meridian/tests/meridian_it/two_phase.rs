@@ -9,6 +9,8 @@ use tokio_postgres::Client;
 
 const NAMES: &str = "select gid from pg_prepared_xacts order by 1";
 const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
+/// Each waits for its ranges for half a minute.
+const ATTEMPTS_MAX: usize = 10;
 
 async fn waits(client: &Client, sql: &str) {
     refused(client, &format!("begin; set local lock_timeout = 300; {sql}; commit"), "55P03", "lock").await;
@@ -157,12 +159,13 @@ async fn a_portal_sees_the_holder_of_the_table_lock_for_which_it_has_waited() {
 
 /// Repeats a statement until the cluster can answer it, and returns its SQLSTATE.
 async fn answered(client: &Client, sql: &str) -> String {
-    loop {
+    for _ in 0..ATTEMPTS_MAX {
         let code = outcome(client, sql).await;
         if !code.starts_with("57") && !code.starts_with("58") {
             return code;
         }
     }
+    panic!("never answered: {sql}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
