@@ -222,6 +222,7 @@ impl Parser<'_> {
             "event",
             "conversion",
             "language",
+            "statistics",
             "tablespace",
             "text",
             "transform",
