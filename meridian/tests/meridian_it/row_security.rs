@@ -85,7 +85,7 @@ async fn a_kept_plan_follows_every_change(s: Scene) {
 async fn keys_and_order_still_use_indexes(s: Scene) {
     for condition in ["id = 1", "id = current_setting('app.org')::int", "id = 1 and secret::int > 0"] {
         let plan = rows(&s.tenant, &format!("explain (costs off) select n from t where {condition}")).await;
-        assert!(plan.contains("Index Cond: (id = "), "{plan}");
+        assert!(plan.contains("Index Cond: id = "), "{plan}");
     }
     let plan = rows(&s.tenant, "explain (costs off) select n from t order by id limit 1").await;
     assert!(!plan.contains("Sort"), "{plan}");

@@ -52,6 +52,7 @@ async fn views_hold_beside_other_sessions() {
     a_schema_is_made_with_its_views(Scene::new(&demo, "elements").await).await;
     a_materialized_view_takes_computed_indexes(Scene::new(&demo, "indexes").await).await;
     a_block_refreshes_a_view_that_it_has_altered(Scene::new(&demo, "altered_refresh").await).await;
+    a_materialized_view_cannot_be_locked(Scene::new(&demo, "unlockable").await).await;
     a_materialized_view_copies_no_restricted_row(&demo).await;
 }
 
@@ -101,6 +102,11 @@ async fn a_whole_row_gains_the_new_columns_of_its_table(s: Scene) {
 async fn a_schema_is_made_with_its_views(s: Scene) {
     run(&s.one, "create schema s create view v as select count(*) from t create table t (id int)").await;
     assert_eq!(rows(&s.one, "table s.v").await, "0");
+}
+
+async fn a_materialized_view_cannot_be_locked(s: Scene) {
+    run(&s.one, "create materialized view m as select id from t; begin").await;
+    refused(&s.one, "lock m", "42809", "cannot lock relation").await;
 }
 
 async fn a_materialized_view_takes_computed_indexes(s: Scene) {
