@@ -140,11 +140,11 @@ impl Coordinator {
         crate::watch::spawn("flush", async move {
             let _alone = coordinator.flush_gate.lock().await;
             tokio::select! {
-                            biased;
-                            () = done.closed() => {}
-            () = coordinator.until_forsaken() => {}
-                            sent = coordinator.send_up_to(last) => drop(done.send(sent)),
-                        }
+                biased;
+                () = done.closed() => {}
+                () = coordinator.until_forsaken() => {}
+                sent = coordinator.send_up_to(last) => drop(done.send(sent)),
+            }
         });
         // No other thread takes a task from the one that has just spawned it.
         tokio::task::yield_now().await;

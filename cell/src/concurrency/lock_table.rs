@@ -422,6 +422,11 @@ impl LockTable {
         if self.is_empty() { Vec::new() } else { self.state.lock().stored.held_by(span, txn, count_max) }
     }
 
+    /// Whether a transaction has many stored locks of rows around `key`.
+    pub fn has_many_stored_near(&self, key: &Key, txn: TxnId) -> bool {
+        self.state.lock().stored.has_many_near(key, txn)
+    }
+
     pub fn is_stored(&self, key: &Key, txn: TxnId) -> bool {
         !self.stored_by(&Span::point(key.clone()), txn, 1).is_empty()
     }

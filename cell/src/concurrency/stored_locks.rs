@@ -11,8 +11,10 @@ use std::collections::BTreeMap;
 /// Stored locks of one range: those of rows, and those of spans, all of which each writer passes.
 pub const ROWS_MAX: usize = 1_000_000;
 pub const SPANS_MAX: usize = 16_384;
-/// Locks that `has_others` looks at.
+/// Locks that `has_others` looks at, and `has_many_near` on each side.
 const SURVEYED_MAX: usize = 256;
+/// From so many locks of an ended transaction on, one command that deletes them costs less than an attempt for each.
+const MANY_ROWS: usize = 32;
 
 struct Known {
     lock: StoredLock,
@@ -104,6 +106,14 @@ impl StoredLocks {
     pub fn held_by(&self, span: &Span, txn: TxnId, count_max: usize) -> Vec<StoredLock> {
         let own = self.within(span).filter(|known| known.holder == txn);
         own.take(count_max).map(|known| known.lock.clone()).collect()
+    }
+
+    /// Whether a transaction holds many of the locked rows on either side of `key`.
+    pub fn has_many_near(&self, key: &Key, txn: TxnId) -> bool {
+        let at = (key.clone(), txn);
+        let below = self.rows.range(..&at).rev().take(SURVEYED_MAX);
+        let near = below.chain(self.rows.range(&at..).take(SURVEYED_MAX));
+        near.filter(|(_, known)| known.holder == txn).count() >= MANY_ROWS
     }
 
     /// Lets others pass the lock that an ended transaction has on a row.

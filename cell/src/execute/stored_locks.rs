@@ -31,7 +31,7 @@ impl Executor {
         cache.lock().add(&lock.span, commit_ts, lock.holder().ok());
     }
 
-    /// Gets the stored locks that an ended transaction has on `key` out of the way. That of a row needs no command.
+    /// Gets the stored locks that an ended transaction has on `key` out of the way. That of a single row needs no command.
     pub(super) async fn pass_stored_locks(
         &self,
         passage: &Passage,
@@ -41,6 +41,12 @@ impl Executor {
     ) -> Result<(), KvError> {
         let stored = self.concurrency.locks().stored_by(&Span::point(key.clone()), holder, SPANS_MAX + 1);
         let (rows, spans): (Vec<_>, Vec<_>) = stored.into_iter().partition(|lock| lock.span.is_point());
+        let mut spans: Vec<Span> = spans.into_iter().map(|lock| lock.span).collect();
+        if !rows.is_empty() && self.concurrency.locks().has_many_stored_near(key, holder) {
+            // Its coordinator may be gone. Row by row they would take a request all its attempts.
+            let index = Span::prefix(&key[..key.len().min(kv::key::INDEX_PREFIX_LEN)]);
+            spans.extend(index.intersect(&self.replica.descriptor().span));
+        }
         let commit_ts = (record.txn_status() == TxnStatus::Committed).then_some(record.write_ts);
 
         let passing = async {
@@ -57,7 +63,7 @@ impl Executor {
             if spans.is_empty() {
                 return Ok(());
             }
-            self.pusher.resolve(spans.into_iter().map(|lock| lock.span).collect(), holder, record).await
+            self.pusher.resolve(spans, holder, record).await
         };
         self.until(passage.deadline, "the locks of an ended transaction", passing).await?
     }

@@ -13,6 +13,7 @@ use kv::{
     request::{AdminTransferLease, WaitPolicy},
     transaction::LOCK_AGAIN_INTERVAL_MS,
 };
+use std::sync::atomic::{AtomicBool, Ordering};
 use txn::{Db, Hold, Isolation, ScanOptions, Transaction, TxnError};
 
 /// Begins a statement, and gives the handle with which it reads.
@@ -97,6 +98,32 @@ async fn a_stored_lock_needs_no_reminder_and_is_free_when_the_commit_returns() {
 
     txn.commit().await.unwrap();
     assert!(!begin(&db).get_for_update(parent(), WaitPolicy::Skip).await.unwrap().skipped);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_request_gets_past_thousands_of_stored_locks_of_a_dead_holder() {
+    let (cells, db) = with_parent().await;
+    let loader = begin(&db);
+    for n in 0..3_000 {
+        loader.put(row(16, n), bytes(0)).await.unwrap();
+    }
+    loader.commit().await.unwrap();
+    let all = || Span::new(row(16, 0), row(16, 3_000));
+    let locking = || ScanOptions { lock: LockStrength::Exclusive, ..Default::default() };
+
+    let dying = Faults::new(cells.transport(), 1, 0, 0);
+    let holder = begin(&cells.db_over(dying.clone())).with_isolation(Isolation::ReadCommitted);
+    holder.store_locks();
+    statement(&holder).scan(all(), locking()).await.unwrap();
+    dying.cut.store(true, Ordering::Relaxed);
+
+    let faults = Faults::new(cells.transport(), 2, 0, 0);
+    let rival = begin(&cells.db_over(faults.clone()));
+    rival.get_for_update(parent(), WaitPolicy::Block).await.unwrap();
+    let was_sent = AtomicBool::new(false);
+    *faults.filter.lock() =
+        Some(Box::new(move |r| !matches!(r, Request::Scan(_)) || !was_sent.swap(true, Ordering::Relaxed)));
+    assert_eq!(rival.scan(all(), locking()).await.unwrap().rows.len(), 3_000);
 }
 
 #[tokio::test(start_paused = true)]
