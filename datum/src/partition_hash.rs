@@ -4,7 +4,7 @@
 //! Source: Bob Jenkins, lookup3 (2006), with PostgreSQL's start values, as a little-endian machine computes it.
 
 use crate::{Datum, DatumError, TypeId};
-use std::net::IpAddr;
+use core::net::IpAddr;
 
 const SEED: u64 = 0x7A5B_2236_7996_DCFD;
 /// Decimal digits of one digit of PostgreSQL's numeric.

@@ -4,9 +4,13 @@ use super::{Rows, TableFunction, stable, t};
 use crate::functions::args::{get, session};
 use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
 
-/// Asks the session, which answers with an array of records.
+/// Asks the session, which answers with an array of records, or with NULL about what is not of this database.
 pub(super) fn ask(ctx: &EvalContext, name: &str, args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let answer = [session(ctx)?.catalog_function(name, args)?];
+    if answer[0].is_null() {
+        return Ok(Box::new(Vec::<Vec<Datum>>::new().into_iter()));
+    }
+
     let fields = |row: &Datum| match row {
         Datum::Record(fields) => Ok(fields.to_vec()),
         _ => Err(DatumError::Internal(format!("a row of {name} is not a record"))),

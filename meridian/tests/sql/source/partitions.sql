@@ -128,6 +128,7 @@ select n from pl where lower(kind) = any (array['z', 'b']) order by n
 select kind, count(*), sum(twice) from pl group by kind order by kind
 select relid::text, parentrelid::text, isleaf, level from pg_partition_tree('pl') order by 1
 select * from pg_partition_ancestors('pl_ab_low')
+select count(*) from pg_partition_tree(0)
 select pg_partition_root('pl_ab_low'), pg_get_partkeydef('pl'::regclass)
 create index pl_size on only pl_ab (size)
 create index pl_low_size on pl_ab_low (size)
