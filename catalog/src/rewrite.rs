@@ -97,6 +97,9 @@ pub struct StepSettings {
     pub transaction_micros: i64,
     #[prost(sint64, tag = "8")]
     pub statement_micros: i64,
+    /// Whether the step may make arrays of several dimensions: release 0.5 had left the cluster when it was declared.
+    #[prost(bool, tag = "420")]
+    pub allows_dimensions: bool,
 }
 
 impl Rewrite {

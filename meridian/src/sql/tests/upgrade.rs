@@ -73,6 +73,40 @@ async fn new_features_and_formats_wait_until_the_upgrade_is_finished() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn jobs_store_no_array_that_release_0_5_cannot_read() {
+    let (dir, places) = (tempfile::tempdir().unwrap(), local::tests::places());
+    let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
+    demo::make_database(&cluster, "secret").await.unwrap();
+    let db = cluster.home();
+    let lower = |txn: txn::Transaction| async move {
+        let version = ClusterVersion::V0_5.descriptor().encode_to_vec();
+        txn.put(reserved::descriptor_key(reserved::CLUSTER_ID), version).await
+    };
+    db.run(Default::default(), lower).await.unwrap();
+
+    let (address, _upkeep) = serve(&cluster, "eu-west", 1).await;
+    let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
+    let client = workload::postgres::connect(&url).await.unwrap();
+    let convert = "alter table sketches alter column nested type int[] using nested::int[]";
+    for sql in [
+        "create table sketches (flat text, nested text); insert into sketches values ('{1}', '{{1}}')",
+        "create table plans (sizes int[]); insert into plans values ('{1,1}')",
+        "alter table sketches alter column flat type int[] using flat::int[]",
+    ] {
+        client.batch_execute(sql).await.expect(sql);
+    }
+    for sql in [convert, "alter table plans add grid int[] generated always as (array_fill(0, sizes)) stored"]
+    {
+        let error = client.batch_execute(sql).await.expect_err(sql);
+        assert_eq!(error.code(), Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE), "{sql}");
+    }
+
+    raise_cluster_version(&db).await.unwrap();
+    client.batch_execute(convert).await.unwrap();
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_upgrade_is_finished_with_a_row_for_each_name() {
     const COPIES: std::ops::Range<u32> = 1_000_000..1_010_000;
     let (dir, places) = (tempfile::tempdir().unwrap(), local::tests::places());

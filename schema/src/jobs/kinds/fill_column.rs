@@ -4,8 +4,9 @@
 //! timestamp, and each row that is still there is written anew as it is then.
 
 use crate::jobs::pass::PageWork;
+use crate::rows::stored_cluster_version;
 use catalog::row::IndexCodec;
-use catalog::{Descriptor, DescriptorKind, reserved};
+use catalog::{ClusterVersion, Descriptor, DescriptorKind, Feature, reserved};
 use datum::{Datum, EvalContext};
 use futures::future::BoxFuture;
 use kv::reply::Row;
@@ -14,7 +15,7 @@ use kv::{Bytes, Key, Timestamp};
 use planner::TableRef;
 use std::sync::Arc;
 use tables::compiled::stored::{bound_insert, contains_nulls, enums};
-use tables::error::SqlResult;
+use tables::error::{SqlResult, came_of};
 use txn::{Db, Transaction, TxnError};
 
 /// Rows that one transaction locks and writes.
@@ -28,12 +29,16 @@ pub struct Fill {
 impl PageWork for Fill {
     fn page(self: Arc<Self>, db: Db, _: Timestamp, rows: Vec<Row>) -> BoxFuture<'static, SqlResult<()>> {
         Box::pin(async move {
+            // The version only rises, so it need not be read together with the rows.
+            let read = |txn| async move { came_of(stored_cluster_version(&txn).await) };
+            let cluster_version = db.run(Default::default(), read).await??;
+
             for lot in rows.chunks(WRITTEN_TOGETHER) {
                 let (me, keys) =
                     (self.clone(), Arc::new(lot.iter().map(|r| r.key.clone()).collect::<Vec<_>>()));
                 let written = db.run(Default::default(), move |txn| {
                     let (me, keys) = (me.clone(), keys.clone());
-                    async move { me.write(&txn, &keys).await }
+                    async move { me.write(&txn, &keys, cluster_version).await }
                 });
                 written.await??;
             }
@@ -43,12 +48,17 @@ impl PageWork for Fill {
 }
 
 impl Fill {
-    async fn write(&self, txn: &Transaction, keys: &[Key]) -> Result<SqlResult<()>, TxnError> {
+    async fn write(
+        &self,
+        txn: &Transaction,
+        keys: &[Key],
+        cluster_version: ClusterVersion,
+    ) -> Result<SqlResult<()>, TxnError> {
         // The table may change meanwhile: this transaction commits before the change, or goes by it.
         let Some(table) = txn.get(reserved::descriptor_key(self.table_id)).await? else { return Ok(Ok(())) };
         let rows = txn.get_many_for_update(keys, WaitPolicy::Block).await?;
         let rows = keys.iter().zip(rows).filter_map(|(key, found)| Some((key, found.value?)));
-        match self.computed(&table, rows) {
+        match self.computed(&table, rows, cluster_version) {
             Ok(rows) => {
                 for (key, value) in rows {
                     txn.put(key, value).await?;
@@ -63,6 +73,7 @@ impl Fill {
         &self,
         table: &Bytes,
         rows: impl Iterator<Item = (&'k Key, Bytes)>,
+        cluster_version: ClusterVersion,
     ) -> SqlResult<Vec<(Key, Bytes)>> {
         let Descriptor { version, kind, .. } = Descriptor::decode_checked(self.table_id, table)?;
         let Some(DescriptorKind::Table(descriptor)) = kind else { return Ok(Vec::new()) };
@@ -86,6 +97,9 @@ impl Fill {
             row[at] = planner::eval(&generated.value, &seen, &[], &[], &ctx)?;
             if row[at].is_null() && descriptor.columns[at].not_null {
                 return Err(contains_nulls(descriptor, at));
+            }
+            if matches!(&row[at], Datum::Array(array) if array.is_multidimensional()) {
+                cluster_version.require(Feature::TimeAndBitTypes)?;
             }
             let value = codec.encode_value(&row);
             if value != stored {

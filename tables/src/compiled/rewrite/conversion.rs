@@ -4,8 +4,8 @@ use super::settings;
 use crate::compiled::stored::{OneTable, bound_insert, contains_nulls, enums, violated_by_some_row};
 use crate::compiled::table::{IndexEntry, TableCodec};
 use crate::error::{SqlError, SqlResult};
-use catalog::TableDescriptor;
 use catalog::rewrite::{ConversionStep, Rewrite};
+use catalog::{ClusterVersion, Feature, TableDescriptor};
 use datum::{Datum, EvalContext};
 use kv::{Key, Timestamp, reply::Row};
 use planner::bind::conversion::assigned_value;
@@ -98,6 +98,7 @@ struct Step {
     inputs: Vec<usize>,
     assignments: Vec<(usize, Scalar)>,
     ctx: EvalContext,
+    allows_dimensions: bool,
 }
 
 impl Step {
@@ -108,7 +109,8 @@ impl Step {
             assignments.push((assignment.column.id as usize, value));
         }
         let inputs = step.inputs.iter().map(|column| column.id as usize).collect();
-        Ok(Step { inputs, assignments, ctx: settings::restore(&step.settings, enums(&table.descriptor)) })
+        let ctx = settings::restore(&step.settings, enums(&table.descriptor));
+        Ok(Step { inputs, assignments, ctx, allows_dimensions: step.settings.allows_dimensions })
     }
 }
 
@@ -183,6 +185,11 @@ impl Conversion {
             let inputs: Vec<Datum> = step.inputs.iter().map(|id| by_id[*id].clone()).collect();
             for (id, value) in &step.assignments {
                 by_id[*id] = planner::eval(value, &inputs, &[], &[], &step.ctx)?;
+                if !step.allows_dimensions
+                    && matches!(&by_id[*id], Datum::Array(array) if array.is_multidimensional())
+                {
+                    ClusterVersion::V0_5.require(Feature::TimeAndBitTypes)?;
+                }
             }
         }
 

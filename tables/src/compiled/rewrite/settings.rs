@@ -1,6 +1,7 @@
 //! The context in which a conversion is evaluated: it outlives the session that declared it, and is the same on every router.
 
 use catalog::rewrite::StepSettings;
+use catalog::{ClusterVersion, Feature};
 use datum::context::{DateOrder, DateStyle, IntervalStyle};
 use datum::{EnumTypes, EvalContext};
 
@@ -16,6 +17,7 @@ const INTERVAL_STYLES: [IntervalStyle; 4] = [
 
 /// The settings of a session, to be stored.
 pub fn capture(ctx: &EvalContext) -> StepSettings {
+    let version = ctx.session.as_ref().and_then(|session| session.cluster_version());
     StepSettings {
         time_zone: ctx.time_zone.to_string(),
         date_style: number(&DATE_STYLES, ctx.date_style),
@@ -25,6 +27,8 @@ pub fn capture(ctx: &EvalContext) -> StepSettings {
         extra_float_digits: ctx.extra_float_digits,
         transaction_micros: ctx.transaction_micros,
         statement_micros: ctx.statement_micros,
+        allows_dimensions: version
+            .is_none_or(|(major, minor)| ClusterVersion { major, minor }.allows(Feature::TimeAndBitTypes)),
     }
 }
 
