@@ -162,12 +162,8 @@ pub fn of_database(
     };
     let (collate, ctype, is_icu) =
         (name(&options.lc_collate), name(&options.lc_ctype), is_icu(options, "locale")?);
-    let read = |name: &str| {
-        locale::of_libc(name).ok_or_else(|| {
-            SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("invalid locale name: \"{name}\""))
-        })
-    };
-    let of_system = read(&ctype).and(read(&collate))?;
+    let (ctype, _) = system_locale(edit, ctype)?;
+    let (collate, of_system) = system_locale(edit, collate)?;
 
     let locale = match &options.icu_locale {
         Some(name) if is_icu => locale::of_icu(name)?,
@@ -192,6 +188,20 @@ pub fn of_database(
         icu_locale: options.icu_locale.clone(),
         ..Default::default()
     })))
+}
+
+/// The name of a database's locale, and its tag. Dumps name the locales of other systems, such as `English_United States.1252`
+/// or `UTF-8`. Release 0.5 accepts and ignores them, so they count as C.
+fn system_locale(edit: &mut Editor<'_>, name: String) -> SqlResult<(String, String)> {
+    if let Some(tag) = locale::of_libc(&name) {
+        return Ok((name, tag));
+    }
+    if !name.is_empty() && !name.contains(['.', ' ', '-']) {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("invalid locale name: \"{name}\"")));
+    }
+
+    edit.warn(format!("locale \"{name}\" is unknown and counts as \"C\""), "Name one such as en_US.UTF-8.");
+    Ok(("C".to_owned(), String::new()))
 }
 
 fn must_be_free(edit: &Editor<'_>, new: &CollationDescriptor) -> SqlResult<()> {

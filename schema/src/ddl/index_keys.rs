@@ -102,6 +102,21 @@ pub fn need_sort_keys(edit: &Editor<'_>, table: &TableDescriptor, columns: &[Str
     })
 }
 
+/// Tells the client if the primary key lies in another order than ORDER BY gives its columns.
+pub fn advise_order(edit: &mut Editor<'_>, table: &TableDescriptor) {
+    let is_collated = |key: &IndexColumn| {
+        stored(&edit.catalog, table, key, Serves::Order).is_ok_and(|key| key.sort_keys().is_some())
+    };
+    if table.primary.columns.iter().any(is_collated) {
+        let text = format!(
+            "the primary key of \"{}\" serves equality, but not the order of its collation",
+            table.name
+        );
+        let hint = "For ORDER BY and ranges, create an index on its columns, or give them COLLATE \"C\".";
+        edit.outcome.notices.push(SqlError::notice(text).with_hint(hint));
+    }
+}
+
 /// What errors call a primary key that does not hold the rows.
 pub fn separate_key(timing: Timing) -> &'static str {
     match timing {

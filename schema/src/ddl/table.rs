@@ -104,6 +104,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         },
     }
     key_layout::apply(&mut table.primary, &create.layout.primary)?;
+    index_keys::advise_order(edit, &table);
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
     }

@@ -97,6 +97,8 @@ impl Binder<'_> {
             let own = self.derive(&Scalar::column(column.id, column.ty), at)?;
             match (own, common) {
                 (_, Derived::Conflict(a, b)) => return Err(implicit_mismatch(a, b, at)),
+                // PostgreSQL refuses this too. Release 0.5 takes it, and the names in the catalogs are enough to cause it.
+                (Derived::Implicit(datum::collation::DEFAULT), Derived::Implicit(datum::collation::C)) => {}
                 (Derived::Implicit(own), Derived::Implicit(common) | Derived::Explicit(common))
                     if own != common =>
                 {
