@@ -72,6 +72,28 @@ async fn types_hold_beside_other_sessions() {
     parameters_and_copy_are_checked(&one).await;
     expressions_keep_their_attributes(&one).await;
     rows_are_checked_in_their_region(&demo, &one).await;
+
+    indexes_keep_agreeing_with_composite_values(&one).await;
+}
+
+async fn indexes_keep_agreeing_with_composite_values(client: &Client) {
+    run(client, "create type duo as (a int, b int); create table duos (id int primary key, x duo)").await;
+    run(client, "create index of_field on duos (((x).a))").await;
+    run(client, "create index of_whole on duos (id) where x is not null").await;
+    refused(client, "alter type duo add attribute c int", "0A000", "of_whole").await;
+    refused(client, "alter type duo drop attribute b", "0A000", "of_whole").await;
+    run(client, "drop index of_whole").await;
+    run(client, "alter type duo add attribute c int, drop attribute b").await;
+    refused(client, "alter type duo drop attribute a, add attribute a int", "0A000", "of_field").await;
+
+    run(client, "create extension if not exists citext").await;
+    run(client, "create type login as (name citext)").await;
+    refused(client, "create table logins (x login unique)", "0A000", "citext").await;
+    run(client, "create collation blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
+        .await;
+    run(client, "create domain blind_text as text collate blind").await;
+    run(client, "create type nick as (name blind_text)").await;
+    refused(client, "create table nicks (x nick primary key)", "0A000", "nondeterministic").await;
 }
 
 async fn a_savepoint_takes_changes_back(client: &Client) {

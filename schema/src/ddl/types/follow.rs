@@ -7,10 +7,10 @@ use crate::ddl::views;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::{ColumnDescriptor, TableDescriptor};
 use datum::{TypeId, TypeKind};
-use planner::TableRef;
 use planner::bind::domains::check_type;
 use planner::bind::index::BoundIndex;
 use planner::bind::views::view_holds;
+use planner::{CatalogView, Scalar, TableRef};
 use tables::compiled::stored::bound_insert;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
@@ -90,7 +90,30 @@ fn check_keys(edit: &Editor<'_>, table: &TableDescriptor) -> SqlResult<()> {
             return Err(SqlError::new(SqlState::UNDEFINED_FUNCTION, text));
         }
     }
+
+    // Fields are encoded by their bytes, so equal rows could have different keys.
+    for index in table.all_indexes().filter(|index| index.unique || index.is_exclusion) {
+        let types = index.columns.iter().map(|key| key.sql_type(table).id);
+        let mut rows = types.filter(|ty| ty.catalog_type().is_some_and(TypeId::is_composite));
+        if rows.any(|ty| has_loose_text(edit, ty)) {
+            let text = format!(
+                "index \"{}\" cannot compare fields of citext or of a nondeterministic collation",
+                index.name
+            );
+            return Err(SqlError::unsupported(text).with_hint("Make the fields the keys of a unique index."));
+        }
+    }
     Ok(())
+}
+
+/// Whether a type holds texts that can be equal although their bytes differ.
+fn has_loose_text(edit: &Editor<'_>, ty: TypeId) -> bool {
+    let is_loose = |column: &ColumnDescriptor| {
+        CatalogView::collation(&edit.catalog, column.collation_id)
+            .is_some_and(|rules| !rules.is_deterministic)
+    };
+    let mut types = nesting::within(edit, ty).into_iter();
+    types.any(|inner| inner == TypeId::CITEXT || nesting::columns_of(edit, inner).iter().any(is_loose))
 }
 
 /// Gives the tables that use a composite type its new attributes.
@@ -153,6 +176,21 @@ fn check_values(
     }
 
     let loses_field = old.iter().any(|old| new.iter().all(|column| column.id != old.id));
+    let gains_field = new.iter().any(|column| old.iter().all(|old| old.id != column.id));
+    if loses_field || gains_field {
+        let reuses_name =
+            new.iter().any(|column| old.iter().any(|old| old.name == column.name && old.id != column.id));
+        // A field is named in the text of an expression, and the other fields do not affect it.
+        let is_affected = |reader: &Scalar| reuses_name || !matches!(reader, Scalar::Field { .. });
+        if let Some(index) = index_that_reads(edit, user, ty, is_affected) {
+            let text = format!(
+                "cannot change the fields of type {name}, because index \"{index}\" is computed from it"
+            );
+            return Err(SqlError::unsupported(text)
+                .with_hint("Drop the index first, and create it again afterwards."));
+        }
+    }
+
     match indexed.filter(|_| loses_field || new.iter().any(needs_rewrite)) {
         Some((index, _)) => {
             let text = format!(
@@ -163,6 +201,25 @@ fn check_values(
         }
         None => Ok(()),
     }
+}
+
+/// The name of an index whose keys or predicate give a value that holds `ty` to an operation that `is_affected`.
+fn index_that_reads<'t>(
+    edit: &Editor<'_>,
+    table: &'t TableDescriptor,
+    ty: TypeId,
+    is_affected: impl Fn(&Scalar) -> bool,
+) -> Option<&'t str> {
+    let holds = |operand: &Scalar| nesting::within(edit, operand.ty().id).contains(&ty);
+    let mut reads = |node: &Scalar| is_affected(node) && node.children().into_iter().any(holds);
+    for index in &table.indexes {
+        // `check_expressions` refuses what does not bind.
+        let Ok(bound) = BoundIndex::new(&edit.catalog, table, index) else { continue };
+        if bound.keys.iter().chain(&bound.predicate).any(|expression| expression.any(&mut reads)) {
+            return Some(index.name.as_str());
+        }
+    }
+    None
 }
 
 /// Checks that all that is stored as text and may name a field of the type still binds.
