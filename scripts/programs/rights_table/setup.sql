@@ -26,6 +26,8 @@ create view s.v as select * from s.base;
 create view s.invoked with (security_invoker) as select * from s.base;
 create materialized view s.m as select * from s.base;
 create type s.e as enum ('a');
+create domain s.d as int;
+create type s.c as (id int);
 create collation s.c from "C";
 create table s.guarded (id int);
 insert into s.guarded values (1);

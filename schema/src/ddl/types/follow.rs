@@ -121,6 +121,7 @@ fn has_loose_text(edit: &Editor<'_>, ty: TypeId) -> bool {
 /// # Errors
 /// 0A000: their stored values or keys would have to change.
 pub async fn refresh_users(edit: &mut Editor<'_>, ty: TypeId) -> SqlResult<()> {
+    nesting::check_depth(edit, ty)?;
     let new = edit.copy_of_type(ty, edit.session.database_id);
     let users: Vec<_> =
         edit.snapshot().tables_using_enum(ty.0).map(|(id, table)| (id, table.clone())).collect();
