@@ -122,6 +122,11 @@ struct Node {
 }
 
 fn node(catalog: &SessionCatalog, oid: u32) -> Option<Node> {
+    // That is also the OID of every hidden primary index.
+    if oid == 0 {
+        return None;
+    }
+
     let snapshot = &catalog.snapshot;
     let ids = |table: &TableDescriptor| {
         let mut ids: Vec<u32> = table.members().iter().map(|member| member.table_id).collect();
