@@ -147,6 +147,12 @@ impl Binder<'_> {
                 self.collated(Scalar::Call { function, args, spread, ty }, at)
             }
             Err(ambiguous) => {
+                // `f(row)` is its field, also where a type has that name.
+                if let [arg] = args.as_slice()
+                    && let Some(field) = self.named_field(arg, name)
+                {
+                    return Ok(field);
+                }
                 // `text(x)`, `int4(x)`, `date(x)`: a type's name with one argument is a cast.
                 if let [arg] = args.as_slice()
                     && let Some(info) =
@@ -158,19 +164,15 @@ impl Binder<'_> {
                 {
                     return self.coerce(arg.clone(), info.id.plain(), CastContext::Explicit, at);
                 }
-                // `f(row)` is its field, and `d(x)` a cast to a domain.
-                if let [arg] = args.as_slice() {
-                    if let Some(field) = self.named_field(arg, name) {
-                        return Ok(field);
-                    }
-                    if let Some(domain) = self
+                // `d(x)` is a cast to a domain.
+                if let [arg] = args.as_slice()
+                    && let Some(domain) = self
                         .view
                         .enum_named(None, name)
                         .filter(|ty| ty.is_domain() && !self.is_stored && !self.views.binds_definition())
-                    {
-                        let ty = self.view.enums().sql_type(domain)?;
-                        return self.coerce(arg.clone(), ty, CastContext::Explicit, at);
-                    }
+                {
+                    let ty = self.view.enums().sql_type(domain)?;
+                    return self.coerce(arg.clone(), ty, CastContext::Explicit, at);
                 }
                 Err(no_function(name, &actual, ambiguous, at))
             }
