@@ -177,6 +177,7 @@ mod tests {
         };
         let definition = ViewDefinition {
             sql: "x".into(),
+            collations: Vec::new(),
             sources: vec![source],
             types: vec![NamedType { oid: 9, qualifier: "q".into(), name: "e".into() }],
             kind: ViewKind::Materialized as i32,

@@ -370,7 +370,7 @@ impl Parameter {
             Kind::Path => Ok(values.iter().map(|v| quote_ident(v)).collect::<Vec<_>>().join(", ")),
             Kind::Encoding => {
                 let v = one()?;
-                let encoding = datum::encoding::Encoding::named(&v).ok_or_else(|| invalid(self, &v))?;
+                let encoding = datum::encoding::Encoding::named(v).ok_or_else(|| invalid(self, v))?;
                 Ok(encoding.supported()?.name().to_owned())
             }
             Kind::Isolation => {

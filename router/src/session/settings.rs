@@ -331,7 +331,7 @@ impl Settings {
                 user_timeout: timeout("tcp_user_timeout"),
             },
             query_memory_bytes: count(tables::query::MEMORY_SETTING) as usize * 1024,
-            region_round_trip_ms: count("meridian.region_round_trip") as u32,
+            region_round_trip_ms: count("meridian.region_round_trip"),
             time_zone: get("timezone").into(),
             date_style: match style.split(',').next().unwrap_or_default() {
                 "SQL" => DateStyle::Sql,
