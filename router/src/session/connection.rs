@@ -174,10 +174,10 @@ impl Session {
         for (name, value) in settings.take_changed() {
             wire.parameter_status(name, &value);
         }
+        drop(settings);
 
         // Before the client hears of it, so that nobody whom the client tells still sees the statement running.
         self.shared.activity.lock().rest(self.txn.state(), self.now_micros());
-        drop(settings);
         backend::ready(&mut wire.out, self.txn.state());
     }
 
