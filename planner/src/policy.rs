@@ -68,8 +68,10 @@ impl Plan {
         let held = self.slots.iter().map(|slot| &slot.rel).chain(self.ctes.iter().map(|cte| &cte.rel));
         // ON CONFLICT DO UPDATE returns stored rows without a scan.
         let mut written = self.steps.kinds().filter_map(|kind| kind.written_table());
+        let mut partitions = self.partitions.iter().flat_map(|tree| &tree.leaves);
         held.chain(self.parts().filter_map(|kind| kind.source())).any(reads_by_residency_policy)
             || written.any(|table| has_residency_policy(&table.descriptor))
+            || partitions.any(|leaf| has_residency_policy(&leaf.table.descriptor))
     }
 }
 

@@ -44,7 +44,9 @@ async fn partitions_hold_beside_other_sessions() {
     a_prepared_statement_follows_the_tree(Scene::new(&demo, "plans").await).await;
     a_moved_row_is_not_updated_twice(Scene::new(&demo, "moves").await).await;
     rights_are_those_of_the_named_table(Scene::new(&demo, "rights").await).await;
+    keys_that_bytes_cannot_compare_are_refused(&demo).await;
     a_look_up_asks_only_the_region_of_its_partition(&demo).await;
+    a_moved_row_keeps_its_region(&demo).await;
 }
 
 async fn a_new_bound_waits_for_writers(s: Scene) {
@@ -103,6 +105,38 @@ async fn rights_are_those_of_the_named_table(s: Scene) {
     for sql in ["insert into t values (60, 0)", "update t set id = 60 where id = 2"] {
         refused(&s.one, sql, "42501", "row-level security").await;
     }
+}
+
+async fn keys_that_bytes_cannot_compare_are_refused(demo: &Demo) {
+    run(&session(demo, 0, "app").await.0, "create database keys").await;
+    let (client, _) = session(demo, 0, "keys").await;
+    run(&client, "create type pair as (x int, y text)").await;
+    refused(&client, "create table t (a pair) partition by list (a)", "0A000", "composite").await;
+
+    let by_locale = r#"create table t (a text) partition by range (a collate "en-x-icu")"#;
+    refused(&client, by_locale, "0A000", "by its bytes").await;
+
+    let folded =
+        "create collation folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false)";
+    run(&client, folded).await;
+    run(&client, "create table t (a text) partition by list (a)").await;
+    refused(&client, "create unique index on t (a collate folded)", "0A000", "partitioning columns").await;
+}
+
+async fn a_moved_row_keeps_its_region(demo: &Demo) {
+    let database = r#"create database homes primary region "eu-west" regions "us-east""#;
+    run(&session(demo, 0, "app").await.0, database).await;
+    let (client, _) = session(demo, 0, "homes").await;
+    let tables = "create table t (k int, id int) partition by list (k);
+        create table one partition of t for values in (1) locality regional by row;
+        create table two partition of t for values in (2) locality regional by row;
+        insert into one (k, id, meridian_region) values (1, 1, 'eu-west'), (1, 2, 'us-east');
+        update t set k = 2";
+    for sql in tables.split(';') {
+        run(&client, sql).await;
+    }
+    let homes = rows(&client, "select id, meridian_region from two order by id").await;
+    assert_eq!(homes, "1|eu-west\n2|us-east");
 }
 
 async fn a_look_up_asks_only_the_region_of_its_partition(demo: &Demo) {

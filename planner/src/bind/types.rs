@@ -65,6 +65,7 @@ impl Binder<'_> {
                 let options = t.partitioning.of.iter_mut().flat_map(|of| &mut of.options);
                 options.flat_map(|c| &mut c.default_sql).try_for_each(|sql| self.mark_types(sql))?;
                 for (column, _) in t.partitioning.by.iter_mut().flat_map(|by| &mut by.keys) {
+                    self.resolve_collate(&mut column.collate, None)?;
                     if let IndexKey::Expression(written) = &mut column.key {
                         self.mark_types(&mut written.sql)?;
                     }

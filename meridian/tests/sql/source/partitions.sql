@@ -198,3 +198,15 @@ select string_agg(extract(day from g)::text, ' ' order by g), string_agg(extract
 select string_agg(left(j::text, 3), ' ' order by j), string_agg(length(k)::text, ' ' order by k), string_agg(length(l)::text, ' ' order by l), string_agg(m, ' ' order by m) from pt0
 select string_agg(extract(day from n)::text, ' ' order by n), string_agg(o[1]::text, ' ' order by o), string_agg(host(p), ' ' order by p) from pt0
 drop table ph, pt
+create table pc (a text collate "en-x-icu") partition by range (a collate "C")
+select pg_get_partkeydef('pc'::regclass)
+create table pc_upper partition of pc for values from ('A') to ('a')
+create table pc_rest partition of pc default
+insert into pc values ('B'), ('a'), ('b'), ('Z')
+insert into pc_upper values ('Y')
+insert into pc_upper values ('c')
+select tableoid::regclass, a from pc where a > 'a' order by a
+select a from pc where a < 'a' collate "C" order by a
+drop table pc
+create table pc (a text) partition by range (a collate "missing")
+create table pc (a int) partition by range (a collate "C")

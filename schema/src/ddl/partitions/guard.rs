@@ -2,7 +2,7 @@
 
 use super::{invalid_table, table, wrong_type};
 use crate::editor::Editor;
-use catalog::{IndexDescriptor, LocalityKind, TableDescriptor};
+use catalog::{IndexColumn, IndexDescriptor, LocalityKind, TableDescriptor};
 use planner::parse::ddl::{AlterTable, LocalityClause, TableConstraint};
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -52,7 +52,12 @@ fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()
                 "{kind} constraints cannot be used when partition keys include expressions."
             )));
         };
-        if index.columns.iter().all(|own| own.declared_column_id() != column.id) {
+
+        // Partitions go by bytes, so values that only a collation makes equal may lie in two of them.
+        let is_key = |own: &IndexColumn| {
+            own.declared_column_id() == column.id && own.order().is_none_or(|order| order.is_exact())
+        };
+        if !index.columns.iter().any(is_key) {
             return Err(SqlError::unsupported(
                 "unique constraint on partitioned table must include all partitioning columns",
             )

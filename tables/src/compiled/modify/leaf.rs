@@ -7,6 +7,7 @@ use super::Write;
 use crate::compiled::stored::bound_insert;
 use crate::compiled::table::Tables;
 use crate::error::{SqlError, SqlResult, SqlState};
+use catalog::LocalityKind;
 use catalog::partitioning::is_bound_check;
 use datum::{Datum, TypeId};
 use planner::partitions::{OWN_COLUMNS_ID, TABLEOID_ID, Tree};
@@ -35,6 +36,8 @@ pub(super) struct Leaf {
     pub write: Write,
     /// The record of a new row's own columns.
     pub defaults: Scalar,
+    /// The field of that record which says where a row lives.
+    pub region: Option<usize>,
     /// All of a new row.
     pub generated: Vec<Generated>,
     pub checks: Vec<Check>,
@@ -132,6 +135,9 @@ impl Leaf {
         let defaults =
             Scalar::Row(beyond.iter().map(|c| default(c.id).unwrap_or(Scalar::null(c.sql_type()))).collect());
 
+        let is_by_row = own.locality.kind() == LocalityKind::ByRow;
+        let region = field_of(own.locality.column_id).filter(|_| is_by_row);
+
         let tables = &mut Tables::default();
         let mut write = match statement {
             PlanKind::Insert(insert) => {
@@ -185,7 +191,7 @@ impl Leaf {
         let positions =
             beyond.iter().map(|column| write.codec.position(column.id)).collect::<SqlResult<_>>()?;
         write.own_columns = Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions }));
-        Ok(Leaf { write, defaults, generated, checks })
+        Ok(Leaf { write, defaults, region, generated, checks })
     }
 }
 

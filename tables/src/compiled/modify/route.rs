@@ -250,6 +250,8 @@ impl<'a> Pass<'a> {
         self.write_waiting().await?;
         if self.leaf(from)?.write.is_first(&old, self.progress)? {
             self.label(to, &mut new)?;
+            let own = self.routes.carried.own;
+            keep_region((self.leaf(from)?, &old[own]), (self.leaf(to)?, &mut new[own]));
             self.move_row((self.leaf(from)?, &old), (self.leaf(to)?, new)).await?;
         }
         Ok(())
@@ -289,6 +291,19 @@ impl<'a> Pass<'a> {
         };
         give(returning, &new, cx, self.returned)
     }
+}
+
+/// A row that moves between two REGIONAL BY ROW partitions stays in its region, unless a policy computes another one afterwards.
+/// Each partition comes with the row's record of its own columns.
+fn keep_region((from, old): (&Leaf, &Datum), (to, new): (&Leaf, &mut Datum)) {
+    let (Some(source), Some(target), Datum::Record(had), Datum::Record(defaults)) =
+        (from.region, to.region, old, &*new)
+    else {
+        return;
+    };
+    let mut values = defaults.to_vec();
+    values[target] = had[source].clone();
+    *new = Datum::Record(values.into());
 }
 
 /// A partition checks its bound only for ON CONFLICT DO UPDATE, which cannot move a row.
