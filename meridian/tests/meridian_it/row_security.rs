@@ -50,6 +50,7 @@ async fn rows_and_columns_stay_hidden() {
     programs_see_no_hidden_row(Scene::new(&demo, "programs").await).await;
     the_past_is_read_by_the_present_policies(Scene::new(&demo, "past").await).await;
     errors_show_only_what_may_be_read(Scene::new(&demo, "details").await).await;
+    the_condition_of_a_view_reads(Scene::new(&demo, "conditions").await).await;
     a_rollback_takes_a_policy_back(Scene::new(&demo, "rollbacks").await).await;
     a_rebuilt_index_is_whole(Scene::new(&demo, "rebuilt").await).await;
 }
@@ -129,6 +130,19 @@ async fn errors_show_only_what_may_be_read(s: Scene) {
     assert_eq!(s.detail(duplicate).await, None);
     assert_eq!(s.detail(negative).await.unwrap(), "Failing row contains (id, n) = (1, -1).");
     assert_eq!(s.detail("update t set id = 2 where id = 1").await.unwrap(), "Key (id)=(2) already exists.");
+    let upsert = "insert into t select 2, 1 on conflict (id) do update set n = -1";
+    assert_eq!(s.detail(upsert).await.unwrap(), "Failing row contains (id, n) = (2, -1).");
+}
+
+async fn the_condition_of_a_view_reads(s: Scene) {
+    run(&s.admin, "create policy blind on t for update using (true)").await;
+    run(&s.tenant, "create temp view own as select id, n from t where secret::int > 0").await;
+    run(&s.tenant, "update own set n = 7").await;
+    assert_eq!(rows(&s.admin, "select sum(id) from t where n = 7").await, "4");
+
+    run(&s.admin, "revoke select on t from tenant; grant select (id, n) on t to tenant").await;
+    refused(&s.tenant, "update own set n = 8", "42501", "permission denied for table t").await;
+    refused(&s.tenant, "delete from own", "42501", "permission denied for table t").await;
 }
 
 async fn a_rollback_takes_a_policy_back(s: Scene) {

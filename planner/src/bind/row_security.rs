@@ -213,8 +213,8 @@ impl Binder<'_> {
         source: &mut Rel,
     ) -> Result<()> {
         let Some(policies) = self.policies(&target.table, target.role())? else { return Ok(()) };
-        let commands =
-            if self.reads.has_read_target { vec![command, Command::Select] } else { vec![command] };
+        let reads = self.reads.has_read_target || target.has_condition();
+        let commands = if reads { vec![command, Command::Select] } else { vec![command] };
         self.restrict(&policies, &commands, target_of(source))
     }
 

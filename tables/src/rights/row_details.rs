@@ -5,7 +5,7 @@ use crate::SessionCatalog;
 use crate::error::{SqlError, SqlState};
 use catalog::TableDescriptor;
 use catalog::rights::rows;
-use planner::parse::ast::{Insert, SetExpr, StatementKind};
+use planner::parse::ast::{Assignment, Insert, SetExpr, StatementKind};
 use planner::parse::ddl::CopySource;
 use std::borrow::Cow;
 
@@ -64,17 +64,26 @@ pub fn with_given_values(mut error: SqlError, statement: &StatementKind) -> SqlE
 /// Whether the statement gives the whole value of the column with this position and name.
 fn gives(statement: &StatementKind, at: usize, name: &str) -> bool {
     let is_in = |columns: &[(String, usize)]| columns.iter().any(|(column, _)| column == name);
+    let assigns = |list: &[Assignment]| list.iter().any(|a| a.part.is_none() && is_in(&a.columns));
     match statement {
+        // The failing row may be a stored one, which has none of the inserted values.
+        StatementKind::Insert(insert) if conflict_assignments(insert).is_some() => {
+            conflict_assignments(insert).is_some_and(assigns)
+        }
         StatementKind::Insert(insert) if insert.columns.is_empty() => at < width(insert),
         StatementKind::Insert(insert) => is_in(&insert.columns),
-        StatementKind::Update(update) => {
-            update.assignments.iter().any(|a| a.part.is_none() && is_in(&a.columns))
-        }
+        StatementKind::Update(update) => assigns(&update.assignments),
         StatementKind::Copy(copy) => {
             matches!(&copy.source, CopySource::Table { columns, .. } if columns.is_empty() || is_in(columns))
         }
         _ => false,
     }
+}
+
+/// The SET clause of ON CONFLICT DO UPDATE.
+fn conflict_assignments(insert: &Insert) -> Option<&[Assignment]> {
+    let (list, _) = insert.on_conflict.as_ref()?.update.as_ref()?;
+    Some(list.as_slice())
 }
 
 /// How many columns an INSERT without a list of them fills at most.

@@ -137,6 +137,11 @@ impl WriteTarget {
         role_of(&self.layers.last()?.view)
     }
 
+    /// Whether one of the views has a WHERE, which reads the table's rows even if the statement does not.
+    pub fn has_condition(&self) -> bool {
+        self.layers.iter().any(|layer| layer.select.filter.is_some())
+    }
+
     /// The table's name for a column that the statement assigns.
     fn column(&self, name: &str, at: usize, verb: &str) -> Result<String> {
         let view = &self.layers[0].view.descriptor;
@@ -393,16 +398,21 @@ impl Binder<'_> {
     }
 
     /// If the statement reads its view, each view's owner needs SELECT on all that the view reads of the relation below.
+    /// So does the owner of a view with a WHERE, who could otherwise learn hidden values from its errors and from the count of rows.
     pub(in crate::bind) fn pass_reads_down(&mut self, target: &WriteTarget) {
-        if !self.reads.has_read_target {
-            return;
-        }
+        let mut is_read = self.reads.has_read_target;
         let below = target.layers.iter().skip(1).map(|layer| &layer.view).chain([&target.table]);
         for (layer, below) in target.layers.iter().zip(below) {
+            let role = if is_read { role_of(&layer.view) } else { Some(layer.view.descriptor.owner) };
+            is_read |= layer.select.filter.is_some();
+            if !is_read {
+                continue;
+            }
+
             let view = layer.view.descriptor.view.as_deref();
             let ids = below.descriptor.columns.iter().map(|column| column.id);
             let read = ids.filter(|id| view.is_some_and(|view| view.reads_column(below.id, *id)));
-            self.need_columns(role_of(&layer.view), below, privilege::SELECT, read);
+            self.need_columns(role, below, privilege::SELECT, read);
         }
     }
 }
