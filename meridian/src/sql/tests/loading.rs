@@ -31,7 +31,7 @@ const NARROW: [(&str, &str); 26] = [
     ("select to_regclass('missing') is null", "t"),
     ("prepare counted as select count(*) from idle1; execute counted", "0"),
     ("begin; declare c cursor with hold for select count(*) from idle2; commit; fetch c", "0"),
-    ("select count(*) from pg_type where typname = 'mood'", "1"),
+    ("select count(*) from pg_enum where enumlabel = 'glad'", "1"),
     ("create table idle3 (id int)", "42P07"),
     ("create table idle3_pkey (id int)", "42P07"),
     ("create table fresh (id serial primary key); insert into fresh default values returning id", "1"),
@@ -48,7 +48,8 @@ const NARROW: [(&str, &str); 26] = [
 ];
 
 /// These need the whole database.
-const WIDE: [(&str, &str); 9] = [
+const WIDE: [(&str, &str); 10] = [
+    ("select count(*) from pg_type where typname in ('mood', 'idle1')", "2"),
     ("select count(*) from pg_tables where tablename like 'idle%'", "120"),
     ("select count(to_regclass('idle' || n)) from generate_series(0, 200) n", "120"),
     ("select pg_get_serial_sequence('parents', 'id')", "public.parents_id_seq"),
