@@ -124,6 +124,16 @@ gated+=(
   "create extension pgcrypto"
   "alter default privileges grant select on tables to reader"
   "alter role keeper set default_transaction_isolation = 'read committed'"
+  "create domain positive as int check (value > 0)"
+  "create type pair as (a int, b int)"
+  "create type halves as range (subtype = float8)"
+  "create table stays (during daterange, exclude using gist (during with &&))"
+  "create table alarms (at time, days bit(7))"
+  "create table words (word text collate \"de-x-icu\")"
+  "create table years (year int) partition by range (year)"
+  "grant select (name) on parents to reader"
+  "create policy everybody on parents using (true)"
+  "create statistics together on name, size from parents"
 )
 
 start "$old"
