@@ -231,11 +231,11 @@ async fn a_cancelled_shuffle_frees_its_places(eu: &Client, us: &Client) {
     let pid = rows(eu, "select pg_backend_pid()").await;
 
     // Each would take a place in every cell for good.
-    for round in 0..txn::READING_TASKS_MAX {
-        let endless = &format!("{endless} and x.id <> -{round}");
+    for _ in 0..txn::READING_TASKS_MAX {
+        let since = rows(eu, "select extract(epoch from clock_timestamp())").await;
         let cancel = format!(
             "select pg_cancel_backend(pid) from pg_stat_activity
-             where pid = {pid} and query like '%<> -{round}' and query_start < now() - interval '1 s'"
+             where pid = {pid} and extract(epoch from query_start) > {since} and query_start < now() - interval '1 s'"
         );
         tokio::join!(refused(eu, endless, "57014", "user request"), becomes_true(us, &cancel));
     }

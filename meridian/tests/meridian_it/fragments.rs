@@ -193,12 +193,12 @@ async fn a_cancelled_query_frees_its_place(eu: &Client, us: &Client) {
     assert_eq!(planned_fragments(eu, endless).await, 1);
     let pid = rows(eu, "select pg_backend_pid()").await;
 
-    for round in 0..CANCELLED {
+    for _ in 0..CANCELLED {
         // A cancel that goes by the look of the round before could come between two statements.
-        let endless = &format!("{endless} and a.id <> -{round}");
+        let since = rows(eu, "select extract(epoch from clock_timestamp())").await;
         let cancel = format!(
             "select pg_cancel_backend(pid) from pg_stat_activity
-             where pid = {pid} and query like '%<> -{round}' and query_start < now() - interval '200 ms'"
+             where pid = {pid} and extract(epoch from query_start) > {since} and query_start < now() - interval '200 ms'"
         );
         let cancel_once_sent = tokio::time::timeout(WAIT_MAX, async {
             while rows(us, &cancel).await != "t" {
