@@ -132,6 +132,18 @@ fn url_of(demo: &Demo, session: &Connection) -> String {
     demo.urls[at].replace("/app?", &format!("/{database}?"))
 }
 
+/// A generated file gets a database of its own, as it had in PostgreSQL.
+async fn first_session(demo: &Demo, file: &std::path::Path) -> Connection {
+    let name = file.file_stem().expect("a name").to_string_lossy();
+    if !file.with_file_name(format!("source/{name}.sql")).exists() {
+        return Connection::Default;
+    }
+
+    let client = workload::postgres::connect(&demo.url).await.expect("the demo serves");
+    sql::run(&client, &format!("create database slt_{name}")).await;
+    Connection::Named(format!("slt_{name}"))
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn statements_answer_as_written_down() {
     let demo = Demo::start();
@@ -158,7 +170,7 @@ async fn statements_answer_as_written_down() {
         runner.set_var("prefix".to_owned(), prefix.clone());
         let records = sqllogictest::parse_file(&file).expect("the file parses");
         // Record by record, so that one failure does not hide the next.
-        let mut session = Connection::Default;
+        let mut session = first_session(&demo, &file).await;
         for mut record in records {
             match &mut record {
                 Record::Connection(named) => session = named.clone(),
