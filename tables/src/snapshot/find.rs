@@ -37,7 +37,8 @@ impl CatalogSnapshot {
 
     /// The table with an index or a constraint of this OID.
     pub fn table_of_element(&self, oid: u32) -> Option<TableRef> {
-        let found = self.index.ids(Key::HasElement(oid)).next();
+        // Hidden indexes have no OID.
+        let found = self.index.ids(Key::HasElement(oid)).next().filter(|_| oid != 0);
         // No row leads from such an OID to its table.
         if found.is_none()
             && oid >= reserved::FIRST_USER_ID
