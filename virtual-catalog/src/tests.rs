@@ -192,7 +192,7 @@ fn fits(d: &Datum, ty: T) -> bool {
     match (d, ty.held_as().unwrap_or(ty)) {
         (Datum::Null, _) => true,
         (Datum::Text(_), T::TEXT | T::NAME | T::VARCHAR) => true,
-        (Datum::Oid(_), _) if ty == T::OID || ty.is_reg() => true,
+        (Datum::Oid(_), held) if held == T::OID || ty.is_reg() => true,
         (Datum::Array(a), _) => ty.element() == Some(a.element),
         _ => d.natural_type() == ty,
     }
