@@ -248,7 +248,7 @@ fn decode(text: &str, range: i32, sql_standard: bool) -> Result<Sum, DateError> 
                     return Err(DateError::Format);
                 }
                 if all_negative {
-                    value = -value.abs();
+                    value = value.min(value.saturating_neg());
                     fraction = -fraction.abs();
                 }
                 sum.add_unit(this, value, fraction)?;

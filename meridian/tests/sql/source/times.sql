@@ -40,3 +40,4 @@ SELECT column_name, data_type, datetime_precision, column_default FROM informati
 SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'shifts'::regclass AND attnum BETWEEN 1 AND 4
 ALTER TABLE shifts ALTER ends TYPE interval USING ends - starts, ALTER ends DROP DEFAULT, DROP CONSTRAINT shifts_ends_check
 SELECT starts, ends FROM shifts
+SELECT interval '-9223372036854775808 microseconds';
