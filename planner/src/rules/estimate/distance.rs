@@ -34,7 +34,11 @@ pub fn joins_run_near_rows<'r>(
                         }
                     };
             }
-            RelKind::VirtualScan(_) | RelKind::TableFunction { .. } | RelKind::Recursive { .. } => {
+            RelKind::VirtualScan(_)
+            | RelKind::Append(_)
+            | RelKind::TableFunction { .. }
+            | RelKind::ProjectSet { .. }
+            | RelKind::Recursive { .. } => {
                 can_travel = false;
             }
             _ => {}
