@@ -127,7 +127,7 @@ class Bench:
                     client.execute("checkpoint")
 
     def load_meridian(self, server):
-        with self.first_time(server.name) as is_new:
+        with self.first_time(f"{server.name}-in-region") as is_new:
             if is_new:
                 tpch.load(server, self.rows, 'primary region "local"')
             if is_new or self.options.analyze:
@@ -282,7 +282,7 @@ class Bench:
                 while True:
                     busy_until, before = time.monotonic(), server.cpu_s()
                     time.sleep(CANCEL_LOOK_S)
-                    if server.cpu_s() - before < CANCEL_LOOK_S / 10:
+                    if server.cpu_s() - before < CANCEL_LOOK_S / 10 or busy_until - ended > self.options.timeout:
                         break
                 print(f"{name:20} {busy_until - ended:6.2f} s")
                 longest_s = max(longest_s, busy_until - ended)
