@@ -60,7 +60,7 @@ const TYPES: &[(&str, &str, &str)] = &[
 
 /// A value of any type as its bytes.
 #[derive(Debug, PartialEq)]
-struct Raw(Vec<u8>);
+pub struct Raw(pub Vec<u8>);
 
 impl<'a> FromSql<'a> for Raw {
     fn from_sql(_: &Type, raw: &'a [u8]) -> Result<Self, Box<dyn Error + Sync + Send>> {

@@ -2,12 +2,10 @@
 
 use crate::backends::session;
 use crate::demo::Demo;
+use crate::drivers::Raw;
 use crate::sql::{refused, rows, run};
-use bytes::BytesMut;
 use futures::{SinkExt, TryStreamExt};
-use std::error::Error;
 use tokio_postgres::Client;
-use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn text_follows_its_collation_and_its_client() {
@@ -100,30 +98,6 @@ async fn a_database_sorts_by_its_locale(client: &Client) {
     run(client, "create index on words (word)").await;
     answers().await;
     assert!(rows(client, "check table words").await.contains("words|words_word_idx|index|6000|0|"));
-}
-
-/// The binary form of any type.
-#[derive(Debug)]
-struct Raw(Vec<u8>);
-
-impl ToSql for Raw {
-    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
-        out.extend_from_slice(&self.0);
-        Ok(IsNull::No)
-    }
-    fn accepts(_: &Type) -> bool {
-        true
-    }
-    to_sql_checked!();
-}
-
-impl FromSql<'_> for Raw {
-    fn from_sql(_: &Type, raw: &[u8]) -> Result<Raw, Box<dyn Error + Sync + Send>> {
-        Ok(Raw(raw.to_vec()))
-    }
-    fn accepts(_: &Type) -> bool {
-        true
-    }
 }
 
 async fn values_arrive_in_the_clients_encoding(client: &Client) {

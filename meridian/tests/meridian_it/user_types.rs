@@ -2,41 +2,13 @@
 
 use crate::backends::{session, until};
 use crate::demo::Demo;
+use crate::drivers::Raw;
 use crate::sql::{refused, rows, run};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures::SinkExt;
 use tokio_postgres::Client;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::{FromSql, IsNull, Kind, ToSql, Type, to_sql_checked};
-
-type Failure = Box<dyn std::error::Error + Sync + Send>;
-
-/// The bytes of a value of any type.
-#[derive(Debug, PartialEq)]
-struct Raw(Vec<u8>);
-
-impl FromSql<'_> for Raw {
-    fn from_sql(_: &Type, raw: &[u8]) -> Result<Raw, Failure> {
-        Ok(Raw(raw.to_vec()))
-    }
-
-    fn accepts(_: &Type) -> bool {
-        true
-    }
-}
-
-impl ToSql for Raw {
-    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Failure> {
-        out.extend_from_slice(&self.0);
-        Ok(IsNull::No)
-    }
-
-    fn accepts(_: &Type) -> bool {
-        true
-    }
-
-    to_sql_checked!();
-}
+use tokio_postgres::types::{Kind, Type};
 
 fn words(numbers: &[i32]) -> Raw {
     Raw(numbers.iter().flat_map(|number| number.to_be_bytes()).collect())

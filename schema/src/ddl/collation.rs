@@ -1,6 +1,6 @@
 //! Collations: CREATE, ALTER and DROP COLLATION, and the locale of a new database. The database's descriptor lists them.
 
-use super::extension::{edit_database, is_needed};
+use super::extension::{cascade_from_schema, edit_database, is_needed};
 use super::views::{self, Going};
 use crate::editor::Editor;
 use catalog::collation::{CollationDescriptor, Rules, actual_version};
@@ -275,13 +275,7 @@ pub async fn release_schema(
     dependents: Dependents,
 ) -> SqlResult<()> {
     for own in edit.database()?.collations.iter().filter(|own| own.schema_id == id) {
-        if dependents == Dependents::Restrict {
-            return Err(is_needed(
-                &format!("schema {name}"),
-                format!("collation {} depends on schema {name}", own.name),
-            ));
-        }
-        edit.notice(format!("drop cascades to collation {}", own.name));
+        cascade_from_schema(edit, name, &format!("collation {}", own.name), dependents)?;
     }
     drop_where(edit, |own| own.schema_id == id, dependents).await
 }

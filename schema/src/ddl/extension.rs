@@ -186,16 +186,29 @@ pub async fn release_schema(
     dependents: Dependents,
 ) -> SqlResult<()> {
     for extension in edit.database()?.extensions.iter().filter(|extension| extension.schema_id == id) {
-        if dependents == Dependents::Restrict {
-            let detail = format!("extension {} depends on schema {name}", extension.name);
-            return Err(is_needed(&format!("schema {name}"), detail));
-        }
-        edit.notice(format!("drop cascades to extension {}", extension.name));
+        cascade_from_schema(edit, name, &format!("extension {}", extension.name), dependents)?;
     }
 
     Box::pin(super::collation::release_schema(edit, id, name, dependents)).await?;
     drop_where(edit, |extension| extension.schema_id == id, dependents).await?;
     edit_database(edit, |database| database.default_privileges.retain(|set| set.schema_id != id)).await
+}
+
+/// Tells the client that `object` goes with its schema.
+///
+/// # Errors
+/// 2BP01: the statement does not say CASCADE.
+pub fn cascade_from_schema(
+    edit: &mut Editor<'_>,
+    schema: &str,
+    object: &str,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    if dependents == Dependents::Restrict {
+        return Err(is_needed(&format!("schema {schema}"), format!("{object} depends on schema {schema}")));
+    }
+    edit.notice(format!("drop cascades to {object}"));
+    Ok(())
 }
 
 pub fn is_needed(what: &str, detail: String) -> SqlError {
