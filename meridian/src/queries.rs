@@ -248,10 +248,9 @@ impl ScanSource for Rows {
             self.client.as_ref().ok_or_else(|| SqlError::internal("a fragment reads a virtual table"))?;
         let catalog = client.query.catalog.clone();
         // Some of these tables read the cluster, and a look-up of a range that is under way holds up all others of this process.
-        let (schema, name) = (scan.schema.clone(), scan.name.clone());
-        let rows =
-            txn::driven(Box::pin(async move { catalog.virtuals.scan(&schema, &name, &catalog).await })).await;
-        rows.map_err(|e| BoxError::from(SqlError::from(e)))
+        let (schema, name, pinned) = (scan.schema.clone(), scan.name.clone(), scan.pinned.clone());
+        let rows = async move { catalog.virtuals.scan(&schema, &name, &pinned, &catalog).await };
+        txn::driven(Box::pin(rows)).await.map_err(|e| BoxError::from(SqlError::from(e)))
     }
     fn lookup(&self, scan: &Scan, env: ScanEnv) -> Result<Option<Arc<dyn exec::Lookup>>, BoxError> {
         let lookup = Lookup::new(scan, env.params, env.slots, env.eval, self.txn.clone())?;

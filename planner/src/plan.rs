@@ -242,7 +242,12 @@ pub struct VirtualScan {
     pub filter: Option<Scalar>,
     /// Positions in `fetch`.
     pub output: Vec<usize>,
+    /// What `filter` says about single columns. Other rows need not be computed.
+    pub pinned: Pinned,
 }
+
+/// By position in a computed table: the constants of which a column must equal one.
+pub type Pinned = std::collections::BTreeMap<usize, Vec<datum::Datum>>;
 
 /// A call of a set-returning function.
 #[derive(Clone)]
@@ -668,6 +673,10 @@ pub struct Lookups {
     pub views: std::collections::BTreeSet<(String, String)>,
     /// The columns that it reads of them, by the table's name and their position.
     pub view_columns: std::collections::BTreeSet<(String, usize)>,
+    /// What each of its scans of them asks for, with the table's name.
+    pub pinned: Vec<(Arc<str>, Pinned)>,
+    /// It shows types by name, for which it looks for relations of the same name.
+    pub prints_types: bool,
     /// It asks for the size of a relation or of a database.
     pub sizes: bool,
 }

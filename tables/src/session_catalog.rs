@@ -13,6 +13,7 @@ use catalog::rights::{self, Denied, Need};
 use datum::{Datum, DatumError, EnumTypes, TypeId, types};
 use kv::DomicileId;
 use planner::parse::ddl::{ObjectName, TEMPORARY_SCHEMA};
+use planner::plan::Pinned;
 use planner::statistics::TableStatistics;
 use planner::view::{CatalogView, RowRights, VirtualTable};
 use planner::{REGION_TYPE, REGION_TYPE_ELSEWHERE};
@@ -23,7 +24,7 @@ use std::sync::{Arc, Weak};
 #[async_trait]
 pub trait VirtualCatalog: Send + Sync {
     fn find(&self, schema: &str, name: &str) -> Option<VirtualTable>;
-    /// All rows of a virtual table, with all its columns.
+    /// The rows of a virtual table, with all its columns. It may leave out those that `pinned` rules out.
     ///
     /// # Errors
     /// For the client.
@@ -31,6 +32,7 @@ pub trait VirtualCatalog: Send + Sync {
         &self,
         schema: &str,
         name: &str,
+        pinned: &Pinned,
         catalog: &Arc<SessionCatalog>,
     ) -> Result<Vec<Vec<Datum>>, QueryError>;
     /// Resolves a reg* name (`datum::context::SessionInfo::reg_in`).

@@ -11,6 +11,7 @@
 //! regions, policies   meridian_catalog: where databases and tables live, and what decides it
 //! routines, types     pg_proc, pg_type, pg_operator, ...: from datum's registries
 //! user_types          domains, composite types and the row types of tables
+//! row_types           the rows of pg_type that stand for tables
 //! signatures          parameters of routines, pg_proc
 //! print               SQL text of indexes, constraints, access lists
 //! create_table        SHOW CREATE TABLE, with its locality
@@ -68,6 +69,7 @@ mod relations;
 mod roles;
 mod routines;
 mod row_security;
+mod row_types;
 mod sequences;
 mod sessions;
 mod signatures;
@@ -88,12 +90,13 @@ mod tests;
 
 pub use cluster::{CellRow, ClusterInfo, JobRow, RangeRow, TrafficRow};
 pub use create_table::create_statements;
-pub use sources::{Source, source_of};
+pub use sources::{Source, need_pinned, source_of};
 pub use statistics::{ShownStatistics, shown_statistics};
 
 use async_trait::async_trait;
 use datum::{Datum, DatumError};
 use definition::Rows;
+use planner::plan::Pinned;
 use planner::view::VirtualTable;
 use std::sync::Arc;
 use tables::query::QueryError;
@@ -119,6 +122,7 @@ impl VirtualCatalog for Virtuals {
         &self,
         schema: &str,
         name: &str,
+        pinned: &Pinned,
         catalog: &Arc<SessionCatalog>,
     ) -> Result<Vec<Vec<Datum>>, QueryError> {
         if schema == VirtualTable::SEQUENCES {
@@ -133,6 +137,9 @@ impl VirtualCatalog for Virtuals {
         match schema {
             "pg_catalog" if name == "pg_sequences" => {
                 sequences::pg_sequences(&mut rows, &*self.cluster, catalog).await?
+            }
+            "pg_catalog" if name == "pg_type" => {
+                types::pg_type(&mut rows, &plain_dump::shown(catalog), pinned)
             }
             "pg_catalog" => pg_catalog(&mut rows, name, &plain_dump::shown(catalog)),
             "information_schema" => {
@@ -243,7 +250,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
         "pg_locks" => backends::pg_locks(rows, catalog),
         "pg_stat_statements" => statements::pg_stat_statements(rows, catalog),
         "pg_stat_statements_info" => statements::pg_stat_statements_info(rows, catalog),
-        "pg_type" => types::pg_type(rows, catalog),
+        "pg_type" => types::pg_type(rows, catalog, &Pinned::new()),
         "pg_cursors" => sessions::pg_cursors(rows, catalog),
         "pg_prepared_statements" => sessions::pg_prepared_statements(rows, catalog),
         "pg_prepared_xacts" => sessions::pg_prepared_xacts(rows, catalog),

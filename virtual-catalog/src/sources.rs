@@ -1,6 +1,9 @@
 //! Which descriptors each computed table is made from. A session loads them before its statement sends the first row.
 
+use super::row_types;
 use planner::VirtualTable;
+use planner::plan::Pinned;
+use tables::SessionCatalog;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
@@ -28,6 +31,13 @@ pub fn source_of(schema: &str, name: &str) -> Source {
     }
 }
 
+/// Looks up the relations that a scan needs beyond its `Source`.
+pub fn need_pinned(catalog: &SessionCatalog, name: &str, pinned: &Pinned) {
+    if name == "pg_type" {
+        row_types::tables(catalog, pinned);
+    }
+}
+
 const OF_NOTHING: [&str; 15] = [
     "pg_aggregate",
     "pg_am",
@@ -46,7 +56,7 @@ const OF_NOTHING: [&str; 15] = [
     "pg_timezone_names",
 ];
 
-const OF_OUTLINE: [&str; 18] = [
+const OF_OUTLINE: [&str; 19] = [
     "pg_auth_members",
     "pg_authid",
     "pg_available_extension_versions",
@@ -64,5 +74,6 @@ const OF_OUTLINE: [&str; 18] = [
     "pg_roles",
     "pg_shadow",
     "pg_stat_database",
+    "pg_type",
     "pg_user",
 ];

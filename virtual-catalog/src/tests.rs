@@ -168,7 +168,7 @@ fn show(d: &Datum) -> String {
 }
 async fn scan(schema: &str, name: &str) -> Vec<Vec<Datum>> {
     let catalog = catalog();
-    catalog.virtuals.scan(schema, name, &catalog).await.unwrap()
+    catalog.virtuals.scan(schema, name, &Default::default(), &catalog).await.unwrap()
 }
 /// The values of some columns in the rows where `column` shows as `value`.
 async fn select(schema: &str, table: &str, (column, value): (&str, &str), shown: &[&str]) -> Vec<String> {
@@ -222,7 +222,9 @@ async fn a_job_is_shown_to_its_owner_and_to_superusers() {
     let mut bobs = Arc::into_inner(catalog()).expect("nobody else has it");
     bobs.user_id = BOB;
     let bobs = Arc::new(bobs);
-    assert!(bobs.virtuals.scan("meridian_catalog", "jobs", &bobs).await.unwrap().is_empty());
+    assert!(
+        bobs.virtuals.scan("meridian_catalog", "jobs", &Default::default(), &bobs).await.unwrap().is_empty()
+    );
 }
 
 #[test]

@@ -10,6 +10,7 @@ use datum::function::CastContext;
 use datum::operator_class::{self, OperatorClass};
 use datum::types::{TYPES, TypeInfo};
 use datum::{Datum, TypeId as T, aggregates, cast, operators};
+use planner::plan::Pinned;
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use tables::SessionCatalog;
@@ -128,7 +129,8 @@ fn enums(catalog: &SessionCatalog) -> impl Iterator<Item = (T, &EnumDescriptor)>
         .map(|(id, d)| (T(id), &**d))
         .filter(|(ty, _)| ty.is_enum())
 }
-pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+
+pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog, pinned: &Pinned) {
     for t in TYPES {
         let kind = match t.category {
             'P' | 'X' => b'p',
@@ -156,6 +158,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         array_row(rows, ty, &d.name, d.schema_id, d.owner);
     }
     super::user_types::pg_type(rows, catalog);
+    super::row_types::pg_type(rows, catalog, pinned);
     super::range_types::pg_type(rows, catalog);
 }
 /// The type of the arrays of a type of the catalog.

@@ -105,11 +105,8 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         types::array_row(rows, id, &descriptor.name, descriptor.schema_id, descriptor.owner);
     }
 
-    let composites = of_kind(catalog, TypeKind::Composite)
-        .map(|ty| (ty.id, &ty.descriptor.name, ty.descriptor.schema_id, ty.descriptor.owner));
-    let of_tables = relations::tables_and_views(catalog)
-        .map(|(id, t)| (TypeKind::TableRow.type_id(id), &t.name, t.schema_id, t.owner));
-    for (id, name, schema, owner) in composites.chain(of_tables) {
+    for Defined { id, descriptor, .. } in of_kind(catalog, TypeKind::Composite) {
+        let (name, schema, owner) = (&descriptor.name, descriptor.schema_id, descriptor.owner);
         types::type_row(rows, id, &types::Named { name, schema, owner, kind: b'c' });
         types::array_row(rows, id, name, schema, owner);
     }

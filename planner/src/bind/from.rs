@@ -255,6 +255,7 @@ impl Binder<'_> {
             fetch_ids: columns.iter().map(|c| c.id).collect(),
             filter: None,
             output: all,
+            pinned: Default::default(),
         };
         let in_scope = |(i, c): (usize, &Column)| ScopeColumn {
             column: c.clone(),

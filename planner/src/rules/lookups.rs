@@ -1,7 +1,8 @@
 //! Finds what a statement looks up in the catalog while it runs. Evaluation cannot wait, so the router loads that before.
 
 use super::node_scalars_mut;
-use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFunction};
+use super::split_or::conjuncts;
+use crate::plan::{Column, Lookups, Pinned, ProjectItem, Rel, RelKind, SetCall, SetFunction, VirtualScan};
 use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
@@ -38,6 +39,12 @@ const SIZE_FUNCTIONS: [&str; 6] = [
 const OF_PARTITIONS: [&str; 3] =
     ["pg_get_partition_constraintdef", "pg_get_partkeydef", "satisfies_hash_partition"];
 
+const OF_TYPES: [&str; 2] = ["format_type", "pg_type_is_visible"];
+
+fn is_type(ty: SqlType) -> bool {
+    matches!(ty.id, TypeId::REGTYPE | TypeId::REGTYPE_ARRAY)
+}
+
 fn is_relation(ty: SqlType) -> bool {
     matches!(ty.id, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY)
 }
@@ -46,11 +53,16 @@ fn is_relation(ty: SqlType) -> bool {
 pub(super) fn add_result(lookups: &mut Lookups, columns: &[Column], scans: usize) {
     let is_constant = scans == 0 && lookups.views.is_empty() && !lookups.names.is_empty();
     lookups.by_rows |= !is_constant && columns.iter().any(|column| is_relation(column.ty));
+
+    lookups.prints_types |= columns.iter().any(|column| is_type(column.ty));
+    lookups.by_rows |= lookups.prints_types && lookups.views.iter().any(|(_, name)| name == "pg_type");
 }
 
 /// Looks at this operator only, not at its inputs.
 pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
-    if let RelKind::VirtualScan(scan) = &rel.kind {
+    if let RelKind::VirtualScan(scan) = &mut rel.kind {
+        scan.pinned = pinned(scan);
+        lookups.pinned.push((scan.name.clone(), scan.pinned.clone()));
         lookups.views.insert((scan.schema.to_string(), scan.name.to_string()));
         lookups.view_columns.extend(scan.fetch.iter().map(|at| (scan.name.to_string(), *at)));
     }
@@ -67,8 +79,31 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
     }
 }
 
+fn pinned(scan: &VirtualScan) -> Pinned {
+    let by_position =
+        |(id, values)| Some((scan.fetch[scan.fetch_ids.iter().position(|own| *own == id)?], values));
+    scan.filter.iter().flat_map(conjuncts).filter_map(equalities).filter_map(by_position).collect()
+}
+
+/// The column of a condition that compares it with constants, and these. Only types count whose equal values have the same bytes.
+fn equalities(condition: &Scalar) -> Option<(usize, Vec<Datum>)> {
+    let (column, values) = match condition {
+        Scalar::Operator { operator, args, .. } if operator.name == "=" => match &args[..] {
+            [value @ Scalar::Const { .. }, column] | [column, value] => (column, std::slice::from_ref(value)),
+            _ => return None,
+        },
+        Scalar::InList { operator, all: false, arg, list } if operator.name == "=" => (&**arg, &list[..]),
+        _ => return None,
+    };
+
+    let Scalar::Column { index, ty } = column else { return None };
+    let values: Vec<Datum> = values.iter().map(|value| value.as_const().cloned()).collect::<Option<_>>()?;
+    matches!(ty.id, TypeId::NAME | TypeId::OID | TypeId::CHAR).then_some((*index, values))
+}
+
 fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
     let children = scalar.children();
+    lookups.prints_types |= is_type(scalar.ty()) && scalar.as_const().is_none();
     if is_relation(scalar.ty()) {
         match (scalar, children.as_slice()) {
             (Scalar::Const { value: Datum::Oid(oid), .. }, _) => lookups.names.extend([oid.to_string()]),
@@ -78,6 +113,7 @@ fn add_scalar(lookups: &mut Lookups, scalar: &Scalar) {
             _ => lookups.by_rows = true,
         }
     } else if let Scalar::Call { function, .. } = scalar {
+        lookups.prints_types |= OF_TYPES.contains(&function.name);
         lookups.sizes |= SIZE_FUNCTIONS.contains(&function.name);
         lookups.by_rows |= lookups.sizes || FUNCTIONS.contains(&function.name);
         lookups.by_rows |= OF_PARTITIONS.contains(&function.name);

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tables::SessionCatalog;
 use tables::error::SqlResult;
 use tables::snapshot::{CatalogSnapshot, Lack, Wanted};
-use virtual_catalog::{Source, source_of};
+use virtual_catalog::{Source, need_pinned, source_of};
 
 /// A session that creates more tables is a migration. It loads its database, which spares it a read for each new name.
 const CREATED_LAZILY_MAX: u32 = 8;
@@ -138,6 +138,7 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
         Source::Database => snapshot.need(database.clone()),
         Source::Outline | Source::Nothing => {}
     }
+    plan.lookups.pinned.iter().for_each(|(name, pinned)| need_pinned(catalog, name, pinned));
 
     let names_relation = |ty: TypeId| matches!(ty, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY);
     snapshot.need_neighbours(plan.steps.kinds().filter_map(|step| Some(step.written_table()?.id)));

@@ -335,7 +335,13 @@ impl VirtualCatalog for NoVirtuals {
     fn find(&self, _: &str, _: &str) -> Option<VirtualTable> {
         None
     }
-    async fn scan(&self, _: &str, _: &str, _: &Arc<SessionCatalog>) -> Result<Vec<Vec<Datum>>, QueryError> {
+    async fn scan(
+        &self,
+        _: &str,
+        _: &str,
+        _: &planner::plan::Pinned,
+        _: &Arc<SessionCatalog>,
+    ) -> Result<Vec<Vec<Datum>>, QueryError> {
         Ok(Vec::new())
     }
     fn reg_in(&self, catalog: &SessionCatalog, _: u32, text: &str) -> Result<Option<u32>, DatumError> {

@@ -18,7 +18,7 @@ const SCHEMA: &str = "
     insert into parents (mood) values ('sad'), ('glad'); insert into children values (1, 1); insert into toys values (1)";
 
 /// Statements with their last value or their SQLSTATE. They load only what they use.
-const NARROW: [(&str, &str); 26] = [
+const NARROW: [(&str, &str); 32] = [
     ("select mood from parents where id = 2", "glad"),
     ("select * from missing", "42P01"),
     ("insert into parents (mood) values ('sad') returning n > 2", "t"),
@@ -32,6 +32,15 @@ const NARROW: [(&str, &str); 26] = [
     ("prepare counted as select count(*) from idle1; execute counted", "0"),
     ("begin; declare c cursor with hold for select count(*) from idle2; commit; fetch c", "0"),
     ("select count(*) from pg_enum where enumlabel = 'glad'", "1"),
+    ("select count(*) from pg_type where typname in ('mood', 'idle1', '_idle2', 'idle3_pkey', 'int4')", "4"),
+    (
+        "select count(*) from pg_type t join pg_namespace n on typnamespace = n.oid where typname = 'hstore'",
+        "0",
+    ),
+    ("select typname from pg_type where 23 = oid", "int4"),
+    ("select typname from pg_type where typelem in (23, 1)", "_int4"),
+    ("select typname from pg_type where typtype in ('e', 'd')", "mood"),
+    ("select a.typname from pg_type a, pg_type b where a.typname = '_idle1' and b.oid = 16", "_idle1"),
     ("create table idle3 (id int)", "42P07"),
     ("create table idle3_pkey (id int)", "42P07"),
     ("create table fresh (id serial primary key); insert into fresh default values returning id", "1"),
@@ -48,8 +57,15 @@ const NARROW: [(&str, &str); 26] = [
 ];
 
 /// These need the whole database.
-const WIDE: [(&str, &str); 10] = [
-    ("select count(*) from pg_type where typname in ('mood', 'idle1')", "2"),
+const WIDE: [(&str, &str); 14] = [
+    (
+        "begin; declare t cursor for select format_type(oid, null) from pg_type where typtype = 'e'; fetch t; commit",
+        "mood",
+    ),
+    ("select count(*) from pg_type where typname = 'mood' or typname like 'idle%'", "121"),
+    ("select count(*) from pg_type where typtype = 'b' and typname like '_idle%'", "120"),
+    ("select count(*) from pg_type where typelem = 0 and typname like 'idle%'", "120"),
+    ("select a.typname from pg_type a, pg_type b where b.typname = 'idle1' and a.oid = b.typarray", "_idle1"),
     ("select count(*) from pg_tables where tablename like 'idle%'", "120"),
     ("select count(to_regclass('idle' || n)) from generate_series(0, 200) n", "120"),
     ("select pg_get_serial_sequence('parents', 'id')", "public.parents_id_seq"),
@@ -110,6 +126,14 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
         unload(&router).await;
         assert_eq!(answer(&client, sql).await, expected, "{sql}");
     }
+
+    let row_type = answer(&other, "select typarray from pg_type where typname = 'idle1'").await;
+    unload(&router).await;
+    assert_eq!(
+        answer(&client, &format!("select typname from pg_type where oid = '{row_type}'")).await,
+        "_idle1"
+    );
+    assert_eq!(loaded_relations(&router), 1);
 
     transactions_outlive_what_is_loaded(&router, &client).await;
     other_routers_show_at_once(&router, &client, &other).await;
