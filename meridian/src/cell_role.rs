@@ -4,6 +4,7 @@ use crate::clients::ClientOptions;
 use crate::cpu::CpuMeter;
 use crate::domiciles::CatalogDomiciles;
 use crate::health::{self, Readiness};
+use crate::own_relay::OwnRelay;
 use crate::traffic::{Counted, Meter};
 use crate::wiring::{CellSettings, SqlCatalog};
 use crate::{cell_tasks, metrics, remote, sql, store, wan};
@@ -11,7 +12,7 @@ use anyhow::Context;
 use cell::{
     log::LogOptions,
     node::Blocking,
-    server::{CellServer, accept},
+    server::{CellServer, Relay, accept},
     store::StoreOptions,
 };
 use clap::Args;
@@ -19,7 +20,7 @@ use control::{Node, NodeOptions, NodeParts, driver, identity::Stores, view::View
 use kv::{Bytes, StoreId};
 use prometheus::Registry;
 use proto::{Dialer, Peers, TlsFiles, Traffic};
-use router::{Router, RouterOptions};
+use router::{Router, RouterOptions, backends::RelayCell};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -173,6 +174,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
     }
     let place = || options.store.display().to_string();
     let resumed = node.remember().await.with_context(place)?;
+    let relay = Relay::default();
     let server = CellServer {
         kv: node.clone(),
         raft: node.clone(),
@@ -180,6 +182,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         peers: node.peers.clone(),
         callers: node.callers.clone(),
         clock: node.clock.clone(),
+        relay: relay.clone(),
     };
     let served = server.serve(accept(listener, Some(tls.clone())), closing.clone());
     let server = txn::watch::spawn("cell server", async {
@@ -191,7 +194,8 @@ pub async fn run(options: Options, stop: CancellationToken) -> anyhow::Result<()
         if resumed {
             node.resume().await.with_context(place)?;
         }
-        live(&node, &options, sql_listener, &tls, &metrics, &readiness, &stop).await
+        let sql = sql_listener.map(|listener| SqlPorts { listener, relay });
+        live(&node, &options, sql, &tls, &metrics, &readiness, &stop).await
     };
     let outcome = outcome.await;
     tracing::info!("stopping");
@@ -247,7 +251,7 @@ fn ready(node: Arc<Node>, readiness: Arc<Readiness>) -> health::Ready {
 async fn live(
     node: &Arc<Node>,
     options: &Options,
-    sql_listener: Option<TcpListener>,
+    sql: Option<SqlPorts>,
     tls: &Arc<TlsFiles>,
     metrics: &Registry,
     readiness: &Arc<Readiness>,
@@ -288,8 +292,8 @@ async fn live(
     }));
 
     let sql = async {
-        match sql_listener {
-            Some(listener) => serve_sql(node, options, listener, tls, metrics, stop).await,
+        match sql {
+            Some(ports) => serve_sql(node, options, ports, tls, metrics, stop).await,
             None => {
                 stop.cancelled().await;
                 Ok(())
@@ -302,10 +306,16 @@ async fn live(
     }
 }
 
+/// Where the router inside a cell hears from clients, and from other routers.
+struct SqlPorts {
+    listener: TcpListener,
+    relay: Relay,
+}
+
 async fn serve_sql(
     node: &Arc<Node>,
     options: &Options,
-    listener: TcpListener,
+    SqlPorts { listener, relay }: SqlPorts,
     tls: &Arc<TlsFiles>,
     metrics: &Registry,
     stop: &CancellationToken,
@@ -317,17 +327,20 @@ async fn serve_sql(
             () = tokio::time::sleep(ASK_AGAIN) => {}
         }
     }
+
+    let store = node.cell().map_or(StoreId(0), |cell| cell.store_id());
+    let cell = RelayCell { store, region: options.region.clone() };
     let parts = sql::Parts {
         db: node.db.clone(),
         domiciles: Arc::new(CatalogDomiciles(node.domiciles())),
         local_cells: None,
         traffic: Counted::Everywhere(node.peers.clone()),
-        relays: node.peers.clone(),
+        relays: Arc::new(OwnRelay { cell, relay, peers: node.peers.clone() }),
         spill_directory: Some(options.store.join("spill")),
         query_memory: crate::queries::shared_memory(options.memory / 4),
     };
     let router_options = RouterOptions {
-        router_id: node.cell().map_or(0, |c| c.store_id().0),
+        router_id: store.0,
         region: options.region.clone(),
         drain_timeout: Duration::from_secs(options.drain_timeout),
         ..options.clients.router_options(tls.clone(), &node.peers.cluster_id())

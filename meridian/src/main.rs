@@ -16,6 +16,7 @@ mod queries;
 mod programs;
 mod fragment_reader;
 mod local_relays;
+mod own_relay;
 mod sql;
 mod metrics;
 mod sample;

@@ -111,6 +111,7 @@ impl Streams {
             peers: node.peers.clone(),
             callers: node.callers.clone(),
             clock,
+            relay: Default::default(),
         };
         let serving = server.serve(accept(Listener(listener), None), CancellationToken::new());
         futures::future::join(serving, self.cluster.live(host, &life, &node)).await.0

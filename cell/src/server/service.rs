@@ -41,6 +41,8 @@ pub struct CellServer {
     pub callers: Callers,
     /// Its reading goes with every error.
     pub clock: Arc<txn::Clock>,
+    /// A router of the same process calls it directly.
+    pub relay: Relay,
 }
 
 impl CellServer {
@@ -69,7 +71,7 @@ impl CellServer {
                 peers: self.peers.clone(),
                 callers: self.callers,
                 closing: closing.clone(),
-                relay: Arc::default(),
+                relay: Arc::new(self.relay),
             });
 
             let connections = TaskTracker::new();

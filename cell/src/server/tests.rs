@@ -150,6 +150,7 @@ async fn listen_at(address: &str, tls: Option<Arc<TlsFiles>>, cluster: &'static 
         peers: Peers::new(Dialer::new(Arc::new(TcpDial), None), StoreId(2), Bytes::from_static(cluster)),
         callers: Callers::default(),
         clock: clock(),
+        relay: Default::default(),
     };
     let server = tokio::spawn(server.serve(accept(listener, tls), closing.clone()));
     Listening { handler, address, closing, server }
