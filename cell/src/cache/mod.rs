@@ -8,6 +8,7 @@
 //! two writes of one key must not run at the same time. Snapshots read the store alone.
 
 mod page;
+mod read_indexes;
 mod newest;
 mod live_keys;
 mod last_writes;
@@ -155,7 +156,10 @@ impl<S: StateStore> StateStore for CachedStore<S> {
 
     fn ingest(&self, block: &Block) -> Result<(), StoreError> {
         self.store.ingest(block).map_err(|e| self.fail(e))?;
-        block.iter().for_each(|(key, _)| self.last_writes.note(key, block.at));
+        for (key, _) in block.iter() {
+            self.last_writes.note(key, block.at);
+            txn::background::step();
+        }
         self.newest.note_block(block);
         Ok(())
     }

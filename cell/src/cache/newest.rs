@@ -4,6 +4,7 @@
 //! keeps what it found only if no write has reached its shard meanwhile. A write that comes later corrects the page.
 
 use super::page::{self, Page, PageKey};
+use super::read_indexes::ReadIndexes;
 use crate::seam::{StateReader, StoreError, StoredVersion};
 use foldhash::{fast::RandomState, quality::FixedState};
 use kv::Timestamp;
@@ -73,13 +74,14 @@ impl Shard {
 
 pub(super) struct NewestVersions {
     shards: Box<[Mutex<Shard>]>,
+    read_indexes: ReadIndexes,
 }
 
 impl NewestVersions {
     pub fn new(bytes_max: usize) -> NewestVersions {
         let count = (bytes_max / SHARD_BYTES_MIN).clamp(1, SHARDS_MAX);
         let shard = |_| Mutex::new(Shard { bytes_max: bytes_max / count, ..Shard::default() });
-        NewestVersions { shards: (0..count).map(shard).collect() }
+        NewestVersions { shards: (0..count).map(shard).collect(), read_indexes: ReadIndexes::new() }
     }
 
     fn shard(&self, key: &PageKey) -> &Mutex<Shard> {
@@ -99,6 +101,7 @@ impl NewestVersions {
         let (writes, wants_whole) = (shard.writes, shard.wants_whole(&page_key));
         drop(shard);
 
+        self.read_indexes.note(key);
         let loaded = wants_whole.then(|| Page::load(store, &page_key)).transpose()?;
         let newest = match loaded.as_ref().and_then(|page| page.get(slot)) {
             Some(newest) => newest,
@@ -118,8 +121,14 @@ impl NewestVersions {
     }
 
     /// Follows a write that the store has done; `None` removes the version `at`.
+    pub fn note(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) {
+        if self.read_indexes.may_hold(key) {
+            self.note_in_page(key, at, version);
+        }
+    }
+
     /// Says whether the key's page is here.
-    pub fn note(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) -> bool {
+    fn note_in_page(&self, key: &[u8], at: Timestamp, version: Option<&[u8]>) -> bool {
         let Some((page_key, slot)) = page::locate(key) else { return false };
         let mut shard = self.shard(&page_key).lock();
         shard.writes += 1;
@@ -130,12 +139,16 @@ impl NewestVersions {
         is_here
     }
 
-    /// As `note` for each version of a block, with one look for the keys of a page that is not here.
+    /// As `note` for each version of a block, with one look for the keys of an index or a page that is not here.
     pub fn note_block(&self, block: &kv::block::Block) {
-        let mut absent: &[u8] = &[];
+        let (mut index, mut may_hold, mut absent): (_, _, &[u8]) = (None, false, &[]);
         for (key, version) in block.iter() {
             txn::background::step();
-            if !page::is_shared(key, absent) && !self.note(key, block.at, Some(version)) {
+            let of_key = Some(ReadIndexes::index_of(key));
+            if index != of_key {
+                (index, may_hold) = (of_key, self.read_indexes.may_hold(key));
+            }
+            if may_hold && !page::is_shared(key, absent) && !self.note_in_page(key, block.at, Some(version)) {
                 absent = key;
             }
         }
