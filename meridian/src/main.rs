@@ -120,6 +120,7 @@ pub const STACK_BYTES: usize = 128 << 20;
 
 fn main() -> ExitCode {
     txn::background::use_threads();
+    txn::beat::start();
     proto::tls::install_provider();
     let cli = Cli::parse();
     let runtime =

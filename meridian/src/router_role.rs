@@ -152,7 +152,7 @@ async fn prove(db: Db, readiness: Arc<Readiness>) {
             Ok(Err(error)) => tracing::warn!(%error, "the system domicile does not answer"),
             Err(_) => tracing::warn!("the system domicile does not answer in time"),
         }
-        tokio::time::sleep(FRESHEN_EVERY).await;
+        txn::beat::pause(FRESHEN_EVERY).await;
     }
 }
 

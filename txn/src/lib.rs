@@ -27,6 +27,7 @@
 //! recover, deadlock    what whoever meets a lock does
 //! remote               the CellTransport over streams and function calls
 //! background           bulk work beside the threads that serve statements
+//! beat                 lets the chores of an idle process wake it together
 //! watch                tasks that died and waits that last, for the whole process
 //! ```
 //! The server half (evaluation, lock table, records) is in `cell`; the two share no state but `kv`'s messages.
@@ -34,6 +35,7 @@
 
 mod alive;
 pub mod background;
+pub mod beat;
 mod buffer;
 pub mod clock;
 mod commit;

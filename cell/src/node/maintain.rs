@@ -28,7 +28,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
     let mut led: BTreeMap<kv::RangeId, u64> = BTreeMap::new();
     let splitting: Arc<Mutex<BTreeMap<kv::RangeId, Option<Instant>>>> = Arc::default();
     loop {
-        tokio::time::sleep(EVERY).await;
+        txn::beat::pause(EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
         looks = looks.wrapping_add(1);
         let (awake, led_before) = (inner.awake_slots(), std::mem::take(&mut led));

@@ -74,7 +74,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         }
 
         drop(inner);
-        tokio::time::sleep(EVERY).await;
+        txn::beat::pause(EVERY).await;
     }
 }
 

@@ -22,7 +22,7 @@ use std::{
     sync::{Arc, Weak, atomic::Ordering},
     time::Duration,
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 const EVERY: Duration = Duration::from_millis(500);
 const NON_VOTERS_EVERY: Duration = Duration::from_secs(4);
@@ -78,7 +78,7 @@ struct Sleeper {
 pub(super) async fn run(cell: Weak<Inner>) {
     let (mut all_called, mut non_voters_called) = (Instant::now(), Instant::now());
     loop {
-        sleep(EVERY).await;
+        txn::beat::pause(EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
 
         let has_new = inner.shared.has_new_sleepers.swap(false, Ordering::AcqRel);

@@ -47,7 +47,7 @@ pub struct CellPace {
 
 impl Default for CellPace {
     fn default() -> CellPace {
-        CellPace { first_slot: Instant::now(), round_trips: Mutex::default() }
+        CellPace { first_slot: txn::beat::first(), round_trips: Mutex::default() }
     }
 }
 

@@ -37,7 +37,7 @@ impl Node {
                     if let Err(error) = self.save_changed_book(&mut progress).await {
                         return error;
                     }
-                    sleep(HEARTBEAT_EVERY).await;
+                    txn::beat::pause(HEARTBEAT_EVERY).await;
                 }
                 Ok(Err(error)) if is_fatal(&error) => return error,
                 Ok(Err(error)) => {

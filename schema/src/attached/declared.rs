@@ -154,9 +154,15 @@ fn may_be_small(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {
     Ok(!edit.is_dry_run() && edit.desk.small_table_rows_max > 0 && in_place::reads_all_rows(edit, id)?)
 }
 
-/// Reads a small table, and takes the statement's locks beside that. Those of an empty table may still be deferred.
+/// Reads a small table, and takes the statement's locks beside that. Those of an empty table may still be deferred, and
+/// so may the read of a new one.
 async fn few_rows(edit: &mut Editor<'_>, id: u32) -> SqlResult<Option<Vec<Row>>> {
     let spans = readable_spans(edit, &own_table(edit, id)?)?;
+    if edit.may_defer_locks() && edit.session.waiter.expects_empty(id) {
+        edit.defer_empty(id, spans);
+        return Ok(Some(Vec::new()));
+    }
+
     let read = in_place::few_rows(edit.txn, spans, edit.desk.small_table_rows_max);
     if edit.may_defer_locks() {
         let rows = read.await?;

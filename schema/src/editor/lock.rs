@@ -49,9 +49,19 @@ impl Editor<'_> {
         self.check_answered()?;
 
         self.wanted.retain(|lock| !self.schema.has_made(lock.object()));
-        let none = DeferredLocks { version: self.run.committed.version, locks: Default::default() };
-        self.schema.deferred.get_or_insert(none).locks.extend(std::mem::take(&mut self.wanted));
+        let wanted = std::mem::take(&mut self.wanted);
+        self.deferred().locks.extend(wanted);
         Ok(())
+    }
+
+    /// Leaves it to the commit to find a table empty. A later attempt to lock makes the session run the statement again.
+    pub fn defer_empty(&mut self, id: u32, spans: Vec<kv::Span>) {
+        self.deferred().empty_tables.insert(id, spans);
+    }
+
+    fn deferred(&mut self) -> &mut DeferredLocks {
+        let version = self.run.committed.version;
+        self.schema.deferred.get_or_insert_with(|| DeferredLocks::on(version))
     }
 
     /// Whether the statement has met nobody so far, and begins no job.

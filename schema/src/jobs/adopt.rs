@@ -10,7 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::error::SqlResult;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
+use txn::beat;
 
 /// How often a router looks for jobs whose worker died. It looks at once for one that it was told to resume.
 const ADOPT_EVERY: Duration = Duration::from_secs(3);
@@ -23,7 +24,7 @@ const ARCHIVE_AFTER_NS: u64 = 5_000_000_000;
 pub async fn adopt_jobs(cx: &Arc<Context>) {
     let (mut adopted, mut changed) = (JoinSet::new(), cx.claims.changed.subscribe());
     loop {
-        timeout(ADOPT_EVERY, changed.changed()).await.ok();
+        timeout_at(beat::after(ADOPT_EVERY), changed.changed()).await.ok();
         while adopted.try_join_next().is_some() {}
         if let Err(error) = look_at_jobs(cx, &mut adopted).await {
             tracing::warn!(error = %error.0.message, "jobs could not be read");
@@ -56,7 +57,7 @@ pub async fn run_errands(cx: &Arc<Context>) {
             sleep(LOOK_SOON).await;
             versions.borrow_and_update().has_changed()
         } else {
-            timeout(LOOK_EVERY, versions.changed()).await.is_ok()
+            timeout_at(beat::after(LOOK_EVERY), versions.changed()).await.is_ok()
         };
         if (has_changed && has_restricted_database(cx)) || !in_work.is_empty() {
             expected_until = Instant::now() + EXPECTED_FOR;

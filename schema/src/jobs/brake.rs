@@ -9,6 +9,7 @@
 use super::claim;
 use catalog::reserved::JobIndex;
 use kv::Timestamp;
+use parking_lot::Mutex;
 use prost::Message;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -26,10 +27,20 @@ const CALM_WINDOWS_MAX: usize = 60;
 /// Latencies are counted in buckets of which four make a doubling, from a microsecond up.
 const BUCKETS_PER_DOUBLING: usize = 4;
 const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
-/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.4.
-const TOLERATED_BUCKETS: usize = 2;
+/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.7.
+const TOLERATED_BUCKETS: usize = 3;
+/// At level 1 a pass works on one small page at a time. Each further level adds a rest of its working time, divided by this.
+const REST_DIVISOR: u32 = 3;
+/// The level at the first strain.
+const LEVEL_FIRST: u32 = 3;
 /// At this level a pass still works a third of the time, so it always ends.
-const LEVEL_MAX: u32 = 3;
+const LEVEL_MAX: u32 = 2 * REST_DIVISOR + 1;
+/// The level falls more slowly than it rises, so statements suffer in few windows.
+const CALM_WINDOWS_PER_LEVEL: u32 = 2;
+/// Sending a page does not give way to statements, so pages are smaller by this factor under the brake.
+const PAGE_DIVISOR: u64 = 8;
+/// Shorter rests are saved up, because a timer would prolong each by a millisecond.
+const REST_MIN: Duration = Duration::from_millis(10);
 const REST_MAX: Duration = Duration::from_millis(500);
 
 pub struct Brake {
@@ -37,11 +48,17 @@ pub struct Brake {
     /// The pages that passes have done in this window.
     pages: AtomicU32,
     level: AtomicU32,
+    owed_rest: Mutex<Duration>,
 }
 
 impl Default for Brake {
     fn default() -> Brake {
-        Brake { latencies: [const { AtomicU32::new(0) }; BUCKETS], pages: 0.into(), level: 0.into() }
+        Brake {
+            latencies: [const { AtomicU32::new(0) }; BUCKETS],
+            pages: 0.into(),
+            level: 0.into(),
+            owed_rest: Mutex::default(),
+        }
     }
 }
 
@@ -58,24 +75,28 @@ impl Brake {
 
     /// The size of the next page, if `full` is that at full speed.
     pub fn page_size(&self, full: u64) -> u64 {
-        (full >> self.level.load(Relaxed)).max(1)
+        if self.is_on() { full.div_ceil(PAGE_DIVISOR) } else { full }
     }
 
     /// A pass calls this between two pages, with the time that the last one took.
     pub async fn rest(&self, worked: Duration) {
         self.pages.fetch_add(1, Relaxed);
-        let rest = (worked * self.level.load(Relaxed).saturating_sub(1)).min(REST_MAX);
-        if !rest.is_zero() {
-            tokio::time::sleep(rest).await;
+        let rest = {
+            let mut owed = self.owed_rest.lock();
+            *owed += worked * self.level.load(Relaxed).saturating_sub(1) / REST_DIVISOR;
+            (*owed >= REST_MIN).then(|| std::mem::take(&mut *owed))
+        };
+        if let Some(rest) = rest {
+            tokio::time::sleep(rest.min(REST_MAX)).await;
         }
     }
 
     /// Never ends.
     pub async fn run(&self, db: &Db) {
-        let mut baseline = Baseline::default();
+        let (mut baseline, mut level) = (Baseline::default(), Level::default());
         loop {
-            tokio::time::sleep(WINDOW).await;
-            if let Err(error) = tokio::try_join!(self.judge(db, &mut baseline), self.adjust(db)) {
+            txn::beat::pause(WINDOW).await;
+            if let Err(error) = tokio::try_join!(self.judge(db, &mut baseline), self.adjust(db, &mut level)) {
                 tracing::debug!(error = %error.0.message, "the brake of jobs stays as it is");
             }
         }
@@ -83,7 +104,7 @@ impl Brake {
 
     async fn judge(&self, db: &Db, baseline: &mut Baseline) -> SqlResult<()> {
         let Some(window) = self.take_window() else { return Ok(()) };
-        if !is_signalled(db, JobIndex::Passing).await? {
+        if last_signal(db, JobIndex::Passing).await?.is_none() {
             baseline.learn(window);
         } else if baseline.is_exceeded_by(window) {
             signal(db, JobIndex::Strained).await?;
@@ -91,16 +112,15 @@ impl Brake {
         Ok(())
     }
 
-    async fn adjust(&self, db: &Db) -> SqlResult<()> {
-        let mut is_strained = false;
+    async fn adjust(&self, db: &Db, level: &mut Level) -> SqlResult<()> {
+        let mut strained = None;
         if self.pages.swap(0, Relaxed) > 0 {
             signal(db, JobIndex::Passing).await?;
-            is_strained = is_signalled(db, JobIndex::Strained).await?;
+            strained = last_signal(db, JobIndex::Strained).await?;
         }
 
-        let level = self.level.load(Relaxed);
-        self.level
-            .store(if is_strained { LEVEL_MAX.min(level + 1) } else { level.saturating_sub(1) }, Relaxed);
+        level.follow(strained);
+        self.level.store(level.now, Relaxed);
         Ok(())
     }
 
@@ -123,9 +143,34 @@ async fn signal(db: &Db, row: JobIndex) -> SqlResult<()> {
     Ok(db.put(row.key(&[0]), db.clock().now().to_timestamp().encode_to_vec()).await?)
 }
 
-async fn is_signalled(db: &Db, row: JobIndex) -> SqlResult<bool> {
+/// When the signal was given, if it still counts.
+async fn last_signal(db: &Db, row: JobIndex) -> SqlResult<Option<Timestamp>> {
     let at: Option<Timestamp> = claim::read_row(db, row.key(&[0])).await?;
-    Ok(at.is_some_and(|at| db.clock().now().to_timestamp() < at.add_ns(SIGNAL_NS)))
+    Ok(at.filter(|at| db.clock().now().to_timestamp() < at.add_ns(SIGNAL_NS)))
+}
+
+#[derive(Default)]
+struct Level {
+    now: u32,
+    calm_windows: u32,
+    /// The signal that has raised it last. Each counts once.
+    raised_by: Option<Timestamp>,
+}
+
+impl Level {
+    /// Ends a window, in which `strained` was the last signal.
+    fn follow(&mut self, strained: Option<Timestamp>) {
+        if strained.is_some() && strained != self.raised_by {
+            let now = if self.now == 0 { LEVEL_FIRST } else { LEVEL_MAX.min(self.now + 1) };
+            *self = Level { now, calm_windows: 0, raised_by: strained };
+            return;
+        }
+
+        self.calm_windows = (self.calm_windows + 1) % CALM_WINDOWS_PER_LEVEL;
+        if self.calm_windows == 0 {
+            self.now = self.now.saturating_sub(1);
+        }
+    }
 }
 
 /// Latencies, as numbers of buckets.
@@ -172,7 +217,27 @@ mod tests {
         assert!(!baseline.is_exceeded_by(window(600)) && baseline.is_exceeded_by(window(5_000)));
 
         [5_000, 90_000, 5_000].into_iter().for_each(|slowest| baseline.learn(window(slowest)));
-        assert!(!baseline.is_exceeded_by(window(6_000)) && baseline.is_exceeded_by(window(9_000)));
+        assert!(!baseline.is_exceeded_by(window(7_000)) && baseline.is_exceeded_by(window(10_000)));
+    }
+
+    #[test]
+    fn each_signal_raises_the_level_once_and_calm_lowers_it_slowly() {
+        let mut level = Level::default();
+        let levels = [1, 2, 2, 3, 4, 5, 6, 0, 0, 0, 0].map(|at| {
+            level.follow((at > 0).then(|| Timestamp::new(at, 0)));
+            level.now
+        });
+        assert_eq!(levels, [3, 4, 4, 5, 6, 7, 7, 7, 6, 6, 5]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_pass_works_a_third_of_the_time_at_the_highest_level() {
+        let (brake, begun) =
+            (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
+        for _ in 0..1_000 {
+            brake.rest(Duration::from_micros(100)).await;
+        }
+        assert_eq!(begun.elapsed(), Duration::from_millis(200));
     }
 
     #[test]

@@ -5,6 +5,7 @@ use super::mailbox;
 use super::message::{Answer, Question, User};
 use super::roster::{self, Member};
 use futures::future::{join_all, try_join, try_join_all};
+use kv::Timestamp;
 use prost::Message;
 use std::time::Duration;
 use tables::error::SqlResult;
@@ -24,9 +25,17 @@ pub struct Round {
     pub is_behind: bool,
     /// A router may have prepared a transaction that the roster does not tell of.
     may_have_prepared: bool,
+    /// The latest `Answer::last_write`.
+    last_write: Timestamp,
 }
 
 impl Round {
+    /// Whether the writers of the fenced objects have all committed below `at`. The round must have had no users, and must have asked
+    /// a roster that has not changed since `at`.
+    pub fn has_no_write_since(&self, at: Timestamp) -> bool {
+        self.last_write < at && !self.may_have_prepared
+    }
+
     async fn add(&mut self, lease: &Lease, question: &Question, answer: Answer) {
         // What this router does next must lie above the commits of the users that are gone.
         if lease.db.clock().update(answer.clock).is_err() {
@@ -34,6 +43,7 @@ impl Round {
         }
         self.users.extend(answer.users);
         self.may_have_prepared |= answer.has_prepared;
+        self.last_write.forward(answer.last_write.unwrap_or(Timestamp::MAX));
         self.is_behind |= answer.version < question.version;
     }
 
@@ -84,7 +94,9 @@ impl Round {
 
 /// Asks this router, and those that were on the roster when it last looked. `own`: the number of the asker's transaction.
 pub async fn known(lease: &Lease, question: &Question, own: u64) -> SqlResult<Round> {
-    let mut round = Round { asked: vec![lease.me], ..Default::default() };
+    // A router that has written under a promise need not be on the roster.
+    let last_write = lease.state.lock().promises_ended.unwrap_or(Timestamp::MAX);
+    let mut round = Round { asked: vec![lease.me], last_write, ..Default::default() };
     round.add(lease, question, lease.answer(question, own).await).await;
 
     let members = lease.state.lock().members.clone();

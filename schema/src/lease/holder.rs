@@ -17,8 +17,8 @@ use tables::activity::{Backend, Survey};
 use tables::error::SqlResult;
 use tables::snapshot::CatalogSnapshot;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify};
-use tokio::time::{Duration, Instant, sleep, timeout};
-use txn::Db;
+use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
+use txn::{Db, beat};
 
 /// How long a lease holds, and so how long a dead router delays schema changes.
 const LEASE_NS: u64 = 10_000_000_000;
@@ -76,8 +76,8 @@ pub(super) struct State {
     /// Promises that are withdrawn when their last transaction ends.
     retired: Vec<Arc<Term>>,
     last_used: Timestamp,
-    /// The upgrade is finished, and no router has a promise any more.
-    are_promises_over: bool,
+    /// When this router has learnt that the upgrade is finished, and that no router has a promise any more.
+    pub promises_ended: Option<Timestamp>,
 }
 
 impl State {
@@ -160,6 +160,17 @@ impl Lease {
         self.state.lock().registry.fenced_ids().collect()
     }
 
+    /// Notes new tables, which are likely to be empty when their indexes follow.
+    pub(crate) fn note_made(&self, ids: &[u32]) {
+        let last_writes = &mut self.state.lock().registry.last_writes;
+        ids.iter().for_each(|id| last_writes.note_made(*id));
+    }
+
+    /// Notes that a table has rows after all.
+    pub(crate) fn note_filled(&self, id: u32) {
+        self.state.lock().registry.last_writes.note_filled(id);
+    }
+
     /// Keeps the present term until the number is taken out of `State::lockers`.
     pub(super) fn add_locker(&self, served: &Arc<Notify>) -> Option<(Arc<Term>, u64)> {
         let state = &mut *self.state.lock();
@@ -192,9 +203,10 @@ impl Lease {
 
     /// Waits for the transactions that began before the upgrade was finished: their routers need not be on the roster.
     pub(crate) async fn outwait_promises(&self) -> SqlResult<()> {
-        if !self.state.lock().are_promises_over {
+        if self.state.lock().promises_ended.is_none() {
             promise::wait_for_older(&self.db, u64::MAX).await?;
-            self.state.lock().are_promises_over = true;
+            let now = self.now();
+            self.state.lock().promises_ended = Some(now);
         }
         Ok(())
     }
@@ -278,7 +290,7 @@ impl Lease {
         let mut versions = self.cache.versions();
         loop {
             let pause = if self.state.lock().retired.is_empty() { poll } else { RETIRED_POLL };
-            let _ = timeout(pause, versions.changed()).await;
+            let _ = timeout_at(beat::after(pause), versions.changed()).await;
             if let Err(error) = self.keep(idle_after).await {
                 tracing::warn!(error = %error.0.message, "the lease on the catalog could not be kept");
                 sleep(poll).await;
@@ -337,7 +349,7 @@ impl Lease {
         loop {
             let often = promised.is_some() && since.elapsed() < CHANGES_FOLLOW;
             let pause = if often { poll / POLLS_MEANWHILE } else { poll };
-            let is_behind = timeout(pause, self.behind.notified()).await.is_ok();
+            let is_behind = timeout_at(beat::after(pause), self.behind.notified()).await.is_ok();
 
             let is_held = self.state.lock().term.is_some();
             if (is_behind || is_held || !self.fenced_ids().is_empty())
@@ -413,6 +425,16 @@ impl Lease {
             registry.caught_up(version, Timestamp::ZERO);
             self.lifted.notify_waiters();
         }
-        Answer { incarnation: self.me.incarnation, version, users, clock, has_prepared: *has_prepared }
+
+        let last_write =
+            question.fence.and(question.uses.iter().map(|used| registry.last_writes.of(used.id)).max());
+        Answer {
+            incarnation: self.me.incarnation,
+            version,
+            users,
+            clock,
+            has_prepared: *has_prepared,
+            last_write,
+        }
     }
 }

@@ -137,4 +137,7 @@ pub struct Answer {
     /// It may have prepared a transaction since the asker has read the roster.
     #[prost(bool, tag = 460)]
     pub has_prepared: bool,
+    /// For a question with a fence: no writer of its objects that has ended has committed above this. Older routers do not say.
+    #[prost(message, optional, tag = 5)]
+    pub last_write: Option<Timestamp>,
 }

@@ -1,27 +1,29 @@
 //! Who uses which objects: a router's lease, the uses of its transactions, and the questions that routers ask each other.
 //!
 //! ```text
-//! message   questions and answers
-//! marks     the tables that one router knows to be locked
-//! registry  the uses and fences of one router, in memory
-//! roster    the stored list of routers that must answer, and their leases
-//! queue     the holders and waiters of an advisory or table lock
-//! lock_rows such locks as they are stored
-//! promise   the lease of releases before 0.4
-//! mailbox   carries questions in rows while the relay fails
-//! holder    keeps this router's lease, and answers
-//! prepared  the uses of prepared transactions
-//! ask       asks every router of the roster
-//! waiter    tells for whom a change waits, and breaks deadlocks
-//! uses      what one transaction holds
-//! locker    takes and gives up the locks of one session
-//! lock_wait waits for them
+//! message      questions and answers
+//! marks        the tables that one router knows to be locked
+//! last_writes  when one router has last written each table
+//! registry     the uses and fences of one router, in memory
+//! roster       the stored list of routers that must answer, and their leases
+//! queue        the holders and waiters of an advisory or table lock
+//! lock_rows    such locks as they are stored
+//! promise      the lease of releases before 0.4
+//! mailbox      carries questions in rows while the relay fails
+//! holder       keeps this router's lease, and answers
+//! prepared     the uses of prepared transactions
+//! ask          asks every router of the roster
+//! waiter       tells for whom a change waits, and breaks deadlocks
+//! uses         what one transaction holds
+//! locker       takes and gives up the locks of one session
+//! lock_wait    waits for them
 //! ```
 //! Invariant: a router on the roster has answered every fence and every step since it joined. It is taken off only after its lease
 //! has ended, and its transactions commit below that end.
 
 mod message;
 mod marks;
+mod last_writes;
 mod registry;
 pub(crate) mod roster;
 mod queue;

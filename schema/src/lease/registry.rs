@@ -1,7 +1,8 @@
 //! Which open transactions of one router use which objects, and which uses are fenced. No I/O.
 
+use super::last_writes::LastWrites;
 use super::marks::Marks;
-use super::message::{Fence, Question, Use, User};
+use super::message::{Access, Fence, Question, Use, User};
 use kv::Timestamp;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,6 +20,7 @@ pub struct Registry {
     fences: BTreeMap<u64, Raised>,
     lifted: VecDeque<u64>,
     pub marks: Marks,
+    pub last_writes: LastWrites,
 }
 
 struct Transaction {
@@ -32,6 +34,10 @@ struct Transaction {
 impl Transaction {
     fn find(&self, used: &Use) -> Result<usize, usize> {
         self.held.binary_search_by_key(used, |(held, _)| *held)
+    }
+
+    fn written_ids(&self) -> impl Iterator<Item = u32> {
+        self.held.iter().filter(|(used, _)| used.access() == Access::Write).map(|(used, _)| used.id)
     }
 }
 
@@ -67,8 +73,10 @@ impl Registry {
         self.last_number
     }
 
-    pub fn end(&mut self, number: u64) {
-        self.transactions.remove(&number);
+    /// `now` lies above the transaction's commit.
+    pub fn end(&mut self, number: u64, now: impl Fn() -> Timestamp) {
+        let Some(transaction) = self.transactions.remove(&number) else { return };
+        transaction.written_ids().for_each(|id| self.last_writes.note(id, now()));
     }
 
     /// The transaction's uses count until `ends` only.
@@ -82,6 +90,7 @@ impl Registry {
     pub fn leave_in_doubt(&mut self, number: u64, limit: Timestamp) {
         if let Some(transaction) = self.transactions.get_mut(&number) {
             (transaction.pid, transaction.ends) = (0, limit);
+            transaction.written_ids().for_each(|id| self.last_writes.note(id, limit));
         }
     }
 
@@ -245,6 +254,19 @@ mod tests {
         assert!(pids(&mut registry, Use::write(7), 0, 11).is_empty());
         registry.caught_up(4, at(11));
         assert!(!registry.has_transactions());
+        assert_eq!(registry.last_writes.of(7), at(10));
+    }
+
+    #[test]
+    fn only_writers_leave_their_time() {
+        let mut registry = Registry::default();
+        let number = registry.begin(1);
+        [7, 8].into_iter().for_each(|id| registry.last_writes.note_made(id));
+        registry.hold(number, &[Use::read(7), Use::write(7), Use::read(8)], 4);
+        registry.end(number, || at(10));
+
+        let known = [7, 8].map(|id| (registry.last_writes.of(id), registry.last_writes.is_likely_empty(id)));
+        assert_eq!(known, [(at(10), false), (Timestamp::ZERO, true)]);
     }
 
     #[test]

@@ -167,7 +167,7 @@ impl Drop for Registered {
         let registry = &mut self.lease.state.lock().registry;
         match self.in_doubt_below {
             Some(limit) => registry.leave_in_doubt(self.number, limit),
-            None => registry.end(self.number),
+            None => registry.end(self.number, || self.lease.now()),
         }
     }
 }

@@ -83,6 +83,11 @@ impl Waiter {
         Waiter { lock_timeout: self.lock_timeout.into_iter().chain(limit).min(), ..self.clone() }
     }
 
+    /// Whether the client's router has made the table, and knows of no rows in it.
+    pub(crate) fn expects_empty(&self, id: u32) -> bool {
+        self.lease.as_ref().is_some_and(|lease| lease.state.lock().registry.last_writes.is_likely_empty(id))
+    }
+
     pub(crate) fn has_client(&self) -> bool {
         self.pid != 0
     }

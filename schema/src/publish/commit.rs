@@ -21,6 +21,8 @@ pub struct Prepared {
     pub(super) lease: Arc<Lease>,
     pub(super) appended: Appended,
     pub(super) fence: Option<Fence>,
+    /// The new tables that have no rows.
+    pub(super) made_empty: Vec<u32>,
     pub(super) afterwards: Afterwards,
 }
 
@@ -42,13 +44,14 @@ impl Prepared {
         txn: &Transaction,
         interrupt: impl Future<Output = ()>,
     ) -> Result<Committed, TxnError> {
-        let Prepared { lease, appended, mut fence, afterwards } = self;
+        let Prepared { lease, appended, mut fence, made_empty, afterwards } = self;
         fence.iter_mut().for_each(|fence| fence.may_have_committed = true);
         let result = txn.commit_unless(interrupt).await;
         let may_have_committed = matches!(result, Ok(_) | Err(TxnError::Ambiguous { .. }));
         fence.iter_mut().for_each(|fence| fence.may_have_committed = may_have_committed);
 
         let update = appended.committed(txn, result?.commit_ts);
+        lease.note_made(&made_empty);
         Ok(Committed { lease, update, lift: fence.as_ref().map(Fence::id), afterwards })
     }
 }

@@ -8,7 +8,7 @@ use crate::cache::{self, CatalogCache};
 use crate::change::DescriptorChange;
 use crate::lease::{Lease, Question, Use, User, Wait, Waiter, ask, promise};
 use crate::rows;
-use catalog::Feature;
+use catalog::{DescriptorKind, Feature};
 use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,6 +19,8 @@ use txn::{Db, Transaction};
 
 /// How often a client that waits for a job asks for whom the job waits.
 const JOB_POLL: Duration = Duration::from_millis(500);
+/// Changes of one commit among which new tables are looked for.
+const MADE_EMPTY_MAX: usize = 32;
 
 /// How the users of the old descriptors are dealt with. Until the upgrade is finished, each manner commits and then waits for promises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +106,14 @@ impl Publisher {
             lease.outwait_promises().await?;
         }
 
-        let fence = if is_pushed && manner == Manner::Switch && !impact.uses.is_empty() {
+        let is_switch = is_pushed && manner == Manner::Switch && !impact.uses.is_empty();
+        if deferred
+            .is_some_and(|deferred| !deferred.is_covered_by(if is_switch { &impact.uses } else { &[] }))
+        {
+            return Err(DeferredLocks::refusal());
+        }
+
+        let fence = if is_switch {
             let wait = Wait::for_routers(lease, waiter);
             Some(
                 Box::pin(
@@ -130,7 +139,13 @@ impl Publisher {
             Manner::Switch | Manner::Announce => Afterwards::Answers(Vec::new()),
             Manner::Step => Afterwards::Answers(impact.uses),
         };
-        Ok(Prepared { lease: lease.clone(), appended, fence, afterwards })
+        Ok(Prepared {
+            lease: lease.clone(),
+            appended,
+            fence,
+            made_empty: made_empty(txn, changes),
+            afterwards,
+        })
     }
 
     /// A catalog whose cluster version holds when `txn` commits.
@@ -221,6 +236,18 @@ impl Publisher {
             never = follow => never,
         }
     }
+}
+
+fn made_empty(txn: &Transaction, changes: &[DescriptorChange]) -> Vec<u32> {
+    let is_made_empty = |change: &&DescriptorChange| {
+        let (None, Some(DescriptorKind::Table(table))) =
+            (&change.before, change.after.as_ref().and_then(|d| d.kind.as_ref()))
+        else {
+            return false;
+        };
+        !table.domiciles().into_iter().any(|home| txn.may_have_written(&kv::key::table_span(home, change.id)))
+    };
+    changes.iter().take(MADE_EMPTY_MAX).filter(is_made_empty).map(|change| change.id).collect()
 }
 
 fn is_upgraded(catalog: &CatalogSnapshot) -> bool {

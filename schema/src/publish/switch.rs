@@ -123,8 +123,8 @@ impl Switch<'_> {
                 round.add_prepared(self.lease, question).await?;
             }
 
-            if round.is_some_and(|round| round.users.is_empty())
-                && self.prove_reads(&mut fence, &members).boxed().await?
+            if let Some(round) = round.filter(|round| round.users.is_empty())
+                && self.prove_reads(&mut fence, &round, &members).boxed().await?
             {
                 txn.set_commit_from(self.lease.now());
                 txn.set_commit_below(fence.deadline());
@@ -142,16 +142,30 @@ impl Switch<'_> {
 
     /// Proves what the transaction has read in the fenced tables, however long that takes. The commit then need not do so while it
     /// holds the catalog's counter. Says whether the fence has stood, and leaves time to commit.
-    async fn prove_reads(&self, fence: &mut Fence, members: &[roster::Member]) -> SqlResult<bool> {
+    async fn prove_reads(
+        &self,
+        fence: &mut Fence,
+        round: &Round,
+        members: &[roster::Member],
+    ) -> SqlResult<bool> {
+        // The lock on the roster has moved the read timestamp above its last change. Jobs and other schema changes write without a
+        // use, but deferred locks show that no change has come between, and their statements read only tables that are empty.
+        let is_unwritten = self.deferred.is_some() && round.has_no_write_since(self.txn.read_ts());
+        if let Some(deferred) = self.deferred.filter(|_| !is_unwritten) {
+            deferred.require_empty(self.lease, self.lease.now()).await?;
+        }
+
         let spans = self.unwritten_spans();
         if !self.txn.has_read_in(&spans) {
             return Ok(fence.leaves_time_to_commit());
         }
 
-        tokio::select! {
-            biased;
-            proved = self.txn.refresh("another transaction has written what this one read before its schema change") => proved?,
-            () = fence.keep(members, self.wait.waiter.own) => return Ok(false),
+        if !is_unwritten {
+            tokio::select! {
+                biased;
+                proved = self.txn.refresh("another transaction has written what this one read before its schema change") => proved?,
+                () = fence.keep(members, self.wait.waiter.own) => return Ok(false),
+            }
         }
 
         let may_commit = fence.leaves_time_to_commit();

@@ -64,6 +64,35 @@ fn an_index_on_a_small_table_has_the_row_that_was_written_beside_it() {
 }
 
 #[test]
+fn an_index_on_an_empty_table_has_the_row_that_came_before_its_fence() {
+    in_peace(ONE_REGION, async |world| {
+        world.tuning.lock().question_delay = Some(Duration::from_millis(100));
+        world.router(0).1.end();
+        world.start_router(0, 1);
+        let writer = world.connect(1, "writer").await;
+
+        // Only the router that has made the table takes it for empty. The row comes before the look at the table, between that and
+        // the fence, and behind the fence.
+        for (maker, ms) in [0, 2].into_iter().flat_map(|maker| [0, 80, 200].map(|ms| (maker, ms))) {
+            let (table, changer) = (format!("t{maker}_{ms}"), world.connect(0, "changer").await);
+            let create = format!("CREATE TABLE {table} (id int PRIMARY KEY, v int)");
+            world.connect(maker, "maker").await.lines(&create).await;
+            sleep(SETTLE * 12).await;
+
+            let index = async {
+                sleep(Duration::from_millis(50)).await;
+                changer.lines(&format!("CREATE INDEX ON {table} (v)")).await;
+            };
+            tokio::join!(index, async {
+                sleep(Duration::from_millis(ms)).await;
+                writer.lines(&format!("INSERT INTO {table} VALUES (1, 1)")).await;
+            });
+            assert_eq!(writer.problems(&table).await.unwrap(), [""; 0], "{table}");
+        }
+    });
+}
+
+#[test]
 fn a_switch_fails_if_rows_that_it_has_read_changed_before_its_fence() {
     in_peace(ONE_REGION, async |world| {
         let (changer, writer) = (world.connect(0, "changer").await, world.connect(1, "writer").await);

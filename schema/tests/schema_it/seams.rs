@@ -31,6 +31,7 @@ pub struct SimRelays {
     pub port: Arc<Port>,
     /// Is applied to every answer of a router.
     pub tamper: Option<Tamper>,
+    pub question_delay: Option<Duration>,
 }
 
 pub type Tamper = fn(&mut kv::Bytes);
@@ -45,6 +46,9 @@ impl Relays for SimRelays {
     async fn relay(&self, store: StoreId, mut request: RelayRequest) -> Result<RelayReply, CallError> {
         if let (Some(tamper), Some(Call::Listen(listen))) = (self.tamper, &mut request.call) {
             listen.answers.iter_mut().for_each(|answer| tamper(&mut answer.payload));
+        }
+        if let (Some(delay), Some(Call::Ask(_))) = (self.question_delay, &request.call) {
+            tokio::time::sleep(delay).await;
         }
         self.port.relay(store, request).await.map_err(|error| CallError::Lost(error.to_string()))
     }

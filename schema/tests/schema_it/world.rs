@@ -38,6 +38,8 @@ pub struct Tuning {
     pub tamper: Option<Tamper>,
     /// Each request for a span of rows takes so long, as if the table were large.
     pub span_delay: Option<Duration>,
+    /// Each question to another router sets out so late.
+    pub question_delay: Option<Duration>,
 }
 
 pub struct World {
@@ -149,7 +151,7 @@ impl World {
             seeder: Arc::new(RemoteSeeder(port.clone())),
         });
 
-        let Tuning { options: tune, tamper, .. } = *self.tuning.lock();
+        let Tuning { options: tune, tamper, question_delay, .. } = *self.tuning.lock();
         let mut options = CatalogOptions::new(router_id, region.to_owned());
         if let Some(tune) = tune {
             tune(number, &mut options);
@@ -166,7 +168,8 @@ impl World {
             options,
         );
 
-        life.run(Box::pin(backends::listen(router.services().clone(), Arc::new(SimRelays { port, tamper }))));
+        let relays = Arc::new(SimRelays { port, tamper, question_delay });
+        life.run(Box::pin(backends::listen(router.services().clone(), relays)));
         life.run(Box::pin(schema::sweep_temporary(store.publisher(), router.services().clone())));
         life.run(Box::pin(async move { store.run().await }));
         self.routers.lock().insert(number, (router, life));

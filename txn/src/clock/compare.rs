@@ -18,7 +18,7 @@ use std::{
     mem::discriminant,
     sync::{Arc, Weak},
 };
-use tokio::time::{Duration, sleep, timeout};
+use tokio::time::{Duration, sleep, timeout, timeout_at};
 
 /// The pause between two rounds while the clock is trusted.
 const TRUSTED_PAUSE: Duration = Duration::from_secs(2);
@@ -84,7 +84,7 @@ pub(super) async fn run(clock: Arc<Clock>, transport: Weak<dyn CellTransport>) {
         sleep(PAUSE_MIN).await;
         if clock.check().is_ok() {
             // Whichever comes first.
-            let _ = timeout(TRUSTED_PAUSE, clock.suspicion.notified()).await;
+            let _ = timeout_at(crate::beat::after(TRUSTED_PAUSE), clock.suspicion.notified()).await;
         }
     }
 }
