@@ -23,18 +23,17 @@ const WINDOW: Duration = Duration::from_millis(500);
 const SIGNAL_NS: u64 = 1_500_000_000;
 /// Fewer statements say too little, so their window goes on.
 const WINDOW_STATEMENTS_MIN: u32 = 50;
-const CALM_WINDOWS_MAX: usize = 60;
+/// Only the last windows say what is usual: a load with slow statements often comes just before an index.
+const CALM_WINDOWS_MAX: usize = 15;
 /// Latencies are counted in buckets of which four make a doubling, from a microsecond up.
 const BUCKETS_PER_DOUBLING: usize = 4;
 const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
-/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.7.
-const TOLERATED_BUCKETS: usize = 3;
+/// Statements suffer when their p99 has risen by more buckets than this, which is a factor of 1.4.
+const TOLERATED_BUCKETS: usize = 2;
 /// At level 1 a pass works on one small page at a time. Each further level adds a rest of its working time, divided by this.
 const REST_DIVISOR: u32 = 3;
-/// The level at the first strain.
-const LEVEL_FIRST: u32 = 3;
-/// At this level a pass still works a third of the time, so it always ends.
-const LEVEL_MAX: u32 = 2 * REST_DIVISOR + 1;
+/// The level at the first strain, and the highest. A pass still works three sevenths of the time, so it always ends.
+const LEVEL_MAX: u32 = 5;
 /// The level falls more slowly than it rises, so statements suffer in few windows.
 const CALM_WINDOWS_PER_LEVEL: u32 = 2;
 /// Sending a page does not give way to statements, so pages are smaller by this factor under the brake.
@@ -161,7 +160,7 @@ impl Level {
     /// Ends a window, in which `strained` was the last signal.
     fn follow(&mut self, strained: Option<Timestamp>) {
         if strained.is_some() && strained != self.raised_by {
-            let now = if self.now == 0 { LEVEL_FIRST } else { LEVEL_MAX.min(self.now + 1) };
+            let now = if self.now == 0 { LEVEL_MAX } else { LEVEL_MAX.min(self.now + 1) };
             *self = Level { now, calm_windows: 0, raised_by: strained };
             return;
         }
@@ -217,25 +216,25 @@ mod tests {
         assert!(!baseline.is_exceeded_by(window(600)) && baseline.is_exceeded_by(window(5_000)));
 
         [5_000, 90_000, 5_000].into_iter().for_each(|slowest| baseline.learn(window(slowest)));
-        assert!(!baseline.is_exceeded_by(window(7_000)) && baseline.is_exceeded_by(window(10_000)));
+        assert!(!baseline.is_exceeded_by(window(6_000)) && baseline.is_exceeded_by(window(9_000)));
     }
 
     #[test]
     fn each_signal_raises_the_level_once_and_calm_lowers_it_slowly() {
         let mut level = Level::default();
-        let levels = [1, 2, 2, 3, 4, 5, 6, 0, 0, 0, 0].map(|at| {
+        let levels = [1, 2, 0, 0, 0, 0, 3, 3, 4].map(|at| {
             level.follow((at > 0).then(|| Timestamp::new(at, 0)));
             level.now
         });
-        assert_eq!(levels, [3, 4, 4, 5, 6, 7, 7, 7, 6, 6, 5]);
+        assert_eq!(levels, [5, 5, 5, 4, 4, 3, 4, 4, 5]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_pass_works_a_third_of_the_time_at_the_highest_level() {
+    async fn short_rests_are_saved_up_and_none_is_lost() {
         let (brake, begun) =
             (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
         for _ in 0..1_000 {
-            brake.rest(Duration::from_micros(100)).await;
+            brake.rest(Duration::from_micros(150)).await;
         }
         assert_eq!(begun.elapsed(), Duration::from_millis(200));
     }
