@@ -9,7 +9,7 @@ unexport RUSTFLAGS
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)
 CARGO := scripts/cargo.sh
 
-.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-queries test-upgrade test-apps test-drivers accept e2e generate bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
+.PHONY: help demo bin/meridian test sim sim-schema test-root test-starvation test-queries test-upgrade test-apps test-drivers accept e2e generate release bench bench-queries bench-schema bench-policies bench-foreign-keys fmt lint clean
 
 help: ## lists the targets
 	@grep -hE '^[a-zA-Z/_-]+:.*##' Makefile | sed 's/:.*## /\t/' | expand -t 16
@@ -58,24 +58,27 @@ e2e: ## scenarios on a real Kubernetes of its own; needs root and Go; ARGS="1 6 
 generate: ## writes the definitions in the chart and the Kustomize base from their sources
 	@e2e-kind/generate
 
+release: ## the optimised binary, in target/release; ARGS=--train renews the profile that guides the compiler
+	@scripts/release.sh $(ARGS)
+
 bench: ## Meridian beside PostgreSQL 15, release build; ARGS="--seconds 5 --clients 8 --cases read,update"
-	@$(CARGO) build --release --workspace --bin meridian
+	@scripts/release.sh
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench.sh $(ARGS)
 
 bench-queries: ## TPC-H beside PostgreSQL 15, release build or MERIDIAN=binary; ARGS=--help lists the options
-	@$(if $(MERIDIAN),,$(CARGO) build --release --workspace --bin meridian)
+	@$(if $(MERIDIAN),,scripts/release.sh)
 	@MERIDIAN="$(or $(MERIDIAN),$(TARGET_DIR)/release/meridian)" scripts/bench-queries.sh $(ARGS)
 
 bench-schema: ## schema changes beside PostgreSQL 15, release build; ARGS="--cases quick,far,crowded,index"
-	@$(CARGO) build --release --workspace --bin meridian
+	@scripts/release.sh
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-schema.sh $(ARGS)
 
 bench-policies: ## what a shard key by a policy module costs, against the same table without; release build
-	@$(CARGO) build --release --workspace --bin meridian
+	@scripts/release.sh
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-policies.sh $(ARGS)
 
 bench-foreign-keys: ## what foreign keys cost an insert, and a cascade over 100,000 children; release build
-	@$(CARGO) build --release --workspace --bin meridian
+	@scripts/release.sh
 	@MERIDIAN="$$(realpath $(TARGET_DIR))/release/meridian" scripts/bench-foreign-keys.sh $(ARGS)
 
 accept: ## the long acceptance: pgbench in all protocols, kills, idle cost; prints its figures

@@ -50,9 +50,10 @@ def create_tables(client, count):
 
 
 def one_round(client, times):
+    """Adds to each case a list with the milliseconds of its messages."""
     table = next(names)
     for name, statements in CHANGES.items():
-        times[name].append(timed_ms(run, client, [statement.format(t=table) for statement in statements]))
+        times[name].append([timed_ms(client.execute, statement.format(t=table)) for statement in statements])
 
 
 def compare(options):
@@ -63,13 +64,13 @@ def compare(options):
         router = number % len(routers)
         for client, url, times in (postgres, options.postgres[0], theirs), (routers[router], options.meridian[router], ours):
             one_round(client, times)
-            times["log in"].append(timed_ms(lambda: connect(url).close()))
+            times["log in"].append([timed_ms(lambda: connect(url).close())])
 
     for client, times in (postgres, theirs), (routers[0], ours):
         run(client, ["create schema thousand", "set search_path = thousand"])
-        times["1,000 CREATE TABLE in a block"].append(timed_ms(create_tables, client, 1000))
+        times["1,000 CREATE TABLE in a block"].append([timed_ms(create_tables, client, 1000)])
         client.execute("drop schema thousand cascade")
-    return {name: (median(theirs[name]), median(ours[name])) for name in ours}
+    return {name: (median(map(sum, theirs[name])), median(map(sum, ours[name]))) for name in ours}
 
 
 def show(title, figures, before=None):
@@ -120,7 +121,7 @@ def index(options):
         rest()
 
         # The first turn warms the caches.
-        for seconds in 10, 5:
+        for seconds in 20, 5:
             end = time.monotonic() + seconds
             before = p99_of_reads(reader, options.rows, lambda: time.monotonic() > end)
 
@@ -138,9 +139,10 @@ def far(options):
             for _ in range(5):
                 one_round(client, times)
 
-    print(f"\nround trips of {WAN_MS} ms, from each region")
+    print(f"\nround trips of {WAN_MS} ms for each message, from each region")
     for name in CHANGES:
-        print(f"{name:36}" + "".join(f"{median(times[name]) / WAN_MS:7.1f}" for _, times in regions))
+        trips = (" + ".join(f"{median(message) / WAN_MS:.1f}" for message in zip(*times[name])) for _, times in regions)
+        print(f"{name:36}" + "".join(f"{of_region:>26}" for of_region in trips))
 
 
 def main():

@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Gives three cells and a router of $MERIDIAN two minutes of ordinary work, and stops them gently, so that they write their counters.
+# Code that runs here becomes quicker in the release. BASE_PORT (26400): ports from there to +23.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. scripts/bench-common.sh
+export PGOPTIONS='-c client_min_messages=warning'
+mapfile -t routers < <(sed -n 's/^[a-z0-9]* postgresql/postgresql/p' "$work/urls")
+
+# everywhere ARGS: pgbench through all routers at once.
+everywhere() {
+  local router runs=()
+  for router in "${routers[@]}"; do
+    pgbench -n --max-tries=100 "$@" "$router" >/dev/null &
+    runs+=($!)
+  done
+  for run in "${runs[@]}"; do wait "$run"; done
+}
+
+short_transactions() {
+  everywhere -M prepared -c 2 -T 5 -b select-only
+  everywhere -M prepared -c 2 -T 8 -b tpcb-like
+  everywhere -M prepared -c 2 -T 6 -f scripts/release/rows.sql
+  everywhere -M extended -c 1 -T 3 -b simple-update -b select-only -f scripts/release/rows.sql
+  everywhere -M simple -c 1 -T 3 -b simple-update -b select-only -f scripts/release/rows.sql
+}
+
+echo "training: loads, indexes and queries"
+pgbench -i -q -s 3 -I dtgp "$url" 2>"$work/load" || { cat "$work/load" >&2 && exit 1; }
+psql -X -q -v ON_ERROR_STOP=1 -o /dev/null -f scripts/release/large.sql "${routers[1]}"
+
+echo "training: short transactions, in one range and in several"
+short_transactions
+psql -X -q -o /dev/null -c "alter table pgbench_accounts split at values (1), (150000)" "$url"
+short_transactions
+
+echo "training: schema changes"
+for router in "${routers[@]}"; do
+  pgbench -n -T 6 -f scripts/release/schema.sql "$router" >/dev/null
+done
+
+scripts/three-cells.sh stop "$work/three"
+rm -f "$work"/three/*.pid
