@@ -40,4 +40,3 @@ for router in "${routers[@]}"; do
 done
 
 scripts/three-cells.sh stop "$work/three"
-rm -f "$work"/three/*.pid
