@@ -87,6 +87,9 @@ pub enum Feature {
 
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
+
+    /// As `NewExpressions`, for what 0.7 added. It covers the queries of views too.
+    ExpressionsOf0_7,
 }
 
 impl Feature {
@@ -133,6 +136,7 @@ impl Feature {
             Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
+            Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
         }
     }
 }
@@ -261,8 +265,9 @@ impl ClusterVersion {
     pub const V0_4: ClusterVersion = ClusterVersion { major: 0, minor: 4 };
     pub const V0_5: ClusterVersion = ClusterVersion { major: 0, minor: 5 };
     pub const V0_6: ClusterVersion = ClusterVersion { major: 0, minor: 6 };
+    pub const V0_7: ClusterVersion = ClusterVersion { major: 0, minor: 7 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_6;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_7;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {
