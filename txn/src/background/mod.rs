@@ -1,9 +1,13 @@
 //! Bulk work that must not delay statements: it runs beside the runtime's workers, and gives its core to whoever wants it.
 //!
 //! A low priority would let busy statements starve work that holds a latch or the apply of a range. So the work yields by
-//! itself, at places where it holds no lock, and only while it still gets its share of the time.
+//! itself, at places where it holds no lock, and only while it still gets its share of the time. Between these places,
+//! the kernel interrupts it for a statement (`time_slice`).
 //!
 //! Everything runs in place until the process calls [`use_threads`]. The simulator never does.
+
+#[cfg(target_os = "linux")]
+mod time_slice;
 
 use std::{
     cell::Cell,
@@ -50,6 +54,9 @@ pub struct Paced(());
 
 impl Paced {
     pub fn begin() -> Paced {
+        #[cfg(target_os = "linux")]
+        lengthen_time_slice_once();
+
         let began = Instant::now();
         PACE.set(Some(Pace { began, slice_began: began, yielded: Duration::ZERO, ceded: Duration::ZERO }));
         Paced(())
@@ -59,6 +66,16 @@ impl Paced {
 impl Drop for Paced {
     fn drop(&mut self) {
         PACE.set(None);
+    }
+}
+
+#[cfg(target_os = "linux")]
+fn lengthen_time_slice_once() {
+    thread_local!(static HAS_ASKED: Cell<bool> = const { Cell::new(false) });
+    if !HAS_ASKED.replace(true)
+        && let Err(error) = time_slice::lengthen()
+    {
+        tracing::debug!(%error, "background work keeps the usual time slice");
     }
 }
 
