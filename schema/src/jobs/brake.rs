@@ -32,8 +32,8 @@ const BUCKETS: usize = 32 * BUCKETS_PER_DOUBLING;
 const TOLERATED_BUCKETS: usize = 2;
 /// At level 1 a pass works on one small page at a time. Each further level adds a rest of its working time, divided by this.
 const REST_DIVISOR: u32 = 3;
-/// The level at the first strain, and the highest. A pass still works three sevenths of the time, so it always ends.
-const LEVEL_MAX: u32 = 5;
+/// The level at the first strain, and the highest. A pass still works half of the time, so it always ends.
+const LEVEL_MAX: u32 = 4;
 /// The level falls more slowly than it rises, so statements suffer in few windows.
 const CALM_WINDOWS_PER_LEVEL: u32 = 2;
 /// Sending a page does not give way to statements, so pages are smaller by this factor under the brake.
@@ -226,7 +226,7 @@ mod tests {
             level.follow((at > 0).then(|| Timestamp::new(at, 0)));
             level.now
         });
-        assert_eq!(levels, [5, 5, 5, 4, 4, 3, 4, 4, 5]);
+        assert_eq!(levels, [4, 4, 4, 3, 3, 2, 3, 3, 4]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -236,7 +236,7 @@ mod tests {
         for _ in 0..1_000 {
             brake.rest(Duration::from_micros(150)).await;
         }
-        assert_eq!(begun.elapsed(), Duration::from_millis(200));
+        assert_eq!(begun.elapsed(), Duration::from_millis(150));
     }
 
     #[test]
