@@ -109,7 +109,7 @@ gated=()
   "comment on index parents_pkey is 'by number'"
   "grant reader to keeper with admin option"
 )
-gated+=(
+[ "$from" = 0.6 ] || gated+=(
   "create table spread (id int primary key using hash with (bucket_count = 2))"
   "create table inside (id int primary key) interleave in parents"
   "select create_distributed_table('tenants', 'id')"
