@@ -20,6 +20,7 @@ mod range_types;
 pub mod statistics_object;
 pub mod partitioning;
 pub mod group;
+mod stored_sql;
 mod legacy;
 pub mod names;
 pub mod locks;

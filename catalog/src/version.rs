@@ -88,7 +88,7 @@ pub enum Feature {
     /// As `NewExpressions`, for what 0.6 added.
     ExpressionsOf0_6,
 
-    /// As `NewExpressions`, for what 0.7 added. It covers the queries of views too.
+    /// As `NewExpressions`, for what 0.7 added. It covers domains, and the queries of views and row-security policies too.
     ExpressionsOf0_7,
 }
 

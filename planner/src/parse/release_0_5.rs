@@ -4,10 +4,11 @@
 //! operators and overloads of old functions are named below.
 
 use super::ast::{Call, Expr, ExprKind};
+use super::vocabulary::{Vocabulary, type_called};
 use catalog::TableDescriptor;
 use datum::{Datum, EvalContext, TypeId};
 
-static FUNCTIONS: &str = include_str!("release_0_5.txt");
+const KNOWN: Vocabulary = Vocabulary(include_str!("release_0_5.txt"));
 
 const NEW_TYPES: [TypeId; 2] = [TypeId::JSONB, TypeId::JSONPATH];
 /// `||`, `-` and `@>` are not new, but an operand of theirs would have a new type.
@@ -72,11 +73,9 @@ fn is_new_type(ty: TypeId) -> bool {
 
 fn is_new_call(call: &Call) -> bool {
     let Some(name) = call.name.last().map(String::as_str) else { return false };
-    let is_listed = || FUNCTIONS.split_ascii_whitespace().any(|known| known == name);
-    let is_cast = datum::types::TYPES.iter().any(|ty| ty.name == name && is_new_type(ty.id));
-    is_cast
+    type_called(call).is_some_and(is_new_type)
         || NEW_OVERLOADS.contains(&(name, call.args.len()))
-        || !datum::functions::by_name(name).is_empty() && !is_listed()
+        || KNOWN.lacks_function(call)
 }
 
 #[cfg(test)]
@@ -101,7 +100,7 @@ mod tests {
 
     #[test]
     fn each_listed_function_still_exists() {
-        for name in FUNCTIONS.split_ascii_whitespace() {
+        for name in KNOWN.0.split_ascii_whitespace() {
             assert!(!datum::functions::by_name(name).is_empty(), "{name}");
         }
     }

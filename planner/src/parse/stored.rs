@@ -3,9 +3,11 @@
 
 use super::ast::{Expr, ExprKind};
 use super::lexer::{Tok, Token, tokenize};
+use super::nodes::Node;
 use super::release_0_5::{has_several_dimensions, is_unknown_to_0_5};
+use super::release_0_6::is_unknown_to_0_6;
 use crate::error::Result;
-use catalog::{Feature, TableDescriptor};
+use catalog::{DescriptorKind, Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{TypeId, functions::network};
 use std::collections::HashMap;
@@ -32,15 +34,25 @@ pub fn names_column(sql: &str, column: &str) -> Result<bool> {
     Ok(column_names(&super::parse_expr(sql)?).iter().any(|n| n == column))
 }
 
-/// The gated features that the defaults, checks, generated columns and conversions of a table use.
-pub fn expression_features(table: &TableDescriptor) -> Vec<Feature> {
-    let columns = table.shapes().flat_map(|shape| &shape.columns);
-    let of_columns = columns.flat_map(|c| c.default_sql.iter().chain(&c.generated_sql));
-    let of_checks = table.shapes().flat_map(|shape| &shape.checks).map(|check| &check.check_sql);
-    let texts = of_columns.chain(of_checks).chain(table.conversions().map(|assignment| &assignment.sql));
+/// The gated features that the expressions and queries in a descriptor use.
+pub fn expression_features(kind: &DescriptorKind) -> Vec<Feature> {
+    let mut used = match kind {
+        DescriptorKind::Table(table) => features_before_0_7(table),
+        _ => Vec::new(),
+    };
 
+    let mut expressions = kind.stored_expressions().into_iter().filter_map(|sql| super::parse_expr(sql).ok());
+    let mut queries = kind.stored_queries().into_iter().filter_map(|sql| super::view::parse_query(sql).ok());
+    let is_new = expressions.any(|expr| Node::Expr(&expr).any(is_unknown_to_0_6))
+        || queries.any(|query| Node::Query(&query).any(is_unknown_to_0_6));
+    used.extend(is_new.then_some(Feature::ExpressionsOf0_7));
+    used
+}
+
+/// Before 0.6 only columns, checks and conversions had expressions. The other places wait for 0.6 as a whole.
+fn features_before_0_7(table: &TableDescriptor) -> Vec<Feature> {
     let mut used = Vec::new();
-    for (sql, expr) in texts.filter_map(|sql| Some((sql, super::parse_expr(sql).ok()?))) {
+    for (sql, expr) in table.row_expressions().filter_map(|sql| Some((sql, super::parse_expr(sql).ok()?))) {
         let is_of_array = table.columns.iter().any(|c| {
             c.sql_type().id.element().is_some()
                 && c.default_sql.iter().chain(&c.generated_sql).any(|own| own == sql)

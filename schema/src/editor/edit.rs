@@ -219,10 +219,8 @@ impl<'a> Editor<'a> {
 
         let version = self.snapshot().cluster_version;
         // The gate has no parser to look into expressions.
-        if let DescriptorKind::Table(table) = &kind
-            && version < catalog::ClusterVersion::CURRENT
-        {
-            let used = planner::parse::stored::expression_features(table);
+        if version < catalog::ClusterVersion::CURRENT {
+            let used = planner::parse::stored::expression_features(&kind);
             used.into_iter().try_for_each(|feature| version.require(feature))?;
         }
 

@@ -1,0 +1,56 @@
+//! All SQL text that a descriptor holds, for the gate of an upgrade: every router must be able to bind it.
+
+use crate::descriptor::{ColumnDescriptor, DescriptorKind, TableDescriptor};
+
+impl DescriptorKind {
+    /// Those of a table or a domain. One may come twice.
+    pub fn stored_expressions(&self) -> Vec<&String> {
+        match self {
+            DescriptorKind::Table(table) => {
+                let of_scaffolds = table.scaffolds.iter().flat_map(|scaffold| &scaffold.checks);
+                let versions = std::iter::once(table).chain(table.rewritten_versions());
+                let of_rows = versions.flat_map(TableDescriptor::row_expressions);
+                of_rows
+                    .chain(of_scaffolds.map(|check| &check.check_sql))
+                    .chain(table.key_expressions())
+                    .collect()
+            }
+            DescriptorKind::Enum(ty) => {
+                let columns = ty.definition.iter().flat_map(|definition| &definition.columns);
+                let checks = ty.definition.iter().flat_map(|definition| &definition.checks);
+                columns.flat_map(column_expressions).chain(checks.map(|check| &check.check_sql)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// That of a view, or those of a table's row-security policies.
+    pub fn stored_queries(&self) -> Vec<&String> {
+        let DescriptorKind::Table(table) = self else { return Vec::new() };
+        let policies = table.row_security.iter().flat_map(|security| &security.policies);
+        let queries = policies.flat_map(|policy| policy.expressions()).chain(table.view.as_deref());
+        queries.map(|query| &query.sql).collect()
+    }
+}
+
+impl TableDescriptor {
+    /// Its defaults, generated columns, checks and conversions.
+    pub fn row_expressions(&self) -> impl Iterator<Item = &String> {
+        let of_columns = self.shapes().flat_map(|shape| &shape.columns).flat_map(column_expressions);
+        let of_checks = self.shapes().flat_map(|shape| &shape.checks).map(|check| &check.check_sql);
+        of_columns.chain(of_checks).chain(self.conversions().map(|assignment| &assignment.sql))
+    }
+
+    /// Those of its indexes, its partition key and its statistics objects.
+    fn key_expressions(&self) -> impl Iterator<Item = &String> {
+        let of_partitioning = self.partitioning.iter().flat_map(|partitioning| &partitioning.keys);
+        let of_statistics = self.statistics_objects().flat_map(|object| &object.keys);
+        let of_keys = of_partitioning.chain(of_statistics).filter_map(|key| key.expression.as_ref());
+        let of_indexes = self.occupied_indexes().flat_map(|index| index.expressions());
+        of_indexes.chain(of_keys).map(|expression| &expression.sql)
+    }
+}
+
+fn column_expressions(column: &ColumnDescriptor) -> impl Iterator<Item = &String> {
+    column.default_sql.iter().chain(&column.generated_sql)
+}

@@ -1,0 +1,67 @@
+//! What release 0.6 cannot bind in a stored expression or query.
+//!
+//! Its functions, types and operators are listed, so later ones are noticed without another line here. New syntax, and what is new
+//! only for certain types of operands, is named below.
+
+use super::ast::{Expr, ExprKind, Query, TableExpr, TypeName};
+use super::nodes::Node;
+use super::vocabulary::{Vocabulary, type_called};
+
+const KNOWN: Vocabulary = Vocabulary(include_str!("release_0_6.txt"));
+
+/// Of one node, without what it contains.
+pub(super) fn is_unknown_to_0_6(node: Node<'_>) -> bool {
+    match node {
+        Node::Expr(expr) => is_new_expression(expr),
+        Node::Query(query) => is_new_query(query),
+        Node::Table(table) => is_new_source(table),
+    }
+}
+
+fn is_new_expression(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Cast { ty, .. } => is_new_type(ty),
+        ExprKind::Call(call) => {
+            KNOWN.lacks_function(call) || type_called(call).is_some_and(|ty| KNOWN.lacks_type(ty))
+        }
+        ExprKind::Unary { op, .. }
+        | ExprKind::Binary { op, .. }
+        | ExprKind::Quantified { op, .. }
+        | ExprKind::QuantifiedQuery { op, .. } => KNOWN.lacks_operator(op),
+        _ => false,
+    }
+}
+
+fn is_new_query(query: &Query) -> bool {
+    query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| KNOWN.lacks_operator(op))
+}
+
+fn is_new_source(table: &TableExpr) -> bool {
+    let TableExpr::Function { calls, .. } = table else { return false };
+    calls.iter().flat_map(|call| &call.column_types).any(|(_, ty)| is_new_type(ty))
+}
+
+fn is_new_type(name: &TypeName) -> bool {
+    super::types::resolve_type(name).is_ok_and(|ty| KNOWN.lacks_type(ty.id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_gated(sql: &str) -> bool {
+        Node::Query(&crate::parse::view::parse_query(sql).unwrap()).any(is_unknown_to_0_6)
+    }
+
+    #[test]
+    fn what_the_release_could_store_is_not_gated() {
+        for sql in [
+            "select lower(a), a ->> 'k', -b, a::jsonb, a::int[], int4(b), jsonb_set(a, '{k}', '1') from t",
+            "select count(*), percentile_cont(0.5) within group (order by b), rank() over () from t",
+            "select * from jsonb_to_record('{}') as r (a daterange), generate_series(1, 2) order by 1 using <",
+            "select normalize(a), json_extract_path(a, 'k', 'l'), concat(a, b, c), a::mood from t",
+        ] {
+            assert!(!is_gated(sql), "{sql}");
+        }
+    }
+}
