@@ -72,6 +72,8 @@ pub enum Feature {
     StatisticsObjects,
 
     TimeAndBitTypes,
+    /// Columns of tid, xid8 and the types of snapshots.
+    PackedTypes,
 
     Collations,
 
@@ -129,6 +131,7 @@ impl Feature {
             Feature::StatisticsObjects => (ClusterVersion::V0_6, "CREATE STATISTICS"),
             Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
             Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
+            Feature::PackedTypes => (ClusterVersion::V0_7, "this type"),
             Feature::Collations => (ClusterVersion::V0_6, "collations"),
             Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
             Feature::ObjectComments => (ClusterVersion::V0_6, "comments on this kind of object"),
@@ -155,6 +158,10 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
             (!database.collations.is_empty() || database.locale.is_some()).then_some(Feature::Collations),
         );
         used.extend((!database.default_privileges.is_empty()).then_some(Feature::DefaultPrivileges));
+    }
+    if let DescriptorKind::Enum(ty) = kind {
+        let mut columns = ty.definition.iter().flat_map(|definition| &definition.columns);
+        used.extend(columns.any(has_packed_type).then_some(Feature::PackedTypes));
     }
     let names_isolation = match kind {
         DescriptorKind::Database(database) => !database.default_isolation.is_empty(),
@@ -204,6 +211,10 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     if table.shapes().flat_map(|shape| &shape.columns).chain(converted).any(has_new_type_or_shape) {
         used.push(Feature::TimeAndBitTypes);
     }
+    let converted = table.conversions().map(|assignment| &assignment.column);
+    if table.shapes().flat_map(|shape| &shape.columns).chain(converted).any(has_packed_type) {
+        used.push(Feature::PackedTypes);
+    }
     if table.all_indexes().flat_map(|index| &index.columns).any(|key| key.operator_class != 0) {
         used.push(Feature::OperatorClasses);
     }
@@ -232,6 +243,10 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::AlterColumnType);
     }
     used
+}
+
+fn has_packed_type(column: &crate::ColumnDescriptor) -> bool {
+    datum::TypeId(column.type_oid).holds_packed_values()
 }
 
 fn has_new_type_or_shape(column: &crate::ColumnDescriptor) -> bool {

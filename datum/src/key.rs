@@ -179,7 +179,7 @@ fn encode_body(out: &mut Vec<u8>, ty: TypeId, datum: &Datum) {
         }
         Datum::Numeric(n) => put_numeric(out, n),
         Datum::Text(s) => put_text(out, ty, s),
-        Datum::Bytea(b) => put_bytes(out, b),
+        Datum::Bytea(b) | Datum::Packed(_, b) => put_bytes(out, b),
         // Not of an index: json has no order. Grouping by the text is what is left.
         Datum::Json(s) => put_bytes(out, s.as_bytes()),
         Datum::JsonPath(path) => put_bytes(out, path.source().as_bytes()),
@@ -398,6 +398,7 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
         TypeId::MACADDR => Datum::Macaddr(r.array()?),
         TypeId::MACADDR8 => Datum::Macaddr8(r.array()?),
         TypeId::OID => Datum::Oid(u32::from_be_bytes(r.array()?)),
+        _ if ty.is_packed() => crate::packed::receive(ty, &r.bytes()?).map_err(|_| corrupt("malformed packed value"))?,
         _ if ty.is_reg() => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_composite() => composite::read(r)?,
         _ if ty.is_enum() => {

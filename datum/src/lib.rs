@@ -31,6 +31,7 @@ pub mod network;
 pub mod numeric;
 pub mod operator_class;
 pub mod operators;
+mod packed;
 pub mod pattern;
 pub mod range_types;
 pub mod partition_hash;

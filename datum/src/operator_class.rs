@@ -54,6 +54,8 @@ pub static CLASSES: &[OperatorClass] = &[
     default(10_043, "varbit_ops", 2002, T::VARBIT),
     default(10_047, "money_ops", 2099, T::MONEY),
     default(10_067, "pg_lsn_ops", 3253, T::PG_LSN),
+    default(10_050, "tid_ops", 2789, T::TID),
+    default(10_053, "xid8_ops", 5067, T::XID8),
     default(3127, "timestamptz_ops", 434, T::TIMESTAMPTZ),
     default(3128, "timestamp_ops", 434, T::TIMESTAMP),
     default(10_065, "uuid_ops", 2968, T::UUID),
@@ -98,6 +100,7 @@ pub static FAMILIES: &[(u32, &str)] = &[
     (2095, "text_pattern_ops"),
     (2097, "bpchar_pattern_ops"),
     (2099, "money_ops"),
+    (2789, "tid_ops"),
     (2968, "uuid_ops"),
     (2994, "record_ops"),
     (3253, "pg_lsn_ops"),
@@ -106,6 +109,7 @@ pub static FAMILIES: &[(u32, &str)] = &[
     (3901, "range_ops"),
     (4033, "jsonb_ops"),
     (4199, "multirange_ops"),
+    (5067, "xid8_ops"),
 ];
 
 /// The type whose operators compare values of `ty`.

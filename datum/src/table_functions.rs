@@ -7,10 +7,12 @@ mod system;
 
 use crate::datetime::{Zone, is_infinite, timestamp_add, timestamptz_add};
 use crate::function::Volatility;
-use crate::functions::args::{Timestamp, Timestamptz, get};
+use crate::functions::args::{IntoDatum, Timestamp, Timestamptz, get};
 use crate::functions::pattern::{regexp_matches, regexp_split};
 use crate::functions::range_values::members;
 use crate::functions::text::split;
+use crate::packed::snapshot::Snapshot;
+use crate::packed::xid8::Xid8;
 use crate::{Array, Datum, DatumError, EvalContext, Interval, Numeric, TypeId as T};
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -226,6 +228,10 @@ fn expand_array(_: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>, DatumE
     Ok(Box::new(rows.into_iter()))
 }
 
+fn running_transactions(args: &[Datum], value: fn(u64) -> Datum) -> Result<Box<dyn Rows>, DatumError> {
+    values(get::<Snapshot>(args, 0)?.running.into_iter().map(value).collect())
+}
+
 fn string_to_table(args: &[Datum]) -> Result<Box<dyn Rows>, DatumError> {
     let Some(text) = get::<Option<&str>>(args, 0)? else { return values(Vec::new()) };
     let null: Option<&str> = if args.len() > 2 { get(args, 2)? } else { None };
@@ -278,6 +284,8 @@ static FUNCTIONS: &[TableFunction] = &[
             system::ask(ctx, "pg_partition_tree", a)
         }))
     },
+    t(5064, "pg_snapshot_xip", &[T::PG_SNAPSHOT], T::XID8, |_, a| running_transactions(a, |id| Xid8(id).into_datum())),
+    t(2947, "txid_snapshot_xip", &[T::TXID_SNAPSHOT], T::INT8, |_, a| running_transactions(a, |id| Datum::Int8(id.cast_signed()))),
     t(1066, "generate_series", &[T::INT4, T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1067, "generate_series", &[T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1068, "generate_series", &[T::INT8, T::INT8, T::INT8], T::INT8, |_, a| int_series(a, true)),

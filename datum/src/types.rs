@@ -74,6 +74,14 @@ types! {
     OID 26 "oid" "oid" 4 'N' true 1028 0;
     XID 28 "xid" "xid" 4 'U' false 1011 0;
     CID 29 "cid" "cid" 4 'U' false 1012 0;
+    TID 27 "tid" "tid" 6 'U' false 1010 0;
+    TID_ARRAY 1010 "_tid" "tid[]" -1 'A' false 0 27;
+    XID8 5069 "xid8" "xid8" 8 'U' false 271 0;
+    XID8_ARRAY 271 "_xid8" "xid8[]" -1 'A' false 0 5069;
+    PG_SNAPSHOT 5038 "pg_snapshot" "pg_snapshot" -1 'U' false 5039 0;
+    PG_SNAPSHOT_ARRAY 5039 "_pg_snapshot" "pg_snapshot[]" -1 'A' false 0 5038;
+    TXID_SNAPSHOT 2970 "txid_snapshot" "txid_snapshot" -1 'U' false 2949 0;
+    TXID_SNAPSHOT_ARRAY 2949 "_txid_snapshot" "txid_snapshot[]" -1 'A' false 0 2970;
     ACLITEM 1033 "aclitem" "aclitem" 12 'U' false 1034 0;
     ACLITEM_ARRAY 1034 "_aclitem" "aclitem[]" -1 'A' false 0 1033;
     PG_NODE_TREE 194 "pg_node_tree" "pg_node_tree" -1 'Z' false 0 0;
@@ -242,7 +250,7 @@ impl TypeId {
     }
     /// Whether values can be compared, and so be grouped and be keys.
     pub fn has_order(self) -> bool {
-        !matches!(self.element().unwrap_or(self), TypeId::JSON | TypeId::JSONPATH)
+        !matches!(self.element().unwrap_or(self), TypeId::JSON | TypeId::JSONPATH | TypeId::PG_SNAPSHOT | TypeId::TXID_SNAPSHOT)
     }
     /// Whether it is time, timetz, bit, varbit, money or pg_lsn, or an array of these or of vectors. Release 0.5 has none of them.
     pub fn is_time_or_bit_type(self) -> bool {

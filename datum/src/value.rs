@@ -33,6 +33,8 @@ pub enum Datum {
     /// Cents.
     Money(i64),
     PgLsn(u64),
+    /// A value in its binary wire format: tid, xid8 and the snapshots.
+    Packed(TypeId, Arc<[u8]>),
     Interval(Interval),
     Uuid([u8; 16]),
     Inet(Inet),
@@ -79,6 +81,7 @@ impl Datum {
             Datum::Varbit(_) => TypeId::VARBIT,
             Datum::Money(_) => TypeId::MONEY,
             Datum::PgLsn(_) => TypeId::PG_LSN,
+            Datum::Packed(ty, _) => *ty,
             Datum::Interval(_) => TypeId::INTERVAL,
             Datum::Uuid(_) => TypeId::UUID,
             Datum::Inet(_) => TypeId::INET,
@@ -131,7 +134,7 @@ impl Datum {
     pub fn payload_bytes(&self) -> usize {
         match self {
             Datum::Text(text) | Datum::Json(text) => text.len(),
-            Datum::Bytea(bytes) => bytes.len(),
+            Datum::Bytea(bytes) | Datum::Packed(_, bytes) => bytes.len(),
             Datum::Bit(bits) | Datum::Varbit(bits) => bits.bytes().len(),
             Datum::Jsonb(document) => document.size(),
             Datum::JsonPath(path) => path.source().len(),

@@ -9,6 +9,7 @@
 //!                bit, varbit           number of bits varint, length varint, bytes
 //!                inet, cidr            length of the mask, 4 or 16, so many bytes;   macaddr(8)   6 or 8 bytes
 //!                jsonb                 length varint, version, value (`jsonb::node`);   jsonpath   as text, as it was written
+//!                tid, xid8, snapshots  type varint, length varint, the bytes of the wire
 //!                range types           see `range_value`
 //!                array                 element oid, lower bound, count, values;   record   count, values
 //!                array of several dimensions   element oid, their number, lower bound and length of each, count, values
@@ -74,6 +75,7 @@ const BIT: u8 = 0x63;
 const VARBIT: u8 = 0x64;
 const MONEY: u8 = 0x65;
 const PG_LSN: u8 = 0x66;
+const PACKED: u8 = 0x67;
 
 /// How deep records and arrays may nest in stored bytes.
 const DEPTH_MAX: u32 = 64;
@@ -148,6 +150,11 @@ fn write(out: &mut Vec<u8>, datum: &Datum, named: bool) {
         Datum::PgLsn(v) => {
             out.push(PG_LSN);
             put_varint(out, *v);
+        }
+        Datum::Packed(ty, packed) => {
+            out.push(PACKED);
+            put_varint(out, u64::from(ty.0));
+            bytes(out, packed);
         }
         Datum::Interval(i) => {
             signed(out, INTERVAL, i64::from(i.months));
@@ -421,6 +428,7 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         VARBIT => Datum::Varbit(take_bits(input)?),
         MONEY => Datum::Money(take_signed(input)?),
         PG_LSN => Datum::PgLsn(take_varint(input)?),
+        PACKED => crate::packed::receive(TypeId(take_u32(input)?), take_bytes(input)?).map_err(|_| corrupt("malformed packed value"))?,
         INTERVAL => {
             let (months, days) = (take_i32(input)?, take_i32(input)?);
             Datum::Interval(Interval { months, days, micros: take_signed(input)? })
@@ -484,7 +492,7 @@ fn skip_nested(input: &mut &[u8], depth: u32) -> Result<(), DatumError> {
             take_varint(input)?;
             take_varint(input)?;
         }
-        NUMERIC_LARGE | BIT | VARBIT => {
+        NUMERIC_LARGE | BIT | VARBIT | PACKED => {
             take_varint(input)?;
             take_bytes(input)?;
         }

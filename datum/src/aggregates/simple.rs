@@ -216,6 +216,12 @@ pub static AGGREGATES: &[Aggregate] = &[
     aggregate(2125, "max", &[T::MONEY], T::MONEY, &[T::MONEY], |types| {
         Box::new(Extreme::new(types, T::MONEY, Ordering::Greater))
     }),
+    aggregate(2797, "max", &[T::TID], T::TID, &[T::TID], |types| {
+        Box::new(Extreme::new(types, T::TID, Ordering::Greater))
+    }),
+    aggregate(5099, "max", &[T::XID8], T::XID8, &[T::XID8], |types| {
+        Box::new(Extreme::new(types, T::XID8, Ordering::Greater))
+    }),
     aggregate(4189, "max", &[T::PG_LSN], T::PG_LSN, &[T::PG_LSN], |types| {
         Box::new(Extreme::new(types, T::PG_LSN, Ordering::Greater))
     }),
@@ -275,6 +281,12 @@ pub static AGGREGATES: &[Aggregate] = &[
     }),
     aggregate(2141, "min", &[T::MONEY], T::MONEY, &[T::MONEY], |types| {
         Box::new(Extreme::new(types, T::MONEY, Ordering::Less))
+    }),
+    aggregate(2798, "min", &[T::TID], T::TID, &[T::TID], |types| {
+        Box::new(Extreme::new(types, T::TID, Ordering::Less))
+    }),
+    aggregate(5100, "min", &[T::XID8], T::XID8, &[T::XID8], |types| {
+        Box::new(Extreme::new(types, T::XID8, Ordering::Less))
     }),
     aggregate(4190, "min", &[T::PG_LSN], T::PG_LSN, &[T::PG_LSN], |types| {
         Box::new(Extreme::new(types, T::PG_LSN, Ordering::Less))

@@ -8,6 +8,7 @@ use crate::functions::bits::{BIT_TO_INT4, BIT_TO_INT8, TO_BIT, TO_VARBIT, intege
 use crate::functions::money::{MONEY_TO_NUMERIC, to_money};
 use crate::functions::range_values::TO_MULTIRANGE;
 use crate::functions::time::{TIME_TO_INTERVAL, to_time, to_timetz};
+use crate::packed::xid8::XID8_TO_XID;
 use crate::{Cast, TypeId as T};
 
 macro_rules! casts {
@@ -196,4 +197,5 @@ pub(super) static CASTS: &[Cast] = casts! {
     VARCHAR NAME Implicit Immutable to_name;
     VARCHAR REGCLASS Implicit Stable text_to_regclass;
     VARCHAR TEXT Implicit Immutable same;
+    XID8 XID Explicit Immutable XID8_TO_XID;
 };

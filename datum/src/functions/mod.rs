@@ -104,6 +104,7 @@ static CHAPTERS: &[&[Function]] = &[
     bits::FUNCTIONS,
     money::FUNCTIONS,
     lsn::FUNCTIONS,
+    crate::packed::snapshot::FUNCTIONS,
     network::FUNCTIONS,
     uuid::FUNCTIONS,
     enums::FUNCTIONS,

@@ -26,6 +26,7 @@ pub(crate) fn type_of(datum: &Datum) -> T {
         Datum::Varbit(_) => T::VARBIT,
         Datum::Money(_) => T::MONEY,
         Datum::PgLsn(_) => T::PG_LSN,
+        Datum::Packed(ty, _) => *ty,
         Datum::Interval(_) => T::INTERVAL,
         Datum::Uuid(_) => T::UUID,
         Datum::Inet(_) => T::INET,

@@ -40,6 +40,8 @@ pub static FUNCTIONS: &[Function] = &[
     f(2459, "varbit_send", &[T::VARBIT], T::BYTEA, send),
     f(2493, "cash_send", &[T::MONEY], T::BYTEA, send),
     f(3239, "pg_lsn_send", &[T::PG_LSN], T::BYTEA, send),
+    f(2439, "tidsend", &[T::TID], T::BYTEA, send),
+    f(5083, "xid8send", &[T::XID8], T::BYTEA, send),
     f(2471, "time_send", &[T::TIME], T::BYTEA, send),
     f(2473, "timetz_send", &[T::TIMETZ], T::BYTEA, send),
     f(2475, "timestamp_send", &[T::TIMESTAMP], T::BYTEA, send),

@@ -4,6 +4,7 @@ use super::args::{Oid, eval, get, pure, session};
 use super::{fs, fv};
 use crate::function::{Function, Operator};
 use crate::operators::op;
+use crate::packed::xid8::Xid8;
 use crate::system_types::AclItem;
 use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
 
@@ -61,6 +62,11 @@ fn type_names(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     Ok(Datum::text(names.join(", ")))
 }
 
+/// Gives as `xid8` what the function of that name gives as `bigint`.
+fn transaction_id(ctx: &EvalContext, function: &str) -> Result<Option<Xid8>, DatumError> {
+    Ok(session(ctx)?.catalog_function(function, &[])?.as_i64().map(|id| Xid8(id.cast_unsigned())))
+}
+
 fn no_recovery() -> Result<bool, DatumError> {
     Err(DatumError::ObjectNotInPrerequisiteState("recovery is not in progress".into()))
 }
@@ -71,6 +77,8 @@ pub static OPERATORS: &[Operator] =
 const FACET: &[T] = &[T::OID, T::INT4];
 
 pub static FUNCTIONS: &[Function] = &[
+    fs(5059, "pg_current_xact_id", &[], T::XID8, eval!(ctx, || transaction_id(ctx, "txid_current"))),
+    fs(5060, "pg_current_xact_id_if_assigned", &[], T::XID8, eval!(ctx, || transaction_id(ctx, "txid_current_if_assigned"))),
     // Nothing is frozen and nothing wraps around, so no transaction is old.
     fs(1181, "age", &[T::XID], T::INT4, pure!(|_id: Oid| 0i32)),
     fs(3939, "mxid_age", &[T::XID], T::INT4, pure!(|_id: Oid| 0i32)),

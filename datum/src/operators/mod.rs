@@ -55,6 +55,8 @@ static CHAPTERS: &[&[Operator]] = &[
     &ordered::VARBIT,
     &ordered::MONEY,
     &ordered::PG_LSN,
+    &ordered::TID,
+    &ordered::XID8,
     crate::functions::time::OPERATORS,
     crate::functions::bits::OPERATORS,
     crate::functions::money::OPERATORS,

@@ -29,3 +29,5 @@ pub static BIT: [Operator; 6] = comparisons(T::BIT, [1786, 1788, 1784, 1785, 178
 pub static VARBIT: [Operator; 6] = comparisons(T::VARBIT, [1806, 1808, 1804, 1805, 1809, 1807]);
 pub static MONEY: [Operator; 6] = comparisons(T::MONEY, [902, 904, 900, 901, 905, 903]);
 pub static PG_LSN: [Operator; 6] = comparisons(T::PG_LSN, [3224, 3226, 3222, 3223, 3227, 3225]);
+pub static TID: [Operator; 6] = comparisons(T::TID, [2799, 2801, 387, 402, 2802, 2800]);
+pub static XID8: [Operator; 6] = comparisons(T::XID8, [5073, 5075, 5068, 5072, 5076, 5074]);

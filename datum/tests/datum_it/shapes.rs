@@ -85,6 +85,8 @@ fn times_bits_and_money_survive_every_format_and_order_by_their_keys() {
         (TypeId::VARBIT, "|0|01|x00FF|xFF00"),
         (TypeId::MONEY, "-92233720368547758.08|-0.01|0|1,000|92233720368547758.07"),
         (TypeId::PG_LSN, "0/0|0/FF|1/0|FFFFFFFF/FFFFFFFF"),
+        (TypeId::TID, "(0,0)|(0,256)|(1,0)|(4294967295,65535)"),
+        (TypeId::XID8, "0|1|256|18446744073709551615"),
     ] {
         check_formats(ty, &texts.split('|').map(|text| read(ty, text)).collect::<Vec<_>>());
     }
@@ -107,6 +109,7 @@ fn the_bytes_on_disk_stay() {
         (TypeId::VARBIT, "101", "01a0000100000003", "640301a0"),
         (TypeId::MONEY, "0.01", "018000000000000001", "6502"),
         (TypeId::PG_LSN, "0/1", "010000000000000001", "6601"),
+        (TypeId::TID, "(16909060,1286)", "010102030405060001", "671b06010203040506"),
     ] {
         let datum = read(ty, text);
         assert_eq!((hex(key_of(ty, &datum)), hex(stored(&datum))), (key.into(), value.into()), "{text}");

@@ -332,6 +332,7 @@ fn every_accumulator_with_a_bounded_state_merges_in_any_order() {
                 TypeId::TIME | TypeId::TIMETZ => (*ty, ["03:00+01", "01:00+01", "11:00-02", "07:00+00"]),
                 TypeId::BIT => (*ty, ["1101", "1001", "1011", "1111"]),
                 TypeId::PG_LSN => (*ty, ["0/3", "0/1", "1/1", "0/7"]),
+                TypeId::TID => (*ty, ["(0,3)", "(0,1)", "(1,1)", "(0,7)"]),
                 TypeId::INET => (*ty, ["10.0.0.2", "10.0.0.1", "10.0.0.9", "10.0.0.4"]),
                 TypeId::ANYRANGE => (TypeId::INT4RANGE, ["[1,9)", "[3,20)", "[2,7)", "(,8)"]),
                 TypeId::ANYMULTIRANGE => {
