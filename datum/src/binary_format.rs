@@ -185,8 +185,8 @@ pub fn input(ty: SqlType, body: &[u8], ctx: &EvalContext) -> Result<Datum, Datum
         _ if id.is_enum() => ctx.enums.get(id)?.value(utf8(body)?)?,
         _ if id.is_composite() => receive_row(id, body, ctx)?,
         TypeId::VOID => Datum::Void,
-        _ => match id.element() {
-            Some(element) => receive_array(id, SqlType::new(element, ty.typmod), body, ctx)?,
+        _ => match ty.element() {
+            Some(element) => receive_array(id, element, body, ctx)?,
             None => {
                 let lacking = || format!("no binary input function available for type {id}");
                 let kind = id.range_type().ok_or_else(|| DatumError::FeatureNotSupported(lacking()))?;
@@ -253,7 +253,7 @@ fn receive_array(id: TypeId, element: SqlType, body: &[u8], ctx: &EvalContext) -
     if flags != 0 && flags != 1 {
         return Err(invalid(id, format!("invalid array flags {flags}")));
     }
-    if oid != element.id.0 {
+    if oid != element.id.0 && oid != field_oid(element) {
         return Err(invalid(id, format!("element type {oid} where {} is expected", element.id.0)));
     }
     let Ok(dimension_count) = usize::try_from(dimension_count) else {
@@ -306,6 +306,17 @@ mod tests {
         let mut out = Vec::new();
         output_into(&mut out, d, ty);
         out
+    }
+
+    #[test]
+    fn an_array_of_a_domain_may_name_the_domain_or_its_base() {
+        let domain = crate::TypeKind::Domain.type_id(16_390);
+        let ty = TypeId::INT4.plain().in_domain(domain).array().unwrap();
+        let mut bytes = send(ty.id, &Datum::array(TypeId::INT4, vec![Datum::Int4(1)]));
+        for (element, is_accepted) in [(TypeId::INT4, true), (domain, true), (TypeId::OID, false)] {
+            bytes[8..12].copy_from_slice(&element.0.to_be_bytes());
+            assert_eq!(input(ty, &bytes, &EvalContext::default()).is_ok(), is_accepted);
+        }
     }
 
     /// Bytes of PostgreSQL's own send functions.
