@@ -398,7 +398,9 @@ fn read_body(ty: TypeId, r: &mut Reader<'_, '_>) -> Result<Datum, DatumError> {
         TypeId::MACADDR => Datum::Macaddr(r.array()?),
         TypeId::MACADDR8 => Datum::Macaddr8(r.array()?),
         TypeId::OID => Datum::Oid(u32::from_be_bytes(r.array()?)),
-        _ if ty.is_packed() => crate::packed::receive(ty, &r.bytes()?).map_err(|_| corrupt("malformed packed value"))?,
+        _ if ty.is_packed() => {
+            crate::packed::receive(ty, &r.bytes()?).map_err(|_| corrupt("malformed packed value"))?
+        }
         _ if ty.is_reg() => Datum::Oid(u32::from_be_bytes(r.array()?)),
         _ if ty.is_composite() => composite::read(r)?,
         _ if ty.is_enum() => {

@@ -284,8 +284,12 @@ static FUNCTIONS: &[TableFunction] = &[
             system::ask(ctx, "pg_partition_tree", a)
         }))
     },
-    t(5064, "pg_snapshot_xip", &[T::PG_SNAPSHOT], T::XID8, |_, a| running_transactions(a, |id| Xid8(id).into_datum())),
-    t(2947, "txid_snapshot_xip", &[T::TXID_SNAPSHOT], T::INT8, |_, a| running_transactions(a, |id| Datum::Int8(id.cast_signed()))),
+    t(5064, "pg_snapshot_xip", &[T::PG_SNAPSHOT], T::XID8, |_, a| {
+        running_transactions(a, |id| Xid8(id).into_datum())
+    }),
+    t(2947, "txid_snapshot_xip", &[T::TXID_SNAPSHOT], T::INT8, |_, a| {
+        running_transactions(a, |id| Datum::Int8(id.cast_signed()))
+    }),
     t(1066, "generate_series", &[T::INT4, T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1067, "generate_series", &[T::INT4, T::INT4], T::INT4, |_, a| int_series(a, false)),
     t(1068, "generate_series", &[T::INT8, T::INT8, T::INT8], T::INT8, |_, a| int_series(a, true)),

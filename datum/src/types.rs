@@ -250,7 +250,10 @@ impl TypeId {
     }
     /// Whether values can be compared, and so be grouped and be keys.
     pub fn has_order(self) -> bool {
-        !matches!(self.element().unwrap_or(self), TypeId::JSON | TypeId::JSONPATH | TypeId::PG_SNAPSHOT | TypeId::TXID_SNAPSHOT)
+        !matches!(
+            self.element().unwrap_or(self),
+            TypeId::JSON | TypeId::JSONPATH | TypeId::PG_SNAPSHOT | TypeId::TXID_SNAPSHOT
+        )
     }
     /// Whether it is time, timetz, bit, varbit, money or pg_lsn, or an array of these or of vectors. Release 0.5 has none of them.
     pub fn is_time_or_bit_type(self) -> bool {

@@ -428,7 +428,8 @@ fn read(input: &mut &[u8], depth: u32) -> Result<Datum, DatumError> {
         VARBIT => Datum::Varbit(take_bits(input)?),
         MONEY => Datum::Money(take_signed(input)?),
         PG_LSN => Datum::PgLsn(take_varint(input)?),
-        PACKED => crate::packed::receive(TypeId(take_u32(input)?), take_bytes(input)?).map_err(|_| corrupt("malformed packed value"))?,
+        PACKED => crate::packed::receive(TypeId(take_u32(input)?), take_bytes(input)?)
+            .map_err(|_| corrupt("malformed packed value"))?,
         INTERVAL => {
             let (months, days) = (take_i32(input)?, take_i32(input)?);
             Datum::Interval(Interval { months, days, micros: take_signed(input)? })

@@ -78,7 +78,13 @@ const FACET: &[T] = &[T::OID, T::INT4];
 
 pub static FUNCTIONS: &[Function] = &[
     fs(5059, "pg_current_xact_id", &[], T::XID8, eval!(ctx, || transaction_id(ctx, "txid_current"))),
-    fs(5060, "pg_current_xact_id_if_assigned", &[], T::XID8, eval!(ctx, || transaction_id(ctx, "txid_current_if_assigned"))),
+    fs(
+        5060,
+        "pg_current_xact_id_if_assigned",
+        &[],
+        T::XID8,
+        eval!(ctx, || transaction_id(ctx, "txid_current_if_assigned")),
+    ),
     // Nothing is frozen and nothing wraps around, so no transaction is old.
     fs(1181, "age", &[T::XID], T::INT4, pure!(|_id: Oid| 0i32)),
     fs(3939, "mxid_age", &[T::XID], T::INT4, pure!(|_id: Oid| 0i32)),

@@ -78,8 +78,20 @@ impl FromDatum<'_> for Snapshot {
 pub(crate) static FUNCTIONS: &[Function] = &[
     f(5062, "pg_snapshot_xmin", &[T::PG_SNAPSHOT], T::XID8, pure!(|s: Snapshot| Xid8(s.xmin))),
     f(5063, "pg_snapshot_xmax", &[T::PG_SNAPSHOT], T::XID8, pure!(|s: Snapshot| Xid8(s.xmax))),
-    f(5065, "pg_visible_in_snapshot", &[T::XID8, T::PG_SNAPSHOT], T::BOOL, pure!(|id: Xid8, s: Snapshot| s.sees(id.0))),
+    f(
+        5065,
+        "pg_visible_in_snapshot",
+        &[T::XID8, T::PG_SNAPSHOT],
+        T::BOOL,
+        pure!(|id: Xid8, s: Snapshot| s.sees(id.0)),
+    ),
     f(2945, "txid_snapshot_xmin", &[T::TXID_SNAPSHOT], T::INT8, pure!(|s: Snapshot| s.xmin.cast_signed())),
     f(2946, "txid_snapshot_xmax", &[T::TXID_SNAPSHOT], T::INT8, pure!(|s: Snapshot| s.xmax.cast_signed())),
-    f(2948, "txid_visible_in_snapshot", &[T::INT8, T::TXID_SNAPSHOT], T::BOOL, pure!(|id: i64, s: Snapshot| s.sees(id.cast_unsigned()))),
+    f(
+        2948,
+        "txid_visible_in_snapshot",
+        &[T::INT8, T::TXID_SNAPSHOT],
+        T::BOOL,
+        pure!(|id: i64, s: Snapshot| s.sees(id.cast_unsigned())),
+    ),
 ];
