@@ -316,6 +316,12 @@ pub struct EnumDescriptor {
     pub members: Vec<EnumMember>,
     #[prost(message, optional, tag = "400")]
     pub definition: Option<TypeDefinition>,
+    /// Comments on the constraints of a domain by OID, or on the attributes of a composite type by number.
+    #[prost(btree_map = "uint32, string", tag = "100")]
+    pub part_comments: BTreeMap<u32, String>,
+    /// `pg_enum.enumsortorder` of each member. Empty: they count from 1, which is as true, so an older release may lose these.
+    #[prost(float, repeated, tag = "101")]
+    pub sort_orders: Vec<f32>,
 }
 
 /// What a type other than an enum type consists of. `types` reads it.
@@ -733,7 +739,7 @@ impl ColumnDescriptor {
     /// The enum type of its values or of their elements.
     pub fn enum_id(&self) -> Option<u32> {
         let ty = TypeId(self.type_oid);
-        Some(ty.element().unwrap_or(ty)).filter(|t| t.is_enum()).map(|t| t.0)
+        ty.catalog_type().filter(|t| t.is_enum()).map(|t| t.0)
     }
     pub fn sql_type(&self) -> SqlType {
         SqlType::new(TypeId(self.type_oid), self.typmod).in_domain(TypeId(self.domain_oid))

@@ -176,7 +176,7 @@ impl IndexCodec {
             let ty = Arc::new(used.enum_type());
             enums.extend(table.columns.iter().enumerate().filter(of).map(|(p, _)| (p, ty.clone())));
             let computed = key_columns.iter().filter(|k| k.position >= table.columns.len());
-            let of_type = computed.filter(|k| k.ty.element().unwrap_or(k.ty).0 == used.type_id);
+            let of_type = computed.filter(|k| k.ty.catalog_type() == Some(TypeId(used.type_id)));
             enums.extend(of_type.map(|k| (k.position, ty.clone())));
         }
         let stored = table.columns.iter().map(|column| TypeId(column.type_oid)).enumerate();

@@ -1,7 +1,8 @@
 //! Types as descriptors hold them: what they are to values, and which other types they need.
 
 use crate::descriptor::{
-    ColumnDescriptor, EnumDescriptor, EnumMember, TableDescriptor, TypeDefinition, UsedEnum, enum_type,
+    ColumnDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor, TypeDefinition, UsedEnum,
+    enum_type,
 };
 use datum::catalog_types::{CatalogType, DomainType};
 use datum::record::RowType;
@@ -36,12 +37,55 @@ fn row_type<'a>(id: TypeId, columns: impl Iterator<Item = &'a ColumnDescriptor>)
         names: columns.iter().map(|column| Arc::from(column.name.as_str())).collect(),
         types: columns.iter().map(|column| column.sql_type()).collect(),
         numbers: columns.iter().map(|column| column.id).collect(),
+        // Copies of a table's row type have none, and must compare as the original does.
+        collations: columns
+            .iter()
+            .filter(|_| id.table_id().is_none())
+            .map(|column| column.collation_id)
+            .collect(),
     }
 }
 
 impl EnumDescriptor {
     pub fn catalog_type(&self, id: u32) -> CatalogType {
         catalog_type(id, &self.members, self.definition.as_ref())
+    }
+
+    /// `pg_enum.enumsortorder` of a member.
+    pub fn sort_order(&self, index: usize) -> f32 {
+        self.sort_orders.get(index).copied().unwrap_or((index + 1) as f32)
+    }
+
+    /// Adds a member at an index. As in PostgreSQL the others keep their sort orders, until a `real` has no room between two.
+    pub fn insert_member(&mut self, index: usize, member: EnumMember) {
+        let mut orders: Vec<f32> = (0..self.members.len()).map(|at| self.sort_order(at)).collect();
+        let order = match (index.checked_sub(1).map(|at| orders[at]), orders.get(index).copied()) {
+            (Some(low), Some(high)) => (low + high) / 2.0,
+            (Some(low), None) => low + 1.0,
+            (None, Some(high)) => high - 1.0,
+            (None, None) => 1.0,
+        };
+        orders.insert(index, order);
+
+        self.members.insert(index, member);
+        self.sort_orders = if orders.is_sorted_by(|a, b| a < b) { orders } else { Vec::new() };
+    }
+
+    /// Whether a key of `part_comments` still means a constraint or an attribute.
+    pub fn has_part(&self, key: u32) -> bool {
+        self.definition.as_ref().is_some_and(|own| {
+            own.checks.iter().any(|check| check.oid == key)
+                || own.columns.iter().any(|column| column.id == key)
+        })
+    }
+
+    /// Whether it has what stands behind `Feature::PartsOfTypes`.
+    pub(crate) fn has_gated_parts(&self) -> bool {
+        // Only a composite type numbers its columns.
+        let is_collated = |own: &TypeDefinition| {
+            own.next_column_id != 0 && own.columns.iter().any(|column| column.collation_id != 0)
+        };
+        !self.part_comments.is_empty() || self.definition.as_ref().is_some_and(is_collated)
     }
 
     /// The copy that a table keeps.
@@ -106,5 +150,20 @@ impl TableDescriptor {
         let bare =
             |column: &ColumnDescriptor| ColumnDescriptor::of_type(column.id, &column.name, column.sql_type());
         TypeDefinition { columns: self.visible_columns().map(bare).collect(), ..Default::default() }
+    }
+}
+
+/// Whether a descriptor has a column, an attribute or a key that stands behind `Feature::NestedArrays`.
+pub(crate) fn has_nested_array(kind: &DescriptorKind) -> bool {
+    let is_nested = |column: &ColumnDescriptor| TypeId(column.type_oid).is_nested_array();
+    match kind {
+        DescriptorKind::Table(table) => {
+            let converted = table.conversions().map(|assignment| &assignment.column);
+            let mut keys = table.indexes.iter().flat_map(|index| index.expressions());
+            table.shapes().flat_map(|shape| &shape.columns).chain(converted).any(is_nested)
+                || keys.any(|key| TypeId(key.type_oid).is_nested_array())
+        }
+        DescriptorKind::Enum(ty) => ty.definition.iter().flat_map(|own| &own.columns).any(is_nested),
+        _ => false,
     }
 }

@@ -67,6 +67,9 @@ pub enum Feature {
     DefaultPrivileges,
 
     CompositeTypes,
+    /// Collations of attributes, and comments on attributes and on the constraints of domains.
+    PartsOfTypes,
+    NestedArrays,
 
     RangeTypes,
     StatisticsObjects,
@@ -128,6 +131,8 @@ impl Feature {
             Feature::Extensions => (ClusterVersion::V0_6, "this extension"),
             Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::CompositeTypes => (ClusterVersion::V0_6, "domains and composite types"),
+            Feature::PartsOfTypes => (ClusterVersion::V0_7, "this comment or collation in a type"),
+            Feature::NestedArrays => (ClusterVersion::V0_7, "arrays of a domain over an array"),
             Feature::StatisticsObjects => (ClusterVersion::V0_6, "CREATE STATISTICS"),
             Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
             Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
@@ -162,7 +167,9 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     if let DescriptorKind::Enum(ty) = kind {
         let mut columns = ty.definition.iter().flat_map(|definition| &definition.columns);
         used.extend(columns.any(has_packed_type).then_some(Feature::PackedTypes));
+        used.extend(ty.has_gated_parts().then_some(Feature::PartsOfTypes));
     }
+    used.extend(crate::types::has_nested_array(kind).then_some(Feature::NestedArrays));
     let names_isolation = match kind {
         DescriptorKind::Database(database) => !database.default_isolation.is_empty(),
         DescriptorKind::Role(role) => !role.default_isolation.is_empty(),

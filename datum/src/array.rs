@@ -3,6 +3,7 @@
 //! The values lie in one list, in which the last subscript changes fastest. So code that ignores the shape needs only that list, and
 //! an array of one dimension carries nothing more than its lower bound. An empty array has no dimension.
 
+mod nested;
 mod stack;
 mod subscript;
 

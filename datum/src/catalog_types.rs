@@ -1,6 +1,7 @@
 //! The types that users make: how their numbers tell their kind, and what is known of them at one version of the catalog.
 //!
 //! ```text
+//! bit 31          set in the type of arrays of arrays (`array::nested`)
 //! bits 28 to 30   the kind: 0 enum, 1 domain, 2 composite, 3 range, 4 multirange, 6 and 7 the row of a table
 //! bits 1 to 27    the number of the object, which is even; of a table's row: bits 1 to 28, the table's id
 //! bit 0           set in the type of its arrays
@@ -56,7 +57,7 @@ impl TypeId {
 
     /// The type of the catalog that it is, or that its elements have.
     pub fn catalog_type(self) -> Option<TypeId> {
-        Some(TypeId(self.0 & !1)).filter(|ty| ty.kind().is_some())
+        Some(TypeId(self.unnested().0 & !1)).filter(|ty| ty.kind().is_some())
     }
 
     pub const fn is_domain(self) -> bool {
@@ -193,16 +194,17 @@ impl EnumTypes {
     /// The type that a number means. A domain becomes its base type with the domain noted, and so does an array of one.
     ///
     /// # Errors
-    /// As `find`; `FeatureNotSupported`: the elements would be arrays.
+    /// As `find`; `FeatureNotSupported`: the elements would be arrays of arrays, or of citext.
     pub fn sql_type(&self, id: TypeId) -> Result<SqlType, DatumError> {
         let Some(domain) = id.catalog_type().filter(|ty| ty.is_domain()) else { return Ok(id.plain()) };
         let ty = self.domain(domain)?.sql_type();
         if id == domain {
             return Ok(ty);
         }
-        ty.array().ok_or_else(|| {
+        ty.array().filter(|_| ty.id != TypeId::CITEXT_ARRAY).ok_or_else(|| {
             DatumError::FeatureNotSupported(format!(
-                "an array of {domain}, a domain over an array, is not supported"
+                "an array of {domain}, a domain over {}, is not supported",
+                ty.id
             ))
         })
     }

@@ -14,17 +14,24 @@ pub struct RowType {
     pub types: Vec<SqlType>,
     /// `attnum` of each field, from 1. A number is never given out again.
     pub numbers: Vec<u32>,
+    /// The collation that each field declares, or 0. Only the binder reads these, and only a composite type has them.
+    pub collations: Vec<u32>,
 }
 
 impl RowType {
     /// The fields of a row that has no composite type.
     pub fn anonymous(names: FieldNames, types: Vec<SqlType>) -> RowType {
-        RowType { id: TypeId::RECORD, names, numbers: (1..=types.len() as u32).collect(), types }
+        let numbers = (1..=types.len() as u32).collect();
+        RowType { id: TypeId::RECORD, names, numbers, types, collations: Vec::new() }
     }
 
     /// As `anonymous`, with the names that ROW gives.
     pub fn unnamed(types: Vec<SqlType>) -> RowType {
         RowType::anonymous((1..=types.len()).map(|number| Arc::from(format!("f{number}"))).collect(), types)
+    }
+
+    pub fn collation(&self, index: usize) -> Option<u32> {
+        self.collations.get(index).copied().filter(|oid| *oid != 0)
     }
 
     pub fn position(&self, name: &str) -> Option<usize> {

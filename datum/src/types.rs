@@ -224,6 +224,9 @@ impl TypeId {
         if self.is_catalog_array() {
             return Some(TypeId(self.0 - 1));
         }
+        if self.is_nested_array() {
+            return self.unnested().element().map(|_| self.unnested());
+        }
         self.info().map(|i| i.element).filter(|e| e.0 != 0)
     }
     /// The type of arrays of this type.
@@ -240,7 +243,7 @@ impl TypeId {
             None if self.range_type().is_some() => 'R',
             None if self.is_enum() => 'E',
             None if self.is_composite() => 'C',
-            None if self.is_catalog_array() => 'A',
+            None if self.element().is_some() => 'A',
             None => 'X',
         }
     }
@@ -251,7 +254,7 @@ impl TypeId {
     /// Whether values can be compared, and so be grouped and be keys.
     pub fn has_order(self) -> bool {
         !matches!(
-            self.element().unwrap_or(self),
+            self.innermost(),
             TypeId::JSON | TypeId::JSONPATH | TypeId::PG_SNAPSHOT | TypeId::TXID_SNAPSHOT
         )
     }
@@ -305,7 +308,8 @@ impl SqlType {
 
     /// The type of arrays of it.
     pub fn array(self) -> Option<SqlType> {
-        Some(SqlType { id: self.id.array()?, domain: self.domain.array().unwrap_or(TypeId(0)), ..self })
+        let id = self.id.array().or_else(|| self.id.nested_array().filter(|_| self.domain.is_domain()))?;
+        Some(SqlType { id, domain: self.domain.array().unwrap_or(TypeId(0)), ..self })
     }
 
     /// The type of its elements.
@@ -387,6 +391,7 @@ impl fmt::Display for TypeId {
             Some(info) => write!(f, "{}", info.sql_name),
             None if self.kind().is_some() => write!(f, "{MARK}{}{MARK_END}", self.0),
             None if self.is_catalog_array() => write!(f, "{}[]", TypeId(self.0 - 1)),
+            None if self.is_nested_array() => write!(f, "{}[]", self.unnested()),
             None => write!(f, "???"),
         }
     }

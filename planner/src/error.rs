@@ -18,6 +18,9 @@ pub enum PlanErrorKind {
     /// 42703
     #[error("{0}")]
     UndefinedColumn(String),
+    /// 42703
+    #[error("column \"{name}\" not found in data type {ty}")]
+    UndefinedField { name: String, ty: datum::SqlType },
     /// 42702
     #[error("column reference \"{0}\" is ambiguous")]
     AmbiguousColumn(String),

@@ -28,6 +28,8 @@ use catalog::rights::Dependents;
 pub enum Target<'a> {
     /// A table or a sequence, or else an index.
     Relation(&'a ObjectName),
+    /// A table or a view, or else a composite type.
+    WithColumns(&'a ObjectName),
     Index(&'a ObjectName),
     Statistics(&'a ObjectName),
     Type(&'a ObjectName),
@@ -412,12 +414,12 @@ fn of_comment(object: &CommentObject) -> Requirement<'_> {
     match object {
         CommentObject::Table(name)
         | CommentObject::View(_, name)
-        | CommentObject::Column(name, _)
         | CommentObject::Constraint(name, _)
         | CommentObject::RowPolicy(name, _)
         | CommentObject::Sequence(name) => Own(Relation(name)),
+        CommentObject::Column(name, _) => Own(WithColumns(name)),
         CommentObject::Index(name) => Own(Index(name)),
-        CommentObject::Type(name) => Own(Type(name)),
+        CommentObject::Type(name) | CommentObject::DomainConstraint(name, _) => Own(Type(name)),
         CommentObject::Schema(name) => Own(Schema(name)),
         CommentObject::Database(name) => Own(Database(name)),
         CommentObject::PolicyModule(name) => Own(PolicyModule(name)),

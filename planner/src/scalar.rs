@@ -210,6 +210,40 @@ pub enum RowComparison {
     GreaterEqual,
 }
 
+impl RowComparison {
+    /// What an operator means between rows. The operators that order text by its bytes count as orders.
+    pub fn of(operator: &str) -> Option<RowComparison> {
+        Some(match operator {
+            "=" => RowComparison::Equal,
+            "<>" => RowComparison::NotEqual,
+            "<" | "~<~" => RowComparison::Less,
+            "<=" | "~<=~" => RowComparison::LessEqual,
+            ">" | "~>~" => RowComparison::Greater,
+            ">=" | "~>=~" => RowComparison::GreaterEqual,
+            _ => return None,
+        })
+    }
+
+    pub fn is_order(self) -> bool {
+        !matches!(self, RowComparison::Equal | RowComparison::NotEqual)
+    }
+}
+
+/// Orders two rows whose fields have the types of `tests`, which are operators of one name. `None`: these are no order.
+pub fn row_order(tests: &[&'static Operator], left: &[Scalar], right: &[Scalar]) -> Option<Scalar> {
+    let name = tests.first()?.name;
+    let comparison = RowComparison::of(name).filter(|comparison| comparison.is_order())?;
+    let siblings = |name: &str| -> Option<Vec<&'static Operator>> {
+        let named = datum::operators::by_name(name);
+        let sibling = |test: &&'static Operator| {
+            named.iter().copied().find(|other| (other.left, other.right) == (test.left, test.right))
+        };
+        tests.iter().map(sibling).collect()
+    };
+    let (equal, strict) = (siblings("=")?, siblings(&name.replace('=', ""))?);
+    Some(Scalar::RowCompare { comparison, equal, strict, left: left.to_vec(), right: right.to_vec() })
+}
+
 /// A subquery in an expression.
 #[derive(Clone)]
 pub struct Subquery {

@@ -539,7 +539,7 @@ impl From<planner::PlanError> for SqlError {
         let code = match &detail.kind {
             K::SyntaxError(_) => SqlState::SYNTAX_ERROR,
             K::UndefinedTable(_) | K::MissingFromEntry(_) => SqlState::UNDEFINED_TABLE,
-            K::UndefinedColumn(_) => SqlState::UNDEFINED_COLUMN,
+            K::UndefinedColumn(_) | K::UndefinedField { .. } => SqlState::UNDEFINED_COLUMN,
             K::AmbiguousColumn(_) => SqlState::AMBIGUOUS_COLUMN,
             K::AmbiguousAlias(_) => SqlState::AMBIGUOUS_ALIAS,
             K::DuplicateAlias(_) => SqlState::DUPLICATE_ALIAS,

@@ -1,8 +1,8 @@
 //! Comments on schemas, sequences, types, row-security policies, databases and roles.
 
 use super::built_in::PG_NAMESPACE;
-use super::definition::{Rows, row};
-use super::relations::PG_CLASS;
+use super::definition::{Rows, attnum, row};
+use super::relations::{PG_CLASS, PG_CONSTRAINT};
 use super::row_security::{self, PG_POLICY};
 use tables::SessionCatalog;
 use tables::snapshot::{Entry, Object};
@@ -35,9 +35,27 @@ fn add(rows: &mut Rows<'_>, catalog: &SessionCatalog, ids: impl Iterator<Item = 
     }
 }
 
+/// The comments on the constraints of domains and on attributes, each with `classoid`, `objoid` and `objsubid`.
+fn of_parts(catalog: &SessionCatalog) -> impl Iterator<Item = ((u32, u32, u32), &String)> {
+    catalog.snapshot.enum_descriptors(catalog.database_id).flat_map(|(id, ty)| {
+        let id = datum::TypeId(id);
+        ty.part_comments.iter().filter(move |(key, _)| ty.has_part(**key)).map(move |(key, text)| {
+            (if id.is_domain() { (PG_CONSTRAINT, *key, 0) } else { (PG_CLASS, id.relation_id(), *key) }, text)
+        })
+    })
+}
+
+/// The comment on a constraint of a domain, or on an attribute.
+pub fn of_part(catalog: &SessionCatalog, class: u32, oid: u32, number: u32) -> Option<String> {
+    of_parts(catalog).find(|(on, _)| *on == (class, oid, number)).map(|(_, text)| text.clone())
+}
+
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let own = catalog.snapshot.guarded_from(catalog.database_id).map(|(id, _)| id);
     add(rows, catalog, own.filter(|id| catalog.snapshot.database_by_id(*id).is_none()));
+    for ((class, oid, number), text) in of_parts(catalog) {
+        row!(rows, { objoid: oid, classoid: class, objsubid: i32::from(attnum(number)), description: text });
+    }
     for (_, _, policy) in row_security::all(catalog).filter(|(.., policy)| policy.comment.is_some()) {
         row!(rows, { objoid: policy.oid, classoid: PG_POLICY, description: policy.comment.as_ref() });
     }

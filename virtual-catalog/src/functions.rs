@@ -110,7 +110,11 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
             Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
-                text(relations::element_comment(catalog, relations::PG_CONSTRAINT, first))
+                let of_domain = super::comments::of_part(catalog, relations::PG_CONSTRAINT, first, 0);
+                text(
+                    of_domain
+                        .or_else(|| relations::element_comment(catalog, relations::PG_CONSTRAINT, first)),
+                )
             }
             other => text(super::comments::of_object(catalog, first, other)),
         },
@@ -251,7 +255,9 @@ fn serial_sequence(catalog: &SessionCatalog, table: &str, column: &str) -> Resul
 }
 /// A comment on a table (column 0) or a column.
 fn comment(catalog: &SessionCatalog, table: u32, column: u32) -> Datum {
-    let Some(t) = catalog.snapshot.table(table) else { return Datum::Null };
+    let Some(t) = catalog.snapshot.table(table) else {
+        return text(super::comments::of_part(catalog, relations::PG_CLASS, table, column));
+    };
     text(t.descriptor.comments.iter().find(|c| c.column_id == column).map(|c| c.text.clone()))
 }
 fn index_property(catalog: &SessionCatalog, oid: u32, column: u32, property: &str) -> Datum {

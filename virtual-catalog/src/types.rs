@@ -170,7 +170,7 @@ pub fn pg_enum(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for (i, member) in d.members.iter().enumerate() {
             // There is no other number for a label.
             let oid = ty.0.wrapping_shl(11).wrapping_add(i as u32);
-            let order = Datum::Float4((i + 1) as f32);
+            let order = Datum::Float4(d.sort_order(i));
             row!(rows, { oid: oid, enumtypid: ty, enumsortorder: order, enumlabel: &member.label });
         }
     }

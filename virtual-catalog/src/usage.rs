@@ -79,7 +79,7 @@ pub fn column_udt_usage(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
 pub fn element_types(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (schema, table) in seen_tables(catalog) {
         for column in table.visible_columns() {
-            let Some(element) = column.sql_type().id.element() else { continue };
+            let Some(element) = column.sql_type().described().element() else { continue };
             let (udt_schema, udt_name) = udt(catalog, element);
             row!(rows, {
                 object_catalog: &catalog.database, object_schema: &schema, object_name: &table.name, object_type: "TABLE",

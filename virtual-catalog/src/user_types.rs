@@ -130,8 +130,9 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 relations::dropped_attribute(rows, relation, number);
                 continue;
             };
+            let (name, collation) = (column.name.as_str(), column.collation_id);
             let attribute =
-                Attribute { relation, name: &column.name, number: attnum(number), ..Attribute::default() };
+                Attribute { relation, name, number: attnum(number), collation, ..Attribute::default() };
             relations::attribute(rows, &attribute, column.sql_type());
         }
     }

@@ -9,6 +9,7 @@ pub mod datetime;
 pub mod numeric;
 mod ordered;
 pub mod range_values;
+mod record_image;
 pub mod text;
 
 use crate::TypeId;
@@ -47,6 +48,7 @@ static CHAPTERS: &[&[Operator]] = &[
     arithmetic::OPERATORS,
     numeric::OPERATORS,
     range_values::OPERATORS,
+    record_image::OPERATORS,
     text::OPERATORS,
     datetime::OPERATORS,
     &ordered::TIME,

@@ -39,5 +39,6 @@ pub(super) fn read_typed(input: &mut &[u8], depth: u32) -> Result<Datum, DatumEr
         types.push(ty.in_domain(TypeId(take_u32(input)?)));
         values.push(read(input, depth - 1)?);
     }
-    Ok(Datum::Record(Record::typed(Arc::new(RowType { id, names: names.into(), types, numbers }), values)))
+    let row_type = RowType { id, names: names.into(), types, numbers, collations: Vec::new() };
+    Ok(Datum::Record(Record::typed(Arc::new(row_type), values)))
 }

@@ -56,7 +56,7 @@ async fn indexes_keep_agreeing_with_composite_values(client: &Client) {
     refused(client, "alter type duo drop attribute b", "0A000", "of_whole").await;
     run(client, "drop index of_whole").await;
     run(client, "alter type duo add attribute c int, drop attribute b").await;
-    refused(client, "alter type duo drop attribute a, add attribute a int", "0A000", "of_field").await;
+    refused(client, "alter type duo drop attribute a, add attribute a int", "2BP01", "depend").await;
 
     run(client, "create extension if not exists citext").await;
     run(client, "create type login as (name citext)").await;
@@ -114,7 +114,7 @@ async fn expressions_keep_their_attributes(client: &Client) {
     run(client, "create view opened as select (p).* from pairs").await;
     refused(client, "alter type pair add attribute c int", "2BP01", "depend").await;
     run(client, "drop view opened; create index firsts on pairs (((p).a))").await;
-    refused(client, "alter type pair rename attribute a to z", "2BP01", "depend").await;
+    refused(client, "alter type pair drop attribute a", "2BP01", "depend").await;
     run(client, "alter type pair rename attribute b to z").await;
     assert_eq!(rows(client, "select (p).z from pairs where (p).a = 1").await, "2");
 

@@ -45,6 +45,15 @@ pub(super) fn is_stacked(ty: TypeId) -> bool {
     ty.element().is_some() && ty.array().is_none()
 }
 
+/// Whether an array is one element of a nested array, and no dimension of it.
+fn is_element(array: SqlType, element: SqlType) -> bool {
+    is_stacked(element.id) && !array.id.is_nested_array()
+}
+
+pub(super) fn any_array_of(element: TypeId, at: usize) -> Result<TypeId> {
+    element.nested_array().map_or_else(|| array_of(element, at), Ok)
+}
+
 /// The type itself, but `smallint[]` for int2vector and `oid[]` for oidvector: these have one dimension that begins at 0.
 fn proper_array(ty: SqlType) -> SqlType {
     ty.element().and_then(SqlType::array).unwrap_or(ty.base())
@@ -78,9 +87,10 @@ impl Binder<'_> {
 
         let (items, item_type) = match element {
             Some(element) => {
-                let has_arrays = bound.iter().any(|item| is_stacked(item.ty().id));
+                let has_arrays =
+                    bound.iter().any(|item| is_stacked(item.ty().id) && !is_element(item.ty(), element));
                 let ty = if has_arrays {
-                    SqlType::new(array_of(element.id, at)?, element.typmod)
+                    SqlType::new(any_array_of(element.id, at)?, element.typmod)
                 } else {
                     element
                 };
@@ -98,9 +108,17 @@ impl Binder<'_> {
             None => self.unify(bound, "ARRAY", &ats)?,
         };
 
-        let element = item_type.id.element().filter(|_| is_stacked(item_type.id)).unwrap_or(item_type.id);
-        let ty = SqlType::new(array_of(element, at)?, item_type.typmod);
-        let ty = item_type.array().filter(|own| own.id == ty.id).unwrap_or(ty);
+        // The values of a domain are elements, whatever its base type is.
+        let are_elements = !is_stacked(item_type.id)
+            || item_type.domain.is_domain()
+            || element.is_some_and(|element| element.id == item_type.id);
+        let (element, ty) = match item_type.id.element().filter(|_| !are_elements) {
+            Some(element) => (element, item_type),
+            None => {
+                let plain = SqlType::new(any_array_of(item_type.id, at)?, item_type.typmod);
+                (item_type.id, item_type.array().unwrap_or(plain))
+            }
+        };
         let array = Scalar::Array { element, items, ty };
         Ok(if element == item_type.id { array } else { call(&STACK, vec![array], ty) })
     }
@@ -128,7 +146,8 @@ impl Binder<'_> {
             _ => {}
         }
 
-        let (whole, element) = (proper_array(array.ty()), element_type(array.ty(), e.at)?);
+        let ty = self.below_domains(array.ty())?;
+        let (whole, element) = (proper_array(ty), element_type(ty, e.at)?);
         if let [Expr { kind: ExprKind::Subscript { index, .. }, .. }] = &brackets[..] {
             return Ok(Scalar::Subscript {
                 array: Box::new(array),

@@ -21,23 +21,24 @@ impl Binder<'_> {
         // Columns of which parts are set: several parts of one may be.
         let mut parts: Vec<usize> = Vec::new();
         for a in list {
-            if let (Some(part), [(name, at)]) = (&a.part, a.columns.as_slice()) {
-                let earlier =
-                    out.iter().position(|(i, _)| parts.contains(i) && table_column(columns, *i, name));
-                let old = earlier.map(|e| out.remove(e).1);
-                let (i, c) = self.assigned(table, columns, &out, name, *at)?;
-                Self::check_updatable(&c)?;
-                out.push((i, self.set_part(part, &a.value, &c, old)?));
-                parts.push(i);
-                continue;
-            }
-
             let values = self.new_values(a)?;
             if values.len() != a.columns.len() {
                 let what = "number of columns does not match number of values".to_string();
                 return error(PlanErrorKind::SyntaxError(what), a.value.at);
             }
-            for ((name, at), (value, value_at)) in a.columns.iter().zip(values) {
+            for (((name, at), part), (value, value_at)) in a.columns.iter().zip(&a.parts).zip(values) {
+                if let Some(part) = part {
+                    let earlier =
+                        out.iter().position(|(i, _)| parts.contains(i) && table_column(columns, *i, name));
+                    let old = earlier.map(|e| out.remove(e).1);
+                    let (i, c) = self.assigned(table, columns, &out, name, *at)?;
+                    Self::check_updatable(&c)?;
+                    let value = value.ok_or_else(|| no_default_for_part(value_at))?;
+                    out.push((i, self.set_part(part, (value, value_at), &c, old)?));
+                    parts.push(i);
+                    continue;
+                }
+
                 let (i, c) = self.assigned(table, columns, &out, name, *at)?;
                 let value = match value {
                     None => self.default_value(&c)?,
@@ -83,7 +84,7 @@ impl Binder<'_> {
     fn set_part(
         &mut self,
         part: &Expr,
-        value: &Expr,
+        new: (Scalar, usize),
         c: &ColumnDescriptor,
         old: Option<Scalar>,
     ) -> Result<Scalar> {
@@ -97,11 +98,7 @@ impl Binder<'_> {
             })
             .map(|x| x.scalar());
         let array = old.or(own).ok_or_else(|| PlanError::internal("a column outside its table"))?;
-        if matches!(value.kind, ExprKind::Default) {
-            return Err(no_default_for_part(value.at));
-        }
-        let new = self.plain_expr(value, "UPDATE")?;
-        self.with_part(array, part, (new, value.location()), &c.name)
+        self.with_part(array, part, new, &c.name)
     }
 
     /// The value of a column after one target of an INSERT. Its parts begin from NULL, and add to the `earlier` ones.

@@ -144,13 +144,15 @@ impl Binder<'_> {
                 if function.args.first() == Some(&TypeId::ANYENUM) {
                     return self.enum_call(function, args, ty);
                 }
-                self.collated(Scalar::Call { function, args, spread, ty }, at)
+                let value = self.collated(Scalar::Call { function, args, spread, ty }, at)?;
+                self.in_domain_of_operands(value)
             }
             Err(ambiguous) => {
                 // `f(row)` is its field, also where a type has that name.
                 if let [arg] = args.as_slice()
                     && let Some(field) = self.named_field(arg, name)
                 {
+                    self.meet_attributes(arg.ty().id);
                     return Ok(field);
                 }
                 // `text(x)`, `int4(x)`, `date(x)`: a type's name with one argument is a cast.

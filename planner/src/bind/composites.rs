@@ -1,6 +1,7 @@
 //! Values of composite types in expressions: casts of rows, comparisons, and functions in FROM that give such values.
 
-use super::resolve::can_coerce;
+use super::resolve::{Overload, can_coerce, choose_overload};
+use super::scope::ScopeTable;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::plan::{Column, Rel};
@@ -17,6 +18,8 @@ pub(super) enum Finish {
     /// It is the function's whole result, so a row stands for its fields.
     Open,
     CheckAndOpen,
+    /// It is a record that stands for the fields of a column definition list.
+    Define,
 }
 
 impl Binder<'_> {
@@ -66,6 +69,39 @@ impl Binder<'_> {
             fields.push(self.coerce(field, *ty, context, at)?);
         }
         Ok(Scalar::WholeRow { row_type, fields, witness })
+    }
+
+    /// Whether `from` is the row type of a table that was created OF the type `to`.
+    pub(super) fn is_typed_by(&self, from: TypeId, to: TypeId) -> bool {
+        let table = from.table_id().filter(|_| to.is_composite()).and_then(|id| self.view.table_by_id(id));
+        table.is_some_and(|table| table.descriptor.of_type == to.0)
+    }
+
+    /// The row of a typed table as a value of the table's type. The two may number their fields differently.
+    pub(super) fn cast_typed_row(&self, row: Scalar, to: TypeId) -> Result<Scalar> {
+        let (row_type, operand) = (self.composite(to)?, Box::new(Scalar::Operand { ty: row.ty() }));
+        let field =
+            |(index, ty): (usize, &datum::SqlType)| Scalar::Field { arg: operand.clone(), index, ty: *ty };
+        let fields = row_type.types.iter().enumerate().map(field).collect();
+        let body = Scalar::WholeRow { row_type, fields, witness: Some(operand) };
+        Ok(Scalar::Let { value: Box::new(row), body: Box::new(body) })
+    }
+
+    /// `table.name` as `name(table)`, if a function of that name takes a row.
+    pub(super) fn function_of_row(
+        &mut self,
+        table: &ScopeTable,
+        name: &str,
+        at: usize,
+    ) -> Option<Result<Scalar>> {
+        let overloads: Vec<Overload> = datum::functions::by_name(name)
+            .iter()
+            .map(|f| Overload { args: f.args, variadic: f.variadic, optional: f.optional, result: f.result })
+            .collect();
+        choose_overload(&overloads, &[TypeId::RECORD], false).ok()?;
+
+        let row = self.whole_row(table);
+        Some(self.scalar_call(name, vec![row], false, &[], at))
     }
 
     /// Prepares the operands of a comparison of which one has a composite type. A literal or a ROW gets that type, so that an
@@ -127,7 +163,7 @@ impl Binder<'_> {
         let index = row_type.position(name)?;
         Some(match row {
             Scalar::WholeRow { fields, witness: None, .. }
-                if matches!(fields[index], Scalar::Column { .. }) =>
+                if matches!(fields[index], Scalar::Column { .. }) && row_type.collation(index).is_none() =>
             {
                 fields[index].clone()
             }
@@ -141,6 +177,11 @@ impl Binder<'_> {
         for column in &rel.columns {
             let finish = todo.iter().find(|(id, _)| *id == column.id).map(|(_, finish)| *finish);
             let mut value = Scalar::column(column.id, column.ty);
+            if finish == Some(Finish::Define) {
+                outputs.extend(self.defined_fields(value)?);
+                has_changed = true;
+                continue;
+            }
             if matches!(finish, Some(Finish::Check | Finish::CheckAndOpen)) {
                 value = self.checked(value, column.ty)?;
                 has_changed |= matches!(value, Scalar::Checked { .. });
@@ -151,6 +192,7 @@ impl Binder<'_> {
             }
 
             let row_type = self.composite(column.ty.id)?;
+            self.meet_attributes(column.ty.id);
             for (index, (name, ty)) in row_type.names.iter().zip(&row_type.types).enumerate() {
                 outputs.push((name.clone(), Scalar::Field { arg: Box::new(value.clone()), index, ty: *ty }));
             }
@@ -161,7 +203,9 @@ impl Binder<'_> {
         }
 
         let output = |(name, value): (Arc<str>, Scalar)| {
-            (Column { id: self.fresh(), name, ty: value.ty(), source: None }, value)
+            let id = self.fresh();
+            self.note_column(id, [&value]);
+            (Column { id, name, ty: value.ty(), source: None }, value)
         };
         let outputs = outputs.into_iter().map(output).collect();
         Ok(rel.project(Vec::new(), outputs))

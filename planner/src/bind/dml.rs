@@ -85,11 +85,12 @@ impl Binder<'_> {
     /// Casts a value for storing it in a column.
     pub(super) fn assign(&mut self, value: Scalar, c: &ColumnDescriptor, at: usize) -> Result<Scalar> {
         let (from, to) = (value.ty().id, c.sql_type());
-        if !can_coerce(from, to.id, CastContext::Assignment) {
+        if !can_coerce(from, to.id, CastContext::Assignment) && !self.is_typed_by(from, to.id) {
             return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
-                "column \"{}\" is of type {} but expression is of type {from}",
+                "column \"{}\" is of type {} but expression is of type {}",
                 c.name,
-                to.declared().id
+                to.declared().id,
+                value.ty().declared().id
             )))
             .with_hint("You will need to rewrite or cast the expression.")
             .at(at));

@@ -99,6 +99,7 @@ impl Binder<'_> {
         let parameter = if let Scalar::Param { index, .. } = expr { Some(index) } else { None };
         let value = match from.id == TypeId::RECORD && to.id.is_composite() {
             true => self.cast_row(expr, to.id, context, at)?,
+            false if self.is_typed_by(from.id, to.id) => self.cast_typed_row(expr, to.id)?,
             false => self.coerce_base(expr, to.base(), context, at)?,
         };
         if let Some(index) = parameter.filter(|_| from.id == TypeId::UNKNOWN) {
@@ -119,6 +120,24 @@ impl Binder<'_> {
             Some(rules) => Scalar::Checked { arg: Box::new(value), rules, ty },
             None => relabeled(value, ty),
         })
+    }
+
+    /// The first type below a domain that is none itself. Of an array it still tells the domain of the elements.
+    pub(super) fn below_domains(&self, mut ty: SqlType) -> Result<SqlType> {
+        while ty.domain.is_domain() {
+            ty = self.view.enums().domain(ty.domain)?.base;
+        }
+        Ok(ty)
+    }
+
+    /// Gives a nested array that an operation has made the domain of its operands, without which no client could name its type.
+    pub(super) fn in_domain_of_operands(&mut self, value: Scalar) -> Result<Scalar> {
+        let id = value.ty().id;
+        if !id.is_nested_array() {
+            return Ok(value);
+        }
+        let ty = super::resolve::named_among(id, value.children().into_iter().map(Scalar::ty));
+        self.checked(value, ty)
     }
 
     /// The default of a column that a statement does not give, if it has one or its domain does.

@@ -1,12 +1,12 @@
 //! Binds expressions.
 
 use super::resolve::{can_coerce, common_type};
-use super::whole_row::compared_fields;
+use super::whole_row::{compared_fields, compares_images};
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
 use crate::plan::{Column, Rel};
-use crate::scalar::{RowComparison, Scalar, Subquery, SubqueryKind};
+use crate::scalar::{RowComparison, Scalar, Subquery, SubqueryKind, row_order};
 use datum::{CastContext, Datum, SqlType, TypeId};
 
 impl Binder<'_> {
@@ -221,7 +221,8 @@ impl Binder<'_> {
     /// A field of a row value, or else the function of that name.
     fn record_field(&mut self, record: Scalar, name: &str, at: usize) -> Result<Scalar> {
         if let Some(field) = self.named_field(&record, name) {
-            return Ok(field);
+            self.meet_attributes(record.ty().id);
+            return self.settle(field, at);
         }
         let (ty, is_known) = (record.ty(), self.row_type(&record).is_some());
         self.scalar_call(name, vec![record], false, &[], at).map_err(|_| {
@@ -231,7 +232,10 @@ impl Binder<'_> {
                         .at(at);
                 }
                 TypeId::RECORD => format!("could not identify column \"{name}\" in record data type"),
-                _ => format!("column \"{name}\" not found in data type {ty}"),
+                _ => {
+                    return PlanError::new(PlanErrorKind::UndefinedField { name: name.to_owned(), ty })
+                        .at(at);
+                }
             };
             PlanError::new(PlanErrorKind::UndefinedColumn(what)).at(at)
         })
@@ -255,6 +259,7 @@ impl Binder<'_> {
             return error(PlanErrorKind::WrongObjectType(format!("type {} is not composite", row.ty())), 0);
         }
         let fields = self.row_type(&row).ok_or_else(|| no_expansion(at))?;
+        self.meet_attributes(fields.id);
         let mut out = Vec::with_capacity(fields.types.len());
         for (index, (name, ty)) in fields.names.iter().zip(fields.types).enumerate() {
             let field = Scalar::Field { arg: Box::new(row.clone()), index, ty };
@@ -333,8 +338,13 @@ impl Binder<'_> {
         }
 
         let r = self.expr(right)?;
-        if let Some((ls, rs)) = compared_fields(&l, &r) {
-            return self.compare_rows(op, ls, rs, at);
+        if let Some((ls, rs)) = compared_fields(&l, &r).filter(|_| !compares_images(op, &l, &r)) {
+            let are_values = l.ty().id.is_composite() && r.ty().id.is_composite();
+            return match self.compare_rows(op, ls, rs, at) {
+                // Values of two composite types are refused as a whole.
+                Err(of_field) if are_values => self.align_rows(l, r, at).and(Err(of_field)),
+                compared => compared,
+            };
         }
         self.operator_between(op, Some(l), r, at, [left_at, right.at])
     }
@@ -368,14 +378,11 @@ impl Binder<'_> {
         at: usize,
     ) -> Result<Scalar> {
         same_length(&ls, &rs, at)?;
-        let comparison = match op.name.as_str() {
-            "=" => RowComparison::Equal,
-            "<>" => RowComparison::NotEqual,
-            "<" => RowComparison::Less,
-            "<=" => RowComparison::LessEqual,
-            ">" => RowComparison::Greater,
-            ">=" => RowComparison::GreaterEqual,
-            _ => return Err(PlanError::not_supported(format!("row comparison with operator {op}")).at(at)),
+        let Some(comparison) = RowComparison::of(&op.name) else {
+            for (l, r) in ls.iter().zip(&rs) {
+                self.find_operator(op, Some(l.ty().id), r.ty().id, at)?;
+            }
+            return Err(no_row_comparison(op, at));
         };
         if ls.is_empty() {
             return error(
@@ -392,13 +399,12 @@ impl Binder<'_> {
                 .collect::<Result<Vec<_>>>()?;
             return Ok(Scalar::And(parts));
         }
-        let strict_name =
-            if matches!(comparison, RowComparison::Less | RowComparison::LessEqual) { "<" } else { ">" };
+        let strict_name = if comparison.is_order() { op.name.replace('=', "") } else { ">".to_owned() };
         let (mut equal, mut strict, mut left, mut right) = (vec![], vec![], vec![], vec![]);
         for (l, r) in ls.into_iter().zip(rs) {
             let (eq, s) = self.find_operator(&OperatorName::plain("="), Some(l.ty().id), r.ty().id, at)?;
             let (st, _) =
-                self.find_operator(&OperatorName::plain(strict_name), Some(s.args[0]), s.args[1], at)?;
+                self.find_operator(&OperatorName::plain(&strict_name), Some(s.args[0]), s.args[1], at)?;
             equal.push(eq);
             strict.push(st);
             left.push(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
@@ -477,7 +483,10 @@ impl Binder<'_> {
             return error(PlanErrorKind::WrongObjectType(what), at);
         }
         let arg = Box::new(self.coerce(arg, s.args[0].plain(), CastContext::Implicit, at)?);
-        let array_type = array_of(s.args[1], at)?;
+        let array_type = match array.ty().id.is_nested_array() {
+            true => super::arrays::any_array_of(s.args[1], at)?,
+            false => array_of(s.args[1], at)?,
+        };
         // oidvector and int2vector are arrays already
         let array = if element == s.args[1] && array.ty().id != TypeId::UNKNOWN {
             array
@@ -514,9 +523,6 @@ impl Binder<'_> {
             one => vec![one],
         };
         check_width(&rel, lefts.len(), at)?;
-        if lefts.len() > 1 && !matches!(op.name.as_str(), "=" | "<>") {
-            return Err(PlanError::not_supported(format!("row comparison by {op} with a subquery")).at(at));
-        }
         let (mut tests, mut ls, mut rs) = (vec![], vec![], vec![]);
         for (l, c) in lefts.into_iter().zip(&rel.columns) {
             let (test, s) = self.find_operator(op, Some(l.ty().id), c.ty.id, at)?;
@@ -528,6 +534,10 @@ impl Binder<'_> {
             ls.push(self.coerce(l, s.args[0].plain(), CastContext::Implicit, at)?);
             let column = Scalar::column(c.id, c.ty);
             rs.push(self.coerce(column, s.args[1].plain(), CastContext::Implicit, at)?);
+        }
+        if tests.len() > 1 && !matches!(op.name.as_str(), "=" | "<>") && row_order(&tests, &ls, &rs).is_none()
+        {
+            return Err(no_row_comparison(op, at));
         }
         let kind = SubqueryKind::Quantified { all, negated, tests, left: ls, right: rs };
         let test = self.subquery_value(kind, rel, TypeId::BOOL.plain());
@@ -581,6 +591,13 @@ impl Binder<'_> {
             None => case,
         })
     }
+}
+
+fn no_row_comparison(op: &OperatorName, at: usize) -> PlanError {
+    let what = format!("could not determine interpretation of row comparison operator {op}");
+    PlanError::new(PlanErrorKind::FeatureNotSupported(what))
+        .with_hint("Row comparison operators must be associated with btree operator families.")
+        .at(at)
 }
 
 fn no_expansion(at: usize) -> PlanError {

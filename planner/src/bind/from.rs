@@ -340,6 +340,7 @@ impl Binder<'_> {
         let base = entry.columns.clone();
         let columns: Vec<Column> = base.iter().map(|c| Column { id: self.fresh(), ..c.clone() }).collect();
         self.collations.copy(&base, &columns);
+        self.copy_records(&base, &columns);
         let scope = alias_scope(&columns, alias, &name.name, at)?;
         let kind = match self.ctes[cte].working {
             true => RelKind::WorkingTable { number: cte },
@@ -412,7 +413,17 @@ impl Binder<'_> {
                 }
             };
             if !item.column_types.is_empty() {
-                return Err(needless_definitions(&call).at(at));
+                if call.types != [TypeId::RECORD.plain()] {
+                    return Err(needless_definitions(&call).at(at));
+                }
+                let column = self.defined_column(&name, &item.column_types)?;
+                todo.push((column.id, Finish::Define));
+                columns.push(column);
+                if calls.is_empty() {
+                    first_name = name;
+                }
+                calls.push(call);
+                continue;
             }
             is_scalar =
                 items.len() == 1 && call.types.len() == 1 && !ordinality && !call.types[0].id.is_composite();
@@ -456,9 +467,6 @@ impl Binder<'_> {
 /// The error for a column definition list after a function that has columns of its own.
 fn needless_definitions(call: &SetCall) -> PlanError {
     let why = match call.types[..] {
-        [only] if only.id == TypeId::RECORD => {
-            return PlanError::not_supported("this column definition list");
-        }
         [only] if only.id.is_composite() => "redundant for a function returning a named composite type",
         [_] => "only allowed for functions returning \"record\"",
         _ => "redundant for a function with OUT parameters",

@@ -181,7 +181,7 @@ impl Binder<'_> {
         self.checked(call, ty)
     }
 
-    fn defined_row_type(&self, definitions: &[(String, TypeName)]) -> Result<Option<RowType>> {
+    pub(super) fn defined_row_type(&self, definitions: &[(String, TypeName)]) -> Result<Option<RowType>> {
         let mut types = Vec::with_capacity(definitions.len());
         for (index, (name, written)) in definitions.iter().enumerate() {
             if definitions[..index].iter().any(|(earlier, _)| earlier == name) {
@@ -189,7 +189,7 @@ impl Binder<'_> {
                 return error(PlanErrorKind::DuplicateColumn(what), 0);
             }
             let ty = self.resolve_type(written)?;
-            if matches!(ty.id.category(), 'P' | 'X') {
+            if matches!(ty.id.category(), 'P' | 'X') && ty.id.innermost() != TypeId::RECORD {
                 let what = format!("column \"{name}\" has pseudo-type {ty}");
                 return error(PlanErrorKind::InvalidTableDefinition(what), 0);
             }

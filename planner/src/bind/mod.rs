@@ -29,6 +29,7 @@ mod parts;
 pub mod partitions;
 mod query;
 mod range_types;
+mod records;
 mod recursive;
 mod residency;
 pub mod resolve;
@@ -83,7 +84,7 @@ pub struct Binder<'a> {
     untyped: bool,
     /// IS NULL does not make text of a parameter without a type.
     null_tests_untyped: bool,
-    /// Names and types of the fields of columns that hold a function's records, by the column's identity.
+    /// Names and types of the fields of columns that hold records, by the column's identity.
     record_fields: HashMap<usize, datum::record::RowType>,
     /// Direct arguments of ordered-set aggregates with their positions in the text, by the number of their placeholder.
     direct_arguments: HashMap<usize, (Scalar, usize)>,

@@ -240,7 +240,7 @@ impl Binder<'_> {
             if !(*all && *op == SetOperator::Union) {
                 check_equality(common.plain(), set_at(left, *at))?;
             }
-            types.push(if a.ty == b.ty && a.ty.id != TypeId::UNKNOWN { a.ty } else { common.plain() });
+            types.push(if a.ty == b.ty && a.ty.id != TypeId::UNKNOWN { a.ty } else { super::resolve::named_among(common, [a.ty, b.ty]) });
         }
         let collations = self.common_collations(&l.columns, &r.columns, set_at(right, *at))?;
         let (l, r) =
@@ -792,7 +792,7 @@ pub(super) fn column_name(e: &Expr) -> (String, u8) {
             _ => ("case".into(), 1),
         },
         ExprKind::Array(_) | ExprKind::ArrayQuery(_) => strong("array"),
-        ExprKind::Row { explicit: true, .. } => strong("row"),
+        ExprKind::Row { .. } => strong("row"),
         ExprKind::Coalesce(_) => strong("coalesce"),
         ExprKind::MinMax { greatest, .. } => strong(if *greatest { "greatest" } else { "least" }),
         ExprKind::Exists(_) => strong("exists"),

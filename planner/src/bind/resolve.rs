@@ -300,13 +300,15 @@ fn make_concrete(declared: &[TypeId], result: TypeId, actual: &[TypeId]) -> Opti
     let polymorphic = declared.iter().any(|d| is_polymorphic(*d) && *d != TypeId::ANY);
     let element = element.or(polymorphic.then_some(TypeId::TEXT));
     let compatible = compatible.or(polymorphic.then_some(TypeId::TEXT));
+    let array_of =
+        |element: TypeId| element.array().or(element.nested_array().filter(|ty| actual.contains(ty)));
     let concrete = |ty: TypeId| match ty {
         TypeId::ANYELEMENT | TypeId::ANYNONARRAY | TypeId::ANYENUM => element,
-        TypeId::ANYARRAY => element.and_then(TypeId::array),
+        TypeId::ANYARRAY => element.and_then(array_of),
         TypeId::ANYRANGE => range.map(|kind| kind.range),
         TypeId::ANYMULTIRANGE => range.map(|kind| kind.multirange),
         TypeId::ANYCOMPATIBLE => compatible,
-        TypeId::ANYCOMPATIBLEARRAY => compatible.and_then(TypeId::array),
+        TypeId::ANYCOMPATIBLEARRAY => compatible.and_then(array_of),
         other => Some(other),
     };
     let args = declared
@@ -347,6 +349,12 @@ pub fn common_type(types: &[TypeId]) -> Option<TypeId> {
         return Some(TypeId::TEXT);
     }
     types.iter().all(|t| can_coerce(*t, current, CastContext::Implicit)).then_some(current)
+}
+
+/// A common type without modifier and domain. A nested array keeps the domain of one of `types`, because it has no other name.
+pub fn named_among(common: TypeId, types: impl IntoIterator<Item = SqlType>) -> SqlType {
+    let is_named = |ty: &SqlType| ty.id == common && ty.domain.0 != 0;
+    common.is_nested_array().then(|| types.into_iter().find(is_named)).flatten().unwrap_or(common.plain())
 }
 
 /// Why types have no common one, and which of them is at fault.
@@ -575,7 +583,7 @@ impl Binder<'_> {
         };
         let first = exprs.first().map(|e| e.ty());
         let same = exprs.iter().all(|e| Some(e.ty()) == first && e.ty().id == common);
-        let ty = if same { first.unwrap_or(common.plain()) } else { common.plain() };
+        let ty = if same { first.unwrap_or(common.plain()) } else { named_among(common, exprs.iter().map(Scalar::ty)) };
         let exprs = exprs
             .into_iter()
             .enumerate()
@@ -694,7 +702,8 @@ impl Binder<'_> {
             args.push(self.coerce(arg, ty.plain(), CastContext::Implicit, at)?);
         }
         super::reg_names::for_operator(operator, &mut args);
-        self.collated(Scalar::Operator { operator, args, ty: signature.result.plain() }, at)
+        let value = self.collated(Scalar::Operator { operator, args, ty: signature.result.plain() }, at)?;
+        self.in_domain_of_operands(value)
     }
     /// The operator `name` of one type with itself, and the type its operands must be cast to (varchar compares as text).
     pub fn self_operator(&self, name: &str, ty: TypeId, at: usize) -> Result<(&'static Operator, TypeId)> {

@@ -181,6 +181,11 @@ impl Binder<'_> {
         if name == "tableoid" && t.oid != 0 {
             return Ok(Scalar::constant(Datum::Oid(t.oid), TypeId::OID));
         }
+        // Kept text must not turn into a call when its column is dropped.
+        let is_kept = self.is_stored || self.views.is_inside() || self.views.binds_definition();
+        if !is_kept && let Some(call) = self.function_of_row(&t, name, at) {
+            return call;
+        }
         let mut e =
             PlanError::new(PlanErrorKind::UndefinedColumn(format!("column {table}.{name} does not exist")))
                 .at(at);

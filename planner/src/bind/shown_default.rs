@@ -12,7 +12,7 @@ use datum::{CastContext, EvalContext, SqlType, TypeId};
 
 /// The text of the default of a column of type `ty`; `None` if it is to be shown as written.
 pub fn shown_default(sql: &str, ty: TypeId, view: &dyn CatalogView) -> Option<String> {
-    let expr = crate::parse::parse_expr(sql).ok()?;
+    let expr = crate::parse::parse_expr(sql).ok().filter(|_| !ty.is_nested_array())?;
     Printer { binder: Binder::new(view, Vec::new()) }.print(&expr, ty.plain())
 }
 
@@ -22,7 +22,7 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     fn bind(&mut self, expr: &Expr) -> Option<Scalar> {
-        self.binder.plain_expr(expr, "DEFAULT expressions").ok()
+        self.binder.plain_expr(expr, "DEFAULT expressions").ok().filter(|bound| !bound.ty().id.is_nested_array())
     }
 
     /// A literal without a type takes `wanted`; any other expression keeps its own type.

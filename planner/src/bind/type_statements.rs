@@ -86,10 +86,11 @@ impl Binder<'_> {
             }
             columns[at] = options;
         }
-        columns.iter_mut().zip(&row_type.types).for_each(|(column, ty)| column.ty = *ty);
-        columns
-            .iter_mut()
-            .try_for_each(|column| self.resolve_collate(&mut column.collate, Some(column.ty)))?;
+        for (index, column) in columns.iter_mut().enumerate() {
+            column.ty = row_type.types[index];
+            self.resolve_collate(&mut column.collate, Some(column.ty))?;
+            column.collate.id = row_type.collation(index).unwrap_or(column.collate.id);
+        }
         table.columns = columns;
         Ok(())
     }

@@ -7,7 +7,7 @@
 use super::Binder;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
 use crate::error::Result;
-use crate::parse::ast::{Expr, ExprKind};
+use crate::parse::ast::{Expr, ExprKind, OperatorName};
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use datum::TypeId;
@@ -155,4 +155,9 @@ pub(super) fn compared_fields(left: &Scalar, right: &Scalar) -> Option<(Vec<Scal
         }
         _ => None,
     }
+}
+
+/// Whether `*=` or one of its kin takes its operands as values. Between two ROW constructors it would apply to each field.
+pub(super) fn compares_images(op: &OperatorName, left: &Scalar, right: &Scalar) -> bool {
+    op.name.starts_with('*') && !matches!((left, right), (Scalar::Row(_), Scalar::Row(_)))
 }

@@ -514,8 +514,8 @@ pub struct Assignment {
     pub columns: Vec<(String, usize)>,
     /// The columns stand in parentheses, so the value is a row.
     pub is_list: bool,
-    /// `a[1] = ...`: the subscript or slice, over the column.
-    pub part: Option<Expr>,
+    /// For each of `columns`, the part of it that is set (`a[1]`, `a.f`), if not all of it.
+    pub parts: Vec<Option<Expr>>,
     pub value: Expr,
 }
 

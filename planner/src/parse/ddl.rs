@@ -727,6 +727,7 @@ pub enum CommentObject {
     Column(ObjectName, String),
     /// The table, and the name of its constraint.
     Constraint(ObjectName, String),
+    DomainConstraint(ObjectName, String),
     Database(String),
     Schema(String),
     Index(ObjectName),

@@ -47,22 +47,21 @@ impl Parser<'_> {
         Ok(insert)
     }
     pub(super) fn insert_targets(&mut self, insert: &mut Insert) -> Result<()> {
-        let targets = self.paren_list(|p| {
-            let (at, name) = (p.at(), p.name()?);
-            let part = if matches!(p.peek(), Tok::Punct('[' | '.')) {
-                Some(p.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?)
-            } else {
-                None
-            };
-
-            Ok(((name, at), part))
-        })?;
-
-        for (column, part) in targets {
+        for (column, part) in self.paren_list(Self::target)? {
             insert.parts.extend(part.map(|part| (insert.columns.len(), part)));
             insert.columns.push(column);
         }
         Ok(())
+    }
+
+    /// A column that a statement writes, and the part of it that subscripts and fields name.
+    fn target(&mut self) -> Result<((String, usize), Option<Expr>)> {
+        let (at, name) = (self.at(), self.name()?);
+        let part = match matches!(self.peek(), Tok::Punct('[' | '.')) {
+            true => Some(self.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?),
+            false => None,
+        };
+        Ok(((name, at), part))
     }
 
     pub(super) fn overriding(&mut self) -> Result<Option<bool>> {
@@ -90,31 +89,13 @@ impl Parser<'_> {
     }
     pub(super) fn assignments(&mut self) -> Result<Vec<Assignment>> {
         self.comma_list(|p| {
-            let column = |p: &mut Self| {
-                let at = p.at();
-                let name = p.name()?;
-                if matches!(p.peek(), Tok::Punct('.' | '[')) {
-                    return Err(PlanError::not_supported("assignment to a part of a column").at(p.at()));
-                }
-                Ok((name, at))
-            };
-            let mut part = None;
             let is_list = p.is_punct('(');
-            let columns = if is_list {
-                p.paren_list(column)?
-            } else if matches!(p.peek_at(1), Tok::Punct('[' | '.')) {
-                let at = p.at();
-                let name = p.name()?;
-                part = Some(p.subscripts(Expr::new(at, ExprKind::Column(vec![name.clone()])))?);
-
-                vec![(name, at)]
-            } else {
-                vec![column(p)?]
-            };
+            let targets = if is_list { p.paren_list(Self::target)? } else { vec![p.target()?] };
+            let (columns, parts) = targets.into_iter().unzip();
             if !p.eat_op("=") {
                 return p.unexpected();
             }
-            Ok(Assignment { columns, is_list, part, value: p.expr()? })
+            Ok(Assignment { columns, is_list, parts, value: p.expr()? })
         })
     }
     /// All the subscripts and fields that follow `target`.

@@ -12,7 +12,7 @@ const KNOWN: Vocabulary = Vocabulary(include_str!("release_0_6.txt"));
 /// Of one node, without what it contains.
 pub(super) fn is_unknown_to_0_6(node: Node<'_>) -> bool {
     match node {
-        Node::Expr(expr) => is_new_expression(expr),
+        Node::Expr(expr) => is_new_expression(expr) || is_new_use_of_row(expr),
         Node::Query(query) => is_new_query(query),
         Node::Table(table) => is_new_source(table),
     }
@@ -32,13 +32,30 @@ fn is_new_expression(expr: &Expr) -> bool {
     }
 }
 
+/// Rows that are ordered by bytes or against a subquery, and the numbered fields of a column of records.
+fn is_new_use_of_row(expr: &Expr) -> bool {
+    let is_row = |e: &Expr| matches!(e.kind, ExprKind::Row { .. });
+    match &expr.kind {
+        ExprKind::Binary { op, left, .. } => is_row(left) && op.name.starts_with('~'),
+        ExprKind::QuantifiedQuery { expr, op, .. } => is_row(expr) && !matches!(op.name.as_str(), "=" | "<>"),
+        ExprKind::Field { expr, name } => {
+            !is_row(expr) && name.strip_prefix('f').is_some_and(|number| number.parse::<u16>().is_ok())
+        }
+        _ => false,
+    }
+}
+
 fn is_new_query(query: &Query) -> bool {
     query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| KNOWN.lacks_operator(op))
 }
 
 fn is_new_source(table: &TableExpr) -> bool {
     let TableExpr::Function { calls, .. } = table else { return false };
-    calls.iter().flat_map(|call| &call.column_types).any(|(_, ty)| is_new_type(ty))
+    // Only the functions of JSON took a column definition list.
+    let is_of_json = |e: &Expr| matches!(&e.kind, ExprKind::Call(call) if call.name.last().is_some_and(|name| name.starts_with("json")));
+    calls
+        .iter()
+        .any(|call| call.column_types.iter().any(|(_, ty)| is_new_type(ty) || !is_of_json(&call.expr)))
 }
 
 fn is_new_type(name: &TypeName) -> bool {

@@ -832,9 +832,11 @@ impl Parser<'_> {
                 let name = self.name()?;
                 self.expect("on")?;
                 if self.is("domain") && !self.is_at(1, "is") && *self.peek_at(1) != Tok::Punct('.') {
-                    return Err(PlanError::not_supported("COMMENT ON CONSTRAINT ... ON DOMAIN").at(self.at()));
+                    self.pos += 1;
+                    CommentObject::DomainConstraint(self.object_name()?, name)
+                } else {
+                    CommentObject::Constraint(self.object_name()?, name)
                 }
-                CommentObject::Constraint(self.object_name()?, name)
             }
             "database" => CommentObject::Database(self.name()?),
             "schema" => CommentObject::Schema(self.name()?),

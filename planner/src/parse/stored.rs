@@ -153,6 +153,14 @@ pub fn rename_columns(sql: &str, rename: impl Fn(&str) -> Option<String>) -> Res
     Ok(out)
 }
 
+/// The bytes of each word `name` that follows a dot, and so may select a field.
+pub fn after_dots(sql: &str, name: &str) -> Vec<std::ops::Range<usize>> {
+    let tokens = tokenize(sql).unwrap_or_default();
+    let is_name = |token: &Token| matches!(&token.tok, Tok::Ident { name: word, .. } if word == name);
+    let found = tokens.windows(2).filter(|pair| pair[0].tok == Tok::Punct('.') && is_name(&pair[1]));
+    found.map(|pair| pair[1].start..pair[1].end).collect()
+}
+
 /// The text with `rename` applied to the literals that name a relation: `'s'::regclass`, and the `'s'` of `nextval('s')` and its
 /// kin, which gets the cast. Text that does not consist of tokens stays as it is.
 pub fn rename_relations(sql: &str, mut rename: impl FnMut(&str) -> Option<String>) -> String {

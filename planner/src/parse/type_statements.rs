@@ -171,11 +171,6 @@ impl Parser<'_> {
         let (name, ty) = (self.name()?, self.type_name()?);
         let options = self.pos;
         let (column, constraints) = self.without_serial(name, ty)?;
-        if let Some(collation) = &column.collate.name {
-            return Err(PlanError::not_supported("COLLATE of an attribute")
-                .with_hint("Give the attribute a domain with that collation.")
-                .at(collation.at));
-        }
         let has_value = column.default_sql.is_some() || column.generated.is_some();
         if has_value || column.not_null || column.hidden || !constraints.is_empty() {
             return Err(self.unexpected_at(options));
@@ -215,9 +210,6 @@ impl Parser<'_> {
         let (name, start) = (self.name()?, self.pos);
         let action = self.alter_column(name)?;
         match &action {
-            AlterTable::AlterColumnType { collate, .. } if collate.name.is_some() => {
-                Err(PlanError::not_supported("COLLATE of an attribute"))
-            }
             AlterTable::AlterColumnType { using_sql: None, .. } => Ok(action),
             _ => Err(self.unexpected_at(start)),
         }

@@ -81,7 +81,8 @@ pub(crate) fn needs_no_session(scalar: &Scalar) -> bool {
         | Scalar::Placeholder { .. } => false,
     };
     let mut types = scalar.children().into_iter().chain([scalar]).map(|part| part.ty().id);
-    is_known && !types.any(may_print_names)
+    // Cells of release 0.6 do not know nested arrays.
+    is_known && !types.any(|ty| may_print_names(ty) || ty.is_nested_array())
 }
 
 fn is_self_contained(function: &Function) -> bool {
@@ -90,6 +91,6 @@ fn is_self_contained(function: &Function) -> bool {
 
 /// Without a session these print as numbers, and nothing fails.
 fn may_print_names(ty: TypeId) -> bool {
-    let ty = ty.element().unwrap_or(ty);
+    let ty = ty.innermost();
     ty.is_reg() || ty.is_row()
 }

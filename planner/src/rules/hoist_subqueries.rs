@@ -5,7 +5,7 @@ use super::{Rules, is_correlated, is_volatile, used_by};
 use crate::bind::same::same;
 use crate::error::{PlanError, Result};
 use crate::plan::*;
-use crate::scalar::{Scalar, Subquery, SubqueryKind};
+use crate::scalar::{Scalar, Subquery, SubqueryKind, row_order};
 use datum::{Operator, TypeId};
 use std::collections::{HashMap, HashSet};
 
@@ -52,6 +52,12 @@ impl Hoisting {
 
 /// Compares a row with one of a subquery. Rows are equal if all fields are, and differ if any does.
 pub fn row_test(tests: &[&'static Operator], left: Vec<Scalar>, right: Vec<Scalar>) -> Scalar {
+    if tests.len() > 1
+        && let Some(order) = row_order(tests, &left, &right)
+    {
+        return order;
+    }
+
     let ty = TypeId::BOOL.plain();
     let fields = tests.iter().zip(left).zip(right).map(|((operator, l), r)| Scalar::Operator {
         operator,

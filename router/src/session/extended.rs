@@ -258,7 +258,7 @@ impl Session {
                     .plan
                     .parameters
                     .iter()
-                    .map(|t| if t.domain.is_domain() { t.domain.0 } else { t.id.0 }),
+                    .map(|t| if t.domain.is_domain() { t.domain.0 } else { t.described().0 }),
             );
         }
         let shown = self.shown(&compiled).await?;

@@ -84,7 +84,7 @@ pub fn row_description(out: &mut BytesMut, fields: &[Field], format: impl Fn(usi
             cstring(out, &f.name);
             out.put_u32(f.table_oid);
             out.put_u16(f.column_id);
-            out.put_u32(f.ty.id.0);
+            out.put_u32(f.ty.described().0);
             out.put_i16(f.ty.id.width());
             out.put_i32(f.ty.typmod);
             out.put_i16(format(at));

@@ -2,7 +2,7 @@
 
 use super::{enums, role, row_security, views};
 use crate::editor::{Editor, descriptor_of, undefined_table};
-use catalog::{DescriptorKind, TableDescriptor, descriptor::Comment};
+use catalog::{DescriptorKind, EnumDescriptor, TableDescriptor, descriptor::Comment};
 use planner::CatalogView;
 use planner::parse::ddl::{CommentObject, ObjectName};
 use std::collections::BTreeMap;
@@ -12,7 +12,13 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
     let (name, column) = match on {
         CommentObject::Table(name) => views::find(edit, name, None).map(|_| (name, None))?,
         CommentObject::View(kind, name) => views::find(edit, name, Some(*kind)).map(|_| (name, None))?,
-        CommentObject::Column(name, column) => (name, Some(column)),
+        CommentObject::Column(name, column) => match edit.find_relation(name)? {
+            Some(_) => (name, Some(column)),
+            None => return on_attribute(edit, name, column, text).await,
+        },
+        CommentObject::DomainConstraint(domain, name) => {
+            return on_domain_constraint(edit, domain, name, text).await;
+        }
         CommentObject::Index(name) => return on_index(edit, name, text).await,
         CommentObject::Constraint(table, name) => return on_constraint(edit, table, name, text).await,
         CommentObject::Extension(name) => return super::extension::comment(edit, name, text).await,
@@ -113,6 +119,50 @@ async fn on_constraint(
     edited.constraint_comments.retain(|oid, _| table.constraints().any(|(_, own)| own == *oid));
     set(&mut edited.constraint_comments, super::keys::constraint_oid(&table, name)?, text);
     edit.put_table(id, edited).await
+}
+
+async fn on_attribute(
+    edit: &mut Editor<'_>,
+    name: &ObjectName,
+    attribute: &str,
+    text: Option<&str>,
+) -> SqlResult<()> {
+    let found = enums::named(edit, name).ok().filter(|(id, _)| datum::TypeId(*id).is_composite());
+    let (id, ty) = found.ok_or_else(|| undefined_table(name))?;
+    let found = ty.definition.iter().flat_map(|own| &own.columns).find(|own| own.name == attribute);
+    let Some(number) = found.map(|own| own.id) else {
+        let text = format!("column \"{attribute}\" of relation \"{}\" does not exist", ty.name);
+        return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, text));
+    };
+    on_part_of_type(edit, id, &ty, number, text).await
+}
+
+async fn on_domain_constraint(
+    edit: &mut Editor<'_>,
+    domain: &ObjectName,
+    name: &str,
+    text: Option<&str>,
+) -> SqlResult<()> {
+    let (id, ty) = enums::named(edit, domain)?;
+    let found = ty.definition.iter().flat_map(|own| &own.checks).find(|check| check.name == name);
+    let Some(oid) = found.map(|check| check.oid) else {
+        let text = format!("constraint \"{name}\" for domain {} does not exist", ty.name);
+        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text));
+    };
+    on_part_of_type(edit, id, &ty, oid, text).await
+}
+
+async fn on_part_of_type(
+    edit: &mut Editor<'_>,
+    id: u32,
+    ty: &EnumDescriptor,
+    part: u32,
+    text: Option<&str>,
+) -> SqlResult<()> {
+    let mut edited = ty.clone();
+    edited.part_comments.retain(|part, _| ty.has_part(*part));
+    set(&mut edited.part_comments, part, text);
+    edit.put(id, DescriptorKind::Enum(edited)).await
 }
 
 fn set(comments: &mut BTreeMap<u32, String>, oid: u32, text: Option<&str>) {

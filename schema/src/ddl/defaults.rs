@@ -6,6 +6,7 @@ use catalog::rights::Dependents;
 use datum::TypeId;
 use planner::parse::ddl::{AlterTable, Ddl};
 use planner::parse::stored::rename_relations;
+use planner::parse::type_statements::TypeStatement;
 use planner::parse::view::ViewStatement;
 use std::sync::Arc;
 use tables::defaults;
@@ -20,6 +21,8 @@ pub fn check_names(edit: &Editor<'_>, ddl: &Ddl) -> SqlResult<()> {
         _ if !edit.outcome.catalog_changed => return Ok(()),
         Ddl::CreateTable(table) => table.columns.iter().flat_map(|column| &column.default_sql).collect(),
         Ddl::AlterTable { actions, .. } => actions.iter().filter_map(new_default).collect(),
+        Ddl::Type(TypeStatement::CreateDomain { value, .. }) => value.default_sql.iter().collect(),
+        Ddl::Type(TypeStatement::AlterDomain { action, .. }) => new_default(action).into_iter().collect(),
         Ddl::View(ViewStatement::Alter { as_table, .. }) => return check_names(edit, as_table),
         _ => return Ok(()),
     };
@@ -118,6 +121,15 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
         if !Arc::ptr_eq(&table, old) {
             edit.put_table(id, Arc::unwrap_or_clone(table)).await?;
         }
+    }
+
+    for id in sequences {
+        let Some(sequence) = going(id) else { continue };
+        let what = match sequence.owned_by_table {
+            0 => format!("sequence {}", sequence.name),
+            table => describe(edit, dropped, table)?,
+        };
+        super::types::release_sequence(edit, id, relations, &what, dependents).await?;
     }
     Ok(())
 }

@@ -1,12 +1,11 @@
 //! Enum types. A table holds the members of those that it uses, so a change of a type is one of these tables too.
 
+use super::types::texts;
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
 use catalog::{DatabaseDescriptor, DescriptorKind, EnumDescriptor, EnumMember, TableDescriptor};
-use datum::functions::string_any::quote_ident;
 use datum::{DatumError, TypeId, enums, types};
 use planner::PlanErrorKind;
-use planner::bind::index::{with_aliases, with_names};
 use planner::parse::ddl::{AlterType, ObjectName, ValuePlace};
 use planner::parse::types::replace_label;
 use std::sync::Arc;
@@ -179,7 +178,7 @@ pub async fn add_value(edit: &mut Editor<'_>, id: u32, label: &str, place: &Valu
     };
     let low = at.checked_sub(1).map_or("", |i| ty.members[i].place.as_str());
     let place = enums::place_between(low, ty.members.get(at).map(|m| m.place.as_str()));
-    ty.members.insert(at, EnumMember { place, label: label.to_owned() });
+    ty.insert_member(at, EnumMember { place, label: label.to_owned() });
     put(edit, id, ty).await
 }
 
@@ -197,27 +196,9 @@ async fn rename_value(edit: &mut Editor<'_>, id: u32, from: &str, to: &str) -> S
     let renamed = Renamed { id, from, to };
     for (table_id, mut table) in users(edit, id) {
         no_policy_knows(&table, id, from)?;
-        let schema = edit.snapshot().schema_name(table.schema_id).unwrap_or_default();
-        let of_table = format!(") FROM {}.{}", quote_ident(&schema), quote_ident(&table.name));
-        for column in &mut table.columns {
-            let of_type = format!(" AS {})", column.sql_type());
-            if let Some(sql) = &mut column.default_sql {
-                renamed.apply(edit, sql, "SELECT CAST(", &of_type)?;
-            }
-            if let Some(sql) = &mut column.generated_sql {
-                renamed.apply(edit, sql, "SELECT (", &of_table)?;
-            }
-        }
-        for check in &mut table.checks {
-            renamed.apply(edit, &mut check.check_sql, "SELECT (", &of_table)?;
-        }
-        let mut indexes = std::mem::take(&mut table.indexes);
-        for expression in indexes.iter_mut().flat_map(|index| index.expressions_mut()) {
-            let mut sql = with_names(&table, expression);
-            renamed.apply(edit, &mut sql, "SELECT (", &of_table)?;
-            expression.sql = with_aliases(&table, &sql)?;
-        }
-        table.indexes = indexes;
+        texts::of_table(edit, &mut table, &mut |sql, place| {
+            renamed.apply(edit, sql, place.before, place.after)
+        })?;
         edit.put_table(table_id, table).await?;
     }
     Ok(())
@@ -229,21 +210,7 @@ async fn relabel_domains(edit: &mut Editor<'_>, renamed: &Renamed<'_>) -> SqlRes
         edit.snapshot().enum_descriptors(edit.session.database_id).filter(|(id, _)| TypeId(*id).is_domain());
     for (id, old) in all.map(|(id, ty)| (id, ty.clone())).collect::<Vec<_>>() {
         let mut ty = (*old).clone();
-        let Some(definition) = &mut ty.definition else { continue };
-        for value in &mut definition.columns {
-            let base = value.sql_type().base();
-            if let Some(sql) = &mut value.default_sql {
-                renamed.apply(edit, sql, "SELECT CAST(", &format!(" AS {base})"))?;
-            }
-            for check in &mut definition.checks {
-                renamed.apply(
-                    edit,
-                    &mut check.check_sql,
-                    "SELECT (",
-                    &format!(") FROM (SELECT NULL::{base}) AS domain (value)"),
-                )?;
-            }
-        }
+        texts::of_domain(&mut ty, &mut |sql, place| renamed.apply(edit, sql, place.before, place.after))?;
         if ty != *old {
             edit.cascade_to(id);
             put(edit, id, ty).await?;

@@ -77,5 +77,5 @@ pub async fn follow_sequences(edit: &mut Editor<'_>, before: &SessionCatalog) ->
             edit.put_table(id, Arc::unwrap_or_clone(table)).await?;
         }
     }
-    Ok(())
+    super::types::rename_sequences(edit, before, &new_name).await
 }

@@ -33,9 +33,14 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
     let mut owned = owned_by(edit, &roles);
     owned.retain(|id| !kept.contains(id));
 
-    // Tables use the other objects, and schemas hold them.
+    // Tables use the other objects, domains use sequences, and schemas hold them all.
     owned.sort_by_key(|id| {
-        (edit.snapshot().table(*id).is_none(), edit.snapshot().schema_by_id(*id).is_some())
+        let snapshot = edit.snapshot();
+        (
+            snapshot.table(*id).is_none(),
+            snapshot.schema_by_id(*id).is_some(),
+            snapshot.sequence(*id).is_some(),
+        )
     });
     let tables = owned.partition_point(|id| edit.snapshot().table(*id).is_some());
     // Types and tables may need each other.
@@ -44,7 +49,7 @@ pub async fn drop_all(edit: &mut Editor<'_>, names: &[String], dependents: Depen
         owned[..tables].iter().chain(owned[tables..].iter().filter(is_type)).copied().collect();
     views::release(edit, views::Going::Objects(&going), dependents).await?;
     references::release_tables(edit, &owned[..tables], dependents).await?;
-    defaults::release(edit, Dropped::Relations(&owned[..tables]), dependents).await?;
+    defaults::release(edit, Dropped::Relations(&going), dependents).await?;
     for &id in &owned[..tables] {
         drop_one(edit, id, dependents).await?;
     }

@@ -285,6 +285,7 @@ pub async fn drop_all(
 /// Frees all columns of a sequence that is about to be dropped. CASCADE drops the defaults that name it.
 pub async fn detach(edit: &mut Editor<'_>, id: u32, name: &str, dependents: Dependents) -> SqlResult<()> {
     super::views::release(edit, super::views::Going::Objects(&[id]), dependents).await?;
+    super::types::release_sequence(edit, id, &[], &format!("sequence {name}"), dependents).await?;
     let catalog = edit.catalog.clone();
     let in_default = |c: &ColumnDescriptor| defaults::sequences(&catalog, c).contains(&id);
     let is_tied = |c: &ColumnDescriptor| c.owned_sequence == id || in_default(c);

@@ -125,13 +125,15 @@ impl Editor<'_> {
             {
                 continue;
             }
-            for sequence in tables::defaults::sequences(&self.catalog, column) {
-                let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
-                schema
-                    .into_iter()
-                    .chain([sequence])
-                    .for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
-            }
+            self.rely_on_default(column);
+        }
+    }
+
+    /// As `rely_on_sequences`, for one default.
+    pub fn rely_on_default(&mut self, column: &ColumnDescriptor) {
+        for sequence in tables::defaults::sequences(&self.catalog, column) {
+            let schema = self.snapshot().entry(sequence).and_then(Entry::schema_id);
+            schema.into_iter().chain([sequence]).for_each(|id| self.require(Lock::Rely(Fact::Object(id))));
         }
     }
 }

@@ -64,7 +64,10 @@ pub fn with_given_values(mut error: SqlError, statement: &StatementKind) -> SqlE
 /// Whether the statement gives the whole value of the column with this position and name.
 fn gives(statement: &StatementKind, at: usize, name: &str) -> bool {
     let is_in = |columns: &[(String, usize)]| columns.iter().any(|(column, _)| column == name);
-    let assigns = |list: &[Assignment]| list.iter().any(|a| a.part.is_none() && is_in(&a.columns));
+    let assigns = |list: &[Assignment]| {
+        let mut targets = list.iter().flat_map(|a| a.columns.iter().zip(&a.parts));
+        targets.any(|((column, _), part)| column == name && part.is_none())
+    };
     match statement {
         // The failing row may be a stored one, which has none of the inserted values.
         StatementKind::Insert(insert) if conflict_assignments(insert).is_some() => {

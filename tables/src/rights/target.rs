@@ -31,6 +31,10 @@ pub fn find<'a>(catalog: &'a SessionCatalog, target: Target<'a>) -> SqlResult<Op
             Some((_, id)) => Some(id),
             None => return find(catalog, Target::Index(name)),
         },
+        Target::WithColumns(name) => match catalog.find_relation(name)? {
+            Some((_, id)) => Some(id),
+            None => return find(catalog, Target::Type(name)),
+        },
         Target::Index(name) => {
             let table = catalog.find_index(name)?.and_then(|(id, ..)| by_id(catalog, id));
             return Ok(

@@ -191,6 +191,10 @@ impl Binder<'_> {
         }
         let Some(of_type) = collation::of_type(value.ty().id) else { return Ok(Derived::None) };
 
+        if let Some(oid) = self.collation_of_attribute(value) {
+            return Ok(Derived::Implicit(oid));
+        }
+
         // What is cast to a domain loses its own collation.
         let takes_domain = matches!(
             value,
@@ -284,6 +288,7 @@ impl Binder<'_> {
             self.collations.fields.insert(id, fields);
         }
 
+        self.note_record(id, values.clone());
         self.note_result(id, values);
         self.collations.explicit.remove(&id);
         if let Some(derived) = self.collations.columns.get_mut(&id)
@@ -322,8 +327,14 @@ impl Binder<'_> {
 
     /// The order under which values meet, the first of which gives the type; `None`: their own will do.
     fn order_of(&self, values: &[&Scalar], purpose: Purpose, at: usize) -> Result<Option<Order>> {
-        let has_keys = |ty: &SqlType| self.may_have_keys(ty.id) || self.collation_of_domain(*ty).is_some();
-        let Some(ty) = values.first().map(|first| first.ty()).filter(has_keys).map(|ty| ty.id) else {
+        let has_keys = |value: &Scalar| {
+            self.may_have_keys(value.ty().id)
+                || self
+                    .collation_of_domain(value.ty())
+                    .or_else(|| self.collation_of_attribute(value))
+                    .is_some()
+        };
+        let Some(ty) = values.first().filter(|first| has_keys(first)).map(|first| first.ty().id) else {
             return Ok(None);
         };
         if matches!(purpose, Purpose::Sort | Purpose::Group)
@@ -350,7 +361,8 @@ impl Binder<'_> {
         at: usize,
     ) -> Result<Option<Scalar>> {
         let of_type = self.attributes_of(model.ty().id)?;
-        let Some(fields) = self.fields_of(model).or(of_type.as_deref()) else {
+        let declared = of_type.as_deref().filter(|_| self.has_collated_attribute(model.ty().id));
+        let Some(fields) = declared.or(self.fields_of(model)).or(of_type.as_deref()) else {
             return Ok(self.order_of(&[model], purpose, at)?.map(|order| sort_key(value.clone(), &order)));
         };
 
@@ -370,7 +382,12 @@ impl Binder<'_> {
         if !ty.is_composite() {
             return Ok(None);
         }
-        Ok(Some(self.composite(ty)?.types.iter().map(|ty| Scalar::null(*ty)).collect()))
+        let field = |(index, own): (usize, &SqlType)| Scalar::Field {
+            arg: Box::new(Scalar::null(ty)),
+            index,
+            ty: *own,
+        };
+        Ok(Some(self.composite(ty)?.types.iter().enumerate().map(field).collect()))
     }
 
     /// As `key_of`.

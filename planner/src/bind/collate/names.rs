@@ -10,7 +10,7 @@ use crate::plan::Column;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use datum::collation::{self, predefined};
-use datum::{CastContext, Datum, SqlType, TypeId};
+use datum::{CastContext, Datum, SqlType, TypeId, TypeKind};
 
 /// The OID of a collation. Without a schema the search path decides.
 ///
@@ -113,7 +113,9 @@ impl Binder<'_> {
     /// Finds the collation that a definition names. `ty`: of its column, if that is known here.
     pub(in crate::bind) fn resolve_collate(&self, clause: &mut Collate, ty: Option<SqlType>) -> Result<()> {
         let Some(name) = &clause.name else {
-            clause.id = ty.and_then(|ty| self.collation_of_domain(ty)).unwrap_or(clause.id);
+            if clause.id == 0 {
+                clause.id = ty.and_then(|ty| self.collation_of_domain(ty)).unwrap_or(0);
+            }
             return Ok(());
         };
         let oid = self.find_collation(name)?;
@@ -133,6 +135,23 @@ impl Binder<'_> {
     pub(in crate::bind) fn collation_of_domain(&self, ty: SqlType) -> Option<u32> {
         let domain = ty.domain.catalog_type().filter(|_| collation::of_type(ty.id).is_some())?;
         Some(self.view.enums().domain(domain).ok()?.collation_id).filter(|oid| *oid != 0)
+    }
+
+    /// The collation of a field whose attribute declares one.
+    pub(super) fn collation_of_attribute(&self, value: &Scalar) -> Option<u32> {
+        let Scalar::Field { arg, index, .. } = value else { return None };
+        let ty = Some(arg.ty().id).filter(|ty| ty.kind() == Some(TypeKind::Composite))?;
+        self.composite(ty).ok()?.collation(*index)
+    }
+
+    pub(super) fn has_collated_attribute(&self, ty: TypeId) -> bool {
+        ty.kind() == Some(TypeKind::Composite)
+            && self.composite(ty).is_ok_and(|row| row.collations.iter().any(|oid| *oid != 0))
+    }
+
+    /// Notes that the statement reads fields of a value of this type.
+    pub(in crate::bind) fn meet_attributes(&mut self, ty: TypeId) {
+        self.collations.is_used |= self.has_collated_attribute(ty);
     }
 
     /// Notes that the statement has a value of this type.

@@ -1,5 +1,6 @@
 //! CREATE TYPE ... AS (attributes), and ALTER TYPE of attributes. No stored value changes: see `datum::Record`.
 
+use super::attributes::Attribute;
 use super::typed_table;
 use crate::ddl::table::COLUMNS_MAX;
 use crate::ddl::{alter_statement, enums};
@@ -8,6 +9,7 @@ use catalog::descriptor::TypeDefinition;
 use catalog::rights::Dependents;
 use catalog::{ColumnDescriptor, DescriptorKind, EnumDescriptor};
 use datum::{TypeId, TypeKind};
+use planner::parse::collation::Collate;
 use planner::parse::ddl::{AlterTable, ColumnDef, ObjectName};
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -28,6 +30,11 @@ pub async fn create(edit: &mut Editor<'_>, name: &ObjectName, attributes: &[Colu
     super::create(edit, name, TypeKind::Composite, definition).await.map(drop)
 }
 
+/// That of a domain is found through the attribute's type.
+fn named_collation(clause: &Collate) -> u32 {
+    if clause.name.is_some() { clause.id } else { 0 }
+}
+
 /// Dropped attributes count, since they keep their places in stored values.
 fn add(definition: &mut TypeDefinition, attribute: &ColumnDef) -> SqlResult<()> {
     if definition.next_column_id as usize > COLUMNS_MAX {
@@ -36,11 +43,8 @@ fn add(definition: &mut TypeDefinition, attribute: &ColumnDef) -> SqlResult<()> 
             format!("tables can have at most {COLUMNS_MAX} columns"),
         ));
     }
-    definition.columns.push(ColumnDescriptor::of_type(
-        definition.next_column_id,
-        &attribute.name,
-        attribute.ty,
-    ));
+    let column = ColumnDescriptor::of_type(definition.next_column_id, &attribute.name, attribute.ty);
+    definition.columns.push(ColumnDescriptor { collation_id: named_collation(&attribute.collate), ..column });
     definition.next_column_id += 1;
     Ok(())
 }
@@ -66,6 +70,18 @@ pub async fn alter(
             .with_hint("Use ALTER ... CASCADE to alter the typed tables too."));
     }
 
+    for (action, users) in actions {
+        if let AlterTable::DropColumn { name, .. } = action {
+            Box::pin(Attribute { ty: TypeId(id), name }.release(edit, *users)).await?;
+        }
+    }
+    let followers = match actions {
+        [(AlterTable::RenameColumn { from, to }, _)] => {
+            Some(Attribute { ty: TypeId(id), name: from }.followers(edit, to)?)
+        }
+        _ => None,
+    };
+
     // As in ALTER TABLE, what is dropped goes first.
     let mut actions: Vec<AlterTable> = actions.iter().map(|(action, _)| action.clone()).collect();
     actions.sort_by_key(|action| match action {
@@ -79,6 +95,9 @@ pub async fn alter(
     }
     edit.put(id, DescriptorKind::Enum(EnumDescriptor { definition: Some(definition), ..(*ty).clone() }))
         .await?;
+    if let Some(followers) = followers {
+        followers.put(edit).await?;
+    }
     super::follow::refresh_users(edit, TypeId(id)).await?;
 
     for table_id in typed {
@@ -112,7 +131,7 @@ fn change(
             None if *if_exists => edit.notice(text(name, "does not exist, skipping")),
             None => return Err(undefined(name)),
         },
-        AlterTable::AlterColumnType { name, ty, .. } => {
+        AlterTable::AlterColumnType { name, ty, collate, .. } => {
             let at = position(name).ok_or_else(|| undefined(name))?;
             if matches!(ty.id.category(), 'P' | 'X') {
                 return Err(SqlError::new(
@@ -121,6 +140,7 @@ fn change(
                 ));
             }
             definition.columns[at] = definition.columns[at].clone().with_type(*ty);
+            definition.columns[at].collation_id = named_collation(collate);
         }
         AlterTable::RenameColumn { from, to } => {
             let missing =

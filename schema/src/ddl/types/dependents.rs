@@ -1,6 +1,7 @@
 //! What needs a type, apart from views: it refuses the drop of the type, or goes with it.
 
 use super::shown;
+use super::texts::Part;
 use crate::ddl::{alter_statement, enums, index, table};
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
@@ -9,16 +10,6 @@ use datum::{TypeId, TypeKind, types};
 use planner::parse::ddl::AlterTable;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
-
-/// What of an object needs the type.
-enum Part {
-    Whole,
-    Column(String),
-    Default(String),
-    Check(String),
-    Index(u32),
-    Rewrite,
-}
 
 struct Dependent {
     id: u32,
@@ -128,17 +119,22 @@ pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents)
     }
 
     for Dependent { id, part, what, .. } in found {
-        // An earlier one may have taken it along.
-        let Some(object) = edit.snapshot().loaded(id).map(|entry| entry.object.clone()) else { continue };
-        edit.notice(format!("drop cascades to {what}"));
-        edit.cascade_to(id);
-        match object {
-            Object::Enum(ty) => Box::pin(drop_of_type(edit, id, (*ty).clone(), part)).await?,
-            Object::Table(table) => Box::pin(drop_of_table(edit, id, (*table).clone(), part)).await?,
-            _ => {}
-        }
+        drop_part(edit, id, part, &what).await?;
     }
     Ok(())
+}
+
+/// Drops a part of a table or of a type under CASCADE. `what`: its name in the notice.
+pub async fn drop_part(edit: &mut Editor<'_>, id: u32, part: Part, what: &str) -> SqlResult<()> {
+    // An earlier one may have taken it along.
+    let Some(object) = edit.snapshot().loaded(id).map(|entry| entry.object.clone()) else { return Ok(()) };
+    edit.notice(format!("drop cascades to {what}"));
+    edit.cascade_to(id);
+    match object {
+        Object::Enum(ty) => Box::pin(drop_of_type(edit, id, (*ty).clone(), part)).await,
+        Object::Table(table) => Box::pin(drop_of_table(edit, id, (*table).clone(), part)).await,
+        _ => Ok(()),
+    }
 }
 
 async fn drop_of_type(edit: &mut Editor<'_>, id: u32, mut ty: EnumDescriptor, part: Part) -> SqlResult<()> {

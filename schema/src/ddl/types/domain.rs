@@ -37,6 +37,7 @@ pub async fn create(
         ..ColumnDescriptor::of_type(1, VALUE, value.ty)
     };
 
+    edit.rely_on_default(&column);
     let schema_id = super::schema_for(edit, name).await?;
     let mut definition = TypeDefinition { columns: vec![column], ..Default::default() };
     for check in checks {
@@ -47,7 +48,7 @@ pub async fn create(
     Ok(check_type(&edit.catalog, TypeId(id))?)
 }
 
-fn is_null(sql: &str) -> bool {
+pub fn is_null(sql: &str) -> bool {
     sql.eq_ignore_ascii_case("null")
 }
 
@@ -125,7 +126,8 @@ async fn change(
     let undefined = |text: String| SqlError::new(SqlState::UNDEFINED_OBJECT, text);
     match action {
         AlterTable::SetDefault { sql, .. } => {
-            definition.columns[0].default_sql = Some(sql.clone()).filter(|sql| !is_null(sql))
+            definition.columns[0].default_sql = Some(sql.clone()).filter(|sql| !is_null(sql));
+            edit.rely_on_default(&definition.columns[0]);
         }
         AlterTable::DropDefault { .. } => definition.columns[0].default_sql = None,
         AlterTable::DropNotNull { .. } => definition.columns[0].not_null = false,

@@ -2,6 +2,7 @@
 //!
 //! Expressions are kept as text. So a change of attributes is refused while an expression would no longer bind.
 
+use super::domain::is_null;
 use super::{nesting, shown};
 use crate::ddl::views;
 use crate::editor::{Editor, rewrite_must_rest};
@@ -10,7 +11,7 @@ use datum::{TypeId, TypeKind};
 use planner::bind::domains::check_type;
 use planner::bind::index::BoundIndex;
 use planner::bind::views::view_holds;
-use planner::{CatalogView, Scalar, TableRef};
+use planner::{CatalogView, PlanErrorKind, Scalar, TableRef};
 use tables::compiled::stored::bound_insert;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::Object;
@@ -21,6 +22,7 @@ pub async fn follow(edit: &mut Editor<'_>) -> SqlResult<()> {
             match edit.snapshot().loaded(id).map(|entry| &entry.object) {
                 Some(Object::Table(table)) => {
                     check_keys(edit, table)?;
+                    check_nested_arrays(table)?;
                     let named = table.enums.iter().map(|used| TypeId(used.type_id)).collect();
                     (TypeKind::TableRow.type_id(id), table.schema_id, named)
                 }
@@ -73,6 +75,15 @@ fn check_lifetime(edit: &Editor<'_>, ty: TypeId, user_schema_id: u32) -> SqlResu
         )));
     }
     Ok(())
+}
+
+/// An array of arrays that an aggregate has made has lost its domain, and with it the only name of its type.
+fn check_nested_arrays(table: &TableDescriptor) -> SqlResult<()> {
+    let has_no_name =
+        |column: &&ColumnDescriptor| TypeId(column.type_oid).is_nested_array() && column.domain_oid == 0;
+    let Some(column) = table.columns.iter().find(has_no_name) else { return Ok(()) };
+    Err(SqlError::unsupported(format!("column \"{}\" holds arrays of arrays of no domain", column.name))
+        .with_hint("Cast its values to the array type of their domain."))
 }
 
 /// The types of the keys of a table's indexes.
@@ -159,8 +170,12 @@ fn check_values(
         None => nesting::columns_of(edit, ty),
     };
     let needs_rewrite = |column: &ColumnDescriptor| match old.iter().find(|old| old.id == column.id) {
-        Some(old) => old.sql_type() != column.sql_type(),
-        None => column.default_sql.is_some() || column.generated_sql.is_some(),
+        Some(old) => {
+            old.sql_type() != column.sql_type() || table.is_none() && old.collation_id != column.collation_id
+        }
+        None => {
+            column.default_sql.as_deref().is_some_and(|sql| !is_null(sql)) || column.generated_sql.is_some()
+        }
     };
 
     let name = shown(edit, ty);
@@ -233,8 +248,12 @@ fn check_expressions(edit: &Editor<'_>, ty: TypeId) -> SqlResult<()> {
     };
 
     for (id, domain) in edit.snapshot().enum_descriptors(edit.session.database_id) {
-        if TypeId(id).is_domain() && check_type(&edit.catalog, TypeId(id)).is_err() {
-            return refusal("domain", &domain.name);
+        match TypeId(id).is_domain().then(|| check_type(&edit.catalog, TypeId(id))) {
+            Some(Err(error)) if matches!(error.kind(), PlanErrorKind::UndefinedFunction(_)) => {
+                return Err(error.into());
+            }
+            Some(Err(_)) => return refusal("domain", &domain.name),
+            _ => {}
         }
     }
     for user in edit.snapshot().tables_using_enum(ty.0).filter_map(|(id, _)| edit.snapshot().table(id)) {

@@ -4,6 +4,9 @@
 //! nesting      which types lie within another
 //! stored_rows  asks stored rows to meet a condition, while their writers wait
 //! dependents   what keeps a type from being dropped, or goes with it
+//! sequences    those that the defaults of domains name
+//! texts        the expressions that tables and domains keep as text
+//! attributes   what reads an attribute that is renamed or dropped
 //! domain       CREATE and ALTER DOMAIN
 //! typed_table  tables whose columns are the attributes of a type
 //! composite    CREATE TYPE AS, and ALTER TYPE of attributes
@@ -14,6 +17,9 @@
 mod nesting;
 mod stored_rows;
 mod dependents;
+mod sequences;
+pub mod texts;
+mod attributes;
 mod domain;
 mod typed_table;
 mod composite;
@@ -23,6 +29,7 @@ mod follow;
 pub use dependents::release;
 pub use follow::follow;
 pub use range_type::{refuse_lone_multiranges, with_partners};
+pub use sequences::{release_sequence, rename_sequences};
 pub use stored_rows::has_rows;
 pub use typed_table::{check_actions, type_of_table};
 

@@ -78,7 +78,10 @@ fn check_columns(edit: &Editor<'_>, table: &TableDescriptor, ty: TypeId) -> SqlR
                     column.name
                 ));
             }
-            Some(column) if column.sql_type() != attribute.sql_type() => {
+            Some(column)
+                if column.sql_type() != attribute.sql_type()
+                    || ![0, column.collation_id].contains(&attribute.collation_id) =>
+            {
                 return mismatch(format!(
                     "table \"{}\" has different type for column \"{name}\"",
                     table.name

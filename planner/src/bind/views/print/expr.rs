@@ -12,7 +12,7 @@ use datum::{CastContext, SqlType, TypeId};
 
 /// Whether a cast to the type can be written.
 fn is_concrete(ty: TypeId) -> bool {
-    !matches!(ty.category(), 'P' | 'X')
+    !matches!(ty.category(), 'P' | 'X') && !ty.is_nested_array()
 }
 
 fn negation(negated: bool) -> &'static str {
@@ -98,6 +98,8 @@ impl Printer<'_> {
             ExprKind::InList { expr, list, negated } => self.in_list(e, expr, list, *negated),
             ExprKind::Quantified { expr, op, all, array } => {
                 let [left, right] = self.operand_types(e)?;
+                // The elements of a nested array have a domain, which PostgreSQL would not compare with its base type.
+                let left = left.filter(|_| !right.is_some_and(TypeId::is_nested_array));
                 let (left, mut right) =
                     (self.typed(expr, left)?.operand(), self.literal_or_expr(array, right)?.sql);
                 if is_subquery(array) {
@@ -303,6 +305,9 @@ impl Printer<'_> {
 
     /// The items of a constructor of type `array`: elements, or arrays of that type.
     fn array_items(&mut self, items: &[Expr], array: TypeId) -> Result<String> {
+        if array.is_nested_array() {
+            return self.list(items, None);
+        }
         let mut is_array = |item: &Expr| {
             matches!(item.kind, ExprKind::Array(_))
                 || self.binder.expr(item).is_ok_and(|item| crate::bind::arrays::is_stacked(item.ty().id))

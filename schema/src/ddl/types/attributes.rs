@@ -1,0 +1,186 @@
+//! The expressions and views that read an attribute of a composite type: they follow its new name, and keep it from being dropped.
+//!
+//! Kept text names an attribute by a word after a dot. To learn whether such a word means this type, it is replaced by a name that no
+//! attribute has: the binder's refusal then tells the type. All of this runs before the type changes.
+
+use super::texts::{self, Part, Place};
+use super::{dependents, shown};
+use crate::ddl::{enums, views};
+use crate::editor::{Editor, rewrite_must_rest};
+use catalog::rights::Dependents;
+use catalog::{EnumDescriptor, TableDescriptor};
+use datum::TypeId;
+use datum::functions::string_any::quote_ident;
+use planner::bind::views::check_view;
+use planner::parse::stored::after_dots;
+use planner::parse::view::parse_query;
+use planner::{PlanError, PlanErrorKind, TableRef};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use tables::error::{SqlError, SqlResult, SqlState};
+
+const NO_ATTRIBUTE: &str = "no attribute has this name";
+
+pub struct Attribute<'a> {
+    pub ty: TypeId,
+    pub name: &'a str,
+}
+
+/// What follows a renamed attribute, with its new text.
+pub struct Followers {
+    domains: Vec<(u32, EnumDescriptor)>,
+    relations: Vec<(u32, TableDescriptor)>,
+}
+
+fn replaced(sql: &str, word: &Range<usize>, by: &str) -> String {
+    format!("{}{by}{}", &sql[..word.start], &sql[word.end..])
+}
+
+impl Attribute<'_> {
+    /// The words that select it, the last one first. `refusal` binds a text.
+    fn words(&self, sql: &str, refusal: impl Fn(String) -> Option<PlanError>) -> Vec<Range<usize>> {
+        let selects = |word: &Range<usize>| {
+            refusal(replaced(sql, word, &quote_ident(NO_ATTRIBUTE))).is_some_and(|error| {
+                matches!(error.kind(), PlanErrorKind::UndefinedField { name, ty } if name == NO_ATTRIBUTE && ty.id == self.ty)
+            })
+        };
+        after_dots(sql, self.name).into_iter().rev().filter(selects).collect()
+    }
+
+    fn in_expression(&self, edit: &Editor<'_>, sql: &str, place: &Place<'_>) -> Vec<Range<usize>> {
+        self.words(sql, |sql| {
+            let statements = planner::parse(&format!("{}{sql}{}", place.before, place.after)).ok()?;
+            planner::bind(statements.first()?, &edit.catalog, &[]).err()
+        })
+    }
+
+    fn in_view(&self, edit: &Editor<'_>, view: &TableRef, sql: &str) -> Vec<Range<usize>> {
+        self.words(sql, |sql| {
+            let mut changed = view.clone();
+            Arc::make_mut(&mut changed.descriptor).view.as_mut()?.sql = sql;
+            check_view(&changed, &edit.catalog).err()
+        })
+    }
+
+    /// The tables and views that may have values of the type.
+    fn relations(&self, edit: &Editor<'_>) -> Vec<TableRef> {
+        let users =
+            edit.snapshot().tables_using_enum(self.ty.0).filter_map(|(id, _)| edit.snapshot().table(id));
+        let all = users.flat_map(|user| views::views_of(edit, user.id).into_iter().chain([user]));
+        all.map(|relation| (relation.id, relation)).collect::<BTreeMap<_, _>>().into_values().collect()
+    }
+
+    /// The texts for the time after it has got the name `to`.
+    pub fn followers(&self, edit: &Editor<'_>, to: &str) -> SqlResult<Followers> {
+        let to = quote_ident(to);
+        let mut rename = |sql: &mut String, place: Place<'_>| -> SqlResult<()> {
+            for word in self.in_expression(edit, sql, &place) {
+                sql.replace_range(word, &to);
+            }
+            Ok(())
+        };
+
+        let mut followers = Followers { domains: Vec::new(), relations: Vec::new() };
+        for (id, old) in edit.snapshot().enum_descriptors(edit.session.database_id) {
+            let mut ty = (**old).clone();
+            texts::of_domain(&mut ty, &mut rename)?;
+            followers.domains.extend((ty != **old).then_some((id, ty)));
+        }
+        for relation in self.relations(edit) {
+            let mut table = (*relation.descriptor).clone();
+            texts::of_table(edit, &mut table, &mut rename)?;
+            if let Some(view) = &mut table.view {
+                for word in self.in_view(edit, &relation, &view.sql) {
+                    // An item of a select list keeps its name, by which an outer query may read it.
+                    let named = replaced(&view.sql, &word, &format!("{to} AS {}", quote_ident(self.name)));
+                    view.sql =
+                        if parse_query(&named).is_ok() { named } else { replaced(&view.sql, &word, &to) };
+                }
+            }
+            followers.relations.extend((table != *relation.descriptor).then_some((relation.id, table)));
+        }
+        Ok(followers)
+    }
+
+    /// The parts of objects that read it, each with its name in messages.
+    fn readers(&self, edit: &Editor<'_>) -> SqlResult<Vec<(u32, Part, String)>> {
+        let mut found = Vec::new();
+        for (id, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
+            texts::of_domain(&mut (**ty).clone(), &mut |sql, place| {
+                if !self.in_expression(edit, sql, &place).is_empty() {
+                    let what = match &place.part {
+                        Part::Check(name) => format!("constraint {name}"),
+                        _ => format!("default value for type {}", ty.name),
+                    };
+                    found.push((id, place.part, what));
+                }
+                Ok(())
+            })?;
+        }
+
+        for relation in self.relations(edit) {
+            let table = &*relation.descriptor;
+            texts::of_table(edit, &mut table.clone(), &mut |sql, place| {
+                if !self.in_expression(edit, sql, &place).is_empty() {
+                    let what = described(table, &place.part);
+                    found.push((relation.id, place.part, what));
+                }
+                Ok(())
+            })?;
+            if table.view.as_ref().is_some_and(|view| !self.in_view(edit, &relation, &view.sql).is_empty()) {
+                found.push((relation.id, Part::Whole, described(table, &Part::Whole)));
+            }
+        }
+        found.dedup();
+        Ok(found)
+    }
+
+    /// Drops, under CASCADE, what reads it, whoever owns that.
+    ///
+    /// # Errors
+    /// 2BP01 without CASCADE.
+    pub async fn release(&self, edit: &mut Editor<'_>, users: Dependents) -> SqlResult<()> {
+        let found = self.readers(edit)?;
+        if users == Dependents::Restrict && !found.is_empty() {
+            let going = format!("column {} of composite type {}", self.name, shown(edit, self.ty));
+            let lines: Vec<_> =
+                found.iter().map(|(_, _, what)| format!("{what} depends on {going}")).collect();
+            let text = format!("cannot drop {going} because other objects depend on it");
+            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
+                .with_detail(lines.join("\n"))
+                .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+        }
+
+        for (id, part, what) in found {
+            dependents::drop_part(edit, id, part, &what).await?;
+        }
+        Ok(())
+    }
+}
+
+fn described(table: &TableDescriptor, part: &Part) -> String {
+    let own = format!("{} {}", table.kind_name(), table.name);
+    match part {
+        Part::Column(name) => format!("column {name} of {own}"),
+        Part::Default(name) => format!("default value for column {name} of {own}"),
+        Part::Check(name) => format!("constraint {name} on {own}"),
+        Part::Index(id) => format!("index {}", table.index(*id).map_or("", |index| &index.name)),
+        Part::Whole | Part::Rewrite => own,
+    }
+}
+
+impl Followers {
+    /// Writes them, once the type has its new attribute. The tables come first, because a domain writes its tables anew.
+    pub async fn put(self, edit: &mut Editor<'_>) -> SqlResult<()> {
+        for (id, table) in self.relations {
+            rewrite_must_rest(&table)?;
+            edit.put_table(id, table).await?;
+        }
+        for (id, domain) in self.domains {
+            edit.cascade_to(id);
+            enums::put(edit, id, domain).await?;
+        }
+        Ok(())
+    }
+}
