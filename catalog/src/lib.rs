@@ -19,6 +19,7 @@ pub mod exclusion;
 mod range_types;
 pub mod statistics_object;
 pub mod partitioning;
+mod partition_order;
 pub mod group;
 mod stored_sql;
 mod legacy;

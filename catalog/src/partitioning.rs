@@ -4,6 +4,7 @@
 //! answer to the parent's by name. The parent lists them with their bounds, so a statement loads only those that it reads.
 
 use crate::CatalogError;
+use crate::collation::SortKeys;
 use crate::descriptor::{ColumnDescriptor, ConstraintDescriptor, ElementState, IndexColumn, TableDescriptor};
 use datum::{Datum, TypeId, compare::compare, value_format};
 use kv::Bytes;
@@ -54,6 +55,9 @@ pub struct Partitioning {
     /// In the order of `Bound::order`.
     #[prost(message, repeated, tag = "3")]
     pub members: Vec<Member>,
+    /// By the position of each key that does not compare by its bytes. See `partition_order`.
+    #[prost(btree_map = "uint32, message", tag = "105")]
+    pub sort_keys: BTreeMap<u32, SortKeys>,
 }
 
 /// A partition as its parent lists it.

@@ -85,6 +85,8 @@ pub enum Feature {
     ObjectComments,
 
     Partitions,
+    /// Older routers would route rows by the bytes of such a key.
+    CollatedPartitions,
 
     PreparedTransactions,
 
@@ -141,6 +143,7 @@ impl Feature {
             Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
             Feature::ObjectComments => (ClusterVersion::V0_6, "comments on this kind of object"),
             Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
+            Feature::CollatedPartitions => (ClusterVersion::V0_7, "a partition key under this collation"),
             Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
@@ -229,6 +232,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     let columns = table.columns.iter().chain(table.conversions().map(|assignment| &assignment.column));
     if keys.chain(columns.map(|column| column.collation_id)).any(|id| id != 0) {
         used.push(Feature::Collations);
+    }
+    if table.partitioning.as_ref().is_some_and(|by| !by.sort_keys.is_empty()) {
+        used.push(Feature::CollatedPartitions);
     }
     if crate::index::has_gated_index(table) {
         used.push(Feature::ComputedIndexes);

@@ -200,7 +200,13 @@ fn satisfies_hash(catalog: &SessionCatalog, oid: u32, args: &[Datum]) -> Result<
             )));
         }
     }
-    let hash = partition_hash::of_keys(types.into_iter().zip(keys))?;
+
+    let compared = keys.iter().enumerate().map(|(at, key)| match table.partition_order(at) {
+        Some(order) => order.for_hash().key(key),
+        None => Ok(key.clone()),
+    });
+    let compared = compared.collect::<Result<Vec<_>, _>>()?;
+    let hash = partition_hash::of_keys(types.into_iter().zip(&compared))?;
     Ok(Datum::Bool(hash % u64::from(modulus.unsigned_abs()) == u64::from(remainder.unsigned_abs())))
 }
 

@@ -61,6 +61,26 @@ impl Order {
         key(&self.0, value)
     }
 
+    /// The order whose keys a hash partition hashes. As in PostgreSQL, the locale counts only if it is nondeterministic.
+    pub fn for_hash(&self) -> Order {
+        match split(&self.0) {
+            (flags, _) if flags.contains(NONDETERMINISTIC) => self.clone(),
+            (flags, _) => Order(format!("{flags}:").into()),
+        }
+    }
+
+    /// Turns one of its keys into the key of the same value under `for_hash`.
+    pub fn key_for_hash(&self, key: &Datum) -> Datum {
+        match key {
+            Datum::Bytea(bytes) => self.text_of(bytes).map_or_else(|| key.clone(), Datum::bytea),
+            Datum::Array(keys) => {
+                let values = keys.values.iter().map(|key| self.key_for_hash(key)).collect();
+                Datum::Array(Arc::new(keys.with_values(TypeId::BYTEA, values)))
+            }
+            _ => key.clone(),
+        }
+    }
+
     /// A text that has this key, if the key tells.
     pub fn text_of<'k>(&self, key: &'k [u8]) -> Option<&'k str> {
         let start = match split(&self.0) {

@@ -1,8 +1,11 @@
 //! The bounds of one table's partitions, ready to be searched. A partition is known by its place among the table's members.
+//!
+//! Of a key under a collation, bounds and searches have sort keys in the place of values.
 
 use crate::error::{PlanError, Result};
 use catalog::TableDescriptor;
 use catalog::partitioning::{Bound, Edge, Member, Strategy, compare_edges};
+use datum::collation::Order;
 use datum::{Datum, TypeId, compare::compare, partition_hash};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -39,6 +42,8 @@ impl Interval {
 pub struct Bounds {
     strategy: Strategy,
     pub types: Vec<TypeId>,
+    /// For each key; `None`: it compares by its values.
+    orders: Vec<Option<Order>>,
     count: usize,
     default: Option<usize>,
     /// Sorted, and NULL last.
@@ -56,6 +61,7 @@ impl Bounds {
         let mut out = Bounds {
             strategy: table.partitioning.as_ref().map_or(Strategy::Range, |by| by.strategy()),
             types: table.partition_key_types(),
+            orders: (0..table.partition_keys().len()).map(|at| table.partition_order(at)).collect(),
             count: table.members().len(),
             default: None,
             listed: Vec::new(),
@@ -63,7 +69,7 @@ impl Bounds {
             hashed: BTreeMap::new(),
         };
         for (at, bound) in table.members().iter().map(Member::bound).enumerate() {
-            match bound.map_err(|error| PlanError::internal(error.to_string()))? {
+            match table.compared_bound(bound.map_err(|error| PlanError::internal(error.to_string()))?)? {
                 Bound::Default => out.default = Some(at),
                 Bound::List(values) => out.listed.extend(values.into_iter().map(|value| (value, at))),
                 Bound::Range(from, to) => out.ranges.push((from, to)),
@@ -87,7 +93,11 @@ impl Bounds {
             Strategy::Range if keys.iter().any(Datum::is_null) => None,
             Strategy::Range => self.ranges_between((keys, Side::Below), (keys, Side::Above)).next(),
             Strategy::Hash => {
-                let hash = partition_hash::of_keys(self.types.iter().copied().zip(keys)).ok()?;
+                let hashed = |(key, order): (&Datum, &Option<Order>)| {
+                    order.as_ref().map_or_else(|| key.clone(), |order| order.key_for_hash(key))
+                };
+                let keys: Vec<Datum> = keys.iter().zip(&self.orders).map(hashed).collect();
+                let hash = partition_hash::of_keys(self.types.iter().copied().zip(&keys)).ok()?;
                 self.hashed
                     .iter()
                     .find_map(|(modulus, remainders)| remainders.get(&(hash % modulus)).copied())

@@ -8,7 +8,8 @@ use crate::view::{CatalogView, TableRef};
 use catalog::partitioning::{Bound, Edge, LEVELS_MAX, Member};
 use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
-use datum::{Datum, EvalContext, SqlType, TypeId, compare::compare, text_format};
+use datum::operator_class::OperatorClass;
+use datum::{Datum, EvalContext, SqlType, TypeId, collation, compare::compare, text_format};
 
 /// Operands of one AND or OR. Longer lists are nested, so that their depth grows with the logarithm.
 const OPERANDS_MAX: usize = 32;
@@ -38,6 +39,16 @@ fn joined(parts: &[String], word: &str) -> String {
 
 fn bound_of(member: &Member) -> Result<Bound> {
     member.bound().map_err(|error| PlanError::internal(error.to_string()))
+}
+
+/// The collation of the partition key at a position, where it need not be that of its column or expression.
+fn collation_to_name(table: &TableDescriptor, at: usize, key: &IndexColumn) -> Option<u32> {
+    if table.partition_sort_keys(at).is_some() {
+        return Some(key.collation_id).filter(|oid| *oid != 0);
+    }
+    let has_pattern_class =
+        OperatorClass::by_oid(key.operator_class).is_some_and(|class| class.name.ends_with("_pattern_ops"));
+    (key.collation_id != 0 || has_pattern_class).then_some(collation::C)
 }
 
 /// A key as constraints write it.
@@ -127,7 +138,7 @@ impl Printer<'_> {
 
     fn conditions(&self, parent: &TableRef, bound: &Bound, reader: Reader) -> Result<Vec<String>> {
         let table = &*parent.descriptor;
-        let key = |key: &IndexColumn| {
+        let key = |(at, key): (usize, &IndexColumn)| {
             let sql = match &key.expression {
                 Some(expression) if reader == Reader::Writers => {
                     format!("({})", with_names(table, expression))
@@ -135,11 +146,13 @@ impl Printer<'_> {
                 Some(expression) => shown(self.view, table, expression, Style::Plain),
                 None => shown_key(self.view, table, key, Style::Plain),
             };
-            // A key that names a collation compares by its bytes, whatever its column does.
-            let sql = if key.collation_id == 0 { sql } else { format!("({sql} COLLATE \"C\")") };
+            let sql = match collation_to_name(table, at, key) {
+                Some(oid) => format!("({sql} COLLATE {})", collation::written(oid)),
+                None => sql,
+            };
             Key { sql, ty: key.sql_type(table) }
         };
-        let keys: Vec<Key> = table.partition_keys().iter().map(key).collect();
+        let keys: Vec<Key> = table.partition_keys().iter().enumerate().map(key).collect();
         let not_null = || keys.iter().map(|key| format!("({} IS NOT NULL)", key.sql));
 
         Ok(match bound {

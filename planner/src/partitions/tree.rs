@@ -1,6 +1,7 @@
 //! The partitions below a table: *levels* are partitioned tables, the named one first, and *leaves* hold the rows.
 
 use super::bounds::Bounds;
+use crate::bind::collate::index::with_sort_keys;
 use crate::bind::index::BoundIndex;
 use crate::error::{PlanError, Result};
 use crate::scalar::Scalar;
@@ -57,7 +58,7 @@ pub struct Tree {
 pub struct Level {
     pub table: TableRef,
     pub bounds: Bounds,
-    /// They name columns by their ids in the first level.
+    /// What `bounds` compares. They name columns by their ids in the first level.
     pub keys: Vec<Scalar>,
     /// One for each member; `None`: it was left out.
     pub children: Vec<Option<Child>>,
@@ -149,6 +150,11 @@ fn keys(table: &TableRef, root: &TableRef, view: &dyn CatalogView) -> Result<Vec
     let own = &*table.descriptor;
     let as_index = IndexDescriptor { columns: own.partition_keys().to_vec(), ..Default::default() };
     let mut keys = BoundIndex::new(view, own, &as_index)?.keys;
+    for (at, key) in keys.iter_mut().enumerate() {
+        if let Some(sort_keys) = own.partition_sort_keys(at) {
+            *key = with_sort_keys(key.clone(), sort_keys)?;
+        }
+    }
 
     let mut are_shared = true;
     for key in &mut keys {

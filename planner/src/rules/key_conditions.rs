@@ -2,6 +2,8 @@
 
 use super::choose_index::independent;
 use crate::bind::Binder;
+use crate::bind::collate::index::restate;
+use crate::bind::collate::keyed_value;
 use crate::bind::same::same;
 use crate::partitions::{Condition, Level, Operand};
 use crate::plan::Scan;
@@ -51,7 +53,14 @@ impl KeyConditions<'_, '_> {
                 }
             });
         }
-        scan.filter.as_ref().map_or(ANY_ROW, |filter| self.implied(filter, &keys))
+
+        let Some(filter) = &scan.filter else { return ANY_ROW };
+        if keys.iter().all(|key| keyed_value(key).is_none()) {
+            return self.implied(filter, &keys);
+        }
+        let mut filter = filter.clone();
+        filter.transform(&mut |part| keys.iter().for_each(|key| restate(part, key)));
+        self.implied(&filter, &keys)
     }
 
     fn implied(&mut self, filter: &Scalar, keys: &[Scalar]) -> Condition {

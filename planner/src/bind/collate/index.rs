@@ -121,6 +121,27 @@ pub(in crate::bind) fn held(value: Scalar, expression: &IndexExpression) -> Resu
     Ok(sort_key(value, &Order(keys.order.as_str().into())))
 }
 
+/// What is compared for the value of a partition key, folded.
+///
+/// # Errors
+/// `ObjectNotInPrerequisiteState`: another collator has placed the rows.
+pub(crate) fn with_sort_keys(value: Scalar, keys: &SortKeys) -> Result<Scalar> {
+    if keys.version != KEYS_VERSION {
+        let text =
+            format!("a table is partitioned by sort keys of version {}, but this release makes {KEYS_VERSION}", keys.version);
+        return Err(PlanError::from(DatumError::ObjectNotInPrerequisiteState(text))
+            .with_hint("Copy the rows of its partitions into a new table."));
+    }
+    let mut key = sort_key(value, &Order(keys.order.as_str().into()));
+    crate::rules::fold(&mut key);
+    Ok(key)
+}
+
+/// The value whose sort key an expression is, or else the expression.
+pub fn without_sort_keys(key: &Scalar) -> &Scalar {
+    keyed_value(key).map_or(key, |(value, _)| value)
+}
+
 /// Restates a test of a value for equality or NULL as the same test of its sort key, so that an index of those can answer it.
 pub(crate) fn restate(condition: &mut Scalar, key: &Scalar) {
     let Some((subject, order)) = keyed_value(key) else { return };

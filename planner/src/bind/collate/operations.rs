@@ -8,6 +8,7 @@ use datum::collation::functions::{
     ARRAY_REMOVE, ARRAY_REPLACE, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
 };
 use datum::collation::{Collation, Order};
+use datum::functions::partitions::SATISFIES_HASH;
 use datum::{Datum, Operator, TypeId};
 
 fn purpose_of(operator: &Operator) -> Option<Purpose> {
@@ -190,6 +191,14 @@ impl Binder<'_> {
                 if let Some(order) = self.order_of(&values, Purpose::Equate, at)? {
                     function = if name == "array_remove" { &ARRAY_REMOVE } else { &ARRAY_REPLACE };
                     args.push(constant(&order));
+                }
+            }
+            // In the check of a partition it hashes what the writers of the parent hash.
+            SATISFIES_HASH if matches!(args[0].as_const(), Some(Datum::Oid(0))) => {
+                for arg in &mut args {
+                    if let Some(order) = self.order_of(&[&*arg], Purpose::Equate, at)? {
+                        put_key(arg, &order.for_hash());
+                    }
                 }
             }
             "width_bucket" => {

@@ -48,7 +48,7 @@ pub fn resolve(
             return Err(invalid_table(text).with_position(written.at));
         }
     };
-    check_siblings(edit, parent, name, &bound, written.at).map(|()| bound)
+    check_siblings(edit, parent, name, &parent.compared_bound(bound.clone())?, written.at).map(|()| bound)
 }
 
 fn value(edit: &Editor<'_>, parent: &TableDescriptor, at: usize, expr: &Expr) -> SqlResult<Datum> {
@@ -73,7 +73,8 @@ fn range(
     }
 
     let (lower, upper) = (edges(edit, parent, from)?, edges(edit, parent, to)?);
-    if compare_edges(&parent.partition_key_types(), &lower, &upper).is_ge() {
+    let (start, end) = (parent.compared_edges(lower.clone())?, parent.compared_edges(upper.clone())?);
+    if compare_edges(&parent.partition_key_types(), &start, &end).is_ge() {
         let printer = Printer { view: &edit.catalog, ctx: &edit.session.eval };
         let [lower, upper] = [lower, upper].map(|edges| printer.edges(parent, &edges));
         return Err(invalid_object(format!("empty range bound specified for partition \"{name}\""))
@@ -131,7 +132,7 @@ fn check_siblings(
     let siblings = parent
         .members()
         .iter()
-        .map(|member| Ok((member.table_id, member.bound()?)))
+        .map(|member| Ok((member.table_id, parent.compared_bound(member.bound()?)?)))
         .collect::<SqlResult<Vec<_>>>()?;
     let name_of = |id| table(edit, id).map(|sibling| sibling.descriptor.name.clone());
 
@@ -160,10 +161,12 @@ fn check_siblings(
 /// Lists a partition at its place among the members.
 pub fn enter(parent: &mut TableDescriptor, table_id: u32, bound: &Bound) {
     let types = parent.partition_key_types();
+    let own = parent.compared_bound(bound.clone()).ok();
+    let at = parent.members().partition_point(|member| {
+        let other = member.bound().ok().and_then(|other| parent.compared_bound(other).ok());
+        other.zip(own.as_ref()).is_some_and(|(other, own)| other.order(own, &types).is_lt())
+    });
     let Some(by) = &mut parent.partitioning else { return };
-    let at = by
-        .members
-        .partition_point(|member| member.bound().is_ok_and(|other| other.order(bound, &types).is_lt()));
     by.members.insert(at, Member { table_id, bound: bound.encode() });
 }
 

@@ -11,6 +11,7 @@ use planner::bind::partitions::key_expression;
 use planner::parse::ddl::{ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause};
 use planner::parse::partitions::PartitionBy;
 use planner::parse::stored::column_names;
+use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Keys of a partitioned table, as in PostgreSQL.
@@ -112,11 +113,20 @@ fn partitioning(edit: &Editor<'_>, table: &TableDescriptor, by: &PartitionBy) ->
     }
 
     let keys = by.keys.iter().map(|(written, at)| key(edit, table, by.strategy, written, *at));
-    Ok(Partitioning {
-        strategy: by.strategy as i32,
-        keys: keys.collect::<SqlResult<_>>()?,
-        members: Vec::new(),
-    })
+    let keys = keys.collect::<SqlResult<Vec<_>>>()?;
+
+    let serves = if by.strategy == Strategy::Range { Serves::Order } else { Serves::Equality };
+    let mut sort_keys = BTreeMap::new();
+    for (at, key) in (0u32..).zip(&keys) {
+        let ty = key.sql_type(table).id;
+        if let Some(own) = stored(&edit.catalog, table, key, serves)?.sort_keys() {
+            sort_keys.insert(at, own.clone());
+        } else if by.strategy == Strategy::Hash && !datum::partition_hash::is_hashable(ty) {
+            return Err(SqlError::unsupported(format!("PARTITION BY HASH of type {ty} is not supported"))
+                .with_hint("Partition by LIST, or hash an expression of a built-in type."));
+        }
+    }
+    Ok(Partitioning { strategy: by.strategy as i32, keys, members: Vec::new(), sort_keys })
 }
 
 fn key(
@@ -171,18 +181,5 @@ fn key(
         &key,
         if strategy == Strategy::Hash { Method::Hash } else { Method::Btree },
     )?;
-    let serves = if strategy == Strategy::Range { Serves::Order } else { Serves::Equality };
-    if stored(&edit.catalog, table, &key, serves)?.sort_keys().is_some() {
-        let text = format!(
-            "a {} partition key that does not compare by its bytes is not supported",
-            strategy.name()
-        );
-        return Err(SqlError::unsupported(text)
-            .with_hint("Give the key COLLATE \"C\", or partition by lower(...) of it."));
-    }
-    if strategy == Strategy::Hash && !datum::partition_hash::is_hashable(ty) {
-        return Err(SqlError::unsupported(format!("PARTITION BY HASH of type {ty} is not supported"))
-            .with_hint("Partition by LIST, or hash an expression of a built-in type."));
-    }
     Ok(key)
 }

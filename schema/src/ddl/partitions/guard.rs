@@ -43,7 +43,7 @@ fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()
     }
 
     let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
-    for key in table.partition_keys().iter().filter(|_| index.unique) {
+    for (at, key) in table.partition_keys().iter().enumerate().filter(|_| index.unique) {
         let Some(column) = table.column(key.column_id) else {
             return Err(SqlError::unsupported(format!(
                 "unsupported {kind} constraint with partition key definition"
@@ -53,9 +53,9 @@ fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()
             )));
         };
 
-        // Partitions go by bytes, so values that only a collation makes equal may lie in two of them.
+        // Values that only the index's collation makes equal may lie in two partitions.
         let is_key = |own: &IndexColumn| {
-            own.declared_column_id() == column.id && own.order().is_none_or(|order| order.is_exact())
+            own.declared_column_id() == column.id && own.order().is_none_or(|order| order.is_exact() || Some(order) == table.partition_order(at))
         };
         if !index.columns.iter().any(is_key) {
             return Err(SqlError::unsupported(

@@ -14,6 +14,7 @@ use kv::Key;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use planner::Scalar;
+use planner::bind::collate::index::without_sort_keys;
 use planner::bind::{Style, index::shown_key};
 use planner::partitions::{Child, Level, Tree};
 use planner::plan::{Check, CopyFrom, Insert, Plan, PlanKind, Rel};
@@ -201,7 +202,10 @@ impl<'a> Pass<'a> {
             match level.bounds.find(&values).and_then(|member| level.children[member]) {
                 Some(Child::Level(below)) => at = below,
                 Some(Child::Leaf(leaf)) => return Ok(leaf),
-                None => return Err(no_partition(level, &values, env)),
+                None => {
+                    let written = keys[at].iter().map(|key| eval(without_sort_keys(key), row, env));
+                    return Err(no_partition(level, &written.collect::<Result<Vec<_>, _>>()?, env));
+                }
             }
         }
     }
