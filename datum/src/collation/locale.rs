@@ -25,6 +25,18 @@ const KEYWORDS: [(&str, &str, &[&str]); 10] = [
     ("kv", "maxvariable", &["space", "punct", "symbol", "currency"]),
 ];
 
+/// The collator has no option that compares accents from the end. This locale is the root's order with just that change.
+const BACKWARDS: &str = "fr-CA";
+
+/// Whether a locale is of a language whose order and case are those of the root, apart from `BACKWARDS`.
+fn sorts_as_root(tag: &str) -> bool {
+    matches!(tag.split('-').next(), Some("und" | "de" | "en" | "fr" | "it" | "pt")) && !tag.ends_with("posix")
+}
+
+fn unsupported(keyword: &str, locale: &str) -> DatumError {
+    DatumError::FeatureNotSupported(format!("keyword \"{keyword}\" of locale \"{locale}\" is not supported"))
+}
+
 fn modern_value(value: &str) -> &str {
     match value {
         "" | "yes" | "on" => "true",
@@ -65,22 +77,25 @@ pub fn of_icu(name: &str) -> Result<String, DatumError> {
         let is_word =
             (3..=8).contains(&value.len()) && value.bytes().all(|byte| byte.is_ascii_alphanumeric());
         match (*key, value) {
-            ("kr", _) | ("kb", "true") => {
-                let text = format!("keyword \"{key}\" of locale \"{name}\" is not supported");
-                return Err(DatumError::FeatureNotSupported(text));
-            }
+            ("kr", _) => return Err(unsupported(key, name)),
             _ if !is_word || !values.is_empty() && !values.contains(&value) => {
                 let text = format!("could not open collator for locale \"{name}\": U_ILLEGAL_ARGUMENT_ERROR");
                 return Err(DatumError::InvalidParameterValue(text));
             }
             // The collator always normalises.
-            ("kk" | "kb", _) => {}
+            ("kk", _) => {}
             _ => drop(keywords.insert(*key, value)),
         }
     }
 
     let language =
         LanguageIdentifier::try_from_str(language).map_or_else(|_| "und".to_owned(), |id| id.to_string());
+    let language = match keywords.remove("kb") {
+        Some("true") if !keywords.contains_key("co") && sorts_as_root(&language) => BACKWARDS.to_owned(),
+        Some("true") => return Err(unsupported("kb", name)),
+        Some(_) if language == BACKWARDS => "fr".to_owned(),
+        _ => language,
+    };
     let keywords: String = keywords.iter().map(|(key, value)| format!("-{key}-{value}")).collect();
     Ok(if keywords.is_empty() { language } else { format!("{language}-u{keywords}") })
 }

@@ -280,6 +280,32 @@ pub async fn release_schema(
     drop_where(edit, |own| own.schema_id == id, dependents).await
 }
 
+/// Drops the tables whose partition keys need a collation.
+async fn release_partitioned(edit: &mut Editor<'_>, oid: u32, what: &str, dependents: Dependents) -> SqlResult<()> {
+    let needs_it = |table: &TableDescriptor| {
+        let mut expressions = table.partition_keys().iter().flat_map(|key| &key.expression);
+        table.partition_keys().iter().any(|key| key.collation_id == oid)
+            || expressions.any(|expression| collation::marked(&expression.sql).any(|marked| marked == oid))
+            || table.columns.iter().any(|column| column.collation_id == oid && table.is_partitioned_by(column.id))
+    };
+    let tables = edit.snapshot().tables(edit.session.database_id);
+    let users: Vec<(u32, String)> =
+        tables.filter(|(_, table)| needs_it(table)).map(|(id, table)| (id, table.name.clone())).collect();
+
+    for (id, name) in users {
+        if dependents == Dependents::Restrict {
+            return Err(is_needed(what, format!("table {name} depends on {what}")));
+        }
+        // It may have gone with its parent.
+        if edit.snapshot().loaded(id).is_some() {
+            edit.notice(format!("drop cascades to table {name}"));
+            edit.cascade_to(id);
+            Box::pin(super::table::drop_by_ids(edit, &[id], dependents)).await?;
+        }
+    }
+    Ok(())
+}
+
 async fn drop_one(
     edit: &mut Editor<'_>,
     collation: &CollationDescriptor,
@@ -291,17 +317,9 @@ async fn drop_one(
         let text = format!("cannot drop {what} because it is required by the database system");
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text));
     }
-    for (_, ty) in edit.snapshot().enum_descriptors(edit.session.database_id) {
-        if ty.definition.iter().flat_map(|own| own.named_collations()).any(|named| named == oid) {
-            let detail = format!("type {} depends on {what}", ty.name);
-            let text = format!("DROP ... CASCADE is not supported while type {} uses {what}", ty.name);
-            return Err(match dependents {
-                Dependents::Restrict => is_needed(&what, detail),
-                Dependents::Cascade => SqlError::unsupported(text).with_hint("Drop that first."),
-            });
-        }
-    }
+    release_partitioned(edit, oid, &what, dependents).await?;
     views::release(edit, Going::Collation(oid), dependents).await?;
+    super::types::release_collation(edit, oid, &what, dependents).await?;
 
     let all = edit.snapshot().tables_and_views(edit.session.database_id);
     let users: Vec<(u32, Arc<TableDescriptor>)> = all

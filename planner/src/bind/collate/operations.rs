@@ -206,6 +206,15 @@ impl Binder<'_> {
                     args.iter_mut().for_each(|arg| put_key(arg, &order));
                 }
             }
+            // Without a delimiter nothing is searched. The pieces are only compared with the text that stands for NULL.
+            "string_to_array" if args[1].as_const().is_some_and(Datum::is_null) => {
+                let order = self.order_of(&values, Purpose::Equate, at)?;
+                if let Some((order, null_text)) = order.zip(args.get(2).cloned()) {
+                    let pieces = Scalar::Call { function, args, spread, ty };
+                    let args = vec![pieces, null_text, Scalar::null(TypeId::TEXT), constant(&order)];
+                    return Ok(call(&ARRAY_REPLACE, args, ty));
+                }
+            }
             "substring" if function.args.get(1) == Some(&TypeId::TEXT) => {
                 drop(self.check_search("~", &values, at)?)
             }

@@ -12,6 +12,7 @@
 //! composite    CREATE TYPE AS, and ALTER TYPE of attributes
 //! range_type   CREATE TYPE AS RANGE
 //! follow       at the end of each statement: brings the copies of row types up to date
+//! collation_users  what of types goes with a collation
 //! ```
 
 mod nesting;
@@ -25,7 +26,9 @@ mod typed_table;
 mod composite;
 mod range_type;
 mod follow;
+mod collation_users;
 
+pub use collation_users::release_collation;
 pub use dependents::release;
 pub use follow::follow;
 pub use range_type::{refuse_lone_multiranges, with_partners};
