@@ -112,6 +112,11 @@ fn of_decimal(text: &str) -> u64 {
 }
 
 fn of_bytes(bytes: &[u8]) -> u64 {
+    with_seed(bytes, SEED)
+}
+
+/// With the seed 0, the low half is PostgreSQL's hash of 32 bits.
+pub(crate) fn with_seed(bytes: &[u8], seed: u64) -> u64 {
     let mut state = [0x9e37_79b9_u32.wrapping_add(bytes.len() as u32).wrapping_add(3_923_095); 3];
     let add = |state: &mut [u32; 3], words: [u32; 3]| {
         state.iter_mut().zip(words).for_each(|(own, word)| *own = own.wrapping_add(word));
@@ -121,8 +126,10 @@ fn of_bytes(bytes: &[u8]) -> u64 {
         block.iter().enumerate().for_each(|(at, byte)| words[at / 4] |= u32::from(*byte) << (at % 4 * 8));
         words
     };
-    add(&mut state, [(SEED >> 32) as u32, SEED as u32, 0]);
-    mix(&mut state);
+    if seed != 0 {
+        add(&mut state, [(seed >> 32) as u32, seed as u32, 0]);
+        mix(&mut state);
+    }
 
     let (blocks, tail) = bytes.as_chunks::<12>();
     for block in blocks {

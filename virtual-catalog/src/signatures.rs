@@ -108,14 +108,15 @@ pub fn schema_name(catalog: &SessionCatalog, id: u32) -> String {
 /// `pg_get_functiondef` and `pg_get_function_*`; `None` where there is no such routine or part.
 pub fn describe(catalog: &SessionCatalog, function: &str, oid: u32, position: u32) -> Option<String> {
     let routine = routines::by_oid(oid)?;
+    let named = |sql: String| Some(catalog.name_types(&sql).into_owned());
     match function {
-        "pg_get_function_arguments" => Some(arguments(routine, Parameter::with_default)),
-        "pg_get_function_identity_arguments" => Some(arguments(routine, Parameter::declaration)),
-        "pg_get_function_result" => Some(result(routine)),
+        "pg_get_function_arguments" => named(arguments(routine, Parameter::with_default)),
+        "pg_get_function_identity_arguments" => named(arguments(routine, Parameter::declaration)),
+        "pg_get_function_result" => named(result(routine)),
         "pg_get_function_arg_default" => {
             parameters(routine).into_iter().nth((position as usize).checked_sub(1)?)?.default
         }
-        "pg_get_functiondef" if routine.kind != b'a' => definition(catalog, routine),
+        "pg_get_functiondef" if routine.kind != b'a' => named(definition(catalog, routine)?),
         _ => None,
     }
 }

@@ -2,6 +2,7 @@
 
 mod ciphers;
 pub mod citext;
+pub mod citext_support;
 mod passwords;
 pub(crate) mod pgcrypto;
 pub(crate) mod uuid_ossp;
@@ -43,7 +44,10 @@ const fn extension(
 
 pub static EXTENSIONS: &[Extension] = &[
     extension("btree_gist", "1.7", Home::AnySchema, "the types of btree as keys of GiST indexes"),
-    extension(citext::NAME, "1.6", Home::AnySchema, "text that compares without regard to case"),
+    Extension {
+        functions: citext_support::FUNCTIONS,
+        ..extension(citext::NAME, "1.6", Home::AnySchema, "text that compares without regard to case")
+    },
     extension("citus", "12.1", Home::Nowhere, "distributed and reference tables, which need no extension"),
     extension(
         "pg_stat_statements",

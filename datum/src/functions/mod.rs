@@ -120,6 +120,7 @@ static CHAPTERS: &[&[Function]] = &[
     advisory::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
+    crate::extensions::citext_support::FUNCTIONS,
     crate::extensions::pgcrypto::FUNCTIONS,
     crate::extensions::uuid_ossp::FUNCTIONS,
 ];

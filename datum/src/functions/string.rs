@@ -106,6 +106,7 @@ pub static FUNCTIONS: &[Function] = &[
         eval!(|b: &[u8], encoding: &str| encode::convert_from(b, encoding)
             .and_then(|s| count(s.chars().count()))),
     ),
+    f(1257, "textlen", &[T::TEXT], T::INT4, eval!(|s: &str| count(s.chars().count()))),
     f(1381, "char_length", &[T::TEXT], T::INT4, eval!(|s: &str| count(s.chars().count()))),
     f(
         1372,

@@ -8,6 +8,7 @@ use datum::collation::functions::{
     ARRAY_REMOVE, ARRAY_REPLACE, GREATEST, ILIKE, INITCAP, LEAST, LOWER, NULLIF, UPPER,
 };
 use datum::collation::{Collation, Order};
+use datum::extensions::citext_support;
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::{Datum, Operator, TypeId};
 
@@ -181,6 +182,10 @@ impl Binder<'_> {
                     function = [&UPPER, &LOWER].into_iter().find(|own| own.name == name).unwrap_or(&INITCAP);
                     args.push(locale(&collation));
                 }
+            }
+            name if name.starts_with("citext_") => {
+                let collation = self.collation_for(values, "string comparison", at)?;
+                args.extend(citext_support::order_for(name, &collation).as_ref().map(constant));
             }
             "array_position" | "array_positions" => {
                 if let Some(order) = self.order_of(&values, Purpose::Equate, at)? {
