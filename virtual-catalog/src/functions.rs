@@ -46,6 +46,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
     }
 
     let first = arg_oid(args, 0);
+    if let Some(answer) = super::index_upkeep::function(catalog, name, first) {
+        return answer;
+    }
     Ok(match name {
         "default_to_database_primary_region" => home_region(catalog, arg_text(args, 0))?,
         "pg_get_keywords" => super::keywords::all(),

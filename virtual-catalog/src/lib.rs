@@ -34,6 +34,7 @@
 //! comments            on objects other than tables and their parts
 //! row_security        row-security policies
 //! privileges          has_*_privilege
+//! index_upkeep        gin_clean_pending_list and its kin
 //! functions           all other functions over the catalog
 //! ```
 //!
@@ -53,6 +54,7 @@ mod collations;
 mod extensions;
 mod keywords;
 mod foreign_keys;
+mod index_upkeep;
 mod functions;
 mod gist;
 mod information_schema;

@@ -33,6 +33,7 @@ pub mod range_values;
 pub mod sample;
 pub mod send;
 pub mod session;
+pub mod storage;
 pub mod string;
 pub mod string_any;
 pub mod system;
@@ -118,6 +119,7 @@ static CHAPTERS: &[&[Function]] = &[
     session::FUNCTIONS,
     system::FUNCTIONS,
     advisory::FUNCTIONS,
+    storage::FUNCTIONS,
     cluster::FUNCTIONS,
     send::FUNCTIONS,
     crate::extensions::citext_support::FUNCTIONS,

@@ -8,7 +8,9 @@ use datum::{Datum, SqlType, TypeId};
 
 /// Functions that take a relation as an OID or as text.
 const FUNCTIONS: &[&str] = &[
+    "brin_summarize_new_values",
     "col_description",
+    "gin_clean_pending_list",
     "has_any_column_privilege",
     "has_column_privilege",
     "has_sequence_privilege",

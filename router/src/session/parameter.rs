@@ -126,6 +126,7 @@ parameters! {
     "full_page_writes" = "on", Kind::Fixed, false, "Writes full pages to WAL when first modified after a checkpoint.";
     "geqo" = "on", Kind::Bool, false, "Accepted; of no effect.";
     "geqo_threshold" = "12", COUNT, false, "Accepted; of no effect.";
+    "gin_fuzzy_search_limit" = "0", Kind::Int { min: 0, max: i32::MAX as i64, unit: Unit::None }, false, "Accepted; of no effect.";
     "gin_pending_list_limit" = "4MB", KIB, false, "Accepted; of no effect.";
     "hash_mem_multiplier" = "2", COST, false, "Accepted; of no effect.";
     "idle_in_transaction_session_timeout" = "0", MS, false, "Sets the maximum allowed idle time between queries, when in a transaction.";

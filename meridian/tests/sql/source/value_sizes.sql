@@ -1,0 +1,11 @@
+SELECT pg_column_size(1::smallint), pg_column_size(now()), pg_column_size('Größe'::text), pg_column_size('\x0102'::bytea), pg_column_size(NULL::int)
+SELECT pg_column_size('{"k": 1, "k": 2}'::jsonb) = pg_column_size('{"k":2}'::jsonb), pg_column_size(ARRAY[1, 2, 3]) > pg_column_size(ARRAY[1])
+SELECT hashtext(''), hashtext('migrations'), hashtext('a text of more than twelve bytes'), hashtextextended('migrations', 0), hashtextextended('migrations', -3)
+CREATE TABLE tagged (id int PRIMARY KEY, tags int[])
+CREATE INDEX tagged_terms ON tagged USING gin (tags)
+CREATE INDEX tagged_ranges ON tagged USING brin (id)
+SELECT gin_clean_pending_list('tagged_terms'), brin_summarize_new_values('tagged_ranges')
+SELECT gin_clean_pending_list('tagged_ranges')
+SELECT brin_summarize_new_values('tagged')
+SELECT current_setting('gin_fuzzy_search_limit')
+DROP TABLE tagged

@@ -1,0 +1,30 @@
+//! The functions that ask an index to take in what waits for it. Every write makes all its entries at once, so they find nothing.
+
+use catalog::index::Method;
+use catalog::rights::{Need, Object};
+use datum::{Datum, DatumError};
+use tables::SessionCatalog;
+
+/// `None`: the function is not one of these.
+pub fn function(catalog: &SessionCatalog, name: &str, oid: u32) -> Option<Result<Datum, DatumError>> {
+    let (method, count) = match name {
+        "gin_clean_pending_list" => (Method::Gin, Datum::Int8(0)),
+        "brin_summarize_new_values" => (Method::Brin, Datum::Int4(0)),
+        _ => return None,
+    };
+    Some(check(catalog, oid, method).map(|()| count))
+}
+
+fn check(catalog: &SessionCatalog, oid: u32, method: Method) -> Result<(), DatumError> {
+    let Some((table, index)) = catalog.snapshot.index_by_oid(oid) else {
+        let name = catalog.snapshot.table(oid).map_or_else(|| oid.to_string(), |table| table.descriptor.name.clone());
+        return Err(DatumError::WrongObjectType(format!("\"{name}\" is not an index")));
+    };
+    if index.method() != method {
+        let text = format!("\"{}\" is not a {} index", index.name, method.name().to_uppercase());
+        return Err(DatumError::WrongObjectType(text));
+    }
+    catalog
+        .may(Need::Own(Object::table(&table.descriptor)))
+        .map_err(|_| DatumError::InsufficientPrivilege(format!("must be owner of index {}", index.name)))
+}
