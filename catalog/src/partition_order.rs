@@ -42,9 +42,9 @@ impl TableDescriptor {
     /// As `compared_key`, for the bound of one of its partitions.
     pub fn compared_bound(&self, bound: Bound) -> Result<Bound, DatumError> {
         Ok(match bound {
-            Bound::List(values) => {
-                Bound::List(values.into_iter().map(|value| self.compared_key(0, value)).collect::<Result<_, _>>()?)
-            }
+            Bound::List(values) => Bound::List(
+                values.into_iter().map(|value| self.compared_key(0, value)).collect::<Result<_, _>>()?,
+            ),
             Bound::Range(from, to) => Bound::Range(self.compared_edges(from)?, self.compared_edges(to)?),
             other => other,
         })

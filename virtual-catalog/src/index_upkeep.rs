@@ -17,7 +17,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, oid: u32) -> Option<Result
 
 fn check(catalog: &SessionCatalog, oid: u32, method: Method) -> Result<(), DatumError> {
     let Some((table, index)) = catalog.snapshot.index_by_oid(oid) else {
-        let name = catalog.snapshot.table(oid).map_or_else(|| oid.to_string(), |table| table.descriptor.name.clone());
+        let name = catalog
+            .snapshot
+            .table(oid)
+            .map_or_else(|| oid.to_string(), |table| table.descriptor.name.clone());
         return Err(DatumError::WrongObjectType(format!("\"{name}\" is not an index")));
     };
     if index.method() != method {

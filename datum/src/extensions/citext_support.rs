@@ -61,5 +61,11 @@ pub const FUNCTIONS: &[Function] = &[
     f(9532, "citext_smaller", PAIR, T::CITEXT, |_, args| choose(args, Ordering::Less)),
     f(9533, "citext_larger", PAIR, T::CITEXT, |_, args| choose(args, Ordering::Greater)),
     f(9534, "citext_hash", &[T::CITEXT], T::INT4, pure!(|value: &str| hash(value, 0) as i32)),
-    f(9535, "citext_hash_extended", &[T::CITEXT, T::INT8], T::INT8, pure!(|value: &str, seed: i64| hash(value, seed))),
+    f(
+        9535,
+        "citext_hash_extended",
+        &[T::CITEXT, T::INT8],
+        T::INT8,
+        pure!(|value: &str, seed: i64| hash(value, seed)),
+    ),
 ];

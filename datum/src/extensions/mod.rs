@@ -4,6 +4,7 @@ mod ciphers;
 pub mod citext;
 pub mod citext_support;
 mod passwords;
+mod pgp;
 pub(crate) mod pgcrypto;
 pub(crate) mod uuid_ossp;
 

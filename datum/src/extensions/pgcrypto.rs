@@ -1,11 +1,12 @@
-//! The extension pgcrypto: its table of functions, hashes and random bytes. Its PGP functions are refused by name.
+//! The extension pgcrypto: its table of functions, hashes and random bytes. Those of public keys are refused by name.
 
 use super::ciphers::{self, Direction};
 use super::passwords;
+use super::pgp::{armor, message};
 use crate::function::Function;
 use crate::functions::args::{eval, secure_bytes};
 use crate::functions::{f, fv, optional};
-use crate::{Datum, DatumError, EvalContext, TypeId as T};
+use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
 use hmac::digest::Digest;
 use hmac::digest::common::BlockSizeUser;
 use hmac::{KeyInit, Mac, SimpleHmac};
@@ -133,16 +134,26 @@ pub const FUNCTIONS: &[Function] = &[
         )),
     ),
     fv(9381, "gen_random_bytes", &[T::INT4], T::BYTEA, eval!(ctx, |count: i32| random_bytes(ctx, count))),
-    refused!(9382, "pgp_sym_encrypt", [TEXT, TEXT, TEXT], 1, BYTEA),
-    refused!(9383, "pgp_sym_encrypt_bytea", [BYTEA, TEXT, TEXT], 1, BYTEA),
-    refused!(9384, "pgp_sym_decrypt", [BYTEA, TEXT, TEXT], 1, TEXT),
-    refused!(9385, "pgp_sym_decrypt_bytea", [BYTEA, TEXT, TEXT], 1, BYTEA),
+    optional(1, fv(9382, "pgp_sym_encrypt", &[T::TEXT, T::TEXT, T::TEXT], T::BYTEA, message::encrypt)),
+    optional(1, fv(9383, "pgp_sym_encrypt_bytea", &[T::BYTEA, T::TEXT, T::TEXT], T::BYTEA, message::encrypt)),
+    optional(1, f(9384, "pgp_sym_decrypt", &[T::BYTEA, T::TEXT, T::TEXT], T::TEXT, message::decrypt_text)),
+    optional(
+        1,
+        f(9385, "pgp_sym_decrypt_bytea", &[T::BYTEA, T::TEXT, T::TEXT], T::BYTEA, message::decrypt_bytes),
+    ),
     refused!(9386, "pgp_pub_encrypt", [TEXT, BYTEA, TEXT], 1, BYTEA),
     refused!(9387, "pgp_pub_encrypt_bytea", [BYTEA, BYTEA, TEXT], 1, BYTEA),
     refused!(9388, "pgp_pub_decrypt", [BYTEA, BYTEA, TEXT, TEXT], 2, TEXT),
     refused!(9389, "pgp_pub_decrypt_bytea", [BYTEA, BYTEA, TEXT, TEXT], 2, BYTEA),
     refused!(9390, "pgp_key_id", [BYTEA], 0, TEXT),
-    refused!(9391, "armor", [BYTEA, TEXT_ARRAY, TEXT_ARRAY], 2, TEXT),
-    refused!(9392, "dearmor", [TEXT], 0, BYTEA),
+    f(9391, "armor", &[T::BYTEA], T::TEXT, eval!(|data: &[u8]| armor::wrap(data, None))),
+    f(
+        9536,
+        "armor",
+        &[T::BYTEA, T::TEXT_ARRAY, T::TEXT_ARRAY],
+        T::TEXT,
+        eval!(|data: &[u8], keys: &Array, values: &Array| armor::wrap(data, Some((keys, values)))),
+    ),
+    f(9392, "dearmor", &[T::TEXT], T::BYTEA, eval!(|text: &str| armor::open(text))),
     refused!(9393, "pgp_armor_headers", [TEXT], 0, TEXT),
 ];

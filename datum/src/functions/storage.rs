@@ -35,7 +35,13 @@ macro_rules! upkeep {
 pub static FUNCTIONS: &[Function] = &[
     fs(1269, "pg_column_size", &[T::ANY], T::INT4, eval!(|value: &Datum| size(value))),
     f(400, "hashtext", &[T::TEXT], T::INT4, pure!(|text: &str| with_seed(text.as_bytes(), 0) as i32)),
-    f(448, "hashtextextended", &[T::TEXT, T::INT8], T::INT8, pure!(|text: &str, seed: i64| with_seed(text.as_bytes(), seed.cast_unsigned()).cast_signed())),
+    f(
+        448,
+        "hashtextextended",
+        &[T::TEXT, T::INT8],
+        T::INT8,
+        pure!(|text: &str, seed: i64| with_seed(text.as_bytes(), seed.cast_unsigned()).cast_signed()),
+    ),
     upkeep!(3789, "gin_clean_pending_list", [REGCLASS], INT8),
     upkeep!(3952, "brin_summarize_new_values", [REGCLASS], INT4),
 ];

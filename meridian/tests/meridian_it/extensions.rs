@@ -16,7 +16,8 @@ async fn a_prepared_call_follows_its_extension_at_another_router() {
     run(&b, &format!("prepare p as select encrypt({zeros}, {zeros}, 'bf-ecb/pad:none')")).await;
     assert_eq!(rows(&b, "execute p").await, r"\x4ef997456198dd78");
     for (call, code) in [
-        ("pgp_sym_encrypt('a', 'b')", "0A000"),
+        ("pgp_pub_encrypt('a', 'b')", "0A000"),
+        ("pgp_sym_encrypt('a', 'b', 'compress-algo=1')", "0A000"),
         ("gen_salt('des')", "0A000"),
         ("crypt('a', 'ab')", "0A000"),
         ("encrypt('a', 'b', 'cast5')", "0A000"),

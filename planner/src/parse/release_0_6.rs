@@ -8,6 +8,15 @@ use super::nodes::Node;
 use super::vocabulary::{Vocabulary, type_called};
 
 const KNOWN: Vocabulary = Vocabulary(include_str!("release_0_6.txt"));
+/// Release 0.6 binds these, and refuses every call.
+const REFUSED_FUNCTIONS: [&str; 6] = [
+    "armor",
+    "dearmor",
+    "pgp_sym_decrypt",
+    "pgp_sym_decrypt_bytea",
+    "pgp_sym_encrypt",
+    "pgp_sym_encrypt_bytea",
+];
 
 /// Of one node, without what it contains.
 pub(super) fn is_unknown_to_0_6(node: Node<'_>) -> bool {
@@ -21,6 +30,11 @@ pub(super) fn is_unknown_to_0_6(node: Node<'_>) -> bool {
 fn is_new_expression(expr: &Expr) -> bool {
     match &expr.kind {
         ExprKind::Cast { ty, .. } => is_new_type(ty),
+        ExprKind::Call(call)
+            if call.name.last().is_some_and(|name| REFUSED_FUNCTIONS.contains(&name.as_str())) =>
+        {
+            true
+        }
         ExprKind::Call(call) => {
             KNOWN.lacks_function(call) || type_called(call).is_some_and(|ty| KNOWN.lacks_type(ty))
         }

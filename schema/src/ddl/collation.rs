@@ -281,12 +281,20 @@ pub async fn release_schema(
 }
 
 /// Drops the tables whose partition keys need a collation.
-async fn release_partitioned(edit: &mut Editor<'_>, oid: u32, what: &str, dependents: Dependents) -> SqlResult<()> {
+async fn release_partitioned(
+    edit: &mut Editor<'_>,
+    oid: u32,
+    what: &str,
+    dependents: Dependents,
+) -> SqlResult<()> {
     let needs_it = |table: &TableDescriptor| {
         let mut expressions = table.partition_keys().iter().flat_map(|key| &key.expression);
         table.partition_keys().iter().any(|key| key.collation_id == oid)
             || expressions.any(|expression| collation::marked(&expression.sql).any(|marked| marked == oid))
-            || table.columns.iter().any(|column| column.collation_id == oid && table.is_partitioned_by(column.id))
+            || table
+                .columns
+                .iter()
+                .any(|column| column.collation_id == oid && table.is_partitioned_by(column.id))
     };
     let tables = edit.snapshot().tables(edit.session.database_id);
     let users: Vec<(u32, String)> =

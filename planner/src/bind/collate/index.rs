@@ -127,8 +127,10 @@ pub(in crate::bind) fn held(value: Scalar, expression: &IndexExpression) -> Resu
 /// `ObjectNotInPrerequisiteState`: another collator has placed the rows.
 pub(crate) fn with_sort_keys(value: Scalar, keys: &SortKeys) -> Result<Scalar> {
     if keys.version != KEYS_VERSION {
-        let text =
-            format!("a table is partitioned by sort keys of version {}, but this release makes {KEYS_VERSION}", keys.version);
+        let text = format!(
+            "a table is partitioned by sort keys of version {}, but this release makes {KEYS_VERSION}",
+            keys.version
+        );
         return Err(PlanError::from(DatumError::ObjectNotInPrerequisiteState(text))
             .with_hint("Copy the rows of its partitions into a new table."));
     }

@@ -55,7 +55,10 @@ fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()
 
         // Values that only the index's collation makes equal may lie in two partitions.
         let is_key = |own: &IndexColumn| {
-            own.declared_column_id() == column.id && own.order().is_none_or(|order| order.is_exact() || Some(order) == table.partition_order(at))
+            own.declared_column_id() == column.id
+                && own
+                    .order()
+                    .is_none_or(|order| order.is_exact() || Some(order) == table.partition_order(at))
         };
         if !index.columns.iter().any(is_key) {
             return Err(SqlError::unsupported(

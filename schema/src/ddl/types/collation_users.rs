@@ -12,7 +12,12 @@ use datum::{TypeId, collation};
 use tables::error::SqlResult;
 
 /// What is left of a type without the collation, and what messages call the parts that go. `None`: the type goes as a whole.
-fn without(edit: &Editor<'_>, ty: TypeId, definition: &TypeDefinition, oid: u32) -> (Option<TypeDefinition>, Vec<String>) {
+fn without(
+    edit: &Editor<'_>,
+    ty: TypeId,
+    definition: &TypeDefinition,
+    oid: u32,
+) -> (Option<TypeDefinition>, Vec<String>) {
     let (name, mut left, mut parts) = (shown(edit, ty), definition.clone(), Vec::new());
     if !ty.is_composite() && left.columns.iter().any(|column| column.collation_id == oid) {
         return (None, vec![format!("type {name}")]);
@@ -37,8 +42,14 @@ fn without(edit: &Editor<'_>, ty: TypeId, definition: &TypeDefinition, oid: u32)
 ///
 /// # Errors
 /// 2BP01 without CASCADE.
-pub async fn release_collation(edit: &mut Editor<'_>, oid: u32, what: &str, dependents: Dependents) -> SqlResult<()> {
-    let ids: Vec<u32> = edit.snapshot().enum_descriptors(edit.session.database_id).map(|(id, _)| id).collect();
+pub async fn release_collation(
+    edit: &mut Editor<'_>,
+    oid: u32,
+    what: &str,
+    dependents: Dependents,
+) -> SqlResult<()> {
+    let ids: Vec<u32> =
+        edit.snapshot().enum_descriptors(edit.session.database_id).map(|(id, _)| id).collect();
     for id in ids {
         // An earlier one may have taken it along.
         let Some(old) = edit.snapshot().enum_by_id(id).cloned() else { continue };
