@@ -893,8 +893,10 @@ impl TableDescriptor {
     /// The names and OIDs of its constraints.
     pub fn constraints(&self) -> impl Iterator<Item = (&String, u32)> {
         let keys = self.all_indexes().filter(|index| index.constraint).map(|index| (&index.name, index.oid));
+        let derived = self.foreign_keys.iter().flat_map(|key| &key.derived);
         keys.chain(self.declared_checks().map(|check| (&check.name, check.oid)))
             .chain(self.foreign_keys.iter().map(|key| (&key.name, key.oid)))
+            .chain(derived.map(|key| (&key.name, key.oid)))
     }
 
     /// The primary index to whose key the entries of `index` refer.
@@ -950,7 +952,9 @@ impl TableDescriptor {
 
     /// Whether the table is the child or the parent of a foreign key.
     pub fn has_references(&self) -> bool {
-        self.enforced_foreign_keys().next().is_some() || !self.referenced_by.is_empty()
+        self.enforced_foreign_keys().next().is_some()
+            || !self.referenced_by.is_empty()
+            || !self.referenced_above().is_empty()
     }
 
     /// The indexes that make these columns a key to refer to, those that are still being built included. The columns may come

@@ -2,6 +2,8 @@
 //!
 //! The *child* table owns the constraint. The *parent* table only lists the tables that refer to it. A constraint names columns
 //! and no index, because jobs replace indexes.
+//!
+//! Each partition of a child has a copy of the constraint. The partitions of a parent only note that it is referenced.
 
 /// What happens to the children of a parent that is deleted or gets another key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
@@ -65,4 +67,32 @@ pub struct ForeignKey {
     /// Writers enforce it, but older rows may violate it.
     #[prost(bool, tag = "11")]
     pub not_valid: bool,
+    /// One for each partition of the parent, at all levels. Empty in the copies that the child's partitions have.
+    #[prost(message, repeated, tag = "120")]
+    pub derived: Vec<DerivedKey>,
+}
+
+/// The constraint that PostgreSQL derives from a foreign key for one partition of its parent. Catalogs and errors name it.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct DerivedKey {
+    #[prost(uint32, tag = "1")]
+    pub oid: u32,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    #[prost(uint32, tag = "3")]
+    pub partition_id: u32,
+}
+
+impl ForeignKey {
+    pub fn derived_for(&self, partition_id: u32) -> Option<&DerivedKey> {
+        self.derived.iter().find(|derived| derived.partition_id == partition_id)
+    }
+
+    pub fn has_derived(&self, name: &str) -> bool {
+        self.derived.iter().any(|derived| derived.name == name)
+    }
+
+    pub fn without_derived(&self) -> ForeignKey {
+        ForeignKey { derived: Vec::new(), ..self.clone() }
+    }
 }

@@ -78,6 +78,9 @@ pub struct PartitionOf {
     /// The OID of each index and foreign key that stands for one of the parent's, with the OID of that. Either may have gone.
     #[prost(btree_map = "uint32, uint32", tag = "2")]
     pub inherited: BTreeMap<u32, u32>,
+    /// The tables above it whose `referenced_by` lists a table, the topmost first.
+    #[prost(uint32, repeated, tag = "120")]
+    pub referenced_above: Vec<u32>,
 }
 
 /// One column of an end of a range.
@@ -241,6 +244,11 @@ impl TableDescriptor {
         self.partition_of.as_ref().map(|of| of.parent_id)
     }
 
+    /// The tables above a partition to which foreign keys refer.
+    pub fn referenced_above(&self) -> &[u32] {
+        self.partition_of.as_ref().map_or(&[], |of| &of.referenced_above)
+    }
+
     /// Its own partitions, without theirs.
     pub fn members(&self) -> &[Member] {
         self.partitioning.as_ref().map_or(&[], |by| &by.members)
@@ -281,6 +289,12 @@ impl TableDescriptor {
         let is_shared =
             |column: &ColumnDescriptor| !column.hidden && column.element_state() != ElementState::DeleteOnly;
         self.columns.iter().find(|own| own.name == other.name && is_shared(own) && is_shared(other))
+    }
+
+    /// The position of `shared_column`.
+    pub fn shared_position(&self, other: &ColumnDescriptor) -> Option<usize> {
+        let id = self.shared_column(other)?.id;
+        self.columns.iter().position(|column| column.id == id)
     }
 
     /// The written columns of a partition that a table above it lacks, such as its row id and its region.

@@ -87,6 +87,8 @@ pub enum Feature {
     Partitions,
     /// Older routers would route rows by the bytes of such a key.
     CollatedPartitions,
+    /// Foreign keys that refer to a partitioned table.
+    ReferencedPartitions,
 
     PreparedTransactions,
 
@@ -144,6 +146,7 @@ impl Feature {
             Feature::ObjectComments => (ClusterVersion::V0_6, "comments on this kind of object"),
             Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
             Feature::CollatedPartitions => (ClusterVersion::V0_7, "a partition key under this collation"),
+            Feature::ReferencedPartitions => (ClusterVersion::V0_7, "a foreign key to a partitioned table"),
             Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
@@ -248,6 +251,9 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
     }
     if table.is_in_partition_tree() {
         used.push(Feature::Partitions);
+    }
+    if table.is_partitioned() && !table.referenced_by.is_empty() {
+        used.push(Feature::ReferencedPartitions);
     }
     if table.view.is_some() || !table.used_by_views.is_empty() {
         used.push(Feature::Views);

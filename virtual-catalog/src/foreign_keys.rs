@@ -2,7 +2,7 @@
 
 use super::definition::{Rows, attnum, count, int2s, oids, row};
 use super::relations::{PG_CLASS, PG_CONSTRAINT};
-use super::{information_schema, names, plain_dump, relations};
+use super::{information_schema, names, partitions, plain_dump, relations};
 use catalog::foreign_key::{Action, Timing};
 use catalog::{ForeignKey, IndexDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -14,8 +14,10 @@ use tables::SessionCatalog;
 struct Reference<'c> {
     child_id: u32,
     child: &'c TableDescriptor,
-    key: &'c ForeignKey,
+    key: ForeignKey,
     parent: Arc<TableDescriptor>,
+    /// The OID of the constraint from which it is inherited or derived.
+    above: Option<u32>,
 }
 
 impl Reference<'_> {
@@ -25,22 +27,37 @@ impl Reference<'_> {
 }
 
 fn references(catalog: &SessionCatalog) -> impl Iterator<Item = Reference<'_>> {
-    relations::tables(catalog).flat_map(move |(child_id, child)| {
-        child.foreign_keys.iter().filter_map(move |key| {
-            Some(Reference {
-                child_id,
-                child,
-                key,
-                parent: catalog.snapshot.table(key.parent_id)?.descriptor,
-            })
-        })
-    })
+    relations::tables(catalog).flat_map(move |(child_id, child)| of_table(catalog, child_id, child))
+}
+
+/// The foreign keys of a table, each before those that are derived from it.
+fn of_table<'c>(catalog: &SessionCatalog, child_id: u32, child: &'c TableDescriptor) -> Vec<Reference<'c>> {
+    let (snapshot, mut found) = (&catalog.snapshot, Vec::new());
+    for declared in &child.foreign_keys {
+        let Some(parent) = snapshot.table(declared.parent_id) else { continue };
+        let (key, above) =
+            (declared.without_derived(), partitions::parent_element(catalog, child, declared.oid));
+        found.push(Reference { child_id, child, key: key.clone(), parent: parent.descriptor, above });
+
+        for derived in &declared.derived {
+            let Some(partition) = snapshot.table(derived.partition_id) else { continue };
+            let Some(parent_column_ids) = snapshot.referenced_columns(declared, &partition) else { continue };
+            let above = partition.descriptor.parent_id().and_then(|id| declared.derived_for(id));
+            let above = Some(above.map_or(declared.oid, |above| above.oid));
+
+            let (oid, name, parent_id) = (derived.oid, derived.name.clone(), partition.id);
+            let key = ForeignKey { oid, name, parent_id, parent_column_ids, ..key.clone() };
+            found.push(Reference { child_id, child, key, parent: partition.descriptor, above });
+        }
+    }
+    found
 }
 
 /// `pg_get_constraintdef`.
 pub fn definition_by_oid(catalog: &SessionCatalog, oid: u32) -> Option<String> {
-    let child = catalog.snapshot.table_of_element(oid)?.descriptor;
-    definition(catalog, &child, &plain_dump::foreign_key(catalog, child.foreign_key(oid)?))
+    let child = catalog.snapshot.table_of_element(oid)?;
+    let found = of_table(catalog, child.id, &child.descriptor).into_iter().find(|r| r.key.oid == oid)?;
+    definition(catalog, &child.descriptor, &plain_dump::foreign_key(catalog, &found.key))
 }
 
 pub fn definition(catalog: &SessionCatalog, child: &TableDescriptor, key: &ForeignKey) -> Option<String> {
@@ -84,8 +101,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     };
 
     for r in references(catalog) {
-        let key = r.key;
-        let above = super::partitions::parent_element(catalog, r.child, key.oid);
+        let (key, above) = (&r.key, r.above);
         let (own, other) = (types(r.child, &key.column_ids), types(&r.parent, &key.parent_column_ids));
         row!(rows, {
             oid: key.oid, conname: &key.name, connamespace: r.child.schema_id, contype: b'f',

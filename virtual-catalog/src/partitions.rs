@@ -6,7 +6,7 @@ use super::collations;
 use super::definition::{Rows, attnum, count, int2_vector, oid_vector, row};
 use super::print;
 use catalog::partitioning::{LEVELS_MAX, Strategy};
-use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
+use catalog::{IndexColumn, TableDescriptor};
 use datum::functions::partitions::SATISFIES_HASH;
 use datum::operator_class::OperatorClass;
 use datum::{Datum, DatumError, EvalContext, TypeId, partition_hash};
@@ -72,14 +72,6 @@ pub fn parent_element(catalog: &SessionCatalog, table: &TableDescriptor, oid: u3
 pub fn inherits_check(catalog: &SessionCatalog, table: &TableDescriptor, name: &str) -> bool {
     let parent = table.parent_id().and_then(|id| catalog.snapshot.table(id));
     parent.is_some_and(|parent| parent.descriptor.declared_checks().any(|check| check.name == name))
-}
-
-/// Whether every partition, at all levels, has an index that stands for this one.
-pub fn is_complete(catalog: &SessionCatalog, table: &TableDescriptor, index: &IndexDescriptor) -> bool {
-    let mut partitions = table.members().iter().filter_map(|member| catalog.snapshot.table(member.table_id));
-    partitions.all(|own| {
-        own.descriptor.index_for(index.oid).is_some_and(|index| is_complete(catalog, &own.descriptor, index))
-    })
 }
 
 pub fn pg_partitioned_table(rows: &mut Rows<'_>, catalog: &SessionCatalog) {

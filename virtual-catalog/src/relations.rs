@@ -270,7 +270,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indnkeyatts: count(index.columns.len()), indisunique: index.unique && !index.is_exclusion || primary,
                 indisprimary: primary, indisexclusion: index.is_exclusion,
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
-                indimmediate: !index.is_deferrable(), indisvalid: index.is_public() && partitions::is_complete(catalog, t, index),
+                indimmediate: !index.is_deferrable(), indisvalid: index.is_public() && catalog.snapshot.is_on_all_partitions(t, index),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
                 indkey: int2_vector(index_columns(index).map(attnum)),
                 indcollation: oid_vector(index.columns.iter().map(|key| super::collations::of_key(catalog, t, key))),

@@ -41,6 +41,7 @@ mod regions;
 mod releases;
 mod row_locks;
 mod partitions;
+mod referenced_partitions;
 mod past;
 mod pauses;
 mod schema_changes;

@@ -15,4 +15,4 @@ pub mod sql;
 pub use bounds::Bounds;
 pub use prune::{Append, Pruning};
 pub(crate) use prune::{Condition, Operand};
-pub use tree::{Child, Leaf, Level, OWN_COLUMNS_ID, TABLEOID_ID, Tree, below, widened};
+pub use tree::{Child, Leaf, Level, OWN_COLUMNS_ID, TABLEOID_ID, Tree, below, compared_keys, widened};

@@ -146,8 +146,11 @@ impl Tree {
     }
 }
 
-fn keys(table: &TableRef, root: &TableRef, view: &dyn CatalogView) -> Result<Vec<Scalar>> {
-    let own = &*table.descriptor;
+/// What the bounds of a partitioned table compare, over a row that is laid out as its descriptor.
+///
+/// # Errors
+/// A key does not bind.
+pub fn compared_keys(own: &catalog::TableDescriptor, view: &dyn CatalogView) -> Result<Vec<Scalar>> {
     let as_index = IndexDescriptor { columns: own.partition_keys().to_vec(), ..Default::default() };
     let mut keys = BoundIndex::new(view, own, &as_index)?.keys;
     for (at, key) in keys.iter_mut().enumerate() {
@@ -155,6 +158,12 @@ fn keys(table: &TableRef, root: &TableRef, view: &dyn CatalogView) -> Result<Vec
             *key = with_sort_keys(key.clone(), sort_keys)?;
         }
     }
+    Ok(keys)
+}
+
+fn keys(table: &TableRef, root: &TableRef, view: &dyn CatalogView) -> Result<Vec<Scalar>> {
+    let own = &*table.descriptor;
+    let mut keys = compared_keys(own, view)?;
 
     let mut are_shared = true;
     for key in &mut keys {

@@ -174,7 +174,8 @@ impl Session {
             return Ok(());
         }
         let (verb, tables) = reshaped(catalog, ddl);
-        let Some(table) = tables.iter().find(|table| self.txn.deferred.is_pending_on(table.id)) else {
+        let mut tables = tables.iter().flat_map(|table| catalog.snapshot.subtree(table.id));
+        let Some(table) = tables.find(|table| self.txn.deferred.is_pending_on(table.id)) else {
             return Ok(());
         };
 
@@ -217,6 +218,11 @@ fn reshaped(catalog: &SessionCatalog, ddl: &Ddl) -> (&'static str, Vec<TableRef>
                 .map(|table| actions.iter().flat_map(|action| by_action(&table, action)).collect());
             ("ALTER TABLE", tables.unwrap_or_default())
         }
+        Ddl::AlterPartition(statement) => {
+            let partition =
+                table(&statement.partition).filter(|t| !t.descriptor.referenced_above().is_empty());
+            ("ALTER TABLE", partition.into_iter().collect())
+        }
         _ => ("", Vec::new()),
     }
 }
@@ -245,6 +251,12 @@ fn deferrable_named(
         let tables = || snapshot.tables_with_constraint(schema_id, name).map(|(_, t)| t);
         let count = tables().count();
         let keys = tables().flat_map(|table| &table.foreign_keys);
+        if let Some(key) = tables().flat_map(|table| &table.foreign_keys).find(|key| key.has_derived(name)) {
+            return Err(SqlError::unsupported(format!(
+                "SET CONSTRAINTS of derived constraint \"{name}\" is not supported"
+            ))
+            .with_hint(format!("Name constraint \"{}\" instead.", key.name)));
+        }
         let unique =
             tables().flat_map(|table| &table.indexes).filter(|i| i.name == *name && i.is_deferrable());
         let oids: Vec<u32> = keys
@@ -260,8 +272,23 @@ fn deferrable_named(
             ));
         }
         if count > 0 {
-            return Ok(oids);
+            let named: Vec<u32> =
+                snapshot.tables_with_constraint(schema_id, name).map(|(id, _)| id).collect();
+            return Ok(with_inherited(catalog, &named, oids));
         }
     }
     Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("constraint \"{name}\" does not exist")))
+}
+
+/// Adds the constraints of these tables' partitions that stand for one of `oids`, whatever their names and schemas.
+fn with_inherited(catalog: &SessionCatalog, table_ids: &[u32], oids: Vec<u32>) -> Vec<u32> {
+    let mut all = std::collections::BTreeSet::from_iter(oids);
+    for table in table_ids.iter().flat_map(|id| catalog.snapshot.subtree(*id)) {
+        for (own, above) in table.descriptor.partition_of.iter().flat_map(|of| &of.inherited) {
+            if all.contains(above) {
+                all.insert(*own);
+            }
+        }
+    }
+    all.into_iter().collect()
 }

@@ -151,8 +151,10 @@ pub(super) fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
     reach.read.extend(plan.versions.iter().map(|(id, _)| *id));
     for part in plan.parts() {
         match part {
-            PlanKind::CopyFrom(copy) => reach.insert_into(&copy.table),
-            PlanKind::Insert(insert) if insert.on_conflict.is_none() => reach.insert_into(&insert.table),
+            PlanKind::CopyFrom(copy) => reach.insert_into(snapshot, &copy.table),
+            PlanKind::Insert(insert) if insert.on_conflict.is_none() => {
+                reach.insert_into(snapshot, &insert.table)
+            }
             PlanKind::Insert(insert) => reach.change(snapshot, &insert.table),
             PlanKind::Update(update) => reach.change(snapshot, &update.table),
             PlanKind::Delete(delete) => reach.change(snapshot, &delete.table),
@@ -164,7 +166,11 @@ pub(super) fn reach(plan: &Plan, snapshot: &CatalogSnapshot) -> Reach {
         other => other.written_table().is_none(),
     });
     for leaf in plan.partitions.iter().flat_map(|tree| &tree.leaves) {
-        if only_inserts { reach.insert_into(&leaf.table) } else { reach.change(snapshot, &leaf.table) }
+        if only_inserts {
+            reach.insert_into(snapshot, &leaf.table)
+        } else {
+            reach.change(snapshot, &leaf.table)
+        }
     }
     reach
 }

@@ -39,15 +39,19 @@ impl Session {
             }
         }
 
-        let mut emptied = BTreeSet::new();
+        let (mut emptied, mut above) = (BTreeSet::new(), BTreeSet::<u32>::new());
         while let Some(id) = found.pop() {
             if emptied.insert(id) {
-                found.extend(catalog.snapshot.references_to(id).iter().map(|(child, _)| child.id));
+                found.extend(catalog.snapshot.references_to_rows(id).iter().map(|(child, _)| child.id));
+                if let Some(table) = catalog.snapshot.table(id) {
+                    found.extend(table.descriptor.members().iter().map(|member| member.table_id));
+                    above.extend(table.descriptor.referenced_above());
+                }
             }
         }
 
         Box::pin(self.hold_altered_among(emptied.iter().copied().collect(), &catalog.snapshot)).await?;
-        let uses = emptied.iter().flat_map(|id| [Use::read(*id), Use::write(*id)]).collect();
+        let uses = emptied.union(&above).flat_map(|id| [Use::read(*id), Use::write(*id)]).collect();
         self.use_objects(uses, &catalog.snapshot).await?;
         Ok(emptied)
     }

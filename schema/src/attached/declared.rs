@@ -83,21 +83,25 @@ pub async fn declare(
 /// # Errors
 /// 23502, 23503, 23505, 23514; as `attach::run`.
 pub async fn run_declared(edit: &mut Editor<'_>, effects: Effects) -> SqlResult<()> {
+    let mut foreign_keys = Vec::new();
     for (table_id, all) in std::mem::take(&mut edit.declared) {
         let FitRows { index_ids, check_oids, not_null_column_ids, foreign_key_oids, .. } = all;
         let none = || FitRows { table_id, ..Default::default() };
-        let mut passes =
-            vec![FitRows { check_oids, not_null_column_ids, ..none() }, FitRows { index_ids, ..none() }];
+        let passes = [FitRows { check_oids, not_null_column_ids, ..none() }, FitRows { index_ids, ..none() }];
 
-        // Foreign keys come last, since they may refer to one of the new indexes.
         let table = own_table(edit, table_id)?.descriptor;
         let keys = foreign_key_oids.iter().filter_map(|oid| table.foreign_key(*oid));
         let keys = keys.filter(|key| !is_null_everywhere(edit, table_id, &table, key));
-        passes.extend(keys.map(|key| FitRows { foreign_key_oids: vec![key.oid], ..none() }));
+        foreign_keys.extend(keys.map(|key| FitRows { foreign_key_oids: vec![key.oid], ..none() }));
 
         for fit in passes.into_iter().filter(FitRows::reads_rows) {
             meet(edit, fit, effects).boxed().await?;
         }
+    }
+
+    // Foreign keys come last, since they may refer to one of the new indexes.
+    for fit in foreign_keys {
+        meet(edit, fit, effects).boxed().await?;
     }
     Ok(())
 }
@@ -134,7 +138,9 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
         }
     }
 
-    if is_lone(edit) && effects != Effects::Several {
+    // Only a switch tells the partitions of a parent that they are referenced.
+    let is_partitioned = |id: &u32| edit.snapshot().table(*id).is_some_and(|t| t.descriptor.is_partitioned());
+    if is_lone(edit) && effects != Effects::Several && !tables.iter().any(is_partitioned) {
         return detach_alone(edit, &fit).await;
     }
     match mirror::draft_for(edit, &fit)? {
@@ -143,11 +149,13 @@ async fn meet(edit: &mut Editor<'_>, fit: FitRows, effects: Effects) -> SqlResul
     }
 }
 
-/// The table, and the parents of the foreign keys.
+/// The table, and the parents of the foreign keys with their partitions.
 fn tables_of(edit: &Editor<'_>, fit: &FitRows) -> SqlResult<BTreeSet<u32>> {
     let table = own_table(edit, fit.table_id)?;
     let keys = fit.foreign_key_oids.iter().filter_map(|oid| table.descriptor.foreign_key(*oid));
-    Ok(keys.map(|key| key.parent_id).chain([table.id]).collect())
+    let parents = keys.flat_map(|key| edit.snapshot().subtree(key.parent_id));
+    let ids = parents.map(|parent| parent.id).chain([table.id]).collect();
+    edit.check_answered().map(|()| ids)
 }
 
 fn may_be_small(edit: &Editor<'_>, id: u32) -> SqlResult<bool> {

@@ -39,6 +39,7 @@ impl Versions<'_> {
     pub fn can_guard(&self, key: &ForeignKey) -> bool {
         let only_checks = |action| matches!(action, Action::NoAction | Action::Restrict);
         self.share_rows()
+            && !self.own.is_partitioned()
             && only_checks(key.on_delete())
             && only_checks(key.on_update())
             && key.parent_column_ids.iter().all(|id| self.shared_column(*id).is_some())

@@ -221,6 +221,11 @@ pub async fn one(
             if let Some(key) = table.foreign_keys.iter().find(|key| key.name == *name) {
                 return references::remove(edit, id, key).await;
             }
+            if table.foreign_keys.iter().any(|key| key.has_derived(name)) {
+                let text =
+                    format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", table.name);
+                return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text));
+            }
             let index = table.all_indexes().find(|index| index.constraint && index.name == *name);
             if let Some(index) = index {
                 if index.id == table.primary.id {
@@ -232,7 +237,7 @@ pub async fn one(
         }
         AlterTable::AlterConstraint { name, timing } => foreign_key::set_timing(&mut table, name, *timing)?,
         AlterTable::ValidateConstraint { name } => {
-            match table.foreign_keys.iter().find(|key| key.name == *name) {
+            match table.foreign_keys.iter().find(|key| key.name == *name || key.has_derived(name)) {
                 Some(key) if key.not_valid => {
                     return foreign_key::validate(edit, id, key.oid, Occasion::Validate).await;
                 }
@@ -276,7 +281,9 @@ pub async fn one(
         AlterTable::RenameConstraint { from, to } => {
             keys::check_rename(edit, &table, from, to)?;
             let names = table.checks.iter_mut().map(|c| &mut c.name);
-            let names = names.chain(table.foreign_keys.iter_mut().map(|key| &mut key.name));
+            let names = names.chain(table.foreign_keys.iter_mut().flat_map(|key| {
+                std::iter::once(&mut key.name).chain(key.derived.iter_mut().map(|derived| &mut derived.name))
+            }));
             let indexes =
                 std::iter::once(&mut table.primary).chain(&mut table.indexes).filter(|i| i.constraint);
             let found = names.chain(indexes.map(|i| &mut i.name)).find(|n| *n == from);

@@ -1,6 +1,6 @@
 //! Makes, validates and alters foreign keys. What drops them is in `references`.
 
-use super::{in_steps, keys};
+use super::{in_steps, keys, referenced};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::descriptor::privilege;
@@ -42,7 +42,13 @@ pub async fn add(edit: &mut Editor<'_>, table_id: u32, def: &ForeignKeyDef) -> S
     if !parent.referenced_by.contains(&table_id) {
         parent.referenced_by.push(table_id);
     }
+    let is_partitioned = parent.is_partitioned();
     edit.put_table(parent_id, parent).await?;
+    if is_partitioned {
+        referenced::mark(edit, parent_id).await?;
+        referenced::derive(edit, table_id).await?;
+        Box::pin(super::partitions::lock_subtree(edit, parent_id)).await?;
+    }
     super::foreign_key_regions::check_confinement(edit)?;
 
     let (_, link) = prepare(edit, table_id, oid)?;
@@ -63,14 +69,18 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         || SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", def.parent));
     let (parent_id, parent) = super::views::find(edit, &def.parent, None)?.ok_or_else(missing)?;
     check_persistence(edit, table, &parent)?;
-    if parent.is_partitioned() {
-        return Err(refers_to_partitioned(&parent));
-    }
     [table, &*parent].into_iter().filter(|t| !t.is_draft()).try_for_each(rewrite_must_rest)?;
 
     let column_ids = columns(table, &def.columns)?;
     let delete_set_column_ids = delete_set_columns(table, def, &column_ids)?;
     let parent_column_ids = parent_columns(&parent, &def.parent_columns)?;
+    if parent.is_partitioned()
+        && !parent
+            .key_indexes(&parent_column_ids)
+            .any(|index| referenced::reaches_all_rows(edit, parent_id, &parent, index))
+    {
+        return Err(no_key(&parent, &def.parent_columns));
+    }
     // An earlier action of the statement may have dropped what the name meant when the rights were asked.
     edit.catalog.need_on_columns(parent_id, privilege::REFERENCES, &parent_column_ids)?;
     check_generated(table, def, &column_ids)?;
@@ -90,17 +100,19 @@ async fn define(edit: &Editor<'_>, table: &TableDescriptor, def: &ForeignKeyDef)
         delete_set_column_ids,
         timing: def.timing as i32,
         not_valid: true,
+        derived: Vec::new(),
     };
     check_types(&key, table, &parent)?;
     Ok(key)
 }
 
-pub fn refers_to_partitioned(parent: &TableDescriptor) -> SqlError {
-    SqlError::unsupported(format!(
-        "a foreign key that refers to partitioned table \"{}\" is not supported",
-        parent.name
-    ))
-    .with_hint("It can refer to one of the partitions.")
+/// The error for a parent without a key over the named columns, or without a primary key if none are named.
+fn no_key(parent: &TableDescriptor, names: &[String]) -> SqlError {
+    let of_table = format!("for referenced table \"{}\"", parent.name);
+    match names {
+        [] => SqlError::new(SqlState::UNDEFINED_OBJECT, format!("there is no primary key {of_table}")),
+        _ => invalid(format!("there is no unique constraint matching given keys {of_table}")),
+    }
 }
 
 fn invalid(text: impl Into<String>) -> SqlError {
@@ -192,10 +204,7 @@ fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u
             .find(|i| i.constraint && !i.is_leaving());
         return primary
             .map(|index| index.columns.iter().map(|c| c.declared_column_id()).collect())
-            .ok_or_else(|| {
-                let text = format!("there is no primary key for referenced table \"{}\"", parent.name);
-                SqlError::new(SqlState::UNDEFINED_OBJECT, text)
-            });
+            .ok_or_else(|| no_key(parent, names));
     }
 
     let ids = columns(parent, names)?;
@@ -208,10 +217,7 @@ fn parent_columns(parent: &TableDescriptor, names: &[String]) -> SqlResult<Vec<u
         if keys.any(|key| key.len() == ids.len() && key.iter().all(|c| ids.contains(&c.column_id))) {
             return Err(deferrable("unique constraint"));
         }
-        return Err(invalid(format!(
-            "there is no unique constraint matching given keys for referenced table \"{}\"",
-            parent.name
-        )));
+        return Err(no_key(parent, names));
     }
     Ok(ids)
 }
@@ -324,9 +330,26 @@ pub fn set_timing(table: &mut TableDescriptor, name: &str, timing: Timing) -> Sq
         key.set_timing(timing);
         return Ok(());
     }
+    if let Some(key) = table.foreign_keys.iter().find(|key| key.has_derived(name)) {
+        return Err(cannot_alter_derived((table, name), (table, &key.name)));
+    }
     let (state, why) = match table.constraints().any(|(n, _)| n == name) {
         true => (SqlState::WRONG_OBJECT_TYPE, "is not a foreign key constraint"),
         false => (SqlState::UNDEFINED_OBJECT, "does not exist"),
     };
     Err(SqlError::new(state, format!("constraint \"{name}\" of relation \"{}\" {why}", table.name)))
+}
+
+/// 55000 for ALTER CONSTRAINT of a constraint that is derived from another. Each comes with its table.
+pub fn cannot_alter_derived(
+    (table, name): (&TableDescriptor, &str),
+    (above, declared): (&TableDescriptor, &str),
+) -> SqlError {
+    let text = format!("cannot alter constraint \"{name}\" on relation \"{}\"", table.name);
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
+        .with_detail(format!(
+            "Constraint \"{name}\" is derived from constraint \"{declared}\" of relation \"{}\".",
+            above.name
+        ))
+        .with_hint("You may alter the constraint it derives from, instead.")
 }

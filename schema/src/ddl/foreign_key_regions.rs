@@ -9,7 +9,7 @@ use datum::functions::string_any::quote_ident;
 use kv::DomicileId;
 use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::{CatalogSnapshot, Object};
+use tables::snapshot::Object;
 
 /// Where the rows of a primary index live.
 #[derive(Clone, Copy)]
@@ -28,7 +28,7 @@ pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
     let catalog = edit.snapshot();
     let restricted = |id| catalog.database_by_id(id).filter(|d| d.restricted && d.regions.len() > 1);
 
-    let mut children = BTreeSet::new();
+    let mut children = BTreeSet::<u32>::new();
     for entry in edit.touched.iter().filter_map(|id| catalog.entry(*id)) {
         match &entry.object {
             Object::Database(_) if restricted(entry.id).is_some() => {
@@ -36,6 +36,9 @@ pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
             }
             Object::Table(table) if restricted(table.database_id).is_some() => {
                 children.extend(table.referenced_by.iter().copied().chain([entry.id]));
+                for above in table.referenced_above().iter().filter_map(|id| catalog.table(*id)) {
+                    children.extend(&above.descriptor.referenced_by);
+                }
             }
             _ => {}
         }
@@ -43,23 +46,30 @@ pub fn check_confinement(edit: &Editor<'_>) -> SqlResult<()> {
 
     for child in children.into_iter().filter_map(|id| Some(catalog.table(id)?.descriptor)) {
         let Some(database) = restricted(child.database_id) else { continue };
-        child.foreign_keys.iter().try_for_each(|key| check_key(catalog, database, &child, key))?;
+        for key in &child.foreign_keys {
+            let tables = catalog.subtree(key.parent_id);
+            for parent in tables.iter().filter(|parent| !parent.descriptor.is_partitioned()) {
+                let Some(parent_column_ids) = catalog.referenced_columns(key, parent) else { continue };
+                let key = ForeignKey { parent_column_ids, ..key.without_derived() };
+                check_key(database, &child, &parent.descriptor, &key)?;
+            }
+        }
     }
     Ok(())
 }
 
+/// `parent`: a table with rows, whose columns `key` names.
 fn check_key(
-    catalog: &CatalogSnapshot,
     database: &DatabaseDescriptor,
     child: &TableDescriptor,
+    parent: &TableDescriptor,
     key: &ForeignKey,
 ) -> SqlResult<()> {
-    let Some(parent) = catalog.table(key.parent_id).map(|table| table.descriptor) else { return Ok(()) };
-    let refers_to_itself = std::ptr::eq(child, &*parent);
+    let refers_to_itself = std::ptr::eq(child, parent);
 
     for (n, of_child) in places(database, child).enumerate() {
         // The rows of one table move all at once.
-        let of_parents = places(database, &parent).enumerate().filter(|(m, _)| !refers_to_itself || *m == n);
+        let of_parents = places(database, parent).enumerate().filter(|(m, _)| !refers_to_itself || *m == n);
         if let Some((_, of_parent)) = of_parents.into_iter().find(|(_, p)| !stays_home(key, of_child, *p)) {
             let text = format!(
                 "foreign key constraint \"{}\" would take keys out of their region, which PLACEMENT RESTRICTED forbids",
@@ -72,7 +82,7 @@ fn check_key(
                 parent.name,
                 of_parent.told()
             );
-            let hint = remedy(key, (child, of_child), (&parent, of_parent));
+            let hint = remedy(key, (child, of_child), (parent, of_parent));
             return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text)
                 .with_detail(detail)
                 .with_hint(hint));

@@ -38,6 +38,10 @@ pub async fn join(edit: &mut Editor<'_>, id: u32, clause: &Interleave) -> SqlRes
     edit.covered(parent_id)?;
     edit.let_jobs_end(parent_id)?;
     let (mut parent, mut table) = (edit.table_to_edit(parent_id)?, edit.table_to_edit(id)?);
+    if parent.is_partitioned() {
+        let text = format!("INTERLEAVE IN PARENT of partitioned table \"{}\" is not supported", parent.name);
+        return Err(SqlError::unsupported(text).with_hint("It holds no rows. Name one of its partitions."));
+    }
     must_last(edit.snapshot(), &parent, "INTERLEAVE")?;
     must_last(edit.snapshot(), &table, "INTERLEAVE")?;
     index::must_rest(&parent)?;

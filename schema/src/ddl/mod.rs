@@ -6,6 +6,7 @@ pub use alter::position as column_position;
 pub use database::{public_database, public_schema};
 mod defaults;
 mod moving;
+mod referenced;
 mod references;
 mod foreign_key;
 mod foreign_key_regions;

@@ -1,8 +1,9 @@
 //! Drops foreign keys: by name, with their table or column, and under CASCADE with what they refer to.
 
+use super::referenced;
 use crate::editor::Editor;
-use catalog::ForeignKey;
 use catalog::rights::Dependents;
+use catalog::{ForeignKey, IndexDescriptor};
 use planner::TableRef;
 use tables::error::{SqlError, SqlResult, SqlState};
 
@@ -28,7 +29,9 @@ pub async fn remove(edit: &mut Editor<'_>, table_id: u32, key: &ForeignKey) -> S
 
     let mut parent = edit.table_to_edit(key.parent_id)?;
     parent.referenced_by.retain(|id| *id != table_id);
-    edit.put_table(key.parent_id, parent).await
+    let was_last = parent.is_partitioned() && parent.referenced_by.is_empty();
+    edit.put_table(key.parent_id, parent).await?;
+    if was_last { referenced::mark(edit, key.parent_id).await } else { Ok(()) }
 }
 
 /// Drops all foreign keys from and to a table that goes.
@@ -39,7 +42,7 @@ pub async fn detach(edit: &mut Editor<'_>, table_id: u32) -> SqlResult<()> {
     for key in edit.table_to_edit(table_id)?.foreign_keys {
         remove(edit, table_id, &key).await?;
     }
-    for (child, key) in edit.snapshot().references_to(table_id) {
+    for (child, key) in edit.snapshot().references_to_rows(table_id) {
         remove(edit, child.id, &key).await?;
     }
     Ok(())
@@ -50,12 +53,23 @@ pub async fn detach(edit: &mut Editor<'_>, table_id: u32) -> SqlResult<()> {
 /// # Errors
 /// 2BP01.
 pub async fn release_tables(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
-    let mut found = Vec::new();
-    for id in ids {
-        let on = format!("table {}", shown(edit, *id));
-        found.extend(depending(edit, *id, &on).filter(|d| !ids.contains(&d.child.id)));
+    let (mut found, mut named) = (Vec::new(), Vec::new());
+    let mut seen = std::collections::BTreeSet::new();
+    for table in ids.iter().filter_map(|id| edit.snapshot().table(*id)) {
+        let on = format!("table {}", shown(edit, table.id));
+        let goes_with_parent = table.descriptor.parent_id().is_some_and(|id| ids.contains(&id));
+        let references = match goes_with_parent {
+            true => edit.snapshot().references_to(table.id),
+            false => edit.snapshot().references_to_rows(table.id),
+        };
+        for (child, key) in references {
+            if !ids.contains(&child.id) && seen.insert(key.oid) {
+                found.push(Dependent { child, key, on: on.clone() });
+            }
+        }
+        named.extend((!goes_with_parent).then_some(on));
     }
-    let object = if let [id] = ids { Some(format!("table {}", shown(edit, *id))) } else { None };
+    let object = if named.len() == 1 { named.pop() } else { None };
     release(edit, object, found, dependents).await
 }
 
@@ -102,7 +116,10 @@ pub async fn release_index(
     let needs_it = |key: &ForeignKey| {
         let (this, others): (Vec<_>, Vec<_>) =
             table.key_indexes(&key.parent_column_ids).partition(|i| i.id == index_id);
-        !this.is_empty() && !others.iter().any(|other| other.is_public())
+        let takes_over = |other: &IndexDescriptor| {
+            other.is_public() && edit.snapshot().is_on_all_partitions(&table, other)
+        };
+        !this.is_empty() && !others.into_iter().any(takes_over)
     };
 
     let on = format!("index {}", shown(edit, index.oid));
@@ -140,6 +157,9 @@ async fn release(
     }
     let constraint =
         |d: &Dependent| format!("constraint {} on table {}", d.key.name, shown(edit, d.child.id));
+    // The copies in the partitions of a child go without a word.
+    let told: Vec<&Dependent> =
+        found.iter().filter(|d| edit.snapshot().declaration(&d.child, d.key.oid).1 == d.key.oid).collect();
 
     if dependents == Dependents::Restrict {
         let text = match object {
@@ -147,13 +167,14 @@ async fn release(
             None => "cannot drop desired object(s) because other objects depend on them".to_owned(),
         };
         let lines: Vec<String> =
-            found.iter().map(|d| format!("{} depends on {}", constraint(d), d.on)).collect();
+            told.into_iter().map(|d| format!("{} depends on {}", constraint(d), d.on)).collect();
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, text)
             .with_detail(lines.join("\n"))
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
     }
 
-    let lines: Vec<String> = found.iter().map(|d| format!("drop cascades to {}", constraint(d))).collect();
+    let lines: Vec<String> =
+        told.into_iter().map(|d| format!("drop cascades to {}", constraint(d))).collect();
     edit.outcome.notices.push(match &lines[..] {
         [line] => SqlError::notice(line),
         _ => SqlError::notice(format!("drop cascades to {} other objects", lines.len()))

@@ -98,7 +98,7 @@ fn with_children(
     let mut next = 0;
     while let Some(parent) = tables.get(next).cloned() {
         next += 1;
-        for (child, _) in session.catalog.snapshot.references_to(parent.id) {
+        for (child, _) in session.catalog.snapshot.references_to_rows(parent.id) {
             if tables.iter().any(|table| table.id == child.id) {
                 continue;
             }

@@ -117,6 +117,21 @@ impl Editor<'_> {
             .expect("numbers do not end before names do")
     }
 
+    /// The names, in PostgreSQL's order, that are free in its schema for a foreign key over these columns of a table.
+    pub fn foreign_key_names(
+        &self,
+        table: &TableDescriptor,
+        column_ids: &[u32],
+    ) -> impl Iterator<Item = String> {
+        let columns: Vec<&str> =
+            column_ids.iter().filter_map(|id| Some(table.column(*id)?.name.as_str())).collect();
+        let columns = columns.join("_");
+        let suffixes = (0u32..).map(|n| if n == 0 { "fkey".to_owned() } else { format!("fkey{n}") });
+        suffixes.map(move |suffix| object_name(&table.name, &columns, &suffix)).filter(move |name| {
+            self.snapshot().tables_with_constraint(table.schema_id, name).next().is_none()
+        })
+    }
+
     /// A role by name.
     pub fn role(&self, name: &str) -> SqlResult<(u32, Arc<catalog::RoleDescriptor>)> {
         self.catalog.role_named(name)

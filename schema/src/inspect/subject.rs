@@ -99,6 +99,7 @@ async fn descriptors(reader: &Transaction, table_id: u32) -> SqlResult<Vec<Descr
                 wanted.extend(table.enums.iter().map(|used| datum::TypeId(used.type_id).descriptor_id()));
                 wanted.extend(policy::all_uses(table).map(|used| used.module));
                 wanted.extend(table.foreign_keys.iter().filter(|_| id == table_id).map(|key| key.parent_id));
+                wanted.extend(table.members().iter().map(|member| member.table_id));
             }
             found.push(descriptor);
         }

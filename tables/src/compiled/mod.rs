@@ -9,6 +9,7 @@ pub mod confined;
 pub mod entries;
 pub mod eval;
 pub mod exclusion;
+mod levels;
 pub mod foreign_key;
 pub mod generate;
 pub mod row_checks;

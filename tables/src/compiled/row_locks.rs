@@ -39,6 +39,11 @@ impl Rekeyed {
         Ok(())
     }
 
+    /// Notes that the row with this primary key moves to another partition.
+    pub fn note_gone(&mut self, row: Key) {
+        self.0.push(row);
+    }
+
     /// Locks the rows FOR UPDATE, in one round trip.
     ///
     /// # Errors

@@ -109,7 +109,7 @@ pub fn truncated(
             planner::partitions::below(&table, catalog).iter().map(|partition| partition.id).collect();
         seen.extend(&partitions);
         for id in partitions.into_iter().chain([id]).filter(|_| children == Dependents::Cascade) {
-            pending.extend(catalog.snapshot.references_to(id).iter().map(|(child, _)| child.id));
+            pending.extend(catalog.snapshot.references_to_rows(id).iter().map(|(child, _)| child.id));
         }
         tables.push(table);
     }

@@ -141,14 +141,19 @@ impl CatalogSnapshot {
     /// Looks up all that a write to these tables may use: the children that its actions reach, and the parents and sequences of each.
     pub fn need_neighbours(&self, tables: impl IntoIterator<Item = u32>) {
         let mut todo: Vec<u32> = tables.into_iter().collect();
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut parents, mut above) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         while let Some(id) = todo.pop() {
             let Some(TableRef { descriptor, .. }) = self.table(id).filter(|_| seen.insert(id)) else {
                 continue;
             };
-            let parents = descriptor.enforced_foreign_keys().map(|key| key.parent_id);
-            for other in parents.chain(descriptor.columns.iter().map(|column| column.owned_sequence)) {
-                self.entry(other);
+            for key in descriptor.enforced_foreign_keys().filter(|key| parents.insert(key.parent_id)) {
+                self.subtree(key.parent_id);
+            }
+            for column in &descriptor.columns {
+                self.entry(column.owned_sequence);
+            }
+            for id in descriptor.referenced_above().iter().filter(|id| above.insert(**id)) {
+                todo.extend(self.table(*id).iter().flat_map(|table| &table.descriptor.referenced_by));
             }
             todo.extend(&descriptor.referenced_by);
             todo.extend(descriptor.members().iter().map(|member| member.table_id));

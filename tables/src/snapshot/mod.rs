@@ -7,6 +7,7 @@
 //! coverage   which parts are loaded: roles and databases always, the rest once it is used
 //! find       one object by name or id
 //! list       the objects of a database, of a schema, or that depend on another
+//! partitions partition trees, and the foreign keys that reach through them
 //! ```
 
 mod entry;
@@ -15,6 +16,7 @@ mod lack;
 mod coverage;
 mod find;
 mod list;
+mod partitions;
 
 #[cfg(test)]
 mod tests;

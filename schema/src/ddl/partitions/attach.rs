@@ -3,7 +3,7 @@
 use super::bound::{self, Rows};
 use super::{inherit, invalid_object, lock_subtree, member_ids, mismatch, subtree, table, wrong_type};
 use crate::ddl::defaults::{self, Dropped};
-use crate::ddl::{index, views};
+use crate::ddl::{index, referenced, views};
 use crate::editor::{Editor, undefined_table};
 use catalog::partitioning::{
     BOUND_CHECK, Bound, LEVELS_MAX, PartitionOf, UPDATED_BOUND_CHECK, is_bound_check,
@@ -73,6 +73,12 @@ async fn attach(edit: &mut Editor<'_>, parent_id: u32, id: u32, written: &Writte
 
     let bound = bound::resolve(edit, &parent, &own.name, written)?;
     check_definition(edit, &parent, &own)?;
+    if let Some(key) = parent.foreign_keys.iter().find(|key| key.parent_id == id) {
+        return Err(SqlError::unsupported(format!(
+            "cannot attach table \"{}\" as a partition because it is referenced by foreign key \"{}\"",
+            own.name, key.name
+        )));
+    }
     join(edit, parent_id, id, &bound).await
 }
 
@@ -170,6 +176,7 @@ pub(super) async fn join(edit: &mut Editor<'_>, parent_id: u32, id: u32, bound: 
     edit.put_table(parent_id, parent.clone()).await?;
     edit.put_table(id, own.clone()).await?;
     subtree(edit, id)?.into_iter().try_for_each(|id| check_depth(edit, id))?;
+    Box::pin(referenced::follow(edit, parent_id, id)).await?;
     if default_id.is_some() || !edit.schema.has_made(id) {
         edit.lock(&[id].into_iter().chain(default_id).collect::<Vec<_>>()).await?;
     }
@@ -212,7 +219,7 @@ async fn detach(edit: &mut Editor<'_>, parent_id: u32, id: u32, action: &Partiti
     }
 
     lock_subtree(edit, id).await?;
-    let before = own.clone();
+    let (before, catalog_before) = (own.clone(), edit.catalog.snapshot.clone());
     // As in PostgreSQL, the bound then stays as a check.
     let bound = own
         .checks
@@ -238,7 +245,11 @@ async fn detach(edit: &mut Editor<'_>, parent_id: u32, id: u32, action: &Partiti
         Box::pin(inherit::pass_down(edit, id, before)).await?;
     }
     bound::renew_checks(edit, id, Rows::Fit).await?;
-    leave(edit, parent_id, id).await
+    leave(edit, parent_id, id).await?;
+
+    referenced::follow(edit, parent_id, id).await?;
+    referenced::derive(edit, id).await?;
+    Box::pin(referenced::check_detached(edit, catalog_before, id)).await
 }
 
 /// Takes a partition from its parent's list. The default partition then takes its rows.

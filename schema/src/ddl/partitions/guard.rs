@@ -1,6 +1,7 @@
 //! What a partitioned table or a partition may not do, since the others in its tree would no longer fit it.
 
 use super::{invalid_table, table, wrong_type};
+use crate::ddl::foreign_key::cannot_alter_derived;
 use crate::editor::Editor;
 use catalog::{IndexColumn, IndexDescriptor, LocalityKind, TableDescriptor};
 use planner::parse::ddl::{AlterTable, LocalityClause, TableConstraint};
@@ -29,9 +30,6 @@ pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
     if table.column_by_name("tableoid").is_some() {
         let text = "column name \"tableoid\" conflicts with a system column name";
         return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));
-    }
-    if !table.referenced_by.is_empty() {
-        return Err(crate::ddl::foreign_key::refers_to_partitioned(table));
     }
     table.all_indexes().filter(|index| index.is_named()).try_for_each(|index| check_index(table, index))
 }
@@ -202,18 +200,17 @@ pub fn check_on_partition(
 ) -> SqlResult<()> {
     let above = |name: &str| parent.column_by_name(name).filter(|column| !column.hidden);
     let is_check = |name: &str| parent.declared_checks().any(|check| check.name == name);
-    let is_inherited = |name: &str| {
-        let oid =
-            own.constraints().find(|(own, _)| *own == name).and_then(|(_, oid)| own.inherited_from(oid));
-        is_check(name) || parent.constraints().any(|(_, above)| Some(above) == oid)
+    let inherited_from = |name: &str| {
+        let (_, oid) = own.constraints().find(|(own, _)| *own == name)?;
+        let oid = own.inherited_from(oid)?;
+        parent.constraints().find(|(_, above)| *above == oid).map(|(above, _)| above.clone())
     };
 
     Err(invalid_table(match action {
         AlterTable::AddColumn { .. } => return Err(wrong_type("cannot add column to a partition")),
-        AlterTable::AlterConstraint { name, .. } if is_inherited(name) && !is_check(name) => {
-            let text = format!("cannot alter constraint \"{name}\" on relation \"{}\"", own.name);
-            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, text)
-                .with_hint("You may alter the constraint it derives from, instead."));
+        AlterTable::AlterConstraint { name, .. } => {
+            let refusal = |above: String| cannot_alter_derived((own, name), (parent, &above));
+            return inherited_from(name).map(refusal).map_or(Ok(()), Err);
         }
         AlterTable::DropColumn { name, .. } if above(name).is_some() => {
             format!("cannot drop inherited column \"{name}\"")
@@ -230,7 +227,7 @@ pub fn check_on_partition(
         AlterTable::DropNotNull { column } if above(column).is_some_and(|column| column.not_null) => {
             format!("column \"{column}\" is marked NOT NULL in parent table")
         }
-        AlterTable::DropConstraint { name, .. } if is_inherited(name) => {
+        AlterTable::DropConstraint { name, .. } if is_check(name) || inherited_from(name).is_some() => {
             format!("cannot drop inherited constraint \"{name}\" of relation \"{}\"", own.name)
         }
         AlterTable::RenameConstraint { from, .. } if is_check(from) => {

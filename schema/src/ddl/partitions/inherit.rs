@@ -4,7 +4,7 @@
 use super::{guard, member_ids, mismatch, table};
 use crate::attached::{self, Need};
 use crate::ddl::foreign_key::{self, Occasion};
-use crate::ddl::{alter_statement, draft, index, like};
+use crate::ddl::{alter_statement, draft, index, like, referenced};
 use crate::editor::Editor;
 use catalog::{ConstraintDescriptor, ForeignKey, IndexColumn, IndexDescriptor, TableDescriptor};
 use planner::bind::partitions::is_same_check;
@@ -57,6 +57,7 @@ pub async fn take_over(
     for wanted in parent.foreign_keys.iter().filter(|key| before.foreign_key(key.oid).is_none()) {
         let oid = add_foreign_key(edit, parent, wanted, id).await?;
         link(edit, id, oid, wanted.oid).await?;
+        referenced::derive(edit, id).await?;
     }
     Ok(())
 }
@@ -191,13 +192,14 @@ async fn add_foreign_key(
     };
     let (column_ids, delete_set_column_ids) =
         (shared(&wanted.column_ids)?, shared(&wanted.delete_set_column_ids)?);
-    let mut key = ForeignKey { column_ids, delete_set_column_ids, not_valid: false, ..wanted.clone() };
+    let mut key =
+        ForeignKey { column_ids, delete_set_column_ids, not_valid: false, ..wanted.without_derived() };
 
     let is_free = |other: &&ForeignKey| {
         own.inherited_from(other.oid).is_none_or(|oid| parent.foreign_key(oid).is_none())
     };
     let is_alike = |other: &&ForeignKey| {
-        **other == ForeignKey { oid: other.oid, name: other.name.clone(), ..key.clone() }
+        other.without_derived() == ForeignKey { oid: other.oid, name: other.name.clone(), ..key.clone() }
     };
     if let Some(found) = own.foreign_keys.iter().filter(is_free).find(is_alike) {
         return Ok(found.oid);
@@ -213,16 +215,16 @@ async fn add_foreign_key(
             &taken,
         );
     }
-    let (oid, mut referenced) = (edit.new_id().await?, edit.table_to_edit(key.parent_id)?);
+    let (oid, mut target) = (edit.new_id().await?, edit.table_to_edit(key.parent_id)?);
     own.foreign_keys.push(ForeignKey { oid, not_valid: true, ..key });
     edit.put_table(id, own).await?;
 
     if wanted.parent_id == id {
-        referenced = edit.table_to_edit(id)?;
+        target = edit.table_to_edit(id)?;
     }
-    referenced.referenced_by.retain(|other| *other != id);
-    referenced.referenced_by.push(id);
-    edit.put_table(wanted.parent_id, referenced).await?;
+    target.referenced_by.retain(|other| *other != id);
+    target.referenced_by.push(id);
+    edit.put_table(wanted.parent_id, target).await?;
     foreign_key::validate(edit, id, oid, Occasion::Add).await.map(|()| oid)
 }
 

@@ -45,7 +45,7 @@ fn subtree(edit: &Editor<'_>, id: u32) -> SqlResult<Vec<u32>> {
 }
 
 /// Takes all locks before the first job, since a later one could make the statement run again.
-async fn lock_subtree(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
+pub async fn lock_subtree(edit: &mut Editor<'_>, id: u32) -> SqlResult<()> {
     let ids = subtree(edit, id)?;
     ids.iter().try_for_each(|id| edit.let_jobs_end(*id))?;
     if ids.len() > 1 { edit.lock(&ids).await } else { Ok(()) }

@@ -188,6 +188,8 @@ impl Pass {
                 && known.insert(id, table.version).is_none()
             {
                 next.extend(&table.descriptor.referenced_by);
+                next.extend(table.descriptor.referenced_above());
+                next.extend(table.descriptor.members().iter().map(|member| member.table_id));
                 next.extend(table.descriptor.foreign_keys.iter().map(|key| key.parent_id));
             }
         }

@@ -5,11 +5,12 @@ use super::keys::KeyList;
 use super::link::{Link, Links, Scope, Side};
 use super::parents::{self, Batch};
 use crate::compiled::unsettled::Unsettled;
-use crate::error::SqlResult;
+use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
 use datum::{Datum, value_format};
 use planner::TableRef;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use txn::Hold;
 
@@ -27,9 +28,15 @@ impl Suspects {
     pub fn new(link: &Arc<Link>, side: Side) -> Suspects {
         Suspects { link: link.clone(), side, keys: KeyList::new(link.width()) }
     }
+
+    /// Whether both are of the same side of a constraint between the same two tables.
+    pub fn is_beside(&self, other: &Suspects) -> bool {
+        let place = |list: &Suspects| (list.link.key.oid, list.link.parent_id(), list.side);
+        place(self) == place(other)
+    }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Event {
     Delete,
     Update,
@@ -40,6 +47,12 @@ pub struct Removals {
     pub link: Arc<Link>,
     pub event: Event,
     pub keys: KeyList,
+}
+
+impl Removals {
+    fn new(link: Arc<Link>, event: Event) -> Removals {
+        Removals { keys: KeyList::new(event.width(&link)), link, event }
+    }
 }
 
 impl Event {
@@ -53,6 +66,11 @@ impl Event {
     /// The values of each key of `Removals`.
     pub fn width(self, link: &Link) -> usize {
         link.width() * if self.hands_down(link) { 2 } else { 1 }
+    }
+
+    /// Whether children go with their parent.
+    pub fn deletes(self, link: &Link) -> bool {
+        self == Event::Delete && self.action(link) == Action::Cascade
     }
 
     /// Whether children get their parent's new key.
@@ -81,6 +99,34 @@ struct Partitions {
     current_id: u32,
     /// The lists of the others that have foreign keys.
     parked: BTreeMap<u32, Changes>,
+    /// The keys of rows that have moved within a parent, by the OID of the foreign key.
+    moved: BTreeMap<u32, Removals>,
+}
+
+impl Partitions {
+    /// The list for rows that move within the table `named_id`, to or above which the link's key must refer.
+    fn moved_within(&mut self, link: &Arc<Link>, named_id: u32) -> SqlResult<&mut Removals> {
+        let entry = match self.moved.entry(link.key.oid) {
+            Entry::Occupied(entry) => return Ok(entry.into_mut()),
+            Entry::Vacant(entry) => entry,
+        };
+
+        let (within, referenced_id) = (self.links.through(link, named_id)?, link.key.parent_id);
+        let named = within.parent.codec.descriptor();
+        if referenced_id == named_id || named.referenced_above().contains(&referenced_id) {
+            return Ok(entry.insert(Removals::new(within, Event::Update)));
+        }
+
+        let referenced = self.links.through(link, referenced_id)?;
+        let (ancestor, root) = (referenced.parent.name(), &named.name);
+        let text = "cannot move tuple across partitions when a non-root ancestor of the source partition is directly \
+                    referenced in a foreign key";
+        Err(SqlError::unsupported(text)
+            .with_detail(format!(
+                "A foreign key points to ancestor \"{ancestor}\" but not the root ancestor \"{root}\"."
+            ))
+            .with_hint(format!("Consider defining the foreign key on table \"{root}\".")))
+    }
 }
 
 impl Changes {
@@ -96,16 +142,20 @@ impl Changes {
 
         for link in links.referring_to(table)? {
             for event in [Event::Delete, Event::Update] {
-                let width = event.width(&link);
-                changes.removed.push(Removals { link: link.clone(), event, keys: KeyList::new(width) });
+                changes.removed.push(Removals::new(link.clone(), event));
             }
         }
         Ok(changes)
     }
 
-    /// For a partitioned table. `turn_to` says whose rows come next.
+    /// For a pass over several partitions. `turn_to` says whose rows come next.
     pub fn of_partitions(links: &Arc<Links>) -> Changes {
-        let partitions = Partitions { links: links.clone(), current_id: 0, parked: BTreeMap::new() };
+        let partitions = Partitions {
+            links: links.clone(),
+            current_id: 0,
+            parked: BTreeMap::new(),
+            moved: BTreeMap::new(),
+        };
         Changes { partitions: Some(Box::new(partitions)), ..Changes::default() }
     }
 
@@ -138,11 +188,10 @@ impl Changes {
     }
 
     fn join_partitions(&mut self) {
-        self.partitions
-            .take()
-            .into_iter()
-            .flat_map(|all| all.parked.into_values())
-            .for_each(|lists| self.absorb(lists));
+        let Some(all) = self.partitions.take() else { return };
+        let Partitions { parked, moved, .. } = *all;
+        parked.into_values().for_each(|lists| self.absorb(lists));
+        self.removed.extend(moved.into_values());
     }
 
     /// # Errors
@@ -158,6 +207,37 @@ impl Changes {
             if *event == Event::Delete && !link.parent.key_of(row).any(Datum::is_null) {
                 keys.push(link.parent.key_of(row))?;
             }
+        }
+        Ok(())
+    }
+
+    /// Notes that an update of the table `named_id` moves a row from the partition at hand to another. As in PostgreSQL, a foreign
+    /// key that refers to the partition sees a deletion, and one that refers to a table above it sees an update.
+    ///
+    /// # Errors
+    /// 0A000: a foreign key refers to a table between the two. As `inserted`.
+    pub fn moved_away(
+        &mut self,
+        named_id: u32,
+        old: &[Datum],
+        (to, new): (&TableRef, &[Datum]),
+    ) -> SqlResult<()> {
+        let all =
+            self.partitions.as_mut().ok_or_else(|| SqlError::internal("a row moves within no table"))?;
+        for Removals { link, event, keys } in &mut self.removed {
+            if *event == Event::Update || link.parent.key_of(old).any(Datum::is_null) {
+                continue;
+            }
+            if link.key.parent_id == link.parent_id() {
+                keys.push(link.parent.key_of(old))?;
+                continue;
+            }
+
+            let links = all.links.clone();
+            let moved = all.moved_within(link, named_id)?;
+            let arrived = links.through(link, to.id)?;
+            let handed_down = arrived.parent.key_of(new).filter(|_| Event::Update.hands_down(link));
+            moved.keys.push(link.parent.key_of(old).chain(handed_down))?;
         }
         Ok(())
     }
@@ -185,6 +265,19 @@ impl Changes {
     pub(super) fn followed(&mut self, cause: &Link, old: &[Datum], new: &[Datum]) -> SqlResult<()> {
         self.updated(old, new)?;
         self.note_written(new, |link| link.key.oid == cause.key.oid && !differs(&link.child, old, new))
+    }
+
+    /// Notes that an action on the table `named_id` has moved a row from the partition at hand, which stays at hand.
+    pub(super) fn followed_to(
+        &mut self,
+        named_id: u32,
+        (from, old): (&TableRef, &[Datum]),
+        (to, new): (&TableRef, &[Datum]),
+    ) -> SqlResult<()> {
+        self.moved_away(named_id, old, (to, new))?;
+        self.turn_to(to)?;
+        self.inserted(new)?;
+        self.turn_to(from)
     }
 
     fn note_written(&mut self, row: &[Datum], concerns: impl Fn(&Link) -> bool) -> SqlResult<()> {
@@ -246,6 +339,7 @@ impl Changes {
         self.written.iter().all(|(suspects, _)| suspects.keys.is_empty())
             && self.removed.iter().all(|removals| removals.keys.is_empty())
             && self.partitions.iter().flat_map(|all| all.parked.values()).all(Changes::is_empty)
+            && self.partitions.iter().all(|all| all.moved.is_empty())
     }
 
     /// All its lists, in an order that depends only on the descriptors.
@@ -257,7 +351,8 @@ impl Changes {
     /// What there is to check, and what to act on.
     pub(super) fn into_work(mut self) -> (Vec<Suspects>, Vec<Removals>) {
         self.join_partitions();
-        self.removed.retain(|removals| !removals.keys.is_empty());
+        // A partitioned child has no rows, and each of its partitions has a list.
+        self.removed.retain(|r| !r.keys.is_empty() && !r.link.child.codec.descriptor().is_partitioned());
         let suspects = self.written.into_iter().map(|(suspects, _)| suspects);
         (suspects.filter(|suspects| !suspects.keys.is_empty()).collect(), self.removed)
     }

@@ -1,15 +1,13 @@
 //! The children of keys in one domicile: whether there is one, and the actions that delete or update them page by page.
 
-use super::changes::{Changes, Event};
-use super::compare;
+use super::changes::Event;
 use super::end::Search;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
-use super::rules::RowRules;
+use super::updates::{Effects, Updates, may_move};
 use crate::compiled::row_locks::Rekeyed;
 use crate::compiled::write::MovedEntries;
 use crate::error::SqlResult;
-use catalog::foreign_key::Action;
 use datum::Datum;
 use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
@@ -69,7 +67,7 @@ pub async fn find_in(
 }
 
 /// Runs CASCADE, SET NULL or SET DEFAULT on the children in one domicile. `keys`: a batch of `Removals`. What that does to
-/// other keys is noted in `changes`, which are of the child table.
+/// other keys is noted in the changes of `effects`, which must be turned to the child table.
 ///
 /// # Errors
 /// A changed child violates a constraint of its table; as reads and writes of the transaction.
@@ -79,12 +77,12 @@ pub async fn act_in(
     domicile: DomicileId,
     event: Event,
     keys: &[KeyValues],
-    changes: &mut Changes,
+    effects: &mut Effects,
 ) -> SqlResult<()> {
-    let (codec, txn) = (&link.child.codec, &scope.txn);
-    let deletes = event == Event::Delete && event.action(link) == Action::Cascade;
-    let rules = if deletes { None } else { Some(RowRules::of(codec)?) };
-    let strength = if deletes { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate };
+    let (codec, txn, Effects { changes, arrivals }) = (&link.child.codec, &scope.txn, effects);
+    let mut updates = if event.deletes(link) { None } else { Some(Updates::of(scope, link, event)?) };
+    let mut arrivals = arrivals.as_mut().filter(|_| may_move(scope, link, event));
+    let strength = if event.deletes(link) { LockStrength::Exclusive } else { LockStrength::NoKeyUpdate };
     let all = vec![true; codec.columns_len()];
 
     let mut moved = MovedEntries::default();
@@ -99,50 +97,30 @@ pub async fn act_in(
             let Some(value) = stored.value else { continue };
             let mut old = vec![Datum::Null; all.len()];
             codec.primary().decode(row, &value, &all, &mut old)?;
+            let Some(updates) = &mut updates else {
+                codec.delete(txn, &old).await?;
+                changes.deleted(&old)?;
+                continue;
+            };
 
-            if let Some(rules) = &rules {
-                let new = follow(scope, link, event, rules, &keys[number], &old)?;
+            let mut new = updates.follow(&keys[number], &old)?;
+            let destination = if arrivals.is_some() { updates.moved(&new)? } else { None };
+            if let Some(((to, new), arrivals)) = destination.zip(arrivals.as_deref_mut()) {
+                codec.delete(txn, &old).await?;
+                rekeyed.note_gone(row.clone());
+                to.show_written(&new, &scope.eval);
+                changes.followed_to(updates.declared.id, (&codec.table, &old), (&to.table, &new))?;
+                arrivals.push(txn, to, new).await?;
+            } else {
+                updates.own.complete(&mut new, &scope.links.catalog, &scope.eval)?;
                 codec.update_among(txn, &old, &new, &mut moved).await?;
                 rekeyed.note(codec, &old, &new)?;
                 codec.show_written(&new, &scope.eval);
                 changes.followed(link, &old, &new)?;
-            } else {
-                codec.delete(txn, &old).await?;
-                changes.deleted(&old)?;
             }
         }
         rekeyed.lock(txn).await?;
         changes.sift(scope).await?;
     }
     moved.write(txn).await
-}
-
-/// The row that an action makes of a child.
-fn follow(
-    scope: &Scope,
-    link: &Link,
-    event: Event,
-    rules: &RowRules<'_>,
-    key: &[Datum],
-    old: &[Datum],
-) -> SqlResult<Vec<Datum>> {
-    let listed = &link.key.delete_set_column_ids;
-    let mut new = old.to_vec();
-    for (n, (&at, &ty)) in link.child.positions.iter().zip(&link.child.types).enumerate() {
-        if event == Event::Delete && !listed.is_empty() && !listed.contains(&link.key.column_ids[n]) {
-            continue;
-        }
-        new[at] = if event.hands_down(link) {
-            let value = compare::cast(&key[link.width() + n], link.parent.types[n].id, ty.id)?;
-            datum::cast::coerce_typmod(value, ty, false)?
-        } else if event.action(link) == Action::SetDefault {
-            rules.default_of(at, &scope.eval)?
-        } else {
-            Datum::Null
-        };
-        rules.check_domain(at, &new[at], &scope.eval)?;
-    }
-
-    rules.complete(&mut new, &scope.links.catalog, &scope.eval)?;
-    Ok(new)
 }

@@ -4,7 +4,7 @@
 //! parents that were found may be rolled back.
 
 use super::changes::Suspects;
-use super::link::Scope;
+use super::link::{Scope, Side};
 use super::verify::{Written, verify};
 use crate::compiled::exclusion::Commit;
 use crate::compiled::unsettled::{EntryList, Unsettled, Waiting, WaitingMark};
@@ -37,6 +37,8 @@ struct Queue {
     suspects: Suspects,
     /// The position up to which its keys were checked.
     checked: usize,
+    /// The tables that its check may read.
+    table_ids: Vec<u32>,
 }
 
 struct Mark {
@@ -73,8 +75,7 @@ fn type_ids(types: &[SqlType]) -> Vec<TypeId> {
 
 /// Whether the keys of both are of the same columns with the same types.
 fn are_alike(a: &Suspects, b: &Suspects) -> bool {
-    (a.link.key.oid, a.side) == (b.link.key.oid, b.side)
-        && type_ids(&a.link.end(a.side).types) == type_ids(&b.link.end(b.side).types)
+    a.is_beside(b) && type_ids(&a.link.end(a.side).types) == type_ids(&b.link.end(b.side).types)
 }
 
 impl Deferred {
@@ -88,8 +89,7 @@ impl Deferred {
 
     /// The tables that its checks may read.
     pub fn tables(&self) -> impl Iterator<Item = u32> {
-        let links = self.queues.iter().map(|queue| &queue.suspects.link);
-        links.flat_map(|link| [link.child.codec.table.id, link.key.parent_id])
+        self.queues.iter().flat_map(|queue| queue.table_ids.iter().copied())
     }
 
     pub fn set_all(&mut self, mode: ConstraintMode) {
@@ -142,11 +142,19 @@ impl Deferred {
         Ok(())
     }
 
-    pub(super) fn add(&mut self, suspects: Suspects) -> SqlResult<()> {
-        match self.queues.iter_mut().find(|queue| are_alike(&queue.suspects, &suspects)) {
-            Some(queue) => queue.suspects.keys.append(&suspects.keys)?,
-            None => self.queues.push(Queue { suspects, checked: 0 }),
+    pub(super) fn add(&mut self, scope: &Scope, suspects: Suspects) -> SqlResult<()> {
+        if let Some(queue) = self.queues.iter_mut().find(|queue| are_alike(&queue.suspects, &suspects)) {
+            return queue.suspects.keys.append(&suspects.keys);
         }
+
+        let (catalog, link) = (&scope.links.catalog, &suspects.link);
+        let mut table_ids = vec![link.child.codec.table.id, link.key.parent_id];
+        table_ids.extend(catalog.subtree(link.parent_id()).iter().map(|table| table.id));
+        if suspects.side == Side::Parent {
+            let children = catalog.inheritance(&link.child.codec.table, link.key.oid);
+            table_ids.extend(children.iter().map(|(table, _)| table.id));
+        }
+        self.queues.push(Queue { suspects, checked: 0, table_ids });
         Ok(())
     }
 
@@ -163,7 +171,8 @@ impl Deferred {
             // The transaction may have changed or dropped the constraint since.
             match scope.links.get(link.child.codec.table.id, link.key.oid)? {
                 Some(link) if self.is_deferred(&link.key) => continue,
-                Some(link) => {
+                Some(current) => {
+                    let link = scope.links.through(&current, link.parent_id())?;
                     let now = Suspects { link, side: *side, keys: keys.since(queue.checked) };
                     if !are_alike(&now, &queue.suspects) {
                         return Err(retyped(&now.link.key));

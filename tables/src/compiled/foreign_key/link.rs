@@ -3,7 +3,9 @@
 use super::compare;
 use super::end::End;
 use super::keys::KeyValues;
-use crate::compiled::table::{Tables, show};
+use crate::compiled::levels::Levels;
+use crate::compiled::stored::of_table;
+use crate::compiled::table::{TableCodec, Tables, show};
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::snapshot::CatalogSnapshot;
 use catalog::ForeignKey;
@@ -22,9 +24,17 @@ pub enum Side {
     Child,
 }
 
+/// Why a parent loses a key.
+#[derive(Clone, Copy)]
+pub(super) enum Cause {
+    Write,
+    Detach,
+}
+
 pub struct Link {
     pub key: ForeignKey,
     pub child: End,
+    /// The table that the key refers to, or one of its partitions (`Links::through`).
     pub parent: End,
     /// For each column: the parent's order, if unlike values can be equal under it.
     equal_by: Vec<Option<Order>>,
@@ -33,7 +43,9 @@ pub struct Link {
 /// The foreign keys of one catalog, each prepared when it is first needed.
 pub struct Links {
     pub catalog: Arc<CatalogSnapshot>,
-    prepared: Mutex<(HashMap<u32, Arc<Link>>, Tables)>,
+    /// By OID, and by the id of a partition of the parent, or 0.
+    prepared: Mutex<(HashMap<(u32, u32), Arc<Link>>, Tables)>,
+    pub(super) levels: Levels,
 }
 
 /// What checks and actions run with.
@@ -48,7 +60,7 @@ pub struct Scope {
 
 impl Links {
     pub fn new(catalog: Arc<CatalogSnapshot>) -> Arc<Links> {
-        Arc::new(Links { catalog, prepared: Mutex::default() })
+        Arc::new(Links { catalog, prepared: Mutex::default(), levels: Levels::default() })
     }
 
     /// `None`: the constraint is gone, or a job has taken back a column that came with it, or has yet to give one its type.
@@ -57,58 +69,104 @@ impl Links {
     /// A descriptor is malformed.
     pub fn get(&self, child_id: u32, oid: u32) -> SqlResult<Option<Arc<Link>>> {
         let (links, tables) = &mut *self.prepared.lock();
-        if let Some(link) = links.get(&oid) {
+        if let Some(link) = links.get(&(oid, 0)) {
             return Ok(Some(link.clone()));
         }
 
         let gone = || self.catalog.check_answered().map(|()| None);
         let Some(child) = self.catalog.table(child_id) else { return gone() };
-        let key = child.descriptor.enforced_foreign_keys().find(|key| key.oid == oid).cloned();
+        let key = child.descriptor.enforced_foreign_keys().find(|key| key.oid == oid);
         let Some(key) = key else { return Ok(None) };
         let Some(parent) = self.catalog.table(key.parent_id) else { return gone() };
         let (child, parent) = (tables.codec(&child)?, tables.codec(&parent)?);
-        let (Ok(of_child), Ok(of_parent)) =
-            (child.positions(&key.column_ids), parent.positions(&key.parent_column_ids))
-        else {
-            return Ok(None);
+
+        let link = Link::new(key.without_derived(), child, parent, &key.parent_column_ids).map(Arc::new);
+        links.extend(link.clone().map(|link| ((oid, 0), link)));
+        Ok(link)
+    }
+
+    /// The same foreign key with another table of its parent's partition tree in the place of the parent.
+    ///
+    /// # Errors
+    /// That table is not loaded, or a descriptor is malformed.
+    pub fn through(&self, link: &Arc<Link>, table_id: u32) -> SqlResult<Arc<Link>> {
+        if link.parent_id() == table_id {
+            return Ok(link.clone());
+        }
+        let (links, tables) = &mut *self.prepared.lock();
+        if let Some(link) = links.get(&(link.key.oid, table_id)) {
+            return Ok(link.clone());
+        }
+
+        let unfit = || {
+            let text = format!("foreign key {} does not fit partition {table_id}", link.key.oid);
+            self.catalog.check_answered().err().unwrap_or_else(|| SqlError::internal(text))
         };
+        let table = self.catalog.table(table_id).ok_or_else(unfit)?;
+        let columns = self.catalog.referenced_columns(&link.key, &table).ok_or_else(unfit)?;
+        let made = Link::new(link.key.clone(), link.child.codec.clone(), tables.codec(&table)?, &columns);
+
+        let made = Arc::new(made.ok_or_else(unfit)?);
+        links.insert((link.key.oid, table_id), made.clone());
+        Ok(made)
+    }
+
+    /// The foreign keys that the writers of a table enforce as a parent, in the order of their OIDs.
+    ///
+    /// # Errors
+    /// As `get` and `through`.
+    pub fn referring_to(&self, table: &TableRef) -> SqlResult<Vec<Arc<Link>>> {
+        let above = table.descriptor.referenced_above().iter().filter_map(|id| self.catalog.table(*id));
+
+        let mut found = Vec::new();
+        for parent in above.chain([table.clone()]) {
+            for child in parent.descriptor.referenced_by.iter().filter_map(|id| self.catalog.table(*id)) {
+                for key in child.descriptor.enforced_foreign_keys().filter(|key| key.parent_id == parent.id) {
+                    let Some(link) = self.get(child.id, key.oid)? else { continue };
+                    found.push(self.through(&link, table.id)?);
+                }
+            }
+        }
+        found.sort_by_key(|link| link.key.oid);
+        Ok(found)
+    }
+
+    /// # Errors
+    /// The descriptor is malformed.
+    pub(super) fn codec(&self, table: &TableRef) -> SqlResult<Arc<TableCodec>> {
+        self.prepared.lock().1.codec(table)
+    }
+}
+
+impl Link {
+    /// `None`: a column is missing, or the types of two cannot be compared.
+    fn new(
+        key: ForeignKey,
+        child: Arc<TableCodec>,
+        parent: Arc<TableCodec>,
+        parent_column_ids: &[u32],
+    ) -> Option<Link> {
+        let of_child = child.positions(&key.column_ids).ok()?;
+        let of_parent = parent.positions(parent_column_ids).ok()?;
 
         let order = |at: &usize| parent.descriptor().inexact_order(&parent.descriptor().columns[*at]);
         let equal_by: Vec<_> = of_parent.iter().map(order).collect();
         let parent = End::new(parent, of_parent, &vec![true; of_child.len()], &equal_by);
         let child_types = of_child.iter().map(|at| child.descriptor().columns[*at].sql_type());
         if !child_types.clone().zip(&parent.types).all(|(c, p)| compare::are_comparable(c.id, p.id)) {
-            return Ok(None);
+            return None;
         }
+
         let searchable: Vec<bool> =
             child_types.zip(&parent.types).map(|(c, p)| compare::is_reversible(c.id, p.id)).collect();
-        let link = Arc::new(Link {
-            key,
-            child: End::new(child, of_child, &searchable, &equal_by),
-            parent,
-            equal_by,
-        });
-        links.insert(oid, link.clone());
-        Ok(Some(link))
+        Some(Link { key, child: End::new(child, of_child, &searchable, &equal_by), parent, equal_by })
     }
 
-    /// The foreign keys that the writers of a parent enforce, in the order of their OIDs.
-    ///
-    /// # Errors
-    /// As `get`.
-    pub fn referring_to(&self, parent: &TableRef) -> SqlResult<Vec<Arc<Link>>> {
-        let mut found = Vec::new();
-        for child in parent.descriptor.referenced_by.iter().filter_map(|id| self.catalog.table(*id)) {
-            for key in child.descriptor.enforced_foreign_keys().filter(|key| key.parent_id == parent.id) {
-                found.extend(self.get(child.id, key.oid)?);
-            }
-        }
-        found.sort_by_key(|link| link.key.oid);
-        Ok(found)
+    /// The id of the table at the parent's end.
+    pub fn parent_id(&self) -> u32 {
+        self.parent.codec.table.id
     }
-}
 
-impl Link {
     pub fn end(&self, side: Side) -> &End {
         match side {
             Side::Parent => &self.parent,
@@ -164,27 +222,42 @@ impl Link {
 
     /// 23503 for a key that a child has and no parent. `side`: whose change has caused that.
     pub fn violation(&self, scope: &Scope, side: Side, key: &[Datum]) -> SqlError {
+        if side == Side::Parent {
+            return self.still_referenced(scope, Cause::Write, key);
+        }
         let (name, child, parent) = (&self.key.name, self.child.name(), self.parent.name());
-        let message = match side {
-            Side::Child => {
-                format!("insert or update on table \"{child}\" violates foreign key constraint \"{name}\"")
-            }
-            Side::Parent => format!(
-                "update or delete on table \"{parent}\" violates foreign key constraint \"{name}\" on table \"{child}\""
-            ),
+        let text =
+            format!("insert or update on table \"{child}\" violates foreign key constraint \"{name}\"");
+        let detail = if key.iter().any(Datum::is_null) {
+            "MATCH FULL does not allow mixing of null and nonnull key values.".to_owned()
+        } else {
+            format!("{} is not present in table \"{parent}\".", self.describe(scope, side, key))
         };
 
-        let shown = self.describe(scope, side, key);
-        let detail = match side {
-            Side::Child if key.iter().any(Datum::is_null) => {
-                "MATCH FULL does not allow mixing of null and nonnull key values.".to_owned()
+        let error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, text);
+        self.child.codec.name_table(error.with_detail(detail).with_constraint(name))
+    }
+
+    /// 23503 for a key that the parent loses. As in PostgreSQL, it names the table that has declared the constraint.
+    pub(super) fn still_referenced(&self, scope: &Scope, cause: Cause, key: &[Datum]) -> SqlError {
+        let (table, oid) = scope.links.catalog.declaration(&self.child.codec.table, self.key.oid);
+        let declared = table.descriptor.foreign_key(oid).unwrap_or(&self.key);
+        let name = declared.derived_for(self.parent_id()).map_or(&declared.name, |derived| &derived.name);
+
+        let (child, parent) = (&table.descriptor.name, self.parent.name());
+        let text = match cause {
+            Cause::Write => format!(
+                "update or delete on table \"{parent}\" violates foreign key constraint \"{name}\" on table \"{child}\""
+            ),
+            Cause::Detach => {
+                format!("removing partition \"{parent}\" violates foreign key constraint \"{name}\"")
             }
-            Side::Child => format!("{shown} is not present in table \"{parent}\"."),
-            Side::Parent => format!("{shown} is still referenced from table \"{child}\"."),
         };
-        let error =
-            SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_detail(detail).with_constraint(name);
-        self.child.codec.name_table(error)
+        let shown = self.describe(scope, Side::Parent, key);
+        let error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, text)
+            .with_detail(format!("{shown} is still referenced from table \"{child}\"."))
+            .with_constraint(name);
+        of_table(&table.descriptor, error)
     }
 
     fn describe(&self, scope: &Scope, side: Side, key: &[Datum]) -> String {

@@ -9,9 +9,11 @@
 //! parents     which keys have no parent
 //! changes     what a pass over one table has done to keys
 //! rules       what a table asks of a row that an action writes
+//! updates     the rows that actions make of children, and their moves to other partitions
 //! children    finds, deletes and updates the children of keys
 //! regions     the same in all regions
 //! verify      decides whether suspect keys violate their constraint
+//! detach      decides whether a partition may leave a parent
 //! deferred    suspect keys that wait for COMMIT or SET CONSTRAINTS
 //! recheck     below SERIALIZABLE, looks at the commit for children of removed parents again
 //! statement   the end of a statement: actions breadth first, then checks
@@ -30,9 +32,11 @@ mod task;
 mod parents;
 mod changes;
 mod rules;
+mod updates;
 mod children;
 mod regions;
 mod verify;
+mod detach;
 mod deferred;
 mod recheck;
 mod statement;
@@ -41,6 +45,7 @@ mod serve;
 pub use changes::Changes;
 pub use compare::are_comparable;
 pub use deferred::Deferred;
+pub use detach::verify_detach;
 pub use link::{Link, Links, Scope};
 pub use serve::ForeignKeyTasks;
 pub use statement::{REQUIRED_TAG_FIRST, Required, end_statement, end_transaction};

@@ -4,10 +4,11 @@
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
 use super::task::{self, Task, Work};
+use crate::compiled::levels::Routed;
 use crate::error::SqlResult;
-use catalog::LocalityKind;
+use catalog::{ColumnDescriptor, LocalityKind};
 use kv::{DomicileId, Key};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use txn::{Hold, Transaction};
 
@@ -15,6 +16,7 @@ use txn::{Hold, Transaction};
 const ASKED_KEYS_MAX: usize = 4_096;
 
 /// Distinct keys of one side of a constraint.
+#[derive(Clone)]
 pub struct Batch {
     pub link: Arc<Link>,
     pub side: Side,
@@ -28,6 +30,37 @@ impl Batch {
             keys.retain(|key| seen.insert(link.identity(side, key)));
         }
         Batch { link: link.clone(), side, keys }
+    }
+
+    /// One batch for each table that holds rows of the parent. Keys that no partition takes are left out.
+    ///
+    /// # Errors
+    /// A partition is not loaded.
+    pub fn by_partition(self, scope: &Scope) -> SqlResult<Vec<Batch>> {
+        if !self.link.parent.codec.descriptor().is_partitioned() {
+            return Ok(vec![self]);
+        }
+        let (Batch { link, side, keys }, links) = (self, &scope.links);
+        let (parent, columns) = (&link.parent, &link.parent.codec.descriptor().columns);
+
+        let mut leaves: BTreeMap<u32, Vec<KeyValues>> = BTreeMap::new();
+        for key in keys {
+            let Some(values) = link.as_parent(side, &key) else { continue };
+            let value_of = |column: &ColumnDescriptor| {
+                let number = parent.positions.iter().position(|at| columns[*at].name == column.name)?;
+                Some(values[number].clone())
+            };
+            let routed = links.levels.route(&links.catalog, &parent.codec.table, &value_of, &scope.eval)?;
+            if let Routed::Leaf(leaf) = routed {
+                leaves.entry(leaf.id).or_default().push(key);
+            }
+        }
+
+        let mut batches = Vec::with_capacity(leaves.len());
+        for (id, keys) in leaves {
+            batches.push(Batch { link: links.through(&link, id)?, side, keys });
+        }
+        Ok(batches)
     }
 
     /// For each key the entries of which its parent has one, the gateway's region first. None while the index is being built.
@@ -65,6 +98,40 @@ impl Batch {
 /// # Errors
 /// As reads of the transaction.
 pub async fn retain_missing(scope: &Scope, batches: &mut [Batch], hold: Hold) -> SqlResult<()> {
+    if !batches.iter().any(|batch| batch.link.parent.codec.descriptor().is_partitioned()) {
+        return retain_missing_in_tables(scope, batches, hold).await;
+    }
+
+    // The parts of all batches ask together, each with the number of its batch.
+    let (mut numbers, mut parts) = (Vec::new(), Vec::new());
+    for (number, batch) in batches.iter().enumerate() {
+        parts.extend(batch.clone().by_partition(scope)?);
+        numbers.resize(parts.len(), number);
+    }
+    let asked = identities(batches, &numbers, &parts);
+    Box::pin(retain_missing_in_tables(scope, &mut parts, hold)).await?;
+    let missing = identities(batches, &numbers, &parts);
+
+    for (number, Batch { link, side, keys }) in batches.iter_mut().enumerate() {
+        keys.retain(|key| {
+            let key = (number, link.identity(*side, key));
+            missing.contains(&key) || !asked.contains(&key)
+        });
+    }
+    Ok(())
+}
+
+/// The keys of `parts`, each with the number of the batch that it came from.
+fn identities(batches: &[Batch], numbers: &[usize], parts: &[Batch]) -> HashSet<(usize, Vec<u8>)> {
+    let mut found = HashSet::new();
+    for (&number, part) in numbers.iter().zip(parts) {
+        found.extend(part.keys.iter().map(|key| (number, batches[number].link.identity(part.side, key))));
+    }
+    found
+}
+
+/// As `retain_missing`, for parents that are not partitioned.
+async fn retain_missing_in_tables(scope: &Scope, batches: &mut [Batch], hold: Hold) -> SqlResult<()> {
     let entries = batches.iter().map(|batch| batch.entries(scope)).collect::<SqlResult<Vec<_>>>()?;
 
     let mut present = HashSet::new();

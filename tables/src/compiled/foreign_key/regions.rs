@@ -5,6 +5,7 @@ use super::children;
 use super::keys::KeyValues;
 use super::link::{Link, Scope, Side};
 use super::task::{self, Answer, Task, Work};
+use super::updates::{Effects, may_move};
 use crate::error::SqlResult;
 use futures::future::try_join_all;
 use txn::Ticket;
@@ -37,14 +38,18 @@ pub async fn act(
     link: &Link,
     event: Event,
     keys: &[KeyValues],
-    changes: &mut Changes,
+    effects: &mut Effects,
 ) -> SqlResult<()> {
+    // A task moves no row to another partition, so this process fetches such rows if they may travel.
+    let fetches =
+        effects.arrivals.is_some() && may_move(scope, link, event) && !task::is_confined(scope, link);
+
     for domicile in link.child.domiciles() {
-        if task::is_needed(scope, link, domicile) {
+        if task::is_needed(scope, link, domicile) && !fetches {
             let task = Task { link, domicile, work: work_of(event), side: Side::Parent };
-            take_over(task.send_keys(scope, keys).await?, changes)?;
+            take_over(task.send_keys(scope, keys).await?, &mut effects.changes)?;
         } else {
-            children::act_in(scope, link, domicile, event, keys, changes).await?;
+            children::act_in(scope, link, domicile, event, keys, effects).await?;
         }
     }
     Ok(())

@@ -10,9 +10,10 @@ use crate::snapshot::CatalogSnapshot;
 use datum::{Datum, DatumError, EvalContext};
 use planner::bind::domains::checked_value;
 use planner::plan::{Insert, RelKind};
+use std::sync::Arc;
 
-pub struct RowRules<'c> {
-    codec: &'c TableCodec,
+pub struct RowRules {
+    pub codec: Arc<TableCodec>,
     /// An insertion of the defaults.
     insert: Insert,
     /// Where each column of that insertion stands in the descriptor.
@@ -21,10 +22,10 @@ pub struct RowRules<'c> {
     domains: Vec<(usize, planner::Scalar)>,
 }
 
-impl RowRules<'_> {
+impl RowRules {
     /// # Errors
     /// The descriptor holds an expression that does not bind.
-    pub fn of(codec: &TableCodec) -> SqlResult<RowRules<'_>> {
+    pub fn of(codec: Arc<TableCodec>) -> SqlResult<RowRules> {
         let (insert, positions) = bound_insert(&codec.table)?;
         let mut domains = Vec::new();
         for (at, column) in codec.descriptor().columns.iter().enumerate().filter(|(_, c)| c.domain_oid != 0) {

@@ -7,8 +7,9 @@ use super::changes::{Changes, Event, Suspects};
 use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Links, Scope, Side};
 use super::task::{Answer, Failure, Order, Work, malformed};
+use super::updates::Effects;
 use super::verify::{Written, refuse_children, verify, verify_part};
-use super::{children, parents, regions};
+use super::{children, detach, parents, regions};
 use crate::compiled::table::TableCodec;
 use crate::error::{SqlError, SqlResult};
 use crate::policy::{PolicyModules, Reader};
@@ -61,7 +62,10 @@ impl ForeignKeyTasks {
         let eval = order.session.clone().into_context(catalog.enums());
         let scope = Scope { links: Links::new(Arc::new(catalog)), txn: txn.clone(), eval, role_id: NOBODY };
         let link = scope.links.get(order.child_id, order.constraint_oid)?;
-        let link = link.ok_or_else(|| malformed("it lacks its constraint"))?;
+        let mut link = link.ok_or_else(|| malformed("it lacks its constraint"))?;
+        if order.partition_id != 0 {
+            link = scope.links.through(&link, order.partition_id)?;
+        }
 
         let serving = Serving { scope: &scope, link: &link, order, domicile: DomicileId(order.domicile_id) };
         serving.work().await.map_err(|error| name_conflict(error, &link.child.codec, &scope))
@@ -112,6 +116,7 @@ impl Serving<'_> {
                 verify(scope, &[suspects], Written::MayHaveGone, Hold::Prove).await?;
             }
             Work::VerifyAll => verify_part(scope, link, domicile).await?,
+            Work::VerifyDetach => detach::verify_in(scope, link, domicile).await?,
         }
         Ok(Answer { failure: None, numbers: numbers.into_iter().map(|n| n as u32).collect(), changes })
     }
@@ -129,9 +134,11 @@ impl Serving<'_> {
     async fn act(&self, event: Event) -> SqlResult<Vec<Vec<u8>>> {
         let Serving { scope, link, order, domicile } = *self;
         let keys = self.keys(event.width(link)).await?;
-        let mut changes = Changes::of(&scope.links, &link.child.codec.table)?;
-        children::act_in(scope, link, domicile, event, &keys.sent, &mut changes).await?;
-        regions::act(scope, link, event, &keys.parked, &mut changes).await?;
+        let changes = Changes::of(&scope.links, &link.child.codec.table)?;
+        let mut effects = Effects { changes, arrivals: None };
+        children::act_in(scope, link, domicile, event, &keys.sent, &mut effects).await?;
+        regions::act(scope, link, event, &keys.parked, &mut effects).await?;
+        let mut changes = effects.changes;
 
         // Most new keys have a parent, and then they need no second task.
         changes.sift_from(scope, 1).await?;

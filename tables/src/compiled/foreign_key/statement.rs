@@ -1,21 +1,23 @@
 //! The end of a statement that wrote rows: actions run breadth first until none is left, and then keys are checked.
 //!
-//! Each action is one pass that sees what earlier passes wrote and not its own writes, so it meets each child once. A queue takes
-//! the place of recursion, so a chain of any depth needs no stack.
+//! Each action is one pass that sees what earlier passes wrote and not its own writes, so it meets each child once. A pass
+//! covers all partitions of both tables. A queue takes the place of recursion, so a chain of any depth needs no stack.
 
-use super::changes::{Changes, Removals, Suspects};
+use super::changes::{Changes, Event, Removals, Suspects};
 use super::deferred::Deferred;
-use super::keys::KeyValues;
+use super::keys::{KeyList, KeyValues};
 use super::link::{Link, Scope, Side};
 use super::parents::Batch;
 use super::recheck;
 use super::regions;
 use super::task::{self, Work};
+use super::updates::{Arrivals, Effects};
 use super::verify::{Written, refuse_children, verify};
 use crate::compiled::exclusion::Commit;
 use crate::error::{SqlError, SqlResult};
 use catalog::foreign_key::Action;
-use std::collections::VecDeque;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use txn::Hold;
 
@@ -38,7 +40,7 @@ pub async fn end_statement(scope: &Scope, changes: Changes, deferred: &mut Defer
     unique?;
     foreign?;
 
-    later.into_iter().try_for_each(|suspects| deferred.add(suspects))
+    later.into_iter().try_for_each(|suspects| deferred.add(scope, suspects))
 }
 
 /// Ends a statement whose transaction commits next. A few parents are left to the commit, which saves a round trip.
@@ -61,31 +63,36 @@ pub async fn end_transaction(scope: &Scope, changes: Changes) -> SqlResult<Requi
 /// Runs all actions that follow from the changes, and gives the keys that are left to check.
 async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResult<(Vec<Suspects>, Written)> {
     let (mut suspects, removals) = changes.into_work();
-    let mut queue = VecDeque::from(removals);
+    let mut queue = VecDeque::from(passes(scope, removals));
     let mut written = Written::StillThere;
 
-    while let Some(removals) = queue.pop_front() {
-        if commit == Commit::Later && scope.txn.is_weak() {
-            recheck::prepare(scope, &removals).await?;
+    while let Some(pass) = queue.pop_front() {
+        for removals in &pass {
+            if commit == Commit::Later && scope.txn.is_weak() {
+                recheck::prepare(scope, removals).await?;
+            }
+            wait_for_new_children(scope, removals).await?;
         }
-        wait_for_new_children(scope, &removals).await?;
         scope.txn.look_at_present().await?;
         scope.txn.see_own_writes();
 
-        match removals.event.action(&removals.link) {
-            Action::NoAction => gather(&mut suspects, old_keys(removals))?,
-            Action::Restrict => restrict(scope, &removals).await?,
-            action @ (Action::Cascade | Action::SetNull | Action::SetDefault) => {
+        let (event, action) = (pass[0].event, pass[0].event.action(&pass[0].link));
+        let (mut more_suspects, mut more_removals) = (Vec::new(), Vec::new());
+        match action {
+            Action::NoAction => {}
+            Action::Restrict => restrict(scope, &pass).await?,
+            Action::Cascade | Action::SetNull | Action::SetDefault => {
                 written = Written::MayHaveGone;
-                let (more_suspects, more_removals) = act(scope, &removals).await?.into_work();
-                if action == Action::SetDefault {
-                    // The default may be the very key that has gone.
-                    gather(&mut suspects, old_keys(removals))?;
-                }
-                more_suspects.into_iter().try_for_each(|more| gather(&mut suspects, more))?;
-                queue.extend(more_removals);
+                (more_suspects, more_removals) = Box::pin(act(scope, event, &pass)).await?.into_work();
             }
         }
+
+        // A default may be the very key that has gone.
+        if matches!(action, Action::NoAction | Action::SetDefault) {
+            pass.into_iter().try_for_each(|removals| gather(&mut suspects, old_keys(removals)))?;
+        }
+        more_suspects.into_iter().try_for_each(|more| gather(&mut suspects, more))?;
+        queue.extend(passes(scope, more_removals));
     }
 
     scope.txn.see_own_writes();
@@ -93,10 +100,23 @@ async fn run_actions(scope: &Scope, changes: Changes, commit: Commit) -> SqlResu
     Ok((suspects, written))
 }
 
+/// Groups the lists by their declared constraint and their event. No group is empty.
+fn passes(scope: &Scope, lists: Vec<Removals>) -> Vec<Vec<Removals>> {
+    let mut ranks: BTreeMap<u32, usize> = BTreeMap::new();
+    let mut groups: BTreeMap<(usize, Event), Vec<Removals>> = BTreeMap::new();
+    for list in lists {
+        let (_, oid) = scope.links.catalog.declaration(&list.link.child.codec.table, list.link.key.oid);
+        let next = ranks.len();
+        groups.entry((*ranks.entry(oid).or_insert(next), list.event)).or_default().push(list);
+    }
+    groups.into_values().collect()
+}
+
 /// Writers of new children hold a lock on their parent's entry. The remover has waited for those on the primary index when it
 /// locked the row. Any other entry's deletion waits when it is sent, and only then does the search see these children.
 async fn wait_for_new_children(scope: &Scope, removals: &Removals) -> SqlResult<()> {
-    if !removals.link.parent.is_by_primary() {
+    let parent = &removals.link.parent;
+    if !parent.is_by_primary() || parent.codec.descriptor().is_partitioned() {
         scope.txn.flush().await?;
     }
     Ok(())
@@ -108,31 +128,58 @@ fn old_keys(Removals { link, keys, .. }: Removals) -> Suspects {
 
 /// Keeps one list for each side of a constraint, however many passes there are.
 fn gather(lists: &mut Vec<Suspects>, more: Suspects) -> SqlResult<()> {
-    match lists.iter_mut().find(|list| (list.link.key.oid, list.side) == (more.link.key.oid, more.side)) {
+    match lists.iter_mut().find(|list| list.is_beside(&more)) {
         Some(list) => list.keys.append(&more.keys)?,
         None => lists.push(more),
     }
     Ok(())
 }
 
-async fn restrict(scope: &Scope, removals: &Removals) -> SqlResult<()> {
-    let mut batches = removals.keys.batches();
-    while let Some(keys) = batches.unpack()? {
-        refuse_children(scope, &removals.link, Side::Parent, &keys).await?;
+async fn restrict(scope: &Scope, pass: &[Removals]) -> SqlResult<()> {
+    for Removals { link, keys, .. } in pass {
+        let mut batches = keys.batches();
+        while let Some(keys) = batches.unpack()? {
+            refuse_children(scope, link, Side::Parent, &keys).await?;
+        }
+        task::send_parked(scope, link, Work::Restrict, Side::Parent, &batches.tickets).await?;
     }
-    task::send_parked(scope, &removals.link, Work::Restrict, Side::Parent, &batches.tickets).await?;
     Ok(())
 }
 
-/// One pass over the child table.
-async fn act(scope: &Scope, Removals { link, event, keys }: &Removals) -> SqlResult<Changes> {
-    let mut changes = Changes::of(&scope.links, &link.child.codec.table)?;
-    let mut batches = keys.batches();
-    while let Some(keys) = batches.unpack()? {
-        regions::act(scope, link, *event, &keys, &mut changes).await?;
+/// One pass over the child table, or over its partitions.
+async fn act(scope: &Scope, event: Event, pass: &[Removals]) -> SqlResult<Changes> {
+    let mut children: BTreeMap<u32, Vec<&Removals>> = BTreeMap::new();
+    for list in pass {
+        children.entry(list.link.key.oid).or_default().push(list);
     }
-    regions::act_on_parked(scope, link, *event, &batches.tickets, &mut changes).await?;
-    Ok(changes)
+
+    let changes = Changes::of_partitions(&scope.links);
+    let mut effects = Effects { changes, arrivals: Some(Arrivals::default()) };
+    for lists in children.into_values() {
+        let (link, keys) = (&lists[0].link, joined(&lists)?);
+        effects.changes.turn_to(&link.child.codec.table)?;
+
+        let mut batches = keys.batches();
+        while let Some(keys) = batches.unpack()? {
+            regions::act(scope, link, event, &keys, &mut effects).await?;
+        }
+        regions::act_on_parked(scope, link, event, &batches.tickets, &mut effects.changes).await?;
+    }
+
+    if let Some(arrivals) = &mut effects.arrivals {
+        arrivals.write(&scope.txn).await?;
+    }
+    Ok(effects.changes)
+}
+
+/// The keys that all partitions of a parent have given up, so that a child is searched once.
+fn joined<'l>(lists: &[&'l Removals]) -> SqlResult<Cow<'l, KeyList>> {
+    let first: &'l Removals = lists[0];
+    let mut keys = Cow::Borrowed(&first.keys);
+    for list in &lists[1..] {
+        keys.to_mut().append(&list.keys)?;
+    }
+    Ok(keys)
 }
 
 /// The keys of new children whose parents the commit requires.
@@ -146,12 +193,19 @@ impl Required {
             return Ok(false);
         }
         let batch = Batch::new(&list.link, Side::Child, list.keys.batches().unpack()?.unwrap_or_default());
-        let entries = batch.entries(scope)?;
-        if entries.iter().any(|places| places.len() != 1) {
+        let (count, mut required) = (batch.keys.len(), Vec::new());
+        for part in batch.by_partition(scope)? {
+            let entries = part.entries(scope)?;
+            if entries.iter().any(|places| places.len() != 1) {
+                return Ok(false);
+            }
+            required.extend(part.keys.into_iter().zip(entries.concat()));
+        }
+        if required.len() < count {
             return Ok(false);
         }
 
-        for (key, entry) in batch.keys.into_iter().zip(entries.concat()) {
+        for (key, entry) in required {
             scope.txn.require_present(entry, REQUIRED_TAG_FIRST + self.0.len() as u64).await?;
             self.0.push((list.link.clone(), key));
         }

@@ -2,10 +2,10 @@
 
 use super::leaf::{Carried, Leaf, reads_any};
 use super::{Progress, Write, WriteContext, give};
-use crate::compiled::eval::{Env, eval};
+use crate::compiled::eval::eval;
 use crate::compiled::generate::compute;
-use crate::compiled::stored::{OneTable, of_table};
-use crate::compiled::table::{Tables, show};
+use crate::compiled::levels::no_partition;
+use crate::compiled::table::Tables;
 use crate::error::{SqlError, SqlResult, SqlState};
 use crate::query::RowBatch;
 use catalog::partitioning::is_bound_check;
@@ -15,8 +15,7 @@ use kv::mvcc::LockStrength;
 use kv::request::WaitPolicy;
 use planner::Scalar;
 use planner::bind::collate::index::without_sort_keys;
-use planner::bind::{Style, index::shown_key};
-use planner::partitions::{Child, Level, Tree};
+use planner::partitions::{Child, Tree};
 use planner::plan::{Check, CopyFrom, Insert, Plan, PlanKind, Rel};
 use planner::row_check::CheckedRow;
 use planner::rules::number_scalar;
@@ -204,7 +203,11 @@ impl<'a> Pass<'a> {
                 Some(Child::Leaf(leaf)) => return Ok(leaf),
                 None => {
                     let written = keys[at].iter().map(|key| eval(without_sort_keys(key), row, env));
-                    return Err(no_partition(level, &written.collect::<Result<Vec<_>, _>>()?, env));
+                    return Err(no_partition(
+                        &level.table,
+                        &written.collect::<Result<Vec<_>, _>>()?,
+                        env.ctx,
+                    ));
                 }
             }
         }
@@ -261,7 +264,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// As in PostgreSQL, the foreign keys of the two partitions see a deletion and an insertion.
+    /// Deletes the row from one partition, and inserts it into the other.
     async fn move_row(
         &mut self,
         (from, old): (&Leaf, &[Datum]),
@@ -278,7 +281,7 @@ impl<'a> Pass<'a> {
         changes.turn_to(&from.write.codec.table)?;
         from.write.codec.delete(&cx.txn, &old_full).await?;
         self.gone.push(from.write.codec.primary().encode_key(&old_full)?);
-        changes.deleted(&old_full)?;
+        changes.moved_away(self.named.codec.table.id, &old_full, (&to.write.codec.table, &new_full))?;
         changes.count_rows(1);
 
         changes.turn_to(&to.write.codec.table)?;
@@ -319,23 +322,4 @@ fn of_conflict(error: SqlError) -> SqlError {
     }
     SqlError::unsupported("invalid ON UPDATE specification")
         .with_detail("The result tuple would appear in a different partition than the original tuple.")
-}
-
-fn no_partition(level: &Level, values: &[Datum], env: Env<'_>) -> SqlError {
-    let table = &*level.table.descriptor;
-    let name = |key| shown_key(&OneTable(&level.table), table, key, Style::Pretty);
-    let names: Vec<String> = table.partition_keys().iter().map(name).collect();
-    let values: Vec<String> =
-        values.iter().zip(&level.bounds.types).map(|(value, ty)| show(value, *ty, env.ctx)).collect();
-
-    let error = SqlError::new(
-        SqlState::CHECK_VIOLATION,
-        format!("no partition of relation \"{}\" found for row", table.name),
-    );
-    let detail = format!(
-        "Partition key of the failing row contains ({}) = ({}).",
-        names.join(", "),
-        values.join(", ")
-    );
-    of_table(table, error.with_detail(detail))
 }

@@ -36,6 +36,8 @@ pub enum Work {
     Verify = 5,
     /// Fails if any child in the domicile lacks its parent.
     VerifyAll = 6,
+    /// Fails if any child in the domicile has its parent in the order's partition.
+    VerifyDetach = 7,
 }
 
 #[derive(Clone, Message)]
@@ -61,6 +63,9 @@ pub struct Order {
     pub descriptors: Vec<Descriptor>,
     #[prost(message, required, tag = "9")]
     pub session: TaskSession,
+    /// The partition of the parent that stands in its place; 0: none.
+    #[prost(uint32, tag = "120")]
+    pub partition_id: u32,
 }
 
 #[derive(Clone, Message)]
@@ -116,13 +121,6 @@ impl Task<'_> {
     pub async fn send(&self, scope: &Scope, keys: KeyList) -> SqlResult<Answer> {
         let Task { link, domicile, work, side } = *self;
         let child = &link.child.codec.table;
-        let acts = matches!(work, Work::OnDelete | Work::OnUpdate);
-
-        let mut tables = BTreeSet::from([child.id, link.key.parent_id]);
-        if acts {
-            tables.extend(child.descriptor.enforced_foreign_keys().map(|key| key.parent_id));
-            tables.extend(&child.descriptor.referenced_by);
-        }
         let order = Order {
             work: work as i32,
             domicile_id: domicile.0,
@@ -131,14 +129,41 @@ impl Task<'_> {
             keys: keys.into_packed(),
             are_of_child: side == Side::Child,
             is_confined: is_confined(scope, link),
-            descriptors: descriptors(&scope.links.catalog, &tables),
+            descriptors: descriptors(&scope.links.catalog, &self.table_ids(&scope.links.catalog)),
             session: TaskSession::of(&scope.eval, &child.descriptor),
+            partition_id: if link.parent_id() == link.key.parent_id { 0 } else { link.parent_id() },
         };
 
-        let writes = acts.then(|| kv::key::table_span(domicile, child.id));
+        let writes = self.acts().then(|| kv::key::table_span(domicile, child.id));
         let task = RemoteTask { domicile, work: order.encode_to_vec().into(), writes };
         let mut answer = Answer::decode(Box::pin(scope.txn.run_task(task)).await?).map_err(malformed)?;
         answer.failure.take().map_or(Ok(answer), |failure| Err(failure.into_error(&scope.txn)))
+    }
+
+    fn acts(&self) -> bool {
+        matches!(self.work, Work::OnDelete | Work::OnUpdate)
+    }
+
+    /// The tables whose descriptors the work needs.
+    fn table_ids(&self, catalog: &CatalogSnapshot) -> BTreeSet<u32> {
+        let (link, child) = (self.link, &self.link.child.codec.table);
+        let mut ids = BTreeSet::from([child.id, link.key.parent_id]);
+        let mut parents =
+            vec![if self.work == Work::VerifyDetach { link.key.parent_id } else { link.parent_id() }];
+        if self.side == Side::Parent {
+            ids.extend(catalog.inheritance(child, link.key.oid).iter().map(|(table, _)| table.id));
+        }
+
+        if self.acts() {
+            parents.extend(child.descriptor.enforced_foreign_keys().map(|key| key.parent_id));
+            ids.extend(&child.descriptor.referenced_by);
+            for above in child.descriptor.referenced_above().iter().filter_map(|id| catalog.table(*id)) {
+                ids.insert(above.id);
+                ids.extend(&above.descriptor.referenced_by);
+            }
+        }
+        ids.extend(parents.into_iter().flat_map(|id| catalog.subtree(id)).map(|table| table.id));
+        ids
     }
 }
 
@@ -172,7 +197,7 @@ pub fn is_needed(scope: &Scope, link: &Link, domicile: DomicileId) -> bool {
 }
 
 /// Whether PLACEMENT RESTRICTED or a residency policy keeps rows of the constraint in their regions.
-fn is_confined(scope: &Scope, link: &Link) -> bool {
+pub fn is_confined(scope: &Scope, link: &Link) -> bool {
     let mut policies =
         [&link.child, &link.parent].into_iter().flat_map(|end| policy::uses(end.codec.descriptor()));
     database(scope, link).is_some_and(|database| database.restricted)
