@@ -60,9 +60,15 @@ async fn what_is_absent_is_refused_by_name(client: &Client) {
         ("create table heir () inherits (watched)", "INHERITS"),
         ("alter table widened no inherit watched", "NO INHERIT"),
         ("drop function if exists lower(text)", "built in"),
+        ("create or replace function one() returns int return 1", "CREATE OR REPLACE FUNCTION"),
+        (
+            "create constraint trigger t after insert on watched execute function f()",
+            "CREATE CONSTRAINT TRIGGER",
+        ),
     ] {
         refused(client, sql, "0A000", text).await;
     }
-    let listed = "select count(*) from pg_proc where proname in ('lo_create', 'pg_notify', 'normalize', 'to_tsvector')";
+    let listed =
+        "select count(*) from pg_proc where proname in ('lo_create', 'pg_notify', 'to_ascii', 'to_tsvector')";
     assert_eq!(rows(client, listed).await, "0");
 }

@@ -237,15 +237,16 @@ impl Parser<'_> {
         ];
         match self.word() {
             Some(w) if KNOWN.contains(&w) => {
-                let mut words = vec![verb.to_string(), w.to_uppercase()];
-                if w == "or" {
-                    words = vec![verb.to_string(), "OR REPLACE".into()];
-                } else if matches!(w, "event" | "foreign" | "default" | "access" | "text" | "large")
-                    && let Tok::Ident { name, quoted: false } = self.peek_at(1)
-                {
-                    words.push(name.to_uppercase());
-                }
-                PlanError::not_supported(words.join(" ")).at(at)
+                let count = match w {
+                    "or" => 3,
+                    "event" | "foreign" | "default" | "access" | "text" | "large" | "constraint" => 2,
+                    _ => 1,
+                };
+                let words = (0..count).map_while(|ahead| match self.peek_at(ahead) {
+                    Tok::Ident { name, quoted: false } => Some(format!(" {}", name.to_uppercase())),
+                    _ => None,
+                });
+                PlanError::not_supported(format!("{verb}{}", words.collect::<String>())).at(at)
             }
             _ => self.unexpected_at(self.pos),
         }
