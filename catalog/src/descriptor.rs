@@ -88,6 +88,26 @@ pub struct Grant {
     pub column_id: u32,
 }
 
+/// The grants on a type or a language. Without such a list, PUBLIC has USAGE.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct UsageGrants {
+    #[prost(message, repeated, tag = "1")]
+    pub grants: Vec<Grant>,
+}
+
+/// A parameter with which new sessions begin.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct StoredSetting {
+    /// Of a role's setting: the database in which it holds. 0: in all.
+    #[prost(uint32, tag = "1")]
+    pub database_id: u32,
+    #[prost(string, tag = "2")]
+    pub name: String,
+    /// As SHOW prints it.
+    #[prost(string, tag = "3")]
+    pub value: String,
+}
+
 /// Privilege bits, as PostgreSQL numbers them.
 pub mod privilege {
     pub const INSERT: u32 = 1;
@@ -166,6 +186,12 @@ pub struct DatabaseDescriptor {
     /// `default_transaction_isolation` of its new sessions; empty: not set.
     #[prost(string, tag = "321")]
     pub default_isolation: String,
+    /// The other parameters of its new sessions.
+    #[prost(message, repeated, tag = "115")]
+    pub settings: Vec<StoredSetting>,
+    /// Who may use the language `sql`, which is the only trusted one.
+    #[prost(message, optional, tag = "116")]
+    pub language_grants: Option<UsageGrants>,
 }
 
 /// A region of a database: the domicile of rows that live there.
@@ -295,6 +321,14 @@ pub struct RoleDescriptor {
     /// `default_transaction_isolation` of its new sessions, which goes before that of the database; empty: not set.
     #[prost(string, tag = "320")]
     pub default_isolation: String,
+    /// The other parameters of its new sessions.
+    #[prost(message, repeated, tag = "115")]
+    pub settings: Vec<StoredSetting>,
+    #[prost(bool, tag = "116")]
+    pub replication: bool,
+    /// When its password expires, in microseconds since 2000-01-01.
+    #[prost(sint64, optional, tag = "117")]
+    pub valid_until_micros: Option<i64>,
 }
 
 /// A type: an enum type, unless it has a `definition`. Its id tells its kind, and the next one is that of the type of its arrays
@@ -311,6 +345,8 @@ pub struct EnumDescriptor {
     pub owner: u32,
     #[prost(string, optional, tag = "440")]
     pub comment: Option<String>,
+    #[prost(message, optional, tag = "115")]
+    pub usage_grants: Option<UsageGrants>,
     /// In order.
     #[prost(message, repeated, tag = "5")]
     pub members: Vec<EnumMember>,

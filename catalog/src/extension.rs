@@ -32,6 +32,7 @@ impl DatabaseDescriptor {
             extensions: Vec::new(),
             collations: Vec::new(),
             default_privileges: Vec::new(),
+            language_grants: None,
             ..self.clone()
         }
     }
@@ -46,6 +47,7 @@ impl DatabaseDescriptor {
         of_extensions
             .chain(of_collations)
             .chain(of_privileges)
+            .chain(self.language_grants.iter().flat_map(|list| &list.grants).map(|grant| grant.grantee))
             .filter(|id| *id != crate::reserved::PG_CATALOG_OID)
     }
 }

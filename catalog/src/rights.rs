@@ -9,6 +9,7 @@ mod acl;
 pub mod defaults;
 pub mod predefined;
 pub mod rows;
+mod usage;
 
 pub use acl::{Acl, AclError, Dependents};
 
@@ -28,6 +29,11 @@ pub const ANY_COLUMN: u32 = u32::MAX;
 /// The roles of a catalog.
 pub trait Roles {
     fn find_role(&self, id: u32) -> Option<&RoleDescriptor>;
+
+    /// The owner of the session's database, which is the only member of `pg_database_owner`.
+    fn database_owner(&self) -> Option<u32> {
+        None
+    }
 }
 
 /// Something that has an owner, and perhaps grants.
@@ -67,7 +73,7 @@ impl<'a> Object<'a> {
             DescriptorKind::Schema(d) => Self::schema(d),
             DescriptorKind::Table(d) => Self::table(d),
             DescriptorKind::Sequence(d) => Self::sequence(d),
-            DescriptorKind::Enum(d) => Self::owned("type", &d.name, d.owner),
+            DescriptorKind::Enum(d) => Self::user_type(d),
             DescriptorKind::PolicyModule(d) => Self::owned("policy module", &d.name, d.owner),
             DescriptorKind::Role(_) | DescriptorKind::Cluster(_) => return None,
         })
@@ -309,10 +315,14 @@ pub fn inherited(roles: &impl Roles, who: u32) -> Vec<u32> {
 fn closure(roles: &impl Roles, who: u32, follows: impl Fn(&RoleDescriptor) -> bool) -> Vec<u32> {
     let mut reached = vec![who];
     let mut seen = BTreeSet::new();
-    let mut next = 0;
+    let (mut next, database_owner) = (0, roles.database_owner());
     while let Some(&id) = reached.get(next) {
         if let Some(role) = roles.find_role(id).filter(|role| follows(role)) {
             reached.extend(role.member_of.iter().filter(|&&parent| parent != who && seen.insert(parent)));
+            reached.extend(
+                (database_owner == Some(id) && id != predefined::DATABASE_OWNER)
+                    .then_some(predefined::DATABASE_OWNER),
+            );
         }
         next += 1;
     }

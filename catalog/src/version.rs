@@ -81,6 +81,10 @@ pub enum Feature {
     Collations,
 
     RowSecurity,
+    UsagePrivileges,
+    StoredSettings,
+    RoleAttributes,
+    PredefinedRolesOf0_7,
     /// On objects other than tables, their parts, and extensions.
     ObjectComments,
 
@@ -143,6 +147,10 @@ impl Feature {
             Feature::PackedTypes => (ClusterVersion::V0_7, "this type"),
             Feature::Collations => (ClusterVersion::V0_6, "collations"),
             Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
+            Feature::UsagePrivileges => (ClusterVersion::V0_7, "privileges on types and languages"),
+            Feature::StoredSettings => (ClusterVersion::V0_7, "this setting of a role or a database"),
+            Feature::RoleAttributes => (ClusterVersion::V0_7, "REPLICATION and VALID UNTIL"),
+            Feature::PredefinedRolesOf0_7 => (ClusterVersion::V0_7, "this predefined role"),
             Feature::ObjectComments => (ClusterVersion::V0_6, "comments on this kind of object"),
             Feature::Partitions => (ClusterVersion::V0_6, "partitioned tables"),
             Feature::CollatedPartitions => (ClusterVersion::V0_7, "a partition key under this collation"),
@@ -185,6 +193,33 @@ pub fn descriptor_features(kind: &DescriptorKind) -> Vec<Feature> {
     used.extend(kind.comment().map(|_| Feature::ObjectComments));
     used.extend(names_isolation.then_some(Feature::WeakIsolation));
     used.extend(rights::predefined::are_named_in(kind).then_some(Feature::PredefinedRoles));
+    used.extend(rights_features(kind));
+    used
+}
+
+/// What release 0.7 has added to roles and privileges.
+fn rights_features(kind: &DescriptorKind) -> Vec<Feature> {
+    let mut used = Vec::new();
+    match kind {
+        DescriptorKind::Enum(ty) if ty.usage_grants.is_some() => used.push(Feature::UsagePrivileges),
+        DescriptorKind::Database(database) => {
+            let mut defaults = database.default_privileges.iter().map(|set| set.kind());
+            if database.language_grants.is_some()
+                || defaults.any(|kind| kind == rights::defaults::DefaultsFor::Types)
+            {
+                used.push(Feature::UsagePrivileges);
+            }
+            used.extend((!database.settings.is_empty()).then_some(Feature::StoredSettings));
+        }
+        DescriptorKind::Role(role) => {
+            used.extend((!role.settings.is_empty()).then_some(Feature::StoredSettings));
+            used.extend(
+                (role.replication || role.valid_until_micros.is_some()).then_some(Feature::RoleAttributes),
+            );
+        }
+        _ => {}
+    }
+    used.extend(rights::predefined::are_newer_named_in(kind).then_some(Feature::PredefinedRolesOf0_7));
     used
 }
 

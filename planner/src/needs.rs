@@ -14,6 +14,7 @@ use crate::parse::distribute::{Colocation, Distribution};
 use crate::parse::extension::AlterExtension;
 use crate::parse::partitions::PartitionAction;
 use crate::parse::reindex::Reindexed;
+use crate::parse::row_security::RowPolicyAction;
 use crate::parse::statistics_object::StatisticsStatement;
 use crate::parse::type_statements::TypeStatement;
 use crate::parse::view::ViewStatement;
@@ -58,8 +59,14 @@ pub enum Requirement<'a> {
     },
     /// Any privilege. The role's grant options decide how much it gives or takes.
     GrantOn(&'a GrantObject),
+    /// To be the role that GRANTED BY names for privileges.
+    GrantAs(&'a str),
+    /// The same for a membership, or to be a superuser.
+    GrantRoleAs(&'a str),
 
     Own(Target<'a>),
+    /// As `Own`, where the refusal calls any kind of table a relation.
+    OwnRelation(&'a ObjectName),
     /// To own the extension of this name.
     OwnExtension(&'a str),
     /// To own the collation. Who drops it may own its schema instead.
@@ -101,8 +108,14 @@ pub enum Requirement<'a> {
     GrantRole(&'a str),
     /// To be a superuser; the text completes "must be superuser to".
     Superuser(&'static str),
+    /// The same, if the role is a superuser.
+    OverSuperuser(&'a str, &'static str),
+    /// The same, if the role has REPLICATION.
+    OverReplicator(&'a str, &'static str),
     /// To set the parameter of this name.
     SetParameter(&'a str),
+    /// To store it for a role or a database.
+    StoreParameter(&'a str),
 }
 
 /// What a plan requires before it runs.
@@ -174,10 +187,13 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
             and(CreateDatabase { unless_exists }, owner.as_deref().map(Become))
         }
         Ddl::AlterRegions { database: name, .. }
-        | Ddl::AlterDatabaseSet { database: name, .. }
         | Ddl::LimitConnections { database: name, .. }
         | Ddl::RecordScript { database: name, .. }
         | Ddl::DropDatabase { name, .. } => vec![Own(Database(name))],
+        Ddl::AlterDatabaseSet { database, variable, .. }
+        | Ddl::AlterRoleSet { name: None, database: Some(database), variable, .. } => {
+            vec![Own(Database(database)), StoreParameter(variable)]
+        }
         Ddl::RenameDatabase { name, .. } => vec![Own(Database(name)), RenameDatabase],
 
         Ddl::CreateSchema { owner, .. } => and(CreateInDatabase, owner.as_deref().map(Become)),
@@ -214,6 +230,9 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         }
 
         Ddl::View(statement) => of_view(statement),
+        Ddl::RowPolicy(statement) if matches!(statement.action, RowPolicyAction::Drop { .. }) => {
+            vec![OwnRelation(&statement.table)]
+        }
         Ddl::RowPolicy(statement) => vec![Own(Relation(&statement.table))],
         Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
@@ -260,16 +279,21 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::CreateRole { options, .. } => of_new_role(options),
         Ddl::AlterRole { name, options } => of_altered_role(name, options),
         Ddl::AlterRoleSet { name: Some(name), variable, .. } => {
-            vec![ManageOwnRole(name), SetParameter(variable)]
+            vec![ManageOwnRole(name), StoreParameter(variable)]
         }
         Ddl::AlterRoleSet { name: None, .. } => vec![Superuser("alter settings globally")],
-        Ddl::RenameRole { name, .. } => vec![ManageRole(name)],
-        Ddl::DropRole { names, .. } => names.iter().map(|name| ManageRole(name)).collect(),
-        Ddl::GrantRole { roles, .. } | Ddl::RevokeRole { roles, .. } => {
-            roles.iter().map(|role| GrantRole(role)).collect()
+        Ddl::RenameRole { name, .. } => vec![OverSuperuser(name, "rename superusers"), ManageRole(name)],
+        Ddl::DropRole { names, .. } => {
+            names.iter().flat_map(|name| [OverSuperuser(name, "drop superusers"), ManageRole(name)]).collect()
         }
+        Ddl::GrantRole { roles, granted_by, .. } => {
+            roles.iter().map(|role| GrantRole(role)).chain(granted_by.as_deref().map(GrantRoleAs)).collect()
+        }
+        Ddl::RevokeRole { roles, .. } => roles.iter().map(|role| GrantRole(role)).collect(),
 
-        Ddl::Grant { on, .. } | Ddl::Revoke { on, .. } => vec![GrantOn(on)],
+        Ddl::Grant { on, granted_by, .. } | Ddl::Revoke { on, granted_by, .. } => {
+            granted_by.as_deref().map(GrantAs).into_iter().chain([GrantOn(on)]).collect()
+        }
         Ddl::AlterDefaultPrivileges(alter) => alter.roles.iter().map(|role| Become(role)).collect(),
         Ddl::Owner { object, owner } => vec![Own(owned(object)), GiveTo(owned(object), owner)],
         Ddl::ReassignOwned { roles, to } => {
@@ -386,19 +410,24 @@ fn of_new_role(options: &RoleOptions) -> Vec<Requirement<'_>> {
     let superuser = (options.superuser == Some(true)).then_some(Superuser("create superusers"));
     let joined = options.in_roles.iter().map(|role| GrantRole(role));
     let bypass = (options.bypass_rls == Some(true)).then_some(Superuser("create bypassrls users"));
-    superuser.into_iter().chain(bypass).chain([CreateRole]).chain(joined).collect()
+    let replication = (options.replication == Some(true)).then_some(Superuser("create replication users"));
+    superuser.into_iter().chain(replication).chain(bypass).chain([CreateRole]).chain(joined).collect()
 }
 
 fn of_altered_role<'a>(name: &'a str, options: &RoleOptions) -> Vec<Requirement<'a>> {
-    let only_password = RoleOptions { password: options.password.clone(), ..Default::default() };
-    if *options == only_password {
-        return vec![ManageOwnRole(name)];
-    }
+    const OF_SUPERUSERS: &str = "alter superuser roles or change superuser attribute";
+    const OF_REPLICATION: &str = "alter replication roles or change replication attribute";
+    let reserved = [
+        options.superuser.map(|_| Superuser(OF_SUPERUSERS)),
+        Some(OverSuperuser(name, OF_SUPERUSERS)),
+        options.replication.map(|_| Superuser(OF_REPLICATION)),
+        Some(OverReplicator(name, OF_REPLICATION)),
+        options.bypass_rls.map(|_| Superuser("change bypassrls attribute")),
+    ];
 
-    let superuser =
-        options.superuser.map(|_| Superuser("alter superuser roles or change superuser attribute"));
-    let bypass = options.bypass_rls.map(|_| Superuser("change bypassrls attribute"));
-    superuser.into_iter().chain(bypass).chain([ManageRole(name)]).collect()
+    let only_password = RoleOptions { password: options.password.clone(), ..Default::default() };
+    let ordinary = if *options == only_password { ManageOwnRole(name) } else { ManageRole(name) };
+    reserved.into_iter().flatten().chain([ordinary]).collect()
 }
 
 fn owned(object: &OwnedObject) -> Target<'_> {

@@ -3,11 +3,13 @@
 use crate::admission::{Limit, Limits, Slot};
 use crate::server::{Endpoints, Registration, Services};
 use crate::session::settings::Settings;
+use crate::session::stored_settings::StoredSettings;
 use crate::session::{LogIn, identity};
 use crate::wire::startup::{self, Opening, Startup};
 use crate::wire::{Frontend, Socket, Wire, WireError, backend, scram};
 use catalog::descriptor::privilege;
 use catalog::rights::{Need, Object};
+use datum::datetime::civil::UNIX_EPOCH_MICROS;
 use proto::Identity;
 use std::sync::Arc;
 use tables::error::{Severity, SqlError, SqlResult, SqlState};
@@ -122,6 +124,8 @@ async fn log_in(
     let role = services.catalog.role_for_login(user).await?;
     let verifier = role.as_ref().map(|r| r.1.scram_verifier.as_str()).filter(|v| !v.is_empty());
     authenticate(wire, user, offer, scram::Secret::of(user, verifier, &options.salt_seed)).await?;
+    let now_micros = (services.db.clock().now().wall_ns / 1_000) as i64 + UNIX_EPOCH_MICROS;
+    let role = role.filter(|(_, role)| role.valid_until_micros.is_none_or(|until| now_micros <= until));
     let (user_id, role) = role.ok_or_else(|| wrong_password(user))?;
     if !role.login {
         return Err(SqlError::new(
@@ -166,13 +170,16 @@ async fn log_in(
     })?;
 
     let mut settings = settings(startup, user)?;
-    settings.begin_isolation(&role, descriptor);
     if let Some(locale) = &descriptor.locale {
         settings.set_initial("lc_collate", locale.lc_collate.clone().unwrap_or_default());
         settings.set_initial("lc_ctype", locale.lc_ctype.clone().unwrap_or_default());
     }
     settings.set_initial("max_connections", options.connections_max.to_string());
+    let stored = StoredSettings::new(&role, database_id, descriptor);
+    stored.choose_role(&mut settings, &snapshot, user_id);
     identity::log_in(&mut settings, &snapshot, user_id)?;
+    stored.apply(&mut settings);
+    settings.begin_isolation(&role, descriptor);
     // Only now: `log_in` takes what it finds for the client's wish.
     if let (Some(ms), None) = (options.slow_statement_ms, settings.initial("log_min_duration_statement")) {
         settings.set_startup("log_min_duration_statement", &ms.to_string())?;

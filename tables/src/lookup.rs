@@ -122,6 +122,11 @@ impl SessionCatalog {
         })
     }
 
+    /// The name of a new schema. One that is named after its owner takes the name for which CURRENT_ROLE and its kin stand.
+    pub fn new_schema_name(&self, name: &str, owner: Option<&str>) -> SqlResult<String> {
+        if owner == Some(name) { Ok(self.role_named(name)?.1.name.clone()) } else { Ok(name.to_owned()) }
+    }
+
     /// A role by name.
     pub fn role_named(&self, name: &str) -> SqlResult<(u32, Arc<catalog::RoleDescriptor>)> {
         let name = match name {

@@ -110,6 +110,16 @@ impl<'a> Rows<'a> {
         }
         self.rows.push(row);
     }
+
+    /// Computes one column of all rows so far from their other columns.
+    pub fn fill(&mut self, column: &str, value: impl Fn(&[Datum]) -> Datum) {
+        let Some(at) = self.definition.table.columns.iter().position(|(name, _)| **name == *column) else {
+            return;
+        };
+        for row in &mut self.rows {
+            row[at] = value(&row[..]);
+        }
+    }
 }
 
 fn zero(ty: T) -> Datum {

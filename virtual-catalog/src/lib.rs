@@ -35,6 +35,7 @@
 //! row_security        row-security policies
 //! privileges          has_*_privilege
 //! index_upkeep        gin_clean_pending_list and its kin
+//! usage_grants        privileges on types and languages
 //! functions           all other functions over the catalog
 //! ```
 //!
@@ -84,6 +85,7 @@ mod time_zones;
 mod together;
 mod types;
 mod usage;
+mod usage_grants;
 mod user_types;
 mod views;
 
@@ -277,7 +279,7 @@ fn pg_catalog(rows: &mut Rows<'_>, name: &str, catalog: &SessionCatalog) {
             types::pg_opfamily(rows);
             gist::pg_opfamily(rows, catalog);
         }
-        "pg_language" => types::pg_language(rows),
+        "pg_language" => usage_grants::pg_language(rows, catalog),
         _ => {}
     }
 }

@@ -1,7 +1,7 @@
 //! has_*_privilege and pg_has_role.
 
 use super::definition::{Rows, row};
-use super::names;
+use super::{names, usage_grants};
 use catalog::descriptor::privilege;
 use catalog::rights::defaults::DefaultsFor;
 use catalog::rights::{self, Need};
@@ -63,8 +63,8 @@ pub fn on_column(
     }
 }
 
-/// A list like `SELECT, INSERT WITH GRANT OPTION`: each entry is enough.
-fn parse(text: &str) -> Result<Vec<(u32, bool)>, DatumError> {
+/// A list like `SELECT, INSERT WITH GRANT OPTION`, of privileges among `known`: each entry is enough.
+fn parse(text: &str, known: u32) -> Result<Vec<(u32, bool)>, DatumError> {
     let parse_one = |word: &str| {
         let upper = word.trim().to_ascii_uppercase();
         let (name, option) = match upper.strip_suffix(" WITH GRANT OPTION") {
@@ -73,10 +73,10 @@ fn parse(text: &str) -> Result<Vec<(u32, bool)>, DatumError> {
         };
         let bit = match name {
             "TEMP" => Some(privilege::TEMPORARY),
-            "RULE" => Some(0),
+            "RULE" if known == privilege::TABLE_ALL => Some(0),
             _ => super::print::PRIVILEGES.iter().find(|p| p.2 == name).map(|p| p.0),
         };
-        let bit = bit.ok_or_else(|| unrecognized(word.trim()))?;
+        let bit = bit.filter(|bit| bit & !known == 0).ok_or_else(|| unrecognized(word.trim()))?;
         Ok((bit, option))
     };
     text.split(',').map(parse_one).collect()
@@ -117,11 +117,16 @@ fn text(arg: &Datum) -> &str {
     arg.as_str().unwrap_or_default()
 }
 /// NULL where the object is not there, else whether any of the privileges holds.
-fn any(wanted: &str, mut holds: impl FnMut((u32, bool)) -> Option<bool>) -> Result<Datum, DatumError> {
+fn any(
+    wanted: &str,
+    known: u32,
+    mut holds: impl FnMut((u32, bool)) -> Option<bool>,
+) -> Result<Datum, DatumError> {
     let mut answer = Some(false);
-    for one in parse(wanted)? {
+    for one in parse(wanted, known)? {
         match holds(one) {
-            Some(held) => answer = answer.map(|a| a || held),
+            // Nobody has RULE any more.
+            Some(held) => answer = answer.map(|a| a || (held && one.0 != 0)),
             None => return Ok(Datum::Null),
         }
     }
@@ -135,7 +140,7 @@ fn any(wanted: &str, mut holds: impl FnMut((u32, bool)) -> Option<bool>) -> Resu
 pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<Result<Datum, DatumError>> {
     Some(match name {
         "has_sequence_privilege" => sequence(catalog, args),
-        "has_table_privilege" => relation(catalog, args),
+        "has_table_privilege" => relation(catalog, args, privilege::TABLE_ALL),
         "has_any_column_privilege" => any_column(catalog, args),
         "row_security_active" => relation_oid(catalog, args.first()?)
             .map(|id| Datum::Bool(super::row_security::is_active(catalog, id))),
@@ -144,8 +149,10 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Option<
         "has_database_privilege" => database(catalog, args),
         "acldefault" => initial_access_list(catalog, args),
         "pg_has_role" => role(catalog, args),
-        // Functions, types and languages are the system's, for all to use.
-        "has_function_privilege" | "has_type_privilege" | "has_language_privilege" => everyone(catalog, args),
+        "has_type_privilege" => usage(catalog, args, usage_grants::find_type),
+        "has_language_privilege" => usage(catalog, args, usage_grants::find_language),
+        // Functions are the system's, for all to use.
+        "has_function_privilege" => everyone(catalog, args),
         "has_tablespace_privilege" | "has_server_privilege" | "has_foreign_data_wrapper_privilege" => {
             split(catalog, args, 2).map(|(role, _)| Datum::Bool(is_superuser(catalog, role)))
         }
@@ -185,17 +192,28 @@ fn initial_access_list(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum
 fn everyone(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     split(catalog, args, 2).map(|_| Datum::Bool(true))
 }
-fn relation(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
+
+fn usage<'a>(
+    catalog: &'a SessionCatalog,
+    args: &[Datum],
+    find: impl Fn(&'a SessionCatalog, &Datum) -> Result<Option<rights::Object<'a>>, DatumError>,
+) -> Result<Datum, DatumError> {
+    let (role, args) = split(catalog, args, 2)?;
+    let object = find(catalog, &args[0])?;
+    any(text(&args[1]), privilege::USAGE, |one| object.map(|object| has_any(catalog, role, object, one)))
+}
+
+fn relation(catalog: &SessionCatalog, args: &[Datum], known: u32) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 2)?;
     let oid = relation_oid(catalog, &args[0])?;
-    any(text(&args[1]), |one| on_relation(catalog, role, oid, one))
+    any(text(&args[1]), known, |one| on_relation(catalog, role, oid, one))
 }
 
 fn sequence(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let oid = relation_oid(catalog, &split(catalog, args, 2)?.1[0])?;
     match names::relation(catalog, oid).filter(|_| catalog.snapshot.sequence(oid).is_none()) {
         Some((_, name)) => Err(DatumError::WrongObjectType(format!("\"{name}\" is not a sequence"))),
-        None => relation(catalog, args),
+        None => relation(catalog, args, privilege::SEQUENCE_ALL),
     }
 }
 
@@ -209,19 +227,10 @@ fn has_column(catalog: &SessionCatalog, oid: u32, number: i16) -> bool {
     }
 }
 
-/// As `any`, for the privileges that columns have.
-fn any_of_column(wanted: &str, holds: impl FnMut((u32, bool)) -> Option<bool>) -> Result<Datum, DatumError> {
-    let mut words = wanted.split(',').zip(parse(wanted)?);
-    match words.find(|(_, (bit, _))| bit & privilege::COLUMN_ALL == 0) {
-        Some((word, _)) => Err(unrecognized(word.trim())),
-        None => any(wanted, holds),
-    }
-}
-
 fn any_column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 2)?;
     let oid = relation_oid(catalog, &args[0])?;
-    any_of_column(text(&args[1]), |one| on_column(catalog, role, oid, rights::ANY_COLUMN, one))
+    any(text(&args[1]), privilege::COLUMN_ALL, |one| on_column(catalog, role, oid, rights::ANY_COLUMN, one))
 }
 
 fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
@@ -247,7 +256,7 @@ fn column(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
         }
         number => super::functions::oid(number),
     };
-    any_of_column(text(&args[2]), |one| on_column(catalog, role, oid, column_id, one))
+    any(text(&args[2]), privilege::COLUMN_ALL, |one| on_column(catalog, role, oid, column_id, one))
 }
 fn schema(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError> {
     let (role, args) = split(catalog, args, 2)?;
@@ -257,7 +266,7 @@ fn schema(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumError>
         }
         other => super::functions::oid(other),
     };
-    any(text(&args[1]), |one| {
+    any(text(&args[1]), privilege::SCHEMA_ALL, |one| {
         if names::VIRTUAL_SCHEMAS.iter().any(|s| s.0 == oid) {
             return Some(is_superuser(catalog, role) || one == (privilege::USAGE, false));
         }
@@ -273,7 +282,7 @@ fn database(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum, DatumErro
         }
         other => super::functions::oid(other),
     };
-    any(text(&args[1]), |one| {
+    any(text(&args[1]), privilege::DATABASE_ALL, |one| {
         catalog.snapshot.database_by_id(oid).map(|d| has_any(catalog, role, rights::Object::database(d), one))
     })
 }
@@ -307,6 +316,7 @@ pub fn pg_default_acl(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             DefaultsFor::Sequences => b'S',
             DefaultsFor::Functions => b'f',
             DefaultsFor::Schemas => b'n',
+            DefaultsFor::Types => b'T',
         };
         row!(rows, {
             oid: set.oid, defaclrole: set.role, defaclnamespace: set.schema_id, defaclobjtype: kind,

@@ -2,9 +2,11 @@
 
 use super::definition::{Rows, oids, row, texts};
 use super::{cluster, names, print};
+use catalog::descriptor::StoredSetting;
 use catalog::rights;
 use catalog::{RoleDescriptor, reserved};
 use datum::Datum;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 
@@ -19,12 +21,16 @@ fn bypasses(id: u32, role: &RoleDescriptor) -> bool {
     role.bypass_rls || id == reserved::ROOT_ROLE_ID
 }
 
+fn valid_until(role: &RoleDescriptor) -> Option<Datum> {
+    role.valid_until_micros.map(Datum::Timestamptz)
+}
+
 pub fn pg_authid(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, r) in catalog.snapshot.roles() {
         row!(rows, {
             oid: id, rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
             rolcreatedb: r.create_database, rolcanlogin: r.login, rolconnlimit: r.connection_limit,
-            rolbypassrls: bypasses(id, r),
+            rolreplication: r.replication, rolbypassrls: bypasses(id, r), rolvaliduntil: valid_until(r),
         });
     }
 }
@@ -32,9 +38,9 @@ pub fn pg_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, r) in catalog.snapshot.roles() {
         row!(rows, {
             rolname: &r.name, rolsuper: r.superuser, rolinherit: !r.no_inherit, rolcreaterole: r.create_role,
-            rolcreatedb: r.create_database, rolcanlogin: r.login, rolreplication: false,
+            rolcreatedb: r.create_database, rolcanlogin: r.login, rolreplication: r.replication,
             rolconnlimit: r.connection_limit, rolpassword: PASSWORD_HIDDEN, rolbypassrls: bypasses(id, r), oid: id,
-            rolconfig: config(&r.default_isolation),
+            rolvaliduntil: valid_until(r), rolconfig: config(&r.default_isolation, &r.settings, 0),
         });
     }
 }
@@ -45,8 +51,9 @@ fn users(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &Arc<RoleDescri
 pub fn pg_user(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, r) in users(catalog) {
         row!(rows, {
-            usename: &r.name, usesysid: id, usecreatedb: r.create_database, usesuper: r.superuser, userepl: false,
-            usebypassrls: bypasses(id, r), passwd: PASSWORD_HIDDEN, useconfig: config(&r.default_isolation),
+            usename: &r.name, usesysid: id, usecreatedb: r.create_database, usesuper: r.superuser, userepl: r.replication,
+            usebypassrls: bypasses(id, r), passwd: PASSWORD_HIDDEN, valuntil: valid_until(r),
+            useconfig: config(&r.default_isolation, &r.settings, 0),
         });
     }
 }
@@ -78,19 +85,31 @@ pub fn applicable_roles(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     }
 }
 
-/// The settings that a role or a database gives its sessions.
-fn config(default_isolation: &str) -> Datum {
-    match default_isolation {
-        "" => Datum::Null,
-        level => texts([format!("default_transaction_isolation={level}")]),
-    }
+/// The settings that a role or a database gives its sessions in one database, or in all (0).
+fn config(default_isolation: &str, settings: &[StoredSetting], database_id: u32) -> Option<Datum> {
+    let level = Some(default_isolation).filter(|level| !level.is_empty() && database_id == 0);
+    let others = settings.iter().filter(|setting| setting.database_id == database_id);
+    let mut all: Vec<String> = others.map(|setting| format!("{}={}", setting.name, setting.value)).collect();
+    all.extend(level.map(|level| format!("default_transaction_isolation={level}")));
+    (!all.is_empty()).then(|| texts(all))
 }
 
 pub fn pg_db_role_setting(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let databases = catalog.snapshot.databases().map(|(id, d)| (id, 0, &d.default_isolation));
-    let roles = catalog.snapshot.roles().map(|(id, r)| (0, id, &r.default_isolation));
-    for (database_id, role_id, level) in databases.chain(roles).filter(|(.., level)| !level.is_empty()) {
-        row!(rows, { setdatabase: database_id, setrole: role_id, setconfig: config(level) });
+    let mut add = |database_id: u32, role_id: u32, config: Option<Datum>| {
+        if let Some(config) = config {
+            row!(rows, { setdatabase: database_id, setrole: role_id, setconfig: config });
+        }
+    };
+
+    for (id, d) in catalog.snapshot.databases() {
+        add(id, 0, config(&d.default_isolation, &d.settings, 0));
+    }
+    for (id, r) in catalog.snapshot.roles() {
+        let named = r.settings.iter().map(|setting| setting.database_id);
+        let living = named.filter(|database| catalog.snapshot.database_by_id(*database).is_some());
+        for database_id in living.chain([0]).collect::<BTreeSet<u32>>() {
+            add(database_id, id, config(&r.default_isolation, &r.settings, database_id));
+        }
     }
 }
 

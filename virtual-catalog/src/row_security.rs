@@ -43,7 +43,9 @@ fn kind(policy: &RowPolicy) -> &'static str {
 }
 
 pub fn pg_policy(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    for (id, _, policy) in all(catalog) {
+    let mut by_age: Vec<_> = all(catalog).collect();
+    by_age.sort_by_key(|(.., policy)| policy.oid);
+    for (id, _, policy) in by_age {
         let command = match policy.command() {
             Command::All => b'*',
             Command::Select => b'r',

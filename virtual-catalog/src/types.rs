@@ -1,7 +1,6 @@
 //! Types, functions, operators, casts, aggregates, and what else is the same in every database.
 
 use super::definition::{Rows, row};
-use super::signatures::LANGUAGE_INTERNAL;
 use catalog::EnumDescriptor;
 use catalog::index::Method;
 use catalog::reserved::{PG_CATALOG_OID, ROOT_ROLE_ID};
@@ -160,6 +159,7 @@ pub fn pg_type(rows: &mut Rows<'_>, catalog: &SessionCatalog, pinned: &Pinned) {
     super::user_types::pg_type(rows, catalog);
     super::row_types::pg_type(rows, catalog, pinned);
     super::range_types::pg_type(rows, catalog);
+    super::usage_grants::fill_pg_type(rows, catalog);
 }
 /// The type of the arrays of a type of the catalog.
 pub fn array_row(rows: &mut Rows<'_>, element: T, name: &str, schema: u32, owner: u32) {
@@ -284,11 +284,5 @@ pub fn pg_opfamily(rows: &mut Rows<'_>) {
         row!(rows, {
             oid: oid, opfmethod: method.oid(), opfname: name, opfnamespace: PG_CATALOG_OID, opfowner: ROOT_ROLE_ID,
         });
-    }
-}
-pub fn pg_language(rows: &mut Rows<'_>) {
-    for (oid, name, trusted) in [(LANGUAGE_INTERNAL, "internal", false), (13, "c", false), (14, "sql", true)]
-    {
-        row!(rows, { oid: oid, lanname: name, lanowner: ROOT_ROLE_ID, lanpltrusted: trusted });
     }
 }

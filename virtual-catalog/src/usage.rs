@@ -11,10 +11,12 @@ use catalog::rights::{Acl, Need, Object};
 use std::collections::BTreeSet;
 use tables::SessionCatalog;
 
+const PG_DEFAULT_ACL: u32 = 826;
+const PG_TYPE: u32 = 1247;
 const PG_AUTHID: u32 = 1260;
 const PG_DATABASE: u32 = 1262;
 
-/// The owners and grantees of databases, and of the schemas and relations of the session's database. As in PostgreSQL, nothing
+/// The owners and grantees of databases, and of the schemas, relations, types and default privileges of the session's database. As in PostgreSQL, nothing
 /// depends on a role that the system has made.
 pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     let (snapshot, own) = (&catalog.snapshot, catalog.database_id);
@@ -34,6 +36,16 @@ pub fn pg_shdepend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     snapshot.schemas(own).for_each(|(id, schema)| add(own, PG_NAMESPACE, id, Object::schema(schema)));
     relations::tables_and_views(catalog).for_each(|(id, table)| add(own, PG_CLASS, id, Object::table(table)));
     catalog.sequences().for_each(|(id, sequence)| add(own, PG_CLASS, id, Object::sequence(sequence)));
+    snapshot.enum_descriptors(own).for_each(|(id, ty)| add(own, PG_TYPE, id, Object::user_type(ty)));
+
+    for set in snapshot.database_by_id(own).iter().flat_map(|database| &database.default_privileges) {
+        for role in set.roles().filter(|role| *role >= FIRST_USER_ID).collect::<BTreeSet<u32>>() {
+            row!(rows, {
+                dbid: own, classid: PG_DEFAULT_ACL, objid: set.oid, refclassid: PG_AUTHID, refobjid: role,
+                deptype: if role == set.role { b'o' } else { b'a' },
+            });
+        }
+    }
 }
 
 /// Tables and sequences depend on their schemas, and checks on the columns that they read.

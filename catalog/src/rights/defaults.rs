@@ -3,7 +3,7 @@
 //! A set for the whole database replaces what such objects would have. A set for one schema adds to that.
 
 use super::{Acl, Dependents, Held, PUBLIC};
-use crate::descriptor::{DatabaseDescriptor, DescriptorKind, Grant, privilege};
+use crate::descriptor::{DatabaseDescriptor, DescriptorKind, Grant, UsageGrants, privilege};
 use prost::{Enumeration, Message};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Enumeration)]
@@ -13,6 +13,7 @@ pub enum DefaultsFor {
     Sequences = 1,
     Functions = 2,
     Schemas = 3,
+    Types = 4,
 }
 
 impl DefaultsFor {
@@ -23,6 +24,18 @@ impl DefaultsFor {
             DefaultsFor::Sequences => privilege::SEQUENCE_ALL,
             DefaultsFor::Functions => privilege::EXECUTE,
             DefaultsFor::Schemas => privilege::SCHEMA_ALL,
+            DefaultsFor::Types => privilege::USAGE,
+        }
+    }
+
+    /// What messages call such an object.
+    pub fn noun(self) -> &'static str {
+        match self {
+            DefaultsFor::Tables => "relation",
+            DefaultsFor::Sequences => "sequence",
+            DefaultsFor::Functions => "function",
+            DefaultsFor::Schemas => "schema",
+            DefaultsFor::Types => "type",
         }
     }
 }
@@ -52,7 +65,7 @@ impl DefaultPrivileges {
         let all = Held { privileges: kind.privileges(), grant_options: 0 };
         if schema_id == 0 {
             set.grant(role, all);
-            if kind == DefaultsFor::Functions {
+            if matches!(kind, DefaultsFor::Functions | DefaultsFor::Types) {
                 set.grant(PUBLIC, all);
             }
         }
@@ -106,13 +119,31 @@ pub fn apply(database_id: u32, database: &DatabaseDescriptor, new: &mut Descript
         DescriptorKind::Schema(d) if d.database_id == database_id && d.temporary.is_none() => {
             (DefaultsFor::Schemas, d.owner, 0, &mut d.grants)
         }
+        DescriptorKind::Enum(d) if d.database_id == database_id => {
+            if let Some(grants) = initial_grants(database, DefaultsFor::Types, d.owner, d.schema_id) {
+                d.usage_grants = UsageGrants::stored(d.owner, grants);
+            }
+            return;
+        }
         _ => return,
     };
+    if let Some(initial) = initial_grants(database, kind, owner, schema_id) {
+        *grants = initial;
+    }
+}
+
+/// `None`: no set concerns the object.
+fn initial_grants(
+    database: &DatabaseDescriptor,
+    kind: DefaultsFor,
+    owner: u32,
+    schema_id: u32,
+) -> Option<Vec<Grant>> {
     let stored =
         |schema_id| database.default_privileges.iter().find(|set| set.is_about(owner, schema_id, kind));
     let (everywhere, in_schema) = (stored(0), stored(schema_id));
     if everywhere.is_none() && in_schema.is_none() {
-        return;
+        return None;
     }
 
     let (implied, all) = (DefaultPrivileges::implied(owner, 0, kind), kind.privileges());
@@ -134,5 +165,5 @@ pub fn apply(database_id: u32, database: &DatabaseDescriptor, new: &mut Descript
         Dependents::Cascade,
     );
     let acl = none.and_then(|none| entries.try_fold(none, add));
-    *grants = acl.expect("an owner may grant anything, and PUBLIC has no options").into_parts().1;
+    Some(acl.expect("an owner may grant anything, and PUBLIC has no options").into_parts().1)
 }

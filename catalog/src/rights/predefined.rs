@@ -10,10 +10,12 @@ pub const READ_ALL_STATS: u32 = 3375;
 pub const SIGNAL_BACKEND: u32 = 4200;
 pub const READ_ALL_DATA: u32 = 6181;
 pub const WRITE_ALL_DATA: u32 = 6182;
+pub const DATABASE_OWNER: u32 = 6171;
+const STAT_SCAN_TABLES: u32 = 3377;
 
 /// The id and name of each, and the roles that it is a member of.
 const ROLES: [(u32, &str, &[u32]); 6] = [
-    (MONITOR, "pg_monitor", &[READ_ALL_SETTINGS, READ_ALL_STATS]),
+    (MONITOR, "pg_monitor", &[READ_ALL_SETTINGS, READ_ALL_STATS, STAT_SCAN_TABLES]),
     (READ_ALL_SETTINGS, "pg_read_all_settings", &[]),
     (READ_ALL_STATS, "pg_read_all_stats", &[]),
     (SIGNAL_BACKEND, "pg_signal_backend", &[]),
@@ -21,12 +23,22 @@ const ROLES: [(u32, &str, &[u32]); 6] = [
     (WRITE_ALL_DATA, "pg_write_all_data", &[]),
 ];
 
+/// The same of those that release 0.7 has added.
+const ROLES_OF_0_7: [(u32, &str, &[u32]); 6] = [
+    (STAT_SCAN_TABLES, "pg_stat_scan_tables", &[]),
+    (4544, "pg_checkpoint", &[]),
+    (4569, "pg_read_server_files", &[]),
+    (4570, "pg_write_server_files", &[]),
+    (4571, "pg_execute_server_program", &[]),
+    (DATABASE_OWNER, "pg_database_owner", &[]),
+];
+
 pub fn contains(role: u32) -> bool {
-    ROLES.iter().any(|(id, ..)| *id == role)
+    ROLES.iter().chain(&ROLES_OF_0_7).any(|(id, ..)| *id == role)
 }
 
 pub fn descriptors() -> impl Iterator<Item = Descriptor> {
-    ROLES.into_iter().map(|(id, name, member_of)| {
+    ROLES.into_iter().chain(ROLES_OF_0_7).map(|(id, name, member_of)| {
         let (name, member_of) = (name.to_owned(), member_of.to_vec());
         let role = RoleDescriptor { name, member_of, connection_limit: -1, ..Default::default() };
         Descriptor::new(id, DescriptorKind::Role(role))
@@ -40,6 +52,20 @@ pub fn are_named_in(kind: &DescriptorKind) -> bool {
         other => Object::of(other)
             .is_some_and(|o| contains(o.owner) || o.grants.iter().any(|grant| contains(grant.grantee))),
     }
+}
+
+/// Whether a descriptor refers to one that release 0.6 does not have.
+pub fn are_newer_named_in(kind: &DescriptorKind) -> bool {
+    let mut named: Vec<u32> = match kind {
+        DescriptorKind::Role(role) => role.member_of.clone(),
+        DescriptorKind::Database(database) => database.named_by_listed().collect(),
+        DescriptorKind::Table(table) => {
+            table.row_policies().iter().flat_map(|policy| policy.roles.iter().copied()).collect()
+        }
+        _ => Vec::new(),
+    };
+    named.extend(Object::of(kind).iter().flat_map(|object| object.roles()));
+    ROLES_OF_0_7.iter().any(|(id, ..)| named.contains(id))
 }
 
 /// The privileges that a role has on an object without any grant.

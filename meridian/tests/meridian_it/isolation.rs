@@ -106,7 +106,6 @@ async fn the_level_comes_from_the_nearest_who_has_chosen_one() {
     let root = connect(&demo.url).await;
     assert_eq!(answer(&root, SHOW).await, "serializable");
     refused(&root, "create database shop with isolation 'snapshot'", "22023", "snapshot").await;
-    refused(&root, "alter database app set work_mem = 64", "0A000", "work_mem").await;
 
     run(&root, "create database shop with isolation 'read committed'").await;
     let shop = with_option(&demo.url, "dbname=shop");

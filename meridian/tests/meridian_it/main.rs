@@ -46,6 +46,7 @@ mod past;
 mod pauses;
 mod schema_changes;
 mod schema_waits;
+mod session_defaults;
 mod shortcuts;
 mod sql;
 mod statistics;

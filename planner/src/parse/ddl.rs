@@ -276,8 +276,10 @@ pub enum Ddl {
         name: String,
         options: RoleOptions,
     },
+    /// Without a name: ALL. Without a value: RESET.
     AlterRoleSet {
         name: Option<String>,
+        database: Option<String>,
         variable: String,
         value: Option<SetValue>,
     },
@@ -294,12 +296,14 @@ pub enum Ddl {
         on: GrantObject,
         grantees: Vec<String>,
         grant_option: bool,
+        granted_by: Option<String>,
     },
     Revoke {
         privileges: Vec<Privilege>,
         on: GrantObject,
         grantees: Vec<String>,
         grant_option_for: bool,
+        granted_by: Option<String>,
         cascade: bool,
     },
     AlterDefaultPrivileges(AlterDefaultPrivileges),
@@ -307,6 +311,7 @@ pub enum Ddl {
         roles: Vec<String>,
         members: Vec<String>,
         admin_option: bool,
+        granted_by: Option<String>,
     },
     RevokeRole {
         roles: Vec<String>,
@@ -678,6 +683,8 @@ pub struct RoleOptions {
     pub in_roles: Vec<String>,
     pub members: Vec<String>,
     pub admins: Vec<String>,
+    /// ALTER GROUP ... DROP USER.
+    pub former_members: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -710,6 +717,12 @@ pub enum GrantObject {
     AllSequencesInSchemas(Vec<String>),
     Databases(Vec<String>),
     Schemas(Vec<String>),
+    Types(Vec<ObjectName>),
+    Domains(Vec<ObjectName>),
+    Languages(Vec<String>),
+    /// ALL FUNCTIONS and ALL ROUTINES.
+    AllFunctionsInSchemas(Vec<String>),
+    AllProceduresInSchemas(Vec<String>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

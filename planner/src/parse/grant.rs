@@ -30,12 +30,19 @@ impl Parser<'_> {
             self.expect("to")?;
             let grantees = self.grantees()?;
             let grant_option = self.eat_all(&["with", "grant", "option"]);
-            return Ok(Ddl::Grant { privileges: privilege_bits(list)?, on, grantees, grant_option });
+            let granted_by = self.granted_by()?;
+            return Ok(Ddl::Grant {
+                privileges: privilege_bits(list)?,
+                on,
+                grantees,
+                grant_option,
+                granted_by,
+            });
         }
         self.expect("to")?;
         let members = self.grantees()?;
         let admin_option = self.eat_all(&["with", "admin", "option"]);
-        Ok(Ddl::GrantRole { roles: list.into_iter().map(|(w, ..)| w).collect(), members, admin_option })
+        Ok(Ddl::GrantRole { roles: role_names(list)?, members, admin_option, granted_by: self.granted_by()? })
     }
     pub(super) fn revoke(&mut self) -> Result<Ddl> {
         let grant_option_for = self.eat_all(&["grant", "option", "for"]);
@@ -45,19 +52,23 @@ impl Parser<'_> {
             let on = self.grant_object()?;
             self.expect("from")?;
             let grantees = self.grantees()?;
+            let granted_by = self.granted_by()?;
             let cascade = self.cascade();
             return Ok(Ddl::Revoke {
                 privileges: privilege_bits(list)?,
                 on,
                 grantees,
                 grant_option_for,
+                granted_by,
                 cascade,
             });
         }
         self.expect("from")?;
         let members = self.grantees()?;
+        // As in PostgreSQL 15, a membership goes whoever has granted it.
+        self.granted_by()?;
         self.cascade();
-        Ok(Ddl::RevokeRole { roles: list.into_iter().map(|(w, ..)| w).collect(), members, admin_option_for })
+        Ok(Ddl::RevokeRole { roles: role_names(list)?, members, admin_option_for })
     }
 
     /// What follows ALTER DEFAULT PRIVILEGES.
@@ -85,9 +96,7 @@ impl Parser<'_> {
             Some("sequences") => DefaultsFor::Sequences,
             Some("functions" | "routines") => DefaultsFor::Functions,
             Some("schemas") => DefaultsFor::Schemas,
-            Some("types") => {
-                return Err(PlanError::not_supported("ALTER DEFAULT PRIVILEGES ... ON TYPES").at(self.at()));
-            }
+            Some("types") => DefaultsFor::Types,
             _ => return self.unexpected(),
         };
         self.pos += 1;
@@ -105,15 +114,24 @@ impl Parser<'_> {
     }
 
     fn grantees(&mut self) -> Result<Vec<String>> {
-        let out = self.comma_list(|p| {
+        self.comma_list(|p| {
             p.eat("group");
             p.role()
-        })?;
-        if self.eat_all(&["granted", "by"]) {
-            self.role()?;
-        }
-        Ok(out)
+        })
     }
+
+    fn granted_by(&mut self) -> Result<Option<String>> {
+        if self.eat_all(&["granted", "by"]) { self.role().map(Some) } else { Ok(None) }
+    }
+
+    /// Takes the word for a kind of object, unless it is the name of a table.
+    fn eat_kind(&mut self, word: &str) -> bool {
+        let is_table = matches!(self.peek_at(1), Tok::Punct('.' | ',') | Tok::End)
+            || self.is_at(1, "to")
+            || self.is_at(1, "from");
+        !is_table && self.eat(word)
+    }
+
     fn grant_object(&mut self) -> Result<GrantObject> {
         let at = self.at();
         if self.eat_all(&["all", "tables", "in", "schema"]) {
@@ -121,6 +139,23 @@ impl Parser<'_> {
         }
         if self.eat_all(&["all", "sequences", "in", "schema"]) {
             return Ok(GrantObject::AllSequencesInSchemas(self.name_list()?));
+        }
+        if self.eat_all(&["all", "functions", "in", "schema"])
+            || self.eat_all(&["all", "routines", "in", "schema"])
+        {
+            return Ok(GrantObject::AllFunctionsInSchemas(self.name_list()?));
+        }
+        if self.eat_all(&["all", "procedures", "in", "schema"]) {
+            return Ok(GrantObject::AllProceduresInSchemas(self.name_list()?));
+        }
+        if self.eat_kind("type") {
+            return Ok(GrantObject::Types(self.object_names()?));
+        }
+        if self.eat_kind("domain") {
+            return Ok(GrantObject::Domains(self.object_names()?));
+        }
+        if self.eat_kind("language") {
+            return Ok(GrantObject::Languages(self.name_list()?));
         }
         if self.eat("sequence") {
             return Ok(GrantObject::Sequences(self.object_names()?));
@@ -134,30 +169,22 @@ impl Parser<'_> {
         if self.is_at(0, "large") && self.is_at(1, "object") {
             return Err(PlanError::not_supported("GRANT ON LARGE OBJECT").at(at));
         }
-        if self.is_any(&[
-            "all",
-            "function",
-            "procedure",
-            "routine",
-            "language",
-            "type",
-            "domain",
-            "tablespace",
-            "foreign",
-            "parameter",
-        ]) && !matches!(self.peek_at(1), Tok::Punct('.' | ',') | Tok::End)
-            && !self.is_at(1, "to")
-            && !self.is_at(1, "from")
-        {
-            return Err(PlanError::not_supported(format!(
-                "GRANT ON {}",
-                self.word().unwrap_or("").to_uppercase()
-            ))
-            .at(at));
+        for kind in ["function", "procedure", "routine", "tablespace", "foreign", "parameter"] {
+            if self.eat_kind(kind) {
+                return Err(PlanError::not_supported(format!("GRANT ON {}", kind.to_uppercase())).at(at));
+            }
         }
         self.eat("table");
         Ok(GrantObject::Tables(self.object_names()?))
     }
+}
+
+fn role_names(list: Vec<(String, Vec<String>, usize)>) -> Result<Vec<String>> {
+    if let Some((.., at)) = list.iter().find(|(_, columns, _)| !columns.is_empty()) {
+        let what = "column names cannot be included in GRANT/REVOKE ROLE".to_owned();
+        return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(*at));
+    }
+    Ok(list.into_iter().map(|(name, ..)| name).collect())
 }
 
 fn privilege_bits(list: Vec<(String, Vec<String>, usize)>) -> Result<Vec<Privilege>> {

@@ -139,7 +139,7 @@ impl Parser<'_> {
                 let what = "CREATE SCHEMA IF NOT EXISTS cannot include schema elements".to_owned();
                 return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(self.at()));
             }
-            let elements = self.schema_elements(&name)?;
+            let elements = self.schema_elements()?;
             if !elements.is_empty() {
                 return Ok(Ddl::CreateSchemaWith { name, owner, elements });
             }
@@ -152,7 +152,7 @@ impl Parser<'_> {
             }
             let if_not_exists = self.eat_if_not_exists();
             let name = self.new_role()?;
-            let options = self.role_options()?;
+            let options = self.role_options(&[])?;
             return Ok(Ddl::CreateRole { name, user, if_not_exists, options });
         }
         if self.eat_row_policy() {
@@ -405,72 +405,6 @@ impl Parser<'_> {
         }
     }
 
-    fn role_options(&mut self) -> Result<RoleOptions> {
-        let mut o = RoleOptions::default();
-        self.eat("with");
-        while let Some(word) = self.word().map(str::to_string) {
-            let at = self.at();
-            self.pos += 1;
-            match word.as_str() {
-                "login" => o.login = Some(true),
-                "nologin" => o.login = Some(false),
-                "superuser" => o.superuser = Some(true),
-                "nosuperuser" => o.superuser = Some(false),
-                "createrole" => o.create_role = Some(true),
-                "nocreaterole" => o.create_role = Some(false),
-                "createdb" => o.create_database = Some(true),
-                "nocreatedb" => o.create_database = Some(false),
-                "inherit" => o.inherit = Some(true),
-                "noinherit" => o.inherit = Some(false),
-                "replication" => o.replication = Some(true),
-                "noreplication" => o.replication = Some(false),
-                "bypassrls" => o.bypass_rls = Some(true),
-                "nobypassrls" => o.bypass_rls = Some(false),
-                "connection" => {
-                    self.expect("limit")?;
-                    o.connection_limit = Some(self.integer()? as i32);
-                }
-                "encrypted" => {
-                    self.expect("password")?;
-                    o.password = Some(Some(self.string()?));
-                }
-                "password" => o.password = Some(if self.eat("null") { None } else { Some(self.string()?) }),
-                "valid" => {
-                    self.expect("until")?;
-                    o.valid_until = Some(self.string()?);
-                }
-                "in" => {
-                    if !self.eat("role") {
-                        self.expect("group")?;
-                    }
-                    o.in_roles = self.comma_list(Self::role)?;
-                }
-                "role" | "user" => o.members = self.comma_list(Self::role)?,
-                "admin" => o.admins = self.comma_list(Self::role)?,
-                "sysid" => {
-                    self.integer()?;
-                }
-                _ => {
-                    return Err(PlanError::new(PlanErrorKind::SyntaxError(format!(
-                        "unrecognized role option \"{word}\""
-                    )))
-                    .at(at));
-                }
-            }
-        }
-        Ok(o)
-    }
-
-    /// The name that a role is to get: none of the words that mean something else where a role may stand.
-    fn new_role(&mut self) -> Result<String> {
-        let at = self.at();
-        let name = self.role()?;
-        if matches!(name.as_str(), "public" | "none" | "current_user" | "current_role" | "session_user") {
-            return Err(PlanError::new(PlanErrorKind::ReservedRoleName(name)).at(at));
-        }
-        Ok(name)
-    }
-
     /// What follows CONNECTION among the options of a database; -1 means no limit.
     fn connection_limit(&mut self) -> Result<i64> {
         self.expect("limit")?;
@@ -636,19 +570,10 @@ impl Parser<'_> {
         }
         if self.is_any(&["role", "user"]) && !(self.is("user") && self.is_at(1, "mapping")) {
             self.pos += 1;
-            let name = if self.eat("all") { None } else { Some(self.role()?) };
-            if self.eat_all(&["in", "database"]) {
-                return Err(PlanError::not_supported("ALTER ROLE ... IN DATABASE").at(at));
-            }
-            if self.is_any(&["set", "reset"]) {
-                let (variable, value) = self.stored_setting()?;
-                return Ok(Ddl::AlterRoleSet { name, variable, value });
-            }
-            let Some(name) = name else { return self.unexpected() };
-            if self.eat_all(&["rename", "to"]) {
-                return Ok(Ddl::RenameRole { name, to: self.new_role()? });
-            }
-            return Ok(Ddl::AlterRole { name, options: self.role_options()? });
+            return self.alter_role();
+        }
+        if self.eat("group") {
+            return self.alter_group();
         }
         if self.eat("collation") {
             return self.alter_collation();

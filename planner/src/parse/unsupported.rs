@@ -9,7 +9,6 @@ use crate::error::{PlanError, PlanErrorKind};
 /// How the statement begins, a phrase that includes the token where parsing stopped, and the name of the feature.
 /// `_` stands for any identifier.
 const FEATURES: &[(&str, &str, &str)] = &[
-    ("alter group", "group _", "ALTER GROUP"),
     ("alter index", "all in tablespace", "ALTER INDEX ALL IN TABLESPACE"),
     ("alter index", "alter", "ALTER INDEX ... ALTER COLUMN"),
     ("alter index", "depends on", "ALTER INDEX ... DEPENDS ON EXTENSION"),
@@ -33,8 +32,6 @@ const FEATURES: &[(&str, &str, &str)] = &[
     ("create", "using _ as", "USING of CREATE TABLE AS"),
     ("drop user", "mapping for", "DROP USER MAPPING"),
     ("drop user", "mapping if exists", "DROP USER MAPPING"),
-    ("grant", "granted by", "GRANTED BY"),
-    ("revoke", "granted by", "GRANTED BY"),
     ("set", "xml option", "SET XML OPTION"),
     ("", "unique nulls not distinct", "NULLS NOT DISTINCT"),
     ("", "using index tablespace", "USING INDEX TABLESPACE"),

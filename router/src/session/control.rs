@@ -4,7 +4,7 @@ use super::parameter;
 use super::prepared::{Named, Prepared, Verb};
 use super::run::{Bound, Mode, failed_block};
 use super::transaction::Block;
-use super::{Session, distribute, identity, isolation, planning};
+use super::{Session, distribute, identity, isolation, planning, read_only};
 use crate::wire::Wire;
 use crate::wire::row::RowWriter;
 use datum::{Datum, TypeId};
@@ -371,6 +371,7 @@ impl Session {
         let (failed, block) = (self.txn.failed, self.txn.block);
         let (read_only, as_of) = (self.txn.read_only, self.txn.as_of);
         let level = chain.then(|| self.shared.settings.lock().isolation());
+        let deferrable = chain.then(|| self.shared.settings.lock().get("transaction_deferrable")).flatten();
         if block != Block::Explicit {
             if chain {
                 let what = if commit { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" };
@@ -398,7 +399,11 @@ impl Session {
         if chain {
             self.begin_block(Block::Explicit);
             (self.txn.read_only, self.txn.as_of) = (read_only, as_of);
-            self.shared.settings.lock().levels.of_block = level;
+            let mut settings = self.shared.settings.lock();
+            settings.levels.of_block = level;
+            if deferrable.as_deref() == Some("on") {
+                settings.set_checked("transaction_deferrable", deferrable, true);
+            }
         }
         Ok(Some(done.to_owned()))
     }
@@ -411,16 +416,7 @@ impl Session {
             self.begin_in_past(time)?;
         }
         if let Some(read_only) = modes.read_only {
-            self.check_write_mode(read_only)?;
-            if !read_only && self.txn.read_only && self.txn.txn.is_some() {
-                return Err(SqlError::new(
-                    SqlState::ACTIVE_SQL_TRANSACTION,
-                    "transaction read-write mode must be set before any query",
-                ));
-            }
-            self.txn.read_only = read_only;
-            let value = if read_only { "on" } else { "off" }.to_owned();
-            self.shared.settings.lock().set("transaction_read_only", Some(&[value]), true)?;
+            self.set_read_only(read_only)?;
         }
         if let Some(deferrable) = modes.deferrable {
             let value = if deferrable { "on" } else { "off" }.to_owned();
@@ -429,31 +425,15 @@ impl Session {
         Ok(())
     }
 
-    /// # Errors
-    /// 25006: what reads the past writes nothing.
-    fn check_write_mode(&self, read_only: bool) -> SqlResult<()> {
-        if read_only || self.txn.as_of.is_none() {
-            return Ok(());
-        }
-        let what = "a transaction AS OF SYSTEM TIME cannot be set to read-write mode";
-        Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, what))
-    }
-
     /// SET, outside of a block in a transaction of its own.
     fn set(&mut self, name: &str, values: Option<Vec<String>>, local: bool) -> SqlResult<()> {
         if name.eq_ignore_ascii_case(isolation::CURRENT) {
             let level = self.shared.settings.lock().named_isolation(values.as_deref())?;
             return self.set_isolation(level);
         }
-        if name.eq_ignore_ascii_case("transaction_read_only") {
-            let on = values
-                .as_deref()
-                .and_then(|v| v.first())
-                .is_some_and(|v| parameter::parse_bool(v) == Some(true));
-            if self.txn.block != Block::None {
-                self.check_write_mode(on)?;
-                self.txn.read_only = on;
-            }
+        if name.eq_ignore_ascii_case(read_only::SETTING) {
+            let is_read_only = read_only::is_asked(values.as_deref())?;
+            return if self.in_block() { self.set_read_only(is_read_only) } else { Ok(()) };
         }
         self.shared.set(name, values.as_deref(), local)?;
         self.settled();

@@ -1,7 +1,7 @@
 //! COPY within a session: the client's rows into a table, a query's rows to the client.
 
 use super::Session;
-use super::run::{Bound, Mode, read_only};
+use super::run::{Bound, Mode};
 use crate::copy::recode::{Recoder, encoding_of};
 use crate::copy::{Decoder, Encoder, Record};
 use crate::wire::convert::last_value;
@@ -48,9 +48,7 @@ impl Session {
         else {
             return Err(SqlError::internal("not a COPY FROM"));
         };
-        if self.txn.read_only {
-            return Err(read_only("COPY FROM"));
-        }
+        self.check_read_only(&compiled.plan)?;
         let columns: Vec<(String, SqlType)> = plan
             .input
             .iter()

@@ -21,6 +21,9 @@ impl Session {
         elements: &[Statement],
         text: &Arc<str>,
     ) -> SqlResult<String> {
+        let name: &str = &catalog.new_schema_name(name, owner)?;
+        planner::parse::schema_elements::check_schema(elements, name)?;
+
         let (start, depth) = (self.mark_steps(), self.savepoints_len());
         self.shared.settings.lock().push_savepoint();
         let created = async {

@@ -136,6 +136,19 @@ impl LockCounts {
         self.granted.iter().find(|(_, granted)| granted.count.savepoints.is_some()).map(|(lock, _)| *lock)
     }
 
+    /// Whether the session and the transaction have locks on the same key.
+    pub fn has_both_scopes(&self) -> bool {
+        let of_session: BTreeSet<&LockTag> = self
+            .granted
+            .iter()
+            .filter(|(_, granted)| granted.count.of_session > 0)
+            .map(|((tag, _), _)| tag)
+            .collect();
+        self.granted
+            .iter()
+            .any(|((tag, _), granted)| granted.count.savepoints.is_some() && of_session.contains(tag))
+    }
+
     pub fn is_empty(&self) -> bool {
         self.granted.is_empty()
     }

@@ -23,6 +23,8 @@
 //! cursor       DECLARE, FETCH, CLOSE
 //! identity     SET ROLE, SET SESSION AUTHORIZATION
 //! isolation    the level of a transaction, and the snapshots of its statements
+//! read_only    what a read-only transaction refuses
+//! stored_settings  those of roles and databases
 //! interrupt    cancel requests, time-outs, and what they do to a commit
 //! cursor_place where a cursor stands, SCROLL
 //! portal_view  what a cursor sees of its own transaction
@@ -76,6 +78,7 @@ pub mod parameter;
 mod planning;
 mod portal_view;
 mod prepared;
+mod read_only;
 mod rewrite;
 mod run;
 mod setting_row;
@@ -89,6 +92,7 @@ mod statement_log;
 mod state;
 mod statistics;
 mod steps;
+pub mod stored_settings;
 mod temporary;
 mod tracking;
 mod transaction;
@@ -209,6 +213,7 @@ impl Session {
             shown_statistics: Default::default(),
             shown_prepared: Default::default(),
             read_only: Default::default(),
+            asks_read_only: Default::default(),
             settings: parking_lot::Mutex::new(settings),
             sequences: Default::default(),
             cursors: Default::default(),

@@ -87,9 +87,11 @@ parameters! {
     "client_encoding" = "UTF8", Kind::Encoding, true, "Sets the client's character set encoding.";
     "client_min_messages" = "notice", LEVELS, false, "Sets the message levels that are sent to the client.";
     "cluster_name" = "", Kind::Fixed, false, "Sets the name of the cluster.";
+    "constraint_exclusion" = "partition", Kind::Enum(&["partition", "on", "off"]), false, "Accepted; of no effect.";
     "cpu_tuple_cost" = "0.01", COST, false, "Accepted; of no effect.";
     "data_checksums" = "on", Kind::Fixed, false, "Shows whether data checksums are turned on for this cluster.";
     "deadlock_timeout" = "1s", Kind::Fixed, false, "Sets the time to wait on a lock before checking for deadlock.";
+    "default_statistics_target" = "100", Kind::Int { min: 1, max: 10_000, unit: Unit::None }, false, "Accepted; of no effect.";
     "default_table_access_method" = "heap", Kind::Text, false, "Accepted; of no effect.";
     "default_tablespace" = "", Kind::Text, false, "Accepted; of no effect.";
     "default_text_search_config" = "pg_catalog.simple", Kind::Text, false, "Accepted; of no effect.";

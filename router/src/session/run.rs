@@ -110,6 +110,7 @@ impl Session {
         }
         let result = self.run_guarded(wire, bound, mode, timed_from).await;
         self.fix_snapshot();
+        self.follow_asked_read_only();
         self.txn.opening = None;
         (self.loading.is_repeatable, self.loading.is_confirmed) = (false, false);
         self.audit(&bound.prepared.statement, result.as_ref().err());
@@ -420,6 +421,7 @@ impl Session {
                     let text = format!("{name} cannot run inside a transaction block");
                     return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, text));
                 }
+                self.check_read_only_change(ddl)?;
                 let emptied = self.use_ddl(ddl, &catalog).await?;
                 let tag = match ddl.as_ref() {
                     Ddl::Analyze(statement) => Box::pin(self.analyze_tables(&catalog, statement)).await?,
@@ -431,6 +433,10 @@ impl Session {
                         let (schema, text) =
                             ((name.as_str(), owner.as_deref()), &bound.prepared.statement.text);
                         Box::pin(self.create_schema_with(wire, &catalog, schema, elements, text)).await?
+                    }
+                    Ddl::AlterRoleSet { .. } | Ddl::AlterDatabaseSet { .. } => {
+                        let (ddl, text) = (self.with_checked_setting(ddl)?, &bound.prepared.statement.text);
+                        Box::pin(self.reporter().beside(wire, self.ddl(&catalog, text, &ddl))).await?.0
                     }
                     Ddl::View(statement) if materialize::has_rows(statement) => {
                         Box::pin(self.materialize(wire, &catalog, statement, bound)).await?
@@ -475,9 +481,6 @@ impl Session {
                 self.give_rows(wire, &compiled, bound, mode, &ctx, source, Verb::Select).await
             }
             (_, CompiledKind::Write { write, source: reader }) => {
-                if self.txn.read_only {
-                    return Err(read_only(kind(&compiled.plan)));
-                }
                 let rel = match &compiled.plan.kind {
                     PlanKind::Insert(p) => &p.source,
                     PlanKind::Update(p) => &p.source,
@@ -543,8 +546,9 @@ impl Session {
         }
     }
 
-    /// Registers the uses of a plan, and fetches what its computed tables show.
+    /// Refuses what a read-only transaction may not do, registers the uses of a plan, and fetches what its computed tables show.
     pub(super) async fn prepare_reading(&mut self, plan: &Plan, catalog: &SessionCatalog) -> SqlResult<()> {
+        self.check_read_only(plan)?;
         if plan.needs_backends {
             Box::pin(self.take_survey(plan)).await;
         }

@@ -51,6 +51,8 @@ pub struct SessionShared {
     pub catalog: Mutex<Arc<SessionCatalog>>,
     /// Whether the statement that runs is in a read-only transaction.
     pub read_only: AtomicBool,
+    /// The statement has made its transaction read-only by `set_config`.
+    pub asks_read_only: AtomicBool,
     pub clock: Arc<txn::Clock>,
     pub row_ids: Arc<RowIds>,
     /// After `setseed`.
@@ -240,7 +242,11 @@ impl SessionInfo for SessionShared {
                 vec![value.to_owned()]
             }
         });
-        self.set(name, values.as_deref(), local).map_err(|e| match e.code() {
+        let changed = match name.eq_ignore_ascii_case(super::read_only::SETTING) {
+            true => self.ask_read_only(values.as_deref()),
+            false => self.set(name, values.as_deref(), local),
+        };
+        changed.map_err(|e| match e.code() {
             SqlState::INSUFFICIENT_PRIVILEGE => DatumError::InsufficientPrivilege(e.0.message),
             SqlState::UNDEFINED_OBJECT => DatumError::UndefinedObject(e.0.message),
             SqlState::FEATURE_NOT_SUPPORTED => DatumError::FeatureNotSupported(e.0.message),

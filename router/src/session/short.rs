@@ -2,7 +2,7 @@
 
 use super::Session;
 use super::prepared::Verb;
-use super::run::{Bound, Finished, Mode, kind, read_only};
+use super::run::{Bound, Finished, Mode};
 use super::shortcut::{Shortcut, Work};
 use super::source::Source;
 use super::write::WriteInput;
@@ -33,9 +33,7 @@ impl Session {
         let compiled = &shortcut.compiled;
         let is_query = matches!(compiled.kind, CompiledKind::Query(_));
         self.shared.read_only.store(self.txn.read_only, Ordering::Relaxed);
-        if self.txn.read_only && matches!(compiled.kind, CompiledKind::Write { .. }) {
-            return Err(read_only(kind(&compiled.plan)));
-        }
+        self.check_read_only(&compiled.plan)?;
 
         let (source, eval) = match &shortcut.work {
             Work::Begin => {

@@ -5,7 +5,7 @@
 
 use super::cursor::row_bytes;
 use super::prepared::Verb;
-use super::run::{Bound, Finished, Mode, kind, read_only};
+use super::run::{Bound, Finished, Mode};
 use super::source::Source;
 use super::{Session, slots};
 use crate::wire::Wire;
@@ -78,9 +78,6 @@ impl Session {
         query: QueryContext,
     ) -> SqlResult<Finished> {
         let plan = &compiled.plan;
-        if self.txn.read_only {
-            return Err(read_only(kind(plan)));
-        }
         self.prepare_reading(plan, &query.catalog).await?;
         // A write reads when it is executed, not when its portal was bound.
         self.txn.opening = None;

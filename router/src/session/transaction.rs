@@ -106,7 +106,7 @@ impl Session {
         };
         let txn = self.services.db.begin(TxnOptions {
             name: "sql".to_owned(),
-            read_only: self.txn.read_only,
+            read_only: self.writes_nothing(),
             not_before: self.txn.not_before,
             lock_timeout_ms,
             statement_timeout_ms,

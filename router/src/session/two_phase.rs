@@ -65,6 +65,10 @@ impl Session {
             let hint = format!("Use at most {NAME_BYTES_MAX} bytes.");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, text).with_hint(hint));
         }
+        if self.shared.locks.lock().counts.has_both_scopes() {
+            let text = "cannot PREPARE while holding both session-level and transaction-level locks on the same object";
+            return Err(SqlError::unsupported(text));
+        }
         if let Some(what) = self.obstacle_to_prepare(&catalog) {
             return Err(cannot_prepare(what));
         }

@@ -19,8 +19,10 @@ pub async fn alter(edit: &mut Editor<'_>, alter: &AlterDefaultPrivileges) -> Sql
     if alter.kind == DefaultsFor::Schemas && !alter.schemas.is_empty() {
         return refusal("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS");
     }
-    let (bits, grantees) =
-        (grant::bits(&alter.privileges, alter.kind.privileges())?, grant::grantees(edit, &alter.grantees)?);
+    let (bits, grantees) = (
+        grant::bits(&alter.privileges, alter.kind.privileges(), alter.kind.noun())?,
+        grant::grantees(edit, &alter.grantees)?,
+    );
     if alter.is_grant && alter.grant_option && grantees.contains(&PUBLIC) {
         return refusal(&AclError::OptionToPublic.to_string());
     }

@@ -1,5 +1,6 @@
 //! GRANT and REVOKE of privileges, over all kinds of objects.
 
+use super::usage_grants;
 use crate::editor::{Editor, undefined_table};
 use catalog::rights::{self, Acl, AclError, Dependents, Held, PUBLIC};
 use catalog::{Feature, descriptor::privilege};
@@ -51,6 +52,20 @@ fn targets(edit: &Editor<'_>, on: &GrantObject) -> SqlResult<Vec<u32>> {
                 out.push(found.ok_or_else(|| super::database::undefined(name))?);
             }
         }
+        GrantObject::Types(names) => {
+            for name in names {
+                out.push(usage_grants::type_named(edit, name)?);
+            }
+        }
+        GrantObject::Domains(names) => {
+            for name in names {
+                out.push(usage_grants::domain_named(edit, name)?);
+            }
+        }
+        // These have no descriptors.
+        GrantObject::Languages(_)
+        | GrantObject::AllFunctionsInSchemas(_)
+        | GrantObject::AllProceduresInSchemas(_) => {}
     }
     Ok(out)
 }
@@ -59,21 +74,24 @@ pub fn grantees(edit: &Editor<'_>, names: &[String]) -> SqlResult<Vec<u32>> {
     names.iter().map(|n| if n == "public" { Ok(PUBLIC) } else { Ok(edit.role(n)?.0) }).collect()
 }
 
-pub fn bits(privileges: &[Privilege], all: u32) -> SqlResult<u32> {
+/// The privileges of a list, for a `kind` of object that has `all`.
+pub fn bits(privileges: &[Privilege], all: u32, kind: &str) -> SqlResult<u32> {
     if privileges.iter().any(|p| !p.columns.is_empty()) {
-        return Err(SqlError::new(
-            SqlState::INVALID_GRANT_OPERATION,
-            "default privileges cannot be set for columns",
-        ));
+        let text = "column privileges are only valid for relations";
+        return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, text));
     }
     let bits = privileges.iter().fold(0, |bits, p| bits | if p.bits == u32::MAX { all } else { p.bits });
     if bits & !all != 0 {
-        return Err(SqlError::new(
-            SqlState::INVALID_GRANT_OPERATION,
-            "invalid privilege type for this kind of object",
-        ));
+        return Err(invalid_privilege(bits & !all, kind));
     }
     Ok(bits)
+}
+
+/// Names the first of `bits`.
+fn invalid_privilege(bits: u32, kind: &str) -> SqlError {
+    let name =
+        datum::system_types::PRIVILEGES.get(bits.trailing_zeros() as usize).map_or("", |(_, name)| *name);
+    SqlError::new(SqlState::INVALID_GRANT_OPERATION, format!("invalid privilege type {name} for {kind}"))
 }
 
 #[derive(Clone, Copy)]
@@ -96,6 +114,35 @@ pub async fn change(
     let grantees = grantees(edit, roles)?;
     for id in targets {
         change_one(edit, id, privileges, &grantees, change).await?;
+    }
+
+    match on {
+        GrantObject::Languages(names) => {
+            names.iter().try_for_each(|name| usage_grants::check_language(name))?;
+            usage_grants::change_language(edit, privileges, &grantees, change).await
+        }
+        GrantObject::AllFunctionsInSchemas(schemas) => {
+            bits(privileges, privilege::EXECUTE, "function")?;
+            let takes_from_all = matches!(change, Change::Revoke(_)) && grantees.contains(&PUBLIC);
+            if takes_from_all { refuse_extensions(edit, schemas) } else { Ok(()) }
+        }
+        GrantObject::AllProceduresInSchemas(_) => bits(privileges, privilege::EXECUTE, "procedure").map(drop),
+        _ => Ok(()),
+    }
+}
+
+/// The only functions in a schema are those of extensions, which every role may call.
+fn refuse_extensions(edit: &Editor<'_>, schemas: &[String]) -> SqlResult<()> {
+    let database = edit.database()?;
+    for schema in schemas {
+        let (id, _) = edit.schema(schema)?;
+        if let Some(extension) = database.extensions.iter().find(|extension| extension.schema_id == id) {
+            let text = format!(
+                "REVOKE from PUBLIC on the functions of extension \"{}\" is not supported",
+                extension.name
+            );
+            return Err(SqlError::unsupported(text));
+        }
     }
     Ok(())
 }
@@ -121,7 +168,8 @@ fn parts(
         privileges.iter().cloned().partition(|p| p.columns.is_empty());
     let mut parts = Vec::new();
     if !whole.is_empty() {
-        let (bits, is_all) = (bits(&whole, object.privileges)?, whole.iter().any(|p| p.bits == u32::MAX));
+        let (bits, is_all) =
+            (bits(&whole, object.privileges, object.kind)?, whole.iter().any(|p| p.bits == u32::MAX));
         parts.push(Part { column_id: 0, bits, is_all, shown: Some(format!("\"{}\"", object.name)) });
 
         // What is revoked on a table is revoked on each of its columns.
@@ -141,7 +189,7 @@ fn parts(
             .descriptor;
         let is_all = bits == u32::MAX;
         if !is_all && bits & !privilege::COLUMN_ALL != 0 {
-            return Err(invalid("invalid privilege type for column")
+            return Err(invalid_privilege(bits, "column")
                 .with_hint("Columns have the privileges SELECT, INSERT, UPDATE and REFERENCES."));
         }
         for name in columns {
@@ -162,8 +210,21 @@ pub async fn change_one(
     change: Change,
 ) -> SqlResult<()> {
     let Some(object) = edit.catalog.snapshot.guarded(id) else { return Ok(()) };
-    let old = Acl::of(object);
-    let mut new = old.clone();
+    let (new, warnings) = changed(edit, (id, object), privileges, grantees, change)?;
+    let is_same = new == Acl::of(object);
+    edit.outcome.notices.extend(warnings);
+    if is_same { Ok(()) } else { put_acl(edit, id, new).await }
+}
+
+/// The list of an object after a change, and the warnings for the client.
+pub fn changed(
+    edit: &Editor<'_>,
+    (id, object): (u32, rights::Object<'_>),
+    privileges: &[Privilege],
+    grantees: &[u32],
+    change: Change,
+) -> SqlResult<(Acl, Vec<SqlError>)> {
+    let (mut new, mut warnings) = (Acl::of(object), Vec::new());
 
     // The columns come first: their grants may rest on a grant option for the table.
     for part in parts(edit, id, object, privileges, change)?.into_iter().rev() {
@@ -176,7 +237,7 @@ pub async fn change_one(
         if let Some(shown) =
             part.shown.as_ref().filter(|_| allowed == 0 || !part.is_all && allowed != part.bits)
         {
-            edit.outcome.notices.push(shortfall(change, allowed, shown));
+            warnings.push(shortfall(change, allowed, shown));
         }
         let apply = |acl, grantee: &u32| apply(acl, change, part.column_id, *grantee, grantor, allowed);
         new = grantees.iter().try_fold(new, apply).map_err(refusal)?;
@@ -185,7 +246,7 @@ pub async fn change_one(
     if !edit.snapshot().cluster_version.allows(Feature::RevokeFromOwner) {
         new = new.withholding_nothing();
     }
-    if new == old { Ok(()) } else { put_acl(edit, id, new).await }
+    Ok((new, warnings))
 }
 
 /// Takes away the grants on a column that is being dropped.

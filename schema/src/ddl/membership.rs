@@ -24,6 +24,15 @@ pub async fn change(
     for role in roles {
         let (id, _) = edit.role(role)?;
         for member in members {
+            let is_grant = matches!(change, Change::Grant | Change::GrantWithAdminOption);
+            if is_grant && id == predefined::DATABASE_OWNER {
+                let text = format!("role \"{role}\" cannot have explicit members");
+                return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, text));
+            }
+            if is_grant && edit.role(member)?.0 == predefined::DATABASE_OWNER {
+                let text = format!("role \"{member}\" cannot be a member of any role");
+                return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, text));
+            }
             if predefined::contains(edit.role(member)?.0) {
                 let text = format!("the memberships of predefined role \"{member}\" cannot be changed");
                 return Err(SqlError::unsupported(text));

@@ -45,7 +45,9 @@ mod views;
 
 mod membership;
 mod role;
+mod settings;
 mod grant;
+mod usage_grants;
 mod row_security;
 mod owner;
 mod owned;
@@ -110,8 +112,8 @@ pub async fn execute(
             "CREATE DATABASE"
         }
         Ddl::AlterDatabaseSet { database, variable, value } => {
-            let level = isolation::level_of("ALTER DATABASE", variable, value.as_ref())?;
-            isolation::set_of_database(edit, database, level).await?;
+            settings::set_of_database(edit, database, &settings::Change::new(variable, value.as_ref()))
+                .await?;
             "ALTER DATABASE"
         }
         Ddl::LimitConnections { database, limit } => {
@@ -257,12 +259,12 @@ pub async fn execute(
             role::drop_all(edit, names, *if_exists).await?;
             "DROP ROLE"
         }
-        Ddl::Grant { privileges, on, grantees, grant_option } => {
+        Ddl::Grant { privileges, on, grantees, grant_option, .. } => {
             let change = if *grant_option { grant::Change::GrantWithOption } else { grant::Change::Grant };
             grant::change(edit, privileges, on, grantees, change).await?;
             "GRANT"
         }
-        Ddl::Revoke { privileges, on, grantees, grant_option_for, cascade } => {
+        Ddl::Revoke { privileges, on, grantees, grant_option_for, cascade, .. } => {
             let dependents = Dependents::of(*cascade);
             let change = if *grant_option_for { grant::Change::RevokeOption } else { grant::Change::Revoke };
             grant::change(edit, privileges, on, grantees, change(dependents)).await?;
@@ -272,7 +274,7 @@ pub async fn execute(
             default_privileges::alter(edit, alter).await?;
             "ALTER DEFAULT PRIVILEGES"
         }
-        Ddl::GrantRole { roles, members, admin_option } => {
+        Ddl::GrantRole { roles, members, admin_option, .. } => {
             use membership::Change::{Grant, GrantWithAdminOption};
             let change = if *admin_option { GrantWithAdminOption } else { Grant };
             membership::change(edit, roles, members, change).await?;
@@ -297,13 +299,10 @@ pub async fn execute(
             comment::comment(edit, on, text.as_deref()).await?;
             "COMMENT"
         }
-        Ddl::AlterRoleSet { name: Some(name), variable, value } => {
-            let level = isolation::level_of("ALTER ROLE", variable, value.as_ref())?;
-            isolation::set_of_role(edit, name, level).await?;
+        Ddl::AlterRoleSet { name, database, variable, value } => {
+            let change = settings::Change::new(variable, value.as_ref());
+            settings::set_of_role(edit, name.as_deref(), database.as_deref(), &change).await?;
             "ALTER ROLE"
-        }
-        Ddl::AlterRoleSet { name: None, .. } => {
-            return Err(SqlError::unsupported("ALTER ROLE ALL ... SET is not supported"));
         }
         Ddl::DropTemporary => {
             schema::drop_temporary(edit).await?;

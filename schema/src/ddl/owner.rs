@@ -49,7 +49,7 @@ pub async fn hand_over(edit: &mut Editor<'_>, ids: &[u32], role: u32) -> SqlResu
 }
 
 /// The schema `public` and the type of the regions, while the owner of their database has them. PostgreSQL gets the same effect
-/// from the role `pg_database_owner`.
+/// by giving the schema to `pg_database_owner`.
 pub fn parts_of_database(catalog: &CatalogSnapshot, id: u32) -> Vec<u32> {
     let Some(database) = catalog.database_by_id(id) else { return Vec::new() };
     let parts = catalog.schema(id, "public").map(|(id, _)| id).into_iter().chain([database.region_type_id]);

@@ -2,18 +2,23 @@
 
 use super::membership::{self, Change};
 use crate::editor::Editor;
-use catalog::rights::predefined;
+use catalog::rights::{Object, predefined};
 use catalog::{DescriptorKind, RoleDescriptor, reserved};
+use datum::{Datum, TypeId};
 use planner::parse::ddl::RoleOptions;
 use std::collections::BTreeMap;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) -> SqlResult<()> {
-    if options.replication == Some(true) {
-        return Err(SqlError::unsupported("REPLICATION is not supported"));
+    if let Some(v) = options.replication {
+        role.replication = v;
     }
-    if options.valid_until.as_deref().is_some_and(|v| v != "infinity") {
-        return Err(SqlError::unsupported("VALID UNTIL is not supported"));
+    if let Some(text) = &options.valid_until {
+        let until = datum::text_format::input(TypeId::TIMESTAMPTZ.plain(), text, &edit.session.eval)?;
+        role.valid_until_micros = match until {
+            Datum::Timestamptz(micros) if micros != i64::MAX => Some(micros),
+            _ => None,
+        };
     }
     if let Some(v) = options.superuser {
         role.superuser = v;
@@ -34,6 +39,7 @@ fn apply(edit: &Editor<'_>, role: &mut RoleDescriptor, options: &RoleOptions) ->
         role.no_inherit = !v;
     }
     if let Some(v) = options.connection_limit {
+        super::database::checked_limit(v.into())?;
         role.connection_limit = v;
     }
     match &options.password {
@@ -110,7 +116,11 @@ pub async fn alter(edit: &mut Editor<'_>, name: &str, options: &RoleOptions) -> 
 
     let mut role = (*old).clone();
     apply(edit, &mut role, options)?;
-    edit.put(id, DescriptorKind::Role(role)).await
+    edit.put(id, DescriptorKind::Role(role)).await?;
+
+    let group = [old.name.clone()];
+    membership::change(edit, &group, &options.members, Change::Grant).await?;
+    membership::change(edit, &group, &options.former_members, Change::Revoke).await
 }
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {
@@ -204,7 +214,9 @@ fn dependents(edit: &Editor<'_>, role: u32) -> Vec<String> {
         let collations = database.collations.iter().filter(|collation| collation.owner == role);
         let listed =
             listed.chain(collations.map(|collation| format!("owner of collation {}", collation.name)));
-        for line in listed.chain(sets.map(|_| "named in default privileges".to_owned())) {
+        let language =
+            Object::language(database).has_grantee(role).then(|| "privileges for language sql".to_owned());
+        for line in listed.chain(language).chain(sets.map(|_| "named in default privileges".to_owned())) {
             match id == edit.session.database_id {
                 true => lines.push(line),
                 false => *elsewhere.entry(id).or_default() += 1,

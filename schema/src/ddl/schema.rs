@@ -15,6 +15,7 @@ pub async fn create(
     if_not_exists: bool,
     owner: Option<&str>,
 ) -> SqlResult<()> {
+    let name = &edit.catalog.new_schema_name(name, owner)?;
     check_name(name)?;
     if planner::CatalogView::schema_exists(&edit.catalog, name) {
         if if_not_exists {
@@ -56,19 +57,14 @@ pub async fn drop_all(
             }
             Err(e) => return Err(e),
         };
-        let inside: Vec<(u32, String)> = edit
-            .snapshot()
-            .in_schema(id)
-            .filter_map(|e| match &e.object {
-                Object::Table(t) => Some((e.id, format!("{} {name}.{}", t.kind_name(), t.name))),
-                Object::Sequence(s) => Some((e.id, format!("sequence {name}.{}", s.name))),
-                Object::Enum(t) => Some((e.id, format!("type {name}.{}", t.name))),
-                _ => None,
-            })
-            .collect();
+        let is_inside =
+            |object: &Object| matches!(object, Object::Table(_) | Object::Sequence(_) | Object::Enum(_));
+        let ids: Vec<u32> =
+            edit.snapshot().in_schema(id).filter(|e| is_inside(&e.object)).map(|e| e.id).collect();
+        let inside = named_contents(edit, &ids);
         if !inside.is_empty() && !cascade {
             let detail: Vec<String> =
-                inside.iter().map(|(_, what)| format!("{what} depends on schema {name}")).collect();
+                inside.iter().map(|what| format!("{what} depends on schema {name}")).collect();
             return Err(SqlError::new(
                 SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
                 format!("cannot drop schema {name} because other objects depend on it"),
@@ -76,18 +72,25 @@ pub async fn drop_all(
             .with_detail(detail.join("\n"))
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
         }
-        let ids: Vec<u32> = inside.iter().map(|(object, _)| *object).collect();
         views::release(edit, views::Going::Objects(&ids), Dependents::Cascade).await?;
         references::release_tables(edit, &ids, Dependents::Cascade).await?;
         defaults::release(edit, Dropped::Relations(&ids), Dependents::Cascade).await?;
-        for (object, what) in inside {
-            edit.notice(format!("drop cascades to {what}"));
+        edit.notice_cascade(&inside);
+        for object in ids {
             table::forget(edit, object).await?;
         }
         super::extension::release_schema(edit, id, name, Dependents::of(cascade)).await?;
         edit.remove(id).await?;
     }
     Ok(())
+}
+
+/// What messages call the objects of a schema. The sequence of a column goes with its table, and is not named.
+fn named_contents(edit: &Editor<'_>, ids: &[u32]) -> Vec<String> {
+    let is_part = |id: u32| {
+        edit.snapshot().sequence(id).is_some_and(|(_, sequence)| ids.contains(&sequence.owned_by_table))
+    };
+    ids.iter().filter(|id| !is_part(**id)).map(|id| views::described(edit, *id)).collect()
 }
 
 pub async fn rename(edit: &mut Editor<'_>, name: &str, to: &str) -> SqlResult<()> {

@@ -216,6 +216,7 @@ impl<'a> Editor<'a> {
         } else if !self.only_follows(id, &kind) {
             self.covered(id)?;
         }
+        super::type_usage::require(&self.catalog, id, &kind)?;
 
         let version = self.snapshot().cluster_version;
         // The gate has no parser to look into expressions.
@@ -289,6 +290,20 @@ impl<'a> Editor<'a> {
     pub fn notice(&mut self, text: String) {
         self.outcome.notices.push(SqlError::notice(text));
     }
+
+    /// Tells the client of the objects that a DROP takes along.
+    pub fn notice_cascade(&mut self, objects: &[String]) {
+        let lines: Vec<String> = objects.iter().map(|what| format!("drop cascades to {what}")).collect();
+        self.outcome.notices.extend(match &lines[..] {
+            [] => None,
+            [line] => Some(SqlError::notice(line)),
+            _ => Some(
+                SqlError::notice(format!("drop cascades to {} other objects", lines.len()))
+                    .with_detail(lines.join("\n")),
+            ),
+        });
+    }
+
     pub fn warn(&mut self, text: String, hint: &str) {
         self.outcome.notices.push(SqlError::warning(SqlState::WARNING, text).with_hint(hint));
     }

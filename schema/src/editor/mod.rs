@@ -8,6 +8,7 @@
 //! A transaction that its session can repeat leaves the second step to its commit (`publish::deferred`).
 
 mod ids;
+mod type_usage;
 mod edit;
 mod table;
 mod names;

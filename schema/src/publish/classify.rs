@@ -103,6 +103,7 @@ fn conflict(before: &Kind, after: Option<&Kind>) -> Conflict {
                 comment: None,
                 has_isolation_levels: false,
                 default_isolation: String::new(),
+                settings: Vec::new(),
                 ..d.without_listed()
             };
             bare(old) == bare(new)

@@ -47,7 +47,7 @@ pub fn needed_by(object: &DescriptorKind) -> BTreeSet<u32> {
             }
         }
         DescriptorKind::Enum(d) => {
-            ids.extend([d.database_id, d.schema_id, d.owner]);
+            add(rights::Object::user_type(d), &[d.database_id, d.schema_id]);
             ids.extend(d.definition.iter().flat_map(|own| own.named_types()).map(TypeId::descriptor_id));
         }
         DescriptorKind::PolicyModule(d) => ids.extend([d.database_id, d.owner]),

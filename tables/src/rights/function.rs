@@ -22,6 +22,19 @@ impl CatalogSnapshot {
             DatumError::InsufficientPrivilege(format!("permission denied to set parameter \"{name}\""))
         })
     }
+
+    /// Whether a role may store a parameter for a role or a database. Those of an application's own are for superusers.
+    ///
+    /// # Errors
+    /// `InsufficientPrivilege`.
+    pub fn may_store(&self, who: u32, parameter: &str) -> Result<(), DatumError> {
+        let is_of_application = parameter.split_once('.').is_some_and(|(prefix, _)| prefix != "meridian");
+        if is_of_application && self.may(who, Need::Superuser).is_err() {
+            let text = format!("permission denied to set parameter \"{parameter}\"");
+            return Err(DatumError::InsufficientPrivilege(text));
+        }
+        self.may_set(who, parameter)
+    }
 }
 
 impl SessionCatalog {

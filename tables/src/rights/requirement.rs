@@ -56,8 +56,14 @@ impl<'a> Asking<'a> {
             R::Refer { parent, created } => target::parent(catalog, parent, created)?
                 .map_or(Ok(()), |id| catalog.need_on_columns(id, REFERENCES, &[ANY_COLUMN])),
             R::GrantOn(objects) => self.grant_on(objects),
+            R::GrantAs(name) | R::GrantRoleAs(name) if role(name)? == catalog.user_id => Ok(()),
+            R::GrantAs(_) => Err(SqlError::unsupported("grantor must be current user")),
+            R::GrantRoleAs(_) => self.ask(R::Superuser("set grantor")),
 
             R::Own(name) => self.if_found(name, |me, found| me.cover(found.id, Need::Own(found.object))),
+            R::OwnRelation(name) => self.if_found(Target::Relation(name), |me, Found { id, object, .. }| {
+                me.cover(id, Need::Own(Object::owned("relation", object.name, object.owner)))
+            }),
             R::OwnExtension(name) => catalog.extension(name).map_or(Ok(()), |extension| {
                 Ok(catalog.may(Need::Own(Object::owned("extension", name, extension.owner)))?)
             }),
@@ -96,6 +102,9 @@ impl<'a> Asking<'a> {
             R::Superuser(action) => {
                 catalog.may(Need::Superuser).map_err(|_| denied(format!("must be superuser to {action}")))
             }
+            R::OverSuperuser(name, action) => self.over_role(name, action, |role| role.superuser),
+            R::OverReplicator(name, action) => self.over_role(name, action, |role| role.replication),
+            R::StoreParameter(name) => Ok(catalog.snapshot.may_store(catalog.user_id, name)?),
             R::SetParameter(name) => Ok(catalog.snapshot.may_set(catalog.user_id, name)?),
         }
     }
@@ -106,6 +115,17 @@ impl<'a> Asking<'a> {
         ask: impl FnOnce(&mut Self, Found<'a>) -> SqlResult<()>,
     ) -> SqlResult<()> {
         target::find(self.catalog, name)?.map_or(Ok(()), |found| ask(self, found))
+    }
+
+    /// Only a superuser may act on a role that has the attribute.
+    fn over_role(
+        &mut self,
+        name: &str,
+        action: &'static str,
+        has: fn(&catalog::RoleDescriptor) -> bool,
+    ) -> SqlResult<()> {
+        let is_reserved = self.catalog.role_named(name).is_ok_and(|(_, role)| has(&role));
+        if is_reserved { self.ask(Requirement::Superuser(action)) } else { Ok(()) }
     }
 
     fn may_to(&self, need: Need<'_>, action: &str) -> SqlResult<()> {

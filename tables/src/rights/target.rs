@@ -67,6 +67,12 @@ pub fn granted<'a>(catalog: &'a SessionCatalog, on: &'a GrantObject) -> SqlResul
         }
         GrantObject::Schemas(names) => names.iter().map(|name| Target::Schema(name)).collect(),
         GrantObject::Databases(names) => names.iter().map(|name| Target::Database(name)).collect(),
+        GrantObject::Types(names) | GrantObject::Domains(names) => names.iter().map(Target::Type).collect(),
+        // The database's descriptor lists these grants, and the editor asks for the grant options.
+        GrantObject::Languages(_) => Vec::new(),
+        GrantObject::AllFunctionsInSchemas(schemas) | GrantObject::AllProceduresInSchemas(schemas) => {
+            return contents(catalog, schemas, |_| false);
+        }
         GrantObject::AllTablesInSchemas(schemas) => {
             return contents(catalog, schemas, |e| matches!(e.object, snapshot::Object::Table(_)));
         }

@@ -128,7 +128,10 @@ impl Entry {
             Object::Schema(d) => Kind::Schema(SchemaDescriptor { owner, grants, ..(**d).clone() }),
             Object::Table(d) => Kind::Table(TableDescriptor { owner, grants, ..(**d).clone() }),
             Object::Sequence(d) => Kind::Sequence(SequenceDescriptor { owner, grants, ..(**d).clone() }),
-            Object::Enum(d) => Kind::Enum(EnumDescriptor { owner, ..(**d).clone() }),
+            Object::Enum(d) => {
+                let usage_grants = catalog::descriptor::UsageGrants::stored(owner, grants);
+                Kind::Enum(EnumDescriptor { owner, usage_grants, ..(**d).clone() })
+            }
             Object::PolicyModule(m) => {
                 Kind::PolicyModule(catalog::PolicyModuleDescriptor { owner, ..m.descriptor.clone() })
             }

@@ -186,7 +186,7 @@ impl CatalogSnapshot {
             Object::Schema(d) => rights::Object::schema(d),
             Object::Table(d) => rights::Object::table(d),
             Object::Sequence(d) => rights::Object::sequence(d),
-            Object::Enum(d) => rights::Object::owned("type", &d.name, d.owner),
+            Object::Enum(d) => rights::Object::user_type(d),
             Object::PolicyModule(m) => {
                 rights::Object::owned("policy module", &m.descriptor.name, m.descriptor.owner)
             }
@@ -198,5 +198,9 @@ impl CatalogSnapshot {
 impl rights::Roles for CatalogSnapshot {
     fn find_role(&self, id: u32) -> Option<&RoleDescriptor> {
         self.role_by_id(id).map(Arc::as_ref)
+    }
+
+    fn database_owner(&self) -> Option<u32> {
+        Some(self.database_by_id(self.home?)?.owner)
     }
 }

@@ -46,7 +46,7 @@ pub fn views_of(edit: &Editor<'_>, id: u32) -> Vec<TableRef> {
 }
 
 /// The kind and name of an object, with its schema if the search path does not find it.
-pub(super) fn described(edit: &Editor<'_>, id: u32) -> String {
+pub fn described(edit: &Editor<'_>, id: u32) -> String {
     let (kind, names) = match edit.snapshot().entry(id).map(|entry| &entry.object) {
         Some(Object::Table(table)) => (table.kind_name(), TypeId::REGCLASS),
         Some(Object::Enum(_)) => ("type", TypeId::REGTYPE),

@@ -18,7 +18,7 @@ mod residency;
 
 pub use alter::{alter_as_table, relabel};
 pub use create::definition_of;
-pub use dependents::{Going, check_new_types, release, views_of};
+pub use dependents::{Going, check_new_types, described, release, views_of};
 pub use residency::check_copies;
 
 use super::defaults::{self, Dropped};

@@ -1,0 +1,75 @@
+//! What GRANT and REVOKE need to know of types and languages.
+
+use super::extension::edit_database;
+use super::{enums, grant};
+use crate::editor::Editor;
+use catalog::descriptor::UsageGrants;
+use catalog::rights::{Acl, Object};
+use datum::TypeId;
+use planner::parse::ddl::{ObjectName, Privilege};
+use tables::error::{SqlError, SqlResult, SqlState};
+
+/// The id of the type that GRANT ON TYPE names.
+pub fn type_named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
+    if let Ok((id, _)) = enums::named(edit, name) {
+        return Ok(id);
+    }
+
+    let element =
+        name.name.strip_prefix('_').map(|rest| ObjectName { name: rest.to_owned(), ..name.clone() });
+    if element.is_some_and(|element| enums::exists(edit, &element)) {
+        return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, "cannot set privileges of array types")
+            .with_hint("Set the privileges of the element type instead."));
+    }
+    if enums::exists(edit, name) {
+        return Err(SqlError::unsupported(
+            "GRANT ON TYPE is not supported for built-in types and the row types of tables",
+        ));
+    }
+    Err(enums::undefined(name))
+}
+
+/// The id of the type that GRANT ON DOMAIN names.
+pub fn domain_named(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<u32> {
+    let id = type_named(edit, name)?;
+    if !TypeId(id).is_domain() {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a domain", name.name)));
+    }
+    Ok(id)
+}
+
+/// Refuses every language but the trusted one.
+pub fn check_language(name: &str) -> SqlResult<()> {
+    match name {
+        "sql" => Ok(()),
+        "c" | "internal" => {
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("language \"{name}\" is not trusted")))
+        }
+        _ => Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist"))),
+    }
+}
+
+/// Grants or revokes on the trusted language.
+pub async fn change_language(
+    edit: &mut Editor<'_>,
+    privileges: &[Privilege],
+    grantees: &[u32],
+    change: grant::Change,
+) -> SqlResult<()> {
+    let database = edit.database()?;
+    let language = (edit.session.database_id, Object::language(&database));
+    let (acl, warnings) = grant::changed(edit, language, privileges, grantees, change)?;
+    edit.outcome.notices.extend(warnings);
+    put_language(edit, acl).await
+}
+
+/// DROP OWNED: takes away what a role was granted on the language.
+pub async fn forget_role(edit: &mut Editor<'_>, role: u32) -> SqlResult<()> {
+    let database = edit.database()?;
+    put_language(edit, Acl::of(Object::language(&database)).without(role)).await
+}
+
+async fn put_language(edit: &mut Editor<'_>, acl: Acl) -> SqlResult<()> {
+    let (owner, grants) = acl.into_parts();
+    edit_database(edit, |database| database.language_grants = UsageGrants::stored(owner, grants)).await
+}
