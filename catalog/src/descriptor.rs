@@ -554,6 +554,12 @@ pub struct IndexDescriptor {
     /// It is the primary index of a table without a primary key, and has no name.
     #[prost(bool, tag = "151")]
     pub over_row_ids: bool,
+    /// Its storage parameters, each `name=value` (`storage`).
+    #[prost(string, repeated, tag = "125")]
+    pub parameters: Vec<String>,
+    /// SET STATISTICS, by the number of the key from 1.
+    #[prost(btree_map = "uint32, int32", tag = "126")]
+    pub statistics_targets: BTreeMap<u32, i32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -568,6 +574,9 @@ pub struct ConstraintDescriptor {
     pub check_sql: String,
     #[prost(bool, tag = "4")]
     pub not_valid: bool,
+    /// It says NO INHERIT, so its table cannot be partitioned.
+    #[prost(bool, tag = "125")]
+    pub no_inherit: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -601,6 +610,8 @@ pub struct TableDescriptor {
     /// See `statistics_objects`.
     #[prost(message, repeated, tag = "410")]
     pub defined_statistics: Vec<crate::statistics_object::StatisticsObject>,
+    #[prost(message, optional, boxed, tag = "125")]
+    pub storage: Option<Box<crate::storage::TableStorage>>,
     /// Set by DROP; the rows are collected by a job.
     #[prost(bool, tag = "13")]
     pub dropped: bool,

@@ -18,6 +18,7 @@ pub mod index;
 pub mod exclusion;
 mod range_types;
 pub mod statistics_object;
+pub mod storage;
 pub mod partitioning;
 mod partition_order;
 pub mod group;

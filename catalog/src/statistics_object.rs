@@ -22,6 +22,8 @@ pub struct StatisticsObject {
     /// SET STATISTICS; -1: the default.
     #[prost(sint32, tag = "5")]
     pub target: i32,
+    #[prost(string, optional, tag = "125")]
+    pub comment: Option<String>,
 }
 
 impl StatisticsObject {

@@ -73,6 +73,9 @@ pub enum Feature {
 
     RangeTypes,
     StatisticsObjects,
+    StatisticsComments,
+    /// Earlier releases accept them and keep nothing, and so does this one until the upgrade is finished.
+    StorageOptions,
 
     TimeAndBitTypes,
     /// Columns of tid, xid8 and the types of snapshots.
@@ -142,6 +145,8 @@ impl Feature {
             Feature::PartsOfTypes => (ClusterVersion::V0_7, "this comment or collation in a type"),
             Feature::NestedArrays => (ClusterVersion::V0_7, "arrays of a domain over an array"),
             Feature::StatisticsObjects => (ClusterVersion::V0_6, "CREATE STATISTICS"),
+            Feature::StatisticsComments => (ClusterVersion::V0_7, "COMMENT ON STATISTICS"),
+            Feature::StorageOptions => (ClusterVersion::V0_7, "storage options"),
             Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
             Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
             Feature::PackedTypes => (ClusterVersion::V0_7, "this type"),
@@ -252,6 +257,10 @@ fn table_features(table: &TableDescriptor) -> Vec<Feature> {
         used.push(Feature::Jsonb);
     }
     used.extend((!table.defined_statistics.is_empty()).then_some(Feature::StatisticsObjects));
+    if table.defined_statistics.iter().any(|object| object.comment.is_some()) {
+        used.push(Feature::StatisticsComments);
+    }
+    used.extend(table.has_storage_options().then_some(Feature::StorageOptions));
     if crate::range_types::are_used_by(table) {
         used.push(Feature::RangeTypes);
     }

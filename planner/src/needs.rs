@@ -236,6 +236,7 @@ pub fn of_change(ddl: &Ddl) -> Vec<Requirement<'_>> {
         Ddl::RowPolicy(statement) => vec![Own(Relation(&statement.table))],
         Ddl::CreateIndex(index) => vec![Own(Relation(&index.table)), CreateBeside(Relation(&index.table))],
         Ddl::DropIndex { names, .. } => names.iter().map(|name| Remove(Index(name))).collect(),
+        Ddl::AlterIndex { name, .. } => vec![Own(Relation(name))],
         Ddl::RenameIndex { name, .. } | Ddl::RenameSequence { name, .. } => {
             vec![Own(Relation(name)), CreateBeside(Relation(name))]
         }
@@ -377,7 +378,7 @@ fn of_action<'a>(table: Target<'a>, action: &'a AlterTable) -> Vec<Requirement<'
         | AlterTable::Distribute(_)
         | AlterTable::SetResidency { .. }
         | AlterTable::DropResidency(_)
-        | AlterTable::NoEffect { .. } => vec![],
+        | AlterTable::Storage(_) => vec![],
     }
 }
 
@@ -449,6 +450,7 @@ fn of_comment(object: &CommentObject) -> Requirement<'_> {
         CommentObject::Column(name, _) => Own(WithColumns(name)),
         CommentObject::Index(name) => Own(Index(name)),
         CommentObject::Type(name) | CommentObject::DomainConstraint(name, _) => Own(Type(name)),
+        CommentObject::Statistics(name) => Own(Statistics(name)),
         CommentObject::Schema(name) => Own(Schema(name)),
         CommentObject::Database(name) => Own(Database(name)),
         CommentObject::PolicyModule(name) => Own(PolicyModule(name)),

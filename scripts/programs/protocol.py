@@ -131,8 +131,7 @@ def ignored_clauses_warn(a, _):
     with a.transaction(force_rollback=True):
         a.execute("CREATE TABLE protocol_quiet (v text) TABLESPACE fast")
         a.execute('CREATE INDEX protocol_v ON protocol_quiet (v) TABLESPACE pg_default')
-        a.execute("ALTER TABLE protocol_quiet CLUSTER ON protocol_v")
-    check("warnings", warnings, ['tablespace "fast"', "CLUSTER ON"])
+    check("warnings", warnings, ['tablespace "fast"'])
 
 
 def abandoned_temporary_tables_go(a, b):

@@ -74,6 +74,7 @@ pub fn create_statements(catalog: &SessionCatalog, table: &TableDescriptor) -> S
         let definition = print::index_definition(catalog, &name, table, index, planner::bind::Style::Plain);
         out.push(clauses.definition(index, &definition));
     }
+    out.extend(super::storage::statements(table, &quote_ident(&schema), &name));
     // After the indexes, since a foreign key may refer to one of its own table.
     for key in table.foreign_keys.iter().filter(|key| clauses.implied_key() != Some(*key)) {
         let definition = foreign_keys::definition(catalog, table, key);

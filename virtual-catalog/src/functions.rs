@@ -111,6 +111,7 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
                 }))
             }
             Some("pg_collation") => text(catalog.collation_by_oid(first).and_then(|own| own.comment)),
+            Some("pg_statistic_ext") => text(super::statistics_objects::comment(catalog, first)),
             Some("pg_extension") => text(super::extensions::comment(catalog, first)),
             Some("pg_constraint") => {
                 let of_domain = super::comments::of_part(catalog, relations::PG_CONSTRAINT, first, 0);

@@ -24,6 +24,7 @@
 //! statistics          what ANALYZE has found
 //! sizes               of tables, indexes and databases
 //! statements          what has run, how long it took, and by which plan
+//! storage             storage parameters and their kin
 //! time_zones          their names and abbreviations
 //! together            buckets and groups of tables
 //! information_schema  the standard's views
@@ -81,6 +82,7 @@ mod sources;
 mod statistics;
 mod statistics_objects;
 mod statements;
+mod storage;
 mod time_zones;
 mod together;
 mod types;

@@ -80,13 +80,14 @@ pub fn index_definition(
         .map(|stored| format!(" WHERE {}", catalog.qualify_functions(&shown(catalog, table, stored, style))));
     let only = if table.is_partitioned() { "ONLY " } else { "" };
     let text = format!(
-        "CREATE {}INDEX {} ON {only}{table_name} USING {} ({}){}{}{}",
+        "CREATE {}INDEX {} ON {only}{table_name} USING {} ({}){}{}{}{}",
         if index.unique && !index.is_exclusion { "UNIQUE " } else { "" },
         quote_ident(&index.name),
         index.method().name(),
         key_columns(catalog, table, index, style).join(", "),
         include(table, index),
         nulls(index),
+        super::storage::clause(index),
         predicate.unwrap_or_default(),
     );
     catalog.name_types(&text).into_owned()
@@ -125,7 +126,8 @@ pub fn key_constraint(
         let predicate = index.predicate.as_ref().map_or_else(String::new, |stored| {
             format!(" WHERE ({})", catalog.qualify_functions(&shown(catalog, table, stored, style)))
         });
-        let text = format!("EXCLUDE USING {method} ({keys}){}{predicate}{timing}", include(table, index));
+        let (included, with) = (include(table, index), super::storage::clause(index));
+        let text = format!("EXCLUDE USING {method} ({keys}){included}{with}{predicate}{timing}");
         return catalog.name_types(&text).into_owned();
     }
 
@@ -190,7 +192,8 @@ fn parenthesized(sql: &str) -> bool {
 pub fn check_constraint(check: &ConstraintDescriptor, pretty: bool) -> String {
     let bare = without_parentheses(&check.check_sql);
     let valid = if check.not_valid { " NOT VALID" } else { "" };
-    if pretty { format!("CHECK ({bare}){valid}") } else { format!("CHECK (({bare})){valid}") }
+    let inherit = if check.no_inherit { " NO INHERIT" } else { "" };
+    if pretty { format!("CHECK ({bare}){inherit}{valid}") } else { format!("CHECK (({bare})){inherit}{valid}") }
 }
 
 fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {

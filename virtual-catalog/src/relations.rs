@@ -2,10 +2,11 @@
 
 use super::definition::{self, Rows, attnum, count, int2_vector, int2s, oid_vector, row};
 use super::statistics::Shown;
-use super::{defaults, names, partitions, print, types, views};
+use super::{defaults, names, partitions, print, storage, types, views};
 use catalog::descriptor::ElementState;
 use catalog::foreign_key::Timing;
 use catalog::rights;
+use catalog::storage::{COMPRESSIONS, ColumnStorage, STRATEGIES, letter};
 use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescriptor, reserved};
 use datum::operator_class::OperatorClass;
 use datum::{Datum, SqlType, TypeId as T, inverted};
@@ -66,8 +67,8 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             relnatts: attnum(t.next_column_id.saturating_sub(1)), relchecks: count(t.declared_checks().count()),
 
             relispopulated: t.view.as_ref().is_none_or(|view| view.is_populated || t.is_plain_view()),
-            relreplident: if t.is_plain_view() { b'n' } else { b'd' },
-            relhasrules: t.view.is_some(), reloptions: views::options(t), relrowsecurity: t.secures_rows(), relforcerowsecurity: t.forces_row_security(),
+            relreplident: storage::replica_identity(t),
+            relhasrules: t.view.is_some(), reloptions: storage::table_options(t), relrowsecurity: t.secures_rows(), relforcerowsecurity: t.forces_row_security(),
             relhastriggers: t.has_references(),
             relacl: print::access_list(snapshot, rights::Object::table(t)),
         });
@@ -78,7 +79,7 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 relkind: if has_rows { b'i' } else { b'I' }, relhassubclass: !t.members().is_empty(),
                 relispartition: partitions::parent_element(catalog, t, index.oid).is_some(),
                 relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
-                relreplident: b'n',
+                relreplident: b'n', reloptions: storage::options(&index.parameters),
             });
         }
     }
@@ -105,15 +106,19 @@ pub struct Attribute<'a> {
     /// 0: that of its type.
     pub collation: u32,
     pub access_list: Option<Datum>,
+    pub storage: ColumnStorage,
 }
 pub fn attribute(rows: &mut Rows<'_>, a: &Attribute<'_>, ty: SqlType) {
     let (layout, ty) = (types::layout(ty.id), ty.declared());
     row!(rows, {
-        attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: -1, attlen: layout.len, attnum: a.number,
+        attrelid: a.relation, attname: a.name, atttypid: ty.id, attstattarget: a.storage.statistics_target.unwrap_or(-1),
+        attlen: layout.len, attnum: a.number,
         attndims: i32::from(ty.id.element().is_some()), attcacheoff: -1, atttypmod: ty.typmod, attbyval: layout.by_value,
-        attalign: layout.align, attstorage: layout.storage, attnotnull: a.not_null, atthasdef: a.has_default,
+        attalign: layout.align, attstorage: letter(&STRATEGIES, &a.storage.strategy).unwrap_or(layout.storage),
+        attcompression: letter(&COMPRESSIONS, &a.storage.compression).unwrap_or(0), attnotnull: a.not_null, atthasdef: a.has_default,
         attidentity: a.identity, attgenerated: a.generated, attislocal: !a.is_inherited, attinhcount: i32::from(a.is_inherited),
         attcollation: if a.collation == 0 { layout.collation } else { a.collation }, attacl: a.access_list.clone(),
+        attoptions: storage::options(&a.storage.parameters),
     });
 }
 
@@ -178,6 +183,7 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 generated: if c.generated_sql.is_some() { b's' } else { 0 },
                 collation: c.collation_id,
                 access_list: print::column_access_list(&catalog.snapshot, t, c.id),
+                storage: t.column_storage(c.id).cloned().unwrap_or_default(),
             };
             attribute(rows, &a, c.sql_type());
         }
@@ -190,14 +196,17 @@ pub fn pg_attribute(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                     (None, Some(expression)) => (&expression.name, T(expression.type_oid).plain()),
                     (None, None) => continue,
                 };
+                let statistics_target = index.statistics_targets.get(&(i as u32 + 1)).copied();
                 let a = Attribute {
                     relation: index.oid,
                     name,
                     number: count(i + 1),
                     collation,
+                    storage: ColumnStorage { statistics_target, ..Default::default() },
                     ..Attribute::default()
                 };
-                attribute(rows, &a, ty);
+                // A GIN index holds the elements of an array.
+                attribute(rows, &a, ty.element().filter(|_| index.is_inverted()).unwrap_or(ty));
             }
         }
     }
@@ -269,6 +278,7 @@ pub fn pg_index(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 indexrelid: index.oid, indrelid: id, indnatts: count(index_columns(index).count()),
                 indnkeyatts: count(index.columns.len()), indisunique: index.unique && !index.is_exclusion || primary,
                 indisprimary: primary, indisexclusion: index.is_exclusion,
+                indisclustered: storage::is_clustered(t, index), indisreplident: storage::is_identity(t, index),
                 indnullsnotdistinct: index.nulls_not_distinct, indexprs: indexprs, indpred: indpred,
                 indimmediate: !index.is_deferrable(), indisvalid: index.is_public() && catalog.snapshot.is_on_all_partitions(t, index),
                 indisready: index.element_state() != ElementState::DeleteOnly, indislive: true,
@@ -320,7 +330,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
                 confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
                 conkey: int2s(columns.iter().map(|c| attnum(c.id))),
-                conbin: &check.check_sql,
+                connoinherit: check.no_inherit, conbin: &check.check_sql,
             });
         }
     }
@@ -419,6 +429,7 @@ pub fn element_comment(catalog: &SessionCatalog, class: u32, oid: u32) -> Option
 pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     super::comments::pg_description(rows, catalog);
     super::extensions::pg_description(rows, catalog);
+    super::statistics_objects::pg_description(rows, catalog);
     super::collations::pg_description(rows, catalog);
     for (id, t) in tables_and_views(catalog) {
         for (class, oid, text) in element_comments(t) {

@@ -14,6 +14,8 @@ use tables::SessionCatalog;
 /// The kind that every object with an expression has.
 const OF_EXPRESSIONS: u8 = b'e';
 
+const PG_STATISTIC_EXT: u32 = 3381;
+
 /// Each with the id and the descriptor of its table.
 fn all(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, &TableDescriptor, &StatisticsObject)> {
     relations::tables_and_views(catalog)
@@ -41,6 +43,17 @@ pub fn pg_statistic_ext(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
             stxkind: Datum::array(TypeId::CHAR, kinds.map(Datum::Char).collect()), stxexprs: expressions,
         });
     }
+}
+
+pub fn pg_description(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
+    for (.., object) in all(catalog).filter(|(.., object)| object.comment.is_some()) {
+        row!(rows, { objoid: object.oid, classoid: PG_STATISTIC_EXT, description: object.comment.as_ref() });
+    }
+}
+
+/// `obj_description`.
+pub fn comment(catalog: &SessionCatalog, oid: u32) -> Option<String> {
+    all(catalog).find(|(.., object)| object.oid == oid)?.2.comment.clone()
 }
 
 /// `pg_get_statisticsobjdef_columns`.

@@ -66,8 +66,15 @@ impl Binder<'_> {
                 };
                 table.columns.iter().map(named).collect()
             }
-            // The schema change says what is wrong with the name.
-            Some(Relation::Sequence { .. }) | None => Vec::new(),
+            // The schema change says what is wrong with a name that is no composite type either.
+            Some(Relation::Sequence { .. }) | None => {
+                let ty = self.view.type_named(like.source.schema.as_deref(), &like.source.name);
+                let row = ty.filter(|ty| ty.is_composite()).and_then(|ty| self.composite(ty).ok());
+                let fields = row.iter().flat_map(|row| row.names.iter().zip(row.types.iter()));
+                fields
+                    .map(|(name, ty)| NamedColumn { name: name.to_string(), ty: *ty, collation_id: 0, generated: false })
+                    .collect()
+            }
         }
     }
 

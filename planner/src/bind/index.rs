@@ -27,6 +27,8 @@ pub enum Place {
     Predicate,
     /// A key of PARTITION BY, which is kept in the same form.
     PartitionKey,
+    /// The same of CREATE STATISTICS. Nothing stores its values, so it need not be immutable.
+    Statistics,
 }
 
 impl Place {
@@ -35,6 +37,7 @@ impl Place {
             Place::Key => "index expression",
             Place::Predicate => "index predicate",
             Place::PartitionKey => "partition key expression",
+            Place::Statistics => "statistics expression",
         }
     }
 
@@ -43,6 +46,7 @@ impl Place {
             Place::Key => "index expressions",
             Place::Predicate => "index predicates",
             Place::PartitionKey => "partition key expressions",
+            Place::Statistics => "statistics expressions",
         }
     }
 }
@@ -152,7 +156,8 @@ pub fn check(
         error
     })?;
 
-    if !is_immutable(&bound) || bound.any(&mut |part| goes_by_changing_text(part)) {
+    let may_change = !is_immutable(&bound) || bound.any(&mut |part| goes_by_changing_text(part));
+    if may_change && place != Place::Statistics {
         let text = format!("functions in {} must be marked IMMUTABLE", place.name());
         return Err(PlanError::new(PlanErrorKind::InvalidObjectDefinition(text)));
     }

@@ -7,6 +7,7 @@ use super::distribute::{CitusCall, Distribution, Split};
 use super::extension::{AlterExtension, CreateExtension};
 use super::layout::{KeyLayout, TableLayout};
 use super::like::Like;
+use super::storage::{IndexAction, Parameters, StorageAction};
 use catalog::foreign_key::{Action, Timing};
 use catalog::index::Method;
 use catalog::locks::LockMode;
@@ -213,6 +214,11 @@ pub enum Ddl {
         cascade: bool,
         concurrently: bool,
     },
+    AlterIndex {
+        name: ObjectName,
+        if_exists: bool,
+        actions: Vec<IndexAction>,
+    },
     RenameIndex {
         name: ObjectName,
         if_exists: bool,
@@ -367,8 +373,7 @@ pub struct CreateTable {
     pub of_type: Option<ObjectName>,
     /// Constraints of columns and of the table alike, in order of appearance.
     pub constraints: Vec<TableConstraint>,
-    /// `WITH (fillfactor = 100)`: accepted storage parameters, of no effect.
-    pub storage_parameters: Vec<(String, String)>,
+    pub storage_parameters: Parameters,
     pub on_commit: OnCommit,
     pub locality: Option<LocalityClause>,
     /// The module that says in which region a row lives.
@@ -393,6 +398,7 @@ pub struct CreateTableAs {
     pub if_not_exists: bool,
     /// Instead of the query's own, from the first.
     pub column_names: Vec<String>,
+    pub storage_parameters: Parameters,
     pub query: Box<Statement>,
     pub with_data: bool,
 }
@@ -465,6 +471,7 @@ pub enum TableConstraint {
         /** The same, parsed. */
         expr: Box<Expr>,
         not_valid: bool,
+        no_inherit: bool,
         /** The columns that it names. */
         columns: Vec<String>,
     },
@@ -587,12 +594,7 @@ pub enum AlterTable {
     Owner {
         to: String,
     },
-    /// Storage parameters and the like, accepted without effect.
-    NoEffect {
-        /// The column or the index that it is about, which must exist.
-        column: Option<String>,
-        index: Option<String>,
-    },
+    Storage(StorageAction),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -744,6 +746,7 @@ pub enum CommentObject {
     Database(String),
     Schema(String),
     Index(ObjectName),
+    Statistics(ObjectName),
     Extension(String),
     Sequence(ObjectName),
     Type(ObjectName),

@@ -104,7 +104,10 @@ impl Parser<'_> {
             TableConstraint::Check { .. } if is_deferrable => {
                 return Err(cannot_be_marked("CHECK", "DEFERRABLE").at(at));
             }
-            TableConstraint::Check { not_valid, .. } => *not_valid = attributes.not_valid,
+            TableConstraint::Check { not_valid, no_inherit, .. } => {
+                *not_valid = attributes.not_valid;
+                *no_inherit |= attributes.no_inherit;
+            }
             TableConstraint::PrimaryKey { timing, .. }
             | TableConstraint::Unique { timing, .. }
             | TableConstraint::Exclude { timing, .. }

@@ -19,10 +19,6 @@ impl Parser<'_> {
         }
     }
 
-    pub(super) fn ignore_cluster(&mut self) {
-        self.warnings.push("CLUSTER ON is ignored: rows lie in the order of the primary key".to_owned());
-    }
-
     /// Warns of an option of CREATE DATABASE, unless its value says what holds anyway.
     pub(super) fn ignore_database_option(&mut self, option: &str, value: &str) {
         match (option, value.to_ascii_lowercase().as_str()) {

@@ -3,6 +3,7 @@
 use super::ast::ExprKind;
 use super::collation::Collate;
 use super::ddl::{CreateIndex, IndexColumnDef, IndexKey, ObjectName, WrittenExpr};
+use super::layout::KeyLayout;
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::index::Method;
@@ -133,7 +134,7 @@ impl Parser<'_> {
             Ok(IndexColumnDef { operator: Some(p.any_operator()?), ..column })
         })?;
         let include = self.included_columns()?;
-        self.storage_parameters()?;
+        let layout = KeyLayout::with_parameters(self.storage_parameters()?);
         if self.eat_all(&["using", "index", "tablespace"]) {
             self.tablespace()?;
         }
@@ -151,7 +152,7 @@ impl Parser<'_> {
             unique: false,
             concurrently: false,
             method,
-            layout: Default::default(),
+            layout,
             columns,
             include,
             nulls_not_distinct: false,

@@ -10,6 +10,7 @@ use super::ast::Expr;
 use super::ddl::{CreateTable, ObjectName, TableConstraint};
 use super::lexer::Tok;
 use super::parser::Parser;
+use super::storage::Parameters;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::foreign_key::Action;
 use catalog::together::{BUCKETS_MAX, Buckets, FIRST_RANGES_MAX};
@@ -24,6 +25,8 @@ pub struct KeyLayout {
     pub descending: Vec<usize>,
     /// The first values of the keys at which ranges begin.
     pub split_at: Vec<Vec<Expr>>,
+    /// PostgreSQL's storage parameters, which move no key.
+    pub parameters: Parameters,
     /// The first column says ASC or DESC.
     is_ordered: bool,
     has_using_hash: bool,
@@ -48,6 +51,15 @@ pub struct Interleave {
 impl KeyLayout {
     pub fn with_buckets(buckets: Option<Buckets>) -> KeyLayout {
         KeyLayout { buckets, ..Default::default() }
+    }
+
+    pub fn with_parameters(parameters: Parameters) -> KeyLayout {
+        KeyLayout { parameters, ..Default::default() }
+    }
+
+    /// Whether it says nothing about how the keys lie.
+    pub fn is_plain(&self) -> bool {
+        *self == KeyLayout::with_parameters(self.parameters.clone())
     }
 }
 
@@ -148,20 +160,26 @@ impl Parser<'_> {
         within("bucket_count", self.integer()?, 2..=BUCKETS_MAX, at)
     }
 
-    /// `WITH (name = value, ...)` of an index. Only `bucket_count` has an effect.
+    /// `WITH (name = value, ...)` of an index. The `bucket_count` of USING HASH may stand in a list of its own.
     pub(super) fn key_parameters(&mut self, layout: &mut KeyLayout) -> Result<()> {
         let at = self.at();
-        for (_, value) in self.storage_parameters()?.iter().filter(|(name, _)| name == "bucket_count") {
+        let mut parameters = self.storage_parameters()?;
+        if layout.has_using_hash {
+            parameters.extend(self.storage_parameters()?);
+        }
+
+        for (_, value) in parameters.extract_if(.., |(name, _)| name == "bucket_count") {
             let Some(buckets) = layout.buckets.as_mut().filter(|_| layout.has_using_hash) else {
                 return Err(invalid("bucket_count needs USING HASH behind the list of columns", at));
             };
-            let count = value.trim_matches('\'').parse().map_err(|_| {
+            let count = value.parse().map_err(|_| {
                 let text =
                     format!("bucket_count must be a whole number between 2 and {BUCKETS_MAX}, not {value}");
                 PlanError::new(PlanErrorKind::InvalidParameterValue(text)).at(at)
             })?;
             *buckets = Buckets::cut(within("bucket_count", count, 2..=BUCKETS_MAX, at)?, buckets.columns);
         }
+        layout.parameters = parameters;
         Ok(())
     }
 

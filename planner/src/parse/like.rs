@@ -8,25 +8,26 @@ use crate::error::Result;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Included {
     Comments,
+    Compression,
     Constraints,
     Defaults,
     Generated,
     Identity,
     Indexes,
     Statistics,
+    Storage,
 }
 
-/// Tables have nothing of the last two that could be copied.
-const OPTIONS: [(&str, Option<Included>); 9] = [
-    ("comments", Some(Included::Comments)),
-    ("constraints", Some(Included::Constraints)),
-    ("defaults", Some(Included::Defaults)),
-    ("generated", Some(Included::Generated)),
-    ("identity", Some(Included::Identity)),
-    ("indexes", Some(Included::Indexes)),
-    ("statistics", Some(Included::Statistics)),
-    ("compression", None),
-    ("storage", None),
+const OPTIONS: [(&str, Included); 9] = [
+    ("comments", Included::Comments),
+    ("compression", Included::Compression),
+    ("constraints", Included::Constraints),
+    ("defaults", Included::Defaults),
+    ("generated", Included::Generated),
+    ("identity", Included::Identity),
+    ("indexes", Included::Indexes),
+    ("statistics", Included::Statistics),
+    ("storage", Included::Storage),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +41,7 @@ pub struct Like {
 impl Like {
     /// What a new partition takes over with the columns of its parent.
     pub fn of_parent(source: ObjectName) -> Like {
-        Like { source, position: 0, included: vec![Included::Defaults, Included::Generated] }
+        Like { source, position: 0, included: vec![Included::Compression, Included::Defaults, Included::Generated, Included::Storage] }
     }
 
     pub fn includes(&self, what: Included) -> bool {
@@ -61,7 +62,7 @@ impl Parser<'_> {
             }
             self.pos += 1;
 
-            for what in named.into_iter().filter_map(|(_, what)| *what) {
+            for what in named.into_iter().map(|(_, what)| *what) {
                 like.included.retain(|other| *other != what);
                 like.included.extend(is_including.then_some(what));
             }

@@ -42,6 +42,7 @@ mod schema;
 mod session;
 mod show;
 pub mod statistics_object;
+pub mod storage;
 pub mod stored;
 mod table;
 pub mod type_statements;
@@ -158,7 +159,8 @@ impl Parser<'_> {
                 warnings: Vec::new(),
             });
             let (if_not_exists, column_names, with_data) = (false, vec![], true);
-            let create = ddl::CreateTableAs { name, if_not_exists, column_names, query, with_data };
+            let storage_parameters = Vec::new();
+            let create = ddl::CreateTableAs { name, if_not_exists, column_names, storage_parameters, query, with_data };
             let ddl = Ddl::CreateTableAs(create);
             return Ok(StatementKind::Ddl(Box::new(ddl)));
         }

@@ -4,6 +4,7 @@ use super::ddl::*;
 use super::layout::KeyLayout;
 use super::lexer::Tok;
 use super::parser::Parser;
+use super::storage::StorageAction;
 use super::types::{resolve_or_defer, resolve_type};
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::view::ViewKind;
@@ -511,7 +512,10 @@ impl Parser<'_> {
             if self.eat_all(&["attach", "partition"]) {
                 return self.attach_index(name, if_exists);
             }
-            self.expect_all(&["rename", "to"])?;
+            if !self.eat("rename") {
+                return self.alter_index(name, if_exists);
+            }
+            self.expect("to")?;
             return Ok(Ddl::RenameIndex { name, if_exists, to: self.name()? });
         }
         if self.eat("sequence") {
@@ -657,7 +661,7 @@ impl Parser<'_> {
             return Ok(AlterTable::SetLocality(self.locality()?));
         }
         if let Some(action) = self.table_storage_action()? {
-            return Ok(action);
+            return Ok(AlterTable::Storage(action));
         }
         if self.is_at(0, "no") && self.is_at(1, "inherit") {
             return Err(PlanError::not_supported("ALTER TABLE ... NO INHERIT").at(at));
@@ -719,8 +723,8 @@ impl Parser<'_> {
             };
             return Ok(AlterTable::AlterColumnType { name: column, ty, type_name, collate, using_sql });
         }
-        if self.column_storage_action()? {
-            return Ok(AlterTable::NoEffect { column: Some(column), index: None });
+        if let Some(option) = self.column_option()? {
+            return Ok(AlterTable::Storage(StorageAction::Column(column, option)));
         }
         self.alter_identity(column)
     }
@@ -769,6 +773,7 @@ impl Parser<'_> {
             "collation" => return self.comment_on_collation(),
             "extension" => CommentObject::Extension(self.name()?),
             "index" => CommentObject::Index(self.object_name()?),
+            "statistics" => CommentObject::Statistics(self.object_name()?),
             "sequence" => CommentObject::Sequence(self.object_name()?),
             "type" | "domain" => CommentObject::Type(self.object_name()?),
             "role" => CommentObject::Role(self.name()?),

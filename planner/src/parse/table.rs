@@ -5,6 +5,7 @@ use super::ddl::*;
 use super::layout::{KeyLayout, TableLayout};
 use super::lexer::Tok;
 use super::parser::Parser;
+use super::storage::Parameters;
 use super::stored::{column_names, rename_columns};
 use super::types::resolve_or_defer;
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -22,14 +23,12 @@ impl Parser<'_> {
             }
             name.schema = Some(TEMPORARY_SCHEMA.into());
         }
-        if !self.is_punct('(') {
-            self.storage_parameters()?;
-        }
+        let parameters = self.storage_parameters()?;
         if self.are(&["on", "commit"]) {
             return Err(PlanError::not_supported("ON COMMIT of CREATE TABLE AS").at(self.at()));
         }
         if self.eat("as") {
-            return self.create_table_as(name, if_not_exists, vec![]);
+            return self.create_table_as(name, if_not_exists, vec![], parameters);
         }
         let of_type = if self.eat("of") { Some(self.object_name()?) } else { None };
         let is_partition = of_type.is_none() && self.eat_all(&["partition", "of"]);
@@ -42,9 +41,9 @@ impl Parser<'_> {
         if may_be_names && self.is_name() && matches!(self.peek_at(1), Tok::Punct(',' | ')')) {
             let column_names = self.name_list()?;
             self.expect_punct(')')?;
-            self.storage_parameters()?;
+            let parameters = self.storage_parameters()?;
             self.expect("as")?;
-            return self.create_table_as(name, if_not_exists, column_names);
+            return self.create_table_as(name, if_not_exists, column_names, parameters);
         }
         let mut table = CreateTable {
             name,
@@ -133,6 +132,7 @@ impl Parser<'_> {
         name: ObjectName,
         if_not_exists: bool,
         column_names: Vec<String>,
+        storage_parameters: Parameters,
     ) -> Result<Ddl> {
         let is_execute = self.is("execute");
         let query = self.inner_statement()?;
@@ -145,31 +145,7 @@ impl Parser<'_> {
             self.eat_all(&["with", "data"]);
         }
         let query = Box::new(query);
-        Ok(Ddl::CreateTableAs(CreateTableAs { name, if_not_exists, column_names, query, with_data }))
-    }
-    /// `WITH (name = value, ...)`
-    pub(super) fn storage_parameters(&mut self) -> Result<Vec<(String, String)>> {
-        if !self.is("with") || *self.peek_at(1) != Tok::Punct('(') {
-            return Ok(vec![]);
-        }
-        self.pos += 1;
-        self.parameter_list()
-    }
-    pub(super) fn parameter_list(&mut self) -> Result<Vec<(String, String)>> {
-        self.paren_list(|p| {
-            let mut name = p.label()?;
-            while p.eat_punct('.') {
-                name = format!("{name}.{}", p.label()?);
-            }
-            let mut value = String::new();
-            if p.eat_op("=") {
-                let from = p.start();
-                p.eat_op("-");
-                p.next();
-                value = p.text_since(from);
-            }
-            Ok((name, value))
-        })
+        Ok(Ddl::CreateTableAs(CreateTableAs { name, if_not_exists, column_names, storage_parameters, query, with_data }))
     }
     pub(super) fn table_constraint(&mut self) -> Result<Option<TableConstraint>> {
         let named = self.is("constraint");
@@ -222,9 +198,9 @@ impl Parser<'_> {
         let expr = self.expr()?;
         let sql = rename_columns(&self.text_since(start), |_| None)?;
         self.expect_punct(')')?;
-        self.eat_all(&["no", "inherit"]);
+        let no_inherit = self.eat_all(&["no", "inherit"]);
         let columns = column_names(&expr);
-        Ok(TableConstraint::Check { name, sql, expr: Box::new(expr), not_valid: false, columns })
+        Ok(TableConstraint::Check { name, sql, expr: Box::new(expr), not_valid: false, no_inherit, columns })
     }
     pub(super) fn column_def(&mut self, table: &str) -> Result<(ColumnDef, Vec<TableConstraint>)> {
         self.column_typed_by(table, Self::type_name)

@@ -10,10 +10,7 @@ use crate::error::{PlanError, PlanErrorKind};
 /// `_` stands for any identifier.
 const FEATURES: &[(&str, &str, &str)] = &[
     ("alter index", "all in tablespace", "ALTER INDEX ALL IN TABLESPACE"),
-    ("alter index", "alter", "ALTER INDEX ... ALTER COLUMN"),
     ("alter index", "depends on", "ALTER INDEX ... DEPENDS ON EXTENSION"),
-    ("alter index", "reset (", "ALTER INDEX ... RESET"),
-    ("alter index", "set (", "ALTER INDEX ... SET"),
     ("alter index", "set tablespace", "ALTER INDEX ... SET TABLESPACE"),
     ("alter sequence", "set logged", "ALTER SEQUENCE ... SET LOGGED"),
     ("alter sequence", "set schema", "ALTER SEQUENCE ... SET SCHEMA"),

@@ -43,6 +43,8 @@ pub struct CreateView {
     /// Instead of the query's own, from the first.
     pub column_names: Vec<String>,
     pub options: ViewOptions,
+    /// Of a materialised view.
+    pub storage_parameters: super::storage::Parameters,
     pub sql: String,
     /// The same, parsed.
     pub query: Query,
@@ -122,7 +124,8 @@ impl Parser<'_> {
             return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)));
         }
         let column_names = if is_recursive || self.is_punct('(') { self.paren_names()? } else { vec![] };
-        let mut parameters = if is_plain { self.storage_parameters()? } else { self.view_storage()? };
+        let (mut parameters, storage_parameters) =
+            if is_plain { (self.storage_parameters()?, Vec::new()) } else { (Vec::new(), self.view_storage()?) };
 
         self.expect("as")?;
         let (mut sql, mut query) = self.view_query(kind)?;
@@ -152,6 +155,7 @@ impl Parser<'_> {
             if_not_exists,
             column_names,
             options,
+            storage_parameters,
             sql,
             query,
             with_data,
@@ -159,14 +163,14 @@ impl Parser<'_> {
         Ok(Some(Ddl::View(ViewStatement::Create(Box::new(create)))))
     }
 
-    /// Passes over what says how PostgreSQL stores a materialised view, which has no options of a view.
+    /// Takes what says how PostgreSQL stores a materialised view, which has no options of a view.
     fn view_storage(&mut self) -> Result<Vec<(String, String)>> {
         self.eat_all(&["using", "heap"]);
-        self.storage_parameters()?;
+        let parameters = self.storage_parameters()?;
         if self.eat("tablespace") {
             self.tablespace()?;
         }
-        Ok(Vec::new())
+        Ok(parameters)
     }
 
     fn view_query(&mut self, kind: ViewKind) -> Result<(String, Query)> {

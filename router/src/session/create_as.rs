@@ -149,7 +149,7 @@ impl Session {
             columns,
             likes: Vec::new(),
             constraints: Vec::new(),
-            storage_parameters: Vec::new(),
+            storage_parameters: create.storage_parameters.clone(),
             on_commit: OnCommit::PreserveRows,
             locality: None,
             residency: None,

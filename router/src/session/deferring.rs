@@ -45,6 +45,7 @@ fn may_defer(statement: &StatementKind) -> bool {
         Ddl::AlterTable { .. }
         | Ddl::DropTable { .. }
         | Ddl::CreateIndex(_)
+        | Ddl::AlterIndex { .. }
         | Ddl::RenameIndex { .. }
         | Ddl::DropIndex { .. }
         | Ddl::CreateSchema { .. }

@@ -134,7 +134,7 @@ fn snapshot() -> CatalogSnapshot {
         oid: 990,
         name: "account_balance_check".into(),
         check_sql: "balance >= 0".into(),
-        not_valid: false,
+        ..Default::default()
     }];
     let mut note = table(
         "note",

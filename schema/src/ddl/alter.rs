@@ -73,7 +73,7 @@ pub async fn one(
             return drop_column(edit, id, table, name, *if_exists, *cascade).await;
         }
         // `column_type` changes all types of a statement together.
-        AlterTable::AlterColumnType { .. } => return Ok(()),
+        AlterTable::AlterColumnType { name, .. } => return super::storage::follow_type(edit, id, table, name).await,
         AlterTable::SetDefault { column, sql } => {
             let at = position(&table, column)?;
             not_generated(&table, at)?;
@@ -314,10 +314,7 @@ pub async fn one(
             return policy_column::drop_residency(edit, id, table, call.as_ref()).await;
         }
         AlterTable::Owner { to } => return super::owner::set_by_id(edit, id, to).await,
-        AlterTable::NoEffect { column, index } => {
-            column.iter().try_for_each(|column| position(&table, column).map(drop))?;
-            return index.iter().try_for_each(|index| keys::index_named(&table, index).map(drop));
-        }
+        AlterTable::Storage(action) => super::storage::alter_table(edit, &mut table, action)?,
     }
     edit.put_table(id, table).await
 }

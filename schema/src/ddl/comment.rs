@@ -21,6 +21,7 @@ pub async fn comment(edit: &mut Editor<'_>, on: &CommentObject, text: Option<&st
         }
         CommentObject::Index(name) => return on_index(edit, name, text).await,
         CommentObject::Constraint(table, name) => return on_constraint(edit, table, name, text).await,
+        CommentObject::Statistics(name) => return super::statistics_object::comment(edit, name, text).await,
         CommentObject::Extension(name) => return super::extension::comment(edit, name, text).await,
         CommentObject::RowPolicy(table, name) => return on_row_policy(edit, table, name, text).await,
         CommentObject::Database(name) => return on_database(edit, name, text).await,

@@ -1,5 +1,7 @@
 //! Indexes: makes, drops and renames them.
 
+use super::keys::NewKey;
+use super::storage_parameters::{Holder, checked};
 use super::{distribution, in_steps, index_keys, key_layout, locality, references};
 use crate::attached::{self, Need};
 use crate::editor::{Editor, rewrite_must_rest, undefined_table};
@@ -136,6 +138,8 @@ pub async fn refer_to_new_primary(
             timing: old.timing,
             stands_for_primary: old.stands_for_primary,
             is_exclusion: old.is_exclusion,
+            parameters: old.parameters,
+            statistics_targets: old.statistics_targets,
             ..index
         });
     }
@@ -172,16 +176,15 @@ pub async fn primary_key(
 pub async fn add_deferrable_primary_key(
     edit: &Editor<'_>,
     table: &mut TableDescriptor,
-    name: Option<&str>,
-    columns: &[String],
-    include: &[String],
-    timing: Timing,
+    NewKey { name, columns, layout, include, timing }: NewKey<'_>,
 ) -> SqlResult<()> {
+    key_layout::refuse(layout, index_keys::separate_key(timing))?;
     let mut index = primary_key(edit, table, name, columns, include).await?;
     index_keys::collate(edit, table, &mut index)?;
     table.indexes.push(IndexDescriptor {
         timing: timing as i32,
         stands_for_primary: true,
+        parameters: checked(Holder::Index(Method::Btree), &layout.parameters)?,
         // The distribution stays with the hidden primary index, which holds the rows.
         shard_column_id: 0,
         buckets: None,
@@ -253,6 +256,7 @@ pub async fn exclusion(
         is_exclusion: true,
         predicate: predicate.map(Box::new),
         method: written.method as i32,
+        parameters: checked(Holder::Index(written.method), &written.layout.parameters)?,
         timing: timing as i32,
         ..new_index(edit, table, name, unique, key, stored).await?
     };
@@ -288,7 +292,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         ..new_index(edit, &mut table, name, create.unique, key, stored).await?
     };
     let serves =
-        if create.layout == Default::default() { index_keys::serves(&index) } else { Serves::Equality };
+        if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
     key_layout::apply(&mut index, &create.layout)?;
     key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;

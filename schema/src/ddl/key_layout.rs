@@ -1,5 +1,6 @@
-//! Gives a new index its buckets and directions, and notes where it is to be cut.
+//! Gives a new index its buckets, directions and storage parameters, and notes where it is to be cut.
 
+use super::storage_parameters::{Holder, checked};
 use crate::cuts::{CUTS_MAX, cuts_at, must_last, too_many_cuts};
 use crate::editor::Editor;
 use catalog::row::IndexCodec;
@@ -22,6 +23,9 @@ pub fn apply(index: &mut IndexDescriptor, layout: &KeyLayout) -> SqlResult<()> {
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, text).with_hint("Leave HASH out."));
     }
 
+    if !layout.parameters.is_empty() {
+        index.parameters = checked(Holder::Index(index.method()), &layout.parameters)?;
+    }
     index.buckets = index.buckets.or(layout.buckets);
     for (at, column) in index.columns.iter_mut().enumerate() {
         column.descending |= layout.descending.contains(&at);

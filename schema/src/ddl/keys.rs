@@ -46,9 +46,8 @@ pub async fn add_primary_key(
         position(&table, column)?;
     }
     if timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) {
-        key_layout::refuse(layout, index_keys::separate_key(timing))?;
         // `alter_statement` has made the table a draft.
-        index::add_deferrable_primary_key(edit, &mut table, name, columns, include, timing).await?;
+        index::add_deferrable_primary_key(edit, &mut table, NewKey { name, columns, layout, include, timing }).await?;
         return edit.put_table(id, table).await;
     }
     if !table.is_draft() {
@@ -115,12 +114,14 @@ pub async fn primary_key_using(
 
     draft.indexes.retain(|other| other.id != index.id);
     edit.put_table(id, draft.clone()).await?;
-    let layout = &KeyLayout::with_buckets(index.buckets);
+    let mut layout = KeyLayout::with_buckets(index.buckets);
+    let parameters = index.parameters.iter().filter_map(|parameter| parameter.split_once('='));
+    layout.parameters = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     add_primary_key(
         edit,
         id,
         draft,
-        NewKey { name: Some(name), columns: &columns, layout, include: &include, timing },
+        NewKey { name: Some(name), columns: &columns, layout: &layout, include: &include, timing },
     )
     .await
 }

@@ -7,6 +7,7 @@ use crate::editor::{Editor, undefined_table};
 use catalog::descriptor::Comment;
 use catalog::index::IndexExpression;
 use catalog::statistics_object::StatisticsObject;
+use catalog::storage::ColumnStorage;
 use catalog::{
     ColumnDescriptor, ConstraintDescriptor, DescriptorKind, IndexDescriptor, SequenceDescriptor,
     TableDescriptor,
@@ -43,7 +44,12 @@ fn source(edit: &Editor<'_>, like: &Like) -> SqlResult<Arc<TableDescriptor>> {
             });
             Ok(Arc::new(TableDescriptor { columns: columns.collect(), ..Default::default() }))
         }
-        None if edit.find_index(name)?.is_none() => Err(undefined_table(name)),
+        None if edit.find_index(name)?.is_none() => {
+            let ty = edit.catalog.type_named(name.schema.as_deref(), &name.name).filter(|ty| ty.is_composite());
+            let definition = ty.and_then(|ty| edit.copy_of_type(ty, edit.session.database_id)?.definition);
+            let columns = definition.ok_or_else(|| undefined_table(name))?.columns;
+            Ok(Arc::new(TableDescriptor { columns, ..Default::default() }))
+        }
         Some(Relation::Sequence { .. }) | None => {
             let text = format!("relation \"{}\" is invalid in LIKE clause", name.name);
             Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text).with_position(name.at))
@@ -85,6 +91,15 @@ pub async fn copy_columns<'a>(
             copy_identity(edit, table_id, table, old, &mut column).await?;
         }
         table.columns.push(column);
+        if let Some(stored) = source.column_storage(old.id) {
+            let part = |text: &String, what: Included| if like.includes(what) { text.clone() } else { String::new() };
+            let copy = ColumnStorage {
+                strategy: part(&stored.strategy, Included::Storage),
+                compression: part(&stored.compression, Included::Compression),
+                ..Default::default()
+            };
+            table.edit_storage(|storage| drop(storage.columns.insert(id, copy)));
+        }
 
         let comments = source
             .comments
@@ -231,6 +246,7 @@ impl Copied<'_> {
             shard_key_bytes: 0,
             buckets: old.buckets.filter(|_| has_own_buckets),
             together: None,
+            statistics_targets: BTreeMap::new(),
             ..old.clone()
         };
         table.next_index_id += 1;
@@ -265,7 +281,8 @@ impl Copied<'_> {
         loop {
             let name = edit.choose_name(table.schema_id, &table.name, &names.join("_"), "stat", &taken);
             if edit.catalog.statistics_in(table.schema_id, &name).is_none() {
-                return Ok(StatisticsObject { name, keys, target: -1, ..old.clone() });
+                let comment = old.comment.clone().filter(|_| self.like.includes(Included::Comments));
+                return Ok(StatisticsObject { name, keys, target: -1, comment, ..old.clone() });
             }
             taken.push(name);
         }

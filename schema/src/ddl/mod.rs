@@ -13,6 +13,8 @@ mod foreign_key_regions;
 mod schema;
 mod operator_class;
 mod gist;
+mod storage_parameters;
+mod storage;
 mod statistics_object;
 mod like;
 mod index_keys;
@@ -190,6 +192,10 @@ pub async fn execute(
         Ddl::DropIndex { names, if_exists, cascade, .. } => {
             index::drop_all(edit, names, *if_exists, Dependents::of(*cascade)).await?;
             "DROP INDEX"
+        }
+        Ddl::AlterIndex { name, if_exists, actions } => {
+            Box::pin(storage::alter_index(edit, name, *if_exists, actions)).await?;
+            "ALTER INDEX"
         }
         Ddl::RenameIndex { name, if_exists, to } => {
             // As in PostgreSQL, both statements rename any kind of relation.

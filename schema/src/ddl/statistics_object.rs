@@ -8,9 +8,8 @@ use planner::parse::ddl::{IndexKey, ObjectName};
 use planner::parse::statistics_object::{AlterStatistics, CreateStatistics, StatisticsStatement};
 use tables::error::{SqlError, SqlResult, SqlState};
 
-/// Both as in PostgreSQL.
+/// As in PostgreSQL.
 const KEYS_MAX: usize = 8;
-const TARGET_MAX: i64 = 10_000;
 
 /// Returns the command's tag.
 pub async fn execute(edit: &mut Editor<'_>, statement: &StatisticsStatement) -> SqlResult<&'static str> {
@@ -43,6 +42,16 @@ fn find(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool) -> SqlResult<
         None => return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, text)),
     }
     Ok(found)
+}
+
+/// COMMENT ON STATISTICS.
+pub async fn comment(edit: &mut Editor<'_>, name: &ObjectName, text: Option<&str>) -> SqlResult<()> {
+    let Some((table_id, oid)) = find(edit, name, false)? else { return Ok(()) };
+    let mut table = edit.table_to_edit(table_id)?;
+    for object in table.defined_statistics.iter_mut().filter(|object| object.oid == oid) {
+        object.comment = text.filter(|text| !text.is_empty()).map(str::to_owned);
+    }
+    edit.put_table(table_id, table).await
 }
 
 fn taken(name: &str) -> SqlError {
@@ -82,7 +91,7 @@ async fn create(edit: &mut Editor<'_>, statement: &CreateStatistics) -> SqlResul
     let keys = keys(edit, &table, &statement.keys)?;
     let kinds = kinds(&statement.kinds, &keys)?;
     let new =
-        StatisticsObject { oid: edit.new_id().await?, name: name.name.clone(), keys, kinds, target: -1 };
+        StatisticsObject { oid: edit.new_id().await?, name: name.name.clone(), keys, kinds, target: -1, comment: None };
     table.defined_statistics = table.statistics_objects().cloned().chain([new]).collect();
     edit.put_table(table_id, table).await
 }
@@ -105,7 +114,7 @@ fn keys(edit: &Editor<'_>, table: &TableDescriptor, written: &[IndexKey]) -> Sql
             }
             IndexKey::Expression(expression) => {
                 key.expression =
-                    Some(define(&edit.catalog, table, expression, Place::Key, &edit.session.eval)?);
+                    Some(define(&edit.catalog, table, expression, Place::Statistics, &edit.session.eval)?);
                 ("expression cannot be used in multivariate".to_owned(), "expression")
             }
         };
@@ -171,17 +180,8 @@ async fn alter(edit: &mut Editor<'_>, table_id: u32, oid: u32, action: &AlterSta
             return Err(taken(to));
         }
         AlterStatistics::Rename(to) => table.defined_statistics[at].name = to.clone(),
-        AlterStatistics::SetTarget(target) if *target < -1 => {
-            return Err(SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("statistics target {target} is too low"),
-            ));
-        }
         AlterStatistics::SetTarget(target) => {
-            if *target > TARGET_MAX {
-                edit.warn(format!("lowering statistics target to {TARGET_MAX}"), "That is the highest one.");
-            }
-            table.defined_statistics[at].target = (*target).min(TARGET_MAX) as i32;
+            table.defined_statistics[at].target = super::storage::statistics_target(edit, *target)?.unwrap_or(-1);
         }
     }
     edit.put_table(table_id, table).await

@@ -1,7 +1,9 @@
 //! CREATE TABLE and DROP TABLE.
 
 use super::defaults::{self, Dropped};
+use super::keys::NewKey;
 use super::references;
+use super::storage_parameters::Holder;
 use super::{
     distribution, foreign_key, index, index_keys, interleave, key_layout, like, locality, policy_column,
     sequence, views,
@@ -45,6 +47,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         of_type: super::types::type_of_table(edit, create.of_type.as_ref())?,
         ..Default::default()
     };
+    let holder = if create.partitioning.by.is_some() { Holder::PartitionedTable } else { Holder::Table };
+    super::storage::set_parameters(&mut table, holder, &create.storage_parameters)?;
     edit.schema.created.insert(id);
     let mut copied = Vec::new();
     for position in 0..=create.columns.len() {
@@ -89,10 +93,10 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         Some(TableConstraint::PrimaryKey { name, columns, include, timing, .. })
             if *timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) =>
         {
-            key_layout::refuse(&create.layout.primary, index_keys::separate_key(*timing))?;
             table.primary = hidden_primary(edit, &mut table)?;
-            index::add_deferrable_primary_key(edit, &mut table, name.as_deref(), columns, include, *timing)
-                .await?;
+            let layout = &create.layout.primary;
+            let key = NewKey { name: name.as_deref(), columns, layout, include, timing: *timing };
+            index::add_deferrable_primary_key(edit, &mut table, key).await?;
         }
         Some(TableConstraint::PrimaryKey { name, columns, include, .. }) => {
             let index = index::primary_key(edit, &mut table, name.as_deref(), columns, include).await?;
@@ -253,7 +257,7 @@ pub async fn check_constraint(
     constraint: &TableConstraint,
 ) -> SqlResult<ConstraintDescriptor> {
     match constraint {
-        TableConstraint::Check { name, sql, not_valid, columns, .. } => {
+        TableConstraint::Check { name, sql, not_valid, no_inherit, columns, .. } => {
             let name = match name {
                 Some(n) => super::keys::must_be_free(table, n).map(|()| n.clone())?,
                 None => {
@@ -263,7 +267,7 @@ pub async fn check_constraint(
                 }
             };
             let oid = edit.new_id().await?;
-            Ok(ConstraintDescriptor { oid, name, check_sql: sql.clone(), not_valid: *not_valid })
+            Ok(ConstraintDescriptor { oid, name, check_sql: sql.clone(), not_valid: *not_valid, no_inherit: *no_inherit })
         }
         TableConstraint::UsingIndex { .. } => {
             Err(SqlError::unsupported("constraints USING INDEX are not supported"))

@@ -4,7 +4,7 @@ use super::edit::Editor;
 use crate::rows::locks::{Fact, Lock};
 use catalog::collation::Rules;
 use catalog::descriptor::UsedEnum;
-use catalog::{ColumnDescriptor, DescriptorKind, TableDescriptor};
+use catalog::{ColumnDescriptor, DescriptorKind, Feature, TableDescriptor};
 use datum::collation::{self, predefined};
 use datum::{TypeId, types};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,10 @@ impl Editor<'_> {
     /// 42704: such a type is gone.
     pub async fn put_table(&mut self, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
         if !table.dropped {
+            if table.has_storage_options() && !self.snapshot().cluster_version.allows(Feature::StorageOptions) {
+                table.forget_storage_options();
+                self.notice("storage options are not kept until the cluster's upgrade is finished".to_owned());
+            }
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;
             table.collations = self.used_collations(&table)?;

@@ -127,6 +127,7 @@ fn table_conflict(old: &TableDescriptor, new: &TableDescriptor) -> Conflict {
     for table in &mut both {
         (table.comments, table.index_comments, table.constraint_comments) = Default::default();
         table.defined_statistics.clear();
+        table.forget_storage_options();
         table.used_by_views.clear();
         table.used_by_row_policies.clear();
         // The place of a member never changes, and a reader that meets an unknown one loads the catalog.

@@ -116,6 +116,7 @@ fn for_reading(table: &TableDescriptor) -> TableDescriptor {
         grants: Default::default(),
         comments: Default::default(),
         defined_statistics: Default::default(),
+        storage: None,
         index_comments: Default::default(),
         constraint_comments: Default::default(),
         ..table.clone()

@@ -7,6 +7,7 @@ use crate::ddl::{alter_statement, index};
 use crate::editor::Editor;
 use catalog::TableDescriptor;
 use planner::parse::ddl::{AlterTable, CreateIndex, ObjectName};
+use planner::parse::storage::{ColumnOption, StorageAction};
 use std::collections::BTreeMap;
 use tables::defaults;
 use tables::error::{SqlError, SqlResult};
@@ -149,7 +150,8 @@ fn of_partition(
         }
         AlterTable::AlterConstraint { name, .. } => *name = own_name(name)?,
         AlterTable::RenameConstraint { from, .. } => is_check(from).then_some(())?,
-        AlterTable::AlterColumnType { .. }
+        AlterTable::Storage(StorageAction::Column(_, ColumnOption::Statistics(_) | ColumnOption::Strategy(_)))
+        | AlterTable::AlterColumnType { .. }
         | AlterTable::SetDefault { .. }
         | AlterTable::DropDefault { .. }
         | AlterTable::DropNotNull { .. } => {}

@@ -27,6 +27,10 @@ pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
     if table.columns.iter().any(|column| column.hidden && Some(column.id) != table.row_id()) {
         return Err(for_partitions("a column that is NOT VISIBLE", table));
     }
+    if table.checks.iter().any(|check| check.no_inherit) {
+        let text = format!("cannot add NO INHERIT constraint to partitioned table \"{}\"", table.name);
+        return Err(invalid_table(text));
+    }
     if table.column_by_name("tableoid").is_some() {
         let text = "column name \"tableoid\" conflicts with a system column name";
         return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, text));

@@ -76,6 +76,7 @@ async fn new_check(
         name,
         check_sql: sql.clone(),
         not_valid: *not_valid,
+        ..Default::default()
     })
 }
 

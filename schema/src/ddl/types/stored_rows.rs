@@ -30,7 +30,7 @@ pub async fn violated(edit: &mut Editor<'_>, conditions: &[(u32, String)]) -> Sq
             oid,
             name: name.clone(),
             check_sql: sql.clone(),
-            not_valid: false,
+            ..Default::default()
         });
         attached::declare(edit, *table_id, table, Need::Check(oid)).await?;
         added.push((*table_id, oid, name));

@@ -32,7 +32,7 @@ pub async fn alter_as_table(edit: &mut Editor<'_>, id: u32, actions: &[AlterTabl
             | AlterTable::SetSchema { .. }
             | AlterTable::Owner { .. } => true,
             AlterTable::SetDefault { .. } | AlterTable::DropDefault { .. } => view.is_plain_view(),
-            AlterTable::NoEffect { .. } => !view.is_plain_view(),
+            AlterTable::Storage(_) => !view.is_plain_view(),
             _ => false,
         };
         if !applies {

@@ -3,6 +3,7 @@
 use super::alter::check_options;
 use super::dependents::views_of;
 use crate::ddl::{schema, table};
+use crate::ddl::storage_parameters::Holder;
 use crate::editor::Editor;
 use catalog::rights::{Need, Object};
 use catalog::view::{Literal, Source, ViewDefinition, ViewKind};
@@ -34,7 +35,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
 
     let (schema_id, name) = (schema_for(edit, create, &named).await?, &create.name.name);
     let old = edit.snapshot().relation(edit.session.database_id, schema_id, name).map(|entry| entry.id);
-    let (id, view) = match old {
+    let (id, mut view) = match old {
         Some(id) if create.or_replace => (id, replaced(edit, id, name, columns, definition)?),
         _ if create.if_not_exists && edit.name_taken(schema_id, name) => {
             edit.notice(format!("relation \"{name}\" already exists, skipping"));
@@ -45,6 +46,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
             (edit.new_id().await?, new(edit, schema_id, name, columns, definition)?)
         }
     };
+    crate::ddl::storage::set_parameters(&mut view, Holder::Table, &create.storage_parameters)?;
     edit.put_table(id, view).await?;
     check_options(edit, id)?;
 

@@ -1,0 +1,93 @@
+//! How the catalog and SHOW CREATE TABLE show storage options (`catalog::storage`).
+
+use super::definition::texts;
+use super::{print, relations, views};
+use catalog::storage::ReplicaIdentity;
+use catalog::{IndexDescriptor, TableDescriptor};
+use datum::Datum;
+use datum::functions::string_any::{quote_ident, quote_literal};
+
+/// `reloptions` or `attoptions`.
+pub fn options(parameters: &[String]) -> Datum {
+    if parameters.is_empty() { Datum::Null } else { texts(parameters.iter().cloned()) }
+}
+
+/// `reloptions` of a table or a view.
+pub fn table_options(table: &TableDescriptor) -> Datum {
+    table.storage.as_ref().map_or_else(|| views::options(table), |storage| options(&storage.parameters))
+}
+
+/// `relreplident`.
+pub fn replica_identity(table: &TableDescriptor) -> u8 {
+    match table.storage.as_ref().map(|storage| storage.replica_identity()) {
+        None if table.is_plain_view() => b'n',
+        None | Some(ReplicaIdentity::PrimaryKey) => b'd',
+        Some(ReplicaIdentity::Full) => b'f',
+        Some(ReplicaIdentity::Nothing) => b'n',
+        Some(ReplicaIdentity::Index) => b'i',
+    }
+}
+
+pub fn is_clustered(table: &TableDescriptor, index: &IndexDescriptor) -> bool {
+    table.storage.as_ref().is_some_and(|storage| storage.clustered_oid == index.oid)
+}
+
+pub fn is_identity(table: &TableDescriptor, index: &IndexDescriptor) -> bool {
+    table.storage.as_ref().is_some_and(|storage| storage.identity_oid == index.oid)
+}
+
+/// Parameters as PostgreSQL prints them: a value has quotes unless it is a plain word.
+fn list(parameters: &[String]) -> String {
+    let shown = parameters.iter().filter_map(|parameter| parameter.split_once('=')).map(|(name, value)| {
+        let is_word = quote_ident(value) == value;
+        format!("{name}={}", if is_word { value.to_owned() } else { quote_literal(value) })
+    });
+    shown.collect::<Vec<_>>().join(", ")
+}
+
+/// The WITH clause of an index, with a space in front.
+pub fn clause(index: &IndexDescriptor) -> String {
+    if index.parameters.is_empty() { String::new() } else { format!(" WITH ({})", list(&index.parameters)) }
+}
+
+/// The statements that give a table what no definition says. Both names are quoted.
+pub fn statements(table: &TableDescriptor, schema: &str, name: &str) -> Vec<String> {
+    let mut actions = table_actions(table);
+    let mut of_indexes = Vec::new();
+    for index in relations::shown_indexes(table).filter(|index| index.is_public()) {
+        let own = quote_ident(&index.name);
+        actions.extend(is_clustered(table, index).then(|| format!("CLUSTER ON {own}")));
+        actions.extend(is_identity(table, index).then(|| format!("REPLICA IDENTITY USING INDEX {own}")));
+
+        if index.constraint && !index.is_exclusion && !index.parameters.is_empty() {
+            of_indexes.push(format!("ALTER INDEX {schema}.{own} SET ({})", list(&index.parameters)));
+        }
+        for (number, target) in &index.statistics_targets {
+            of_indexes.push(format!("ALTER INDEX {schema}.{own} ALTER COLUMN {number} SET STATISTICS {target}"));
+        }
+    }
+    actions.iter().map(|action| format!("ALTER TABLE {name} {action}")).chain(of_indexes).collect()
+}
+
+fn table_actions(table: &TableDescriptor) -> Vec<String> {
+    let Some(storage) = &table.storage else { return Vec::new() };
+    let set = |parameters: &[String]| (!parameters.is_empty()).then(|| format!("SET ({})", list(parameters)));
+    let mut actions = Vec::from_iter(set(&storage.parameters));
+    match storage.replica_identity() {
+        ReplicaIdentity::Full => actions.push("REPLICA IDENTITY FULL".to_owned()),
+        ReplicaIdentity::Nothing => actions.push("REPLICA IDENTITY NOTHING".to_owned()),
+        ReplicaIdentity::PrimaryKey | ReplicaIdentity::Index => {}
+    }
+
+    for (id, own) in storage.columns.iter().filter(|(id, _)| table.column(**id).is_some()) {
+        let options = [
+            (!own.strategy.is_empty()).then(|| format!("SET STORAGE {}", own.strategy)),
+            (!own.compression.is_empty()).then(|| format!("SET COMPRESSION {}", own.compression)),
+            own.statistics_target.map(|target| format!("SET STATISTICS {target}")),
+            set(&own.parameters),
+        ];
+        let column = print::column_name(table, *id);
+        actions.extend(options.into_iter().flatten().map(|option| format!("ALTER COLUMN {column} {option}")));
+    }
+    actions
+}
