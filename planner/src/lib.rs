@@ -7,6 +7,7 @@
 pub mod bind;
 pub mod checked;
 pub mod distribute;
+pub mod cursor;
 pub mod error;
 
 pub mod eval;

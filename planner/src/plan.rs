@@ -505,7 +505,8 @@ pub struct Generated {
     pub value: Scalar,
 }
 
-/// RETURNING: over the written row ++ the extra columns of the source.
+/// RETURNING: over the written row ++ the extra columns of the source. Under ON CONFLICT there is one extra column, which
+/// says whether the row was updated.
 #[derive(Clone)]
 pub struct Returning {
     pub exprs: Vec<Scalar>,
@@ -708,6 +709,8 @@ pub struct Plan {
     pub road: Road,
     /// The error of a constant expression (`1 / 0`). Executing the statement raises it, even if there are no rows.
     pub failure: Option<datum::DatumError>,
+    /// Of the query of a cursor: the last of `columns`.
+    pub cursor_keys: crate::cursor::CursorKeys,
 }
 
 #[derive(Clone)]

@@ -29,6 +29,7 @@ pub struct SelectState {
     pub no_sets: Option<&'static str>,
     pub in_aggregate: bool,
     pub in_window: bool,
+    pub is_cursor: bool,
     /// Which of the binder's scopes holds the names of this SELECT's FROM clause.
     pub scope: usize,
 }

@@ -148,7 +148,10 @@ impl Binder<'_> {
     }
     pub(super) fn checks(&mut self, table: &TableRef, columns: &[ColumnDescriptor]) -> Result<Vec<Check>> {
         let mut out = Vec::new();
-        let checks = table.descriptor.enforced_checks().map(|c| (c.name.clone(), c.check_sql.clone()));
+        // As in PostgreSQL, a row that violates several is refused by the first name, and by a partition's bound last.
+        let mut checks: Vec<_> = table.descriptor.enforced_checks().collect();
+        checks.sort_by_key(|&c| (catalog::partitioning::is_bound_check(&c.name), &c.name));
+        let checks = checks.into_iter().map(|c| (c.name.clone(), c.check_sql.clone()));
         // What a policy refuses that is about to be in force, or may be so again, is not written. (It says so itself.)
         let change = table.descriptor.residency_change.as_ref();
         let policy = change.and_then(|c| c.generated_sql.as_ref()).map(|sql| format!("{sql} IS NOT NULL"));
@@ -246,9 +249,10 @@ impl Binder<'_> {
             None => None,
         };
         let alias = s.alias.clone().unwrap_or_else(|| table.descriptor.name.clone());
-        let (scope, ids) = self.row_scope(&table, &alias, &columns);
+        let (scope, mut ids) = self.row_scope(&table, &alias, &columns);
         self.mark_target(&table, &scope.columns);
-        let scope = self.target_scope(&into, scope)?;
+        let mut scope = self.target_scope(&into, scope)?;
+        self.add_xmax(s, &mut scope, &mut ids)?;
         let returning = self.returning(&s.returning, scope, &ids)?;
         let view_checks = self.view_checks(&into, &columns)?;
         let is_upsert = s.on_conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
@@ -546,6 +550,7 @@ impl Binder<'_> {
         // Only the values tell whether a key changes: the executor then asks for the stronger lock.
         let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::NoKeyUpdate);
         let (target, scope) = self.target_rows(&into, target, scope)?;
+        let target = self.at_cursor(s.current_of.as_ref(), &into, target)?;
         let (mut rel, scope) = self.with_from(target, scope, &s.from, s.at)?;
         self.scopes.push(scope.clone());
         let out: Result<(Option<Scalar>, Vec<(usize, Scalar)>)> = (|| {
@@ -618,6 +623,7 @@ impl Binder<'_> {
         let alias = s.alias.clone().unwrap_or_else(|| s.table.name.clone());
         let (target, scope) = self.target_scan(&table, &alias, &columns, LockStrength::Exclusive);
         let (target, scope) = self.target_rows(&into, target, scope)?;
+        let target = self.at_cursor(s.current_of.as_ref(), &into, target)?;
         let (mut rel, scope) = self.with_from(target, scope, &s.using, s.at)?;
         if let Some(f) = &s.filter {
             self.scopes.push(scope.clone());
@@ -686,7 +692,7 @@ impl Binder<'_> {
                 }
             };
             let names: Vec<String> = source.columns.iter().map(|c| c.name.to_string()).collect();
-            options.force_quote = s.force_quote.as_ref().map(|f| positions(f, &names)).transpose()?;
+            options.force_quote = s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
             return Ok(PlanKind::CopyTo(Box::new(CopyTo { source, options })));
         }
         let CopySource::Table { name, columns: list } = &s.source else {
@@ -719,10 +725,12 @@ impl Binder<'_> {
                 None => self.default_value(c)?,
             });
         }
+        let mut forced = s.force_not_null.iter().chain(&s.force_null);
+        forced.try_for_each(|name| self.writable(&table, name, 0).map(drop))?;
         let names: Vec<String> = input.iter().map(|i| columns[*i].name.clone()).collect();
-        options.force_quote = s.force_quote.as_ref().map(|f| positions(f, &names)).transpose()?;
-        options.force_not_null = positions(&s.force_not_null, &names)?;
-        options.force_null = positions(&s.force_null, &names)?;
+        options.force_quote = s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
+        options.force_not_null = positions("FORCE_NOT_NULL", &s.force_not_null, &names)?;
+        options.force_null = positions("FORCE_NULL", &s.force_null, &names)?;
         let generated = self.generated(&table, &columns)?;
         let checks = self.checks(&table, &columns)?;
         let filter = s.filter.as_ref().map(|e| self.copy_filter(e, &table, &columns)).transpose()?;
@@ -752,12 +760,13 @@ fn names_hidden(table: &TableRef, given: &[(String, usize)]) -> bool {
     given.iter().any(|(name, _)| table.descriptor.column_by_name(name).is_some_and(|c| c.hidden))
 }
 
-fn positions(names: &[String], columns: &[String]) -> Result<Vec<usize>> {
+fn positions(option: &str, names: &[String], columns: &[String]) -> Result<Vec<usize>> {
     names
         .iter()
         .map(|n| {
             columns.iter().position(|c| c == n).ok_or_else(|| {
-                PlanError::new(PlanErrorKind::UndefinedColumn(format!("column \"{n}\" does not exist")))
+                let what = format!("{option} column \"{n}\" not referenced by COPY");
+                PlanError::new(PlanErrorKind::InvalidColumnReference(what))
             })
         })
         .collect()

@@ -1,6 +1,7 @@
 //! Generated columns: which expressions they may have, and what writes compute for them.
 
 use super::scope::{Scope, ScopeColumn, ScopeTable};
+use super::system_columns::SYSTEM_COLUMNS;
 use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -165,6 +166,10 @@ fn refusal(table: &str, columns: &[NamedColumn], e: &Expr) -> Option<PlanError> 
                     "A generated column cannot reference another generated column.",
                 ),
                 None if *name == *table => whole_row(),
+                None if name != "tableoid" && SYSTEM_COLUMNS.contains(&name.as_str()) => {
+                    let what = format!("cannot use system column \"{name}\" in column generation expression");
+                    Some(PlanError::new(PlanErrorKind::InvalidColumnReference(what)).at(e.at))
+                }
                 _ => None,
             }
         }

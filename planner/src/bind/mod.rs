@@ -11,6 +11,7 @@ mod column_rights;
 mod composites;
 pub mod conversion;
 mod copy_filter;
+mod cursor;
 mod deparse;
 mod direct_arguments;
 mod dml;
@@ -40,6 +41,7 @@ mod scope;
 mod shown_default;
 mod statement;
 pub(crate) mod steps;
+pub mod system_columns;
 mod type_statements;
 mod types;
 pub mod views;
@@ -48,7 +50,7 @@ mod whole_row;
 pub use deparse::Style;
 pub use scope::{REGION_COLUMN, REGION_COLUMN_ELSEWHERE, REGION_TYPE, REGION_TYPE_ELSEWHERE, column_named};
 pub use shown_default::shown_default;
-pub use statement::{bind, constant, execute_arguments};
+pub use statement::{bind, bind_cursor, constant, execute_arguments};
 
 use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::plan::{Access, AccessObject, Column};
@@ -82,6 +84,9 @@ pub struct Binder<'a> {
     selects: Vec<aggregate::SelectState>,
     /// The next SELECT may leave literals and parameters without a type: its reader knows one (`give_types`).
     untyped: bool,
+    /// The next SELECT is that of a cursor.
+    is_cursor_next: bool,
+    pub(crate) cursor_keys: crate::cursor::CursorKeys,
     /// IS NULL does not make text of a parameter without a type.
     null_tests_untyped: bool,
     /// Names and types of the fields of columns that hold records, by the column's identity.
@@ -125,6 +130,8 @@ impl<'a> Binder<'a> {
             versions: vec![],
             selects: vec![],
             untyped: false,
+            is_cursor_next: false,
+            cursor_keys: Default::default(),
             null_tests_untyped: false,
             record_fields: HashMap::new(),
             direct_arguments: HashMap::new(),

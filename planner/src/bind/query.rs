@@ -350,11 +350,13 @@ impl Binder<'_> {
         // Only a bare projection can still be given types.
         let bare = s.distinct.is_none() && q.order_by.is_empty() && q.limit.is_none() && q.offset.is_none();
         let untyped = std::mem::take(&mut self.untyped) && bare && s.group_by.is_empty();
+        let is_cursor = std::mem::take(&mut self.is_cursor_next);
         let (rel, scope) = self.table_list(&s.from)?;
         self.scopes.push(scope);
         self.selects.push(SelectState {
             named_windows: s.windows.clone(),
             scope: self.scopes.len() - 1,
+            is_cursor,
             ..SelectState::default()
         });
         let out = self.select_in_scope(s, q, rel, untyped);
@@ -409,6 +411,9 @@ impl Binder<'_> {
             || sets.is_some()
             || having.is_some()
             || !state.groupings.is_empty();
+        if state.is_cursor && !grouped && s.distinct.is_none() && state.windows.is_empty() {
+            self.add_cursor_keys(s, q, &mut targets);
+        }
         let mut windows = state.windows;
         let mut set_calls = state.sets;
         let mut having = having;
@@ -571,7 +576,12 @@ impl Binder<'_> {
         rel = Rel::new(RelKind::Project { input: Box::new(rel), exprs }, columns.clone());
         if !q.locks.is_empty() {
             if grouped || s.distinct.is_some() {
-                let part = if grouped { "GROUP BY clause" } else { "DISTINCT clause" };
+                let part = match (&s.distinct, &s.group_by[..], &s.having) {
+                    (Some(_), ..) => "DISTINCT clause",
+                    (_, [_, ..], _) => "GROUP BY clause",
+                    (.., Some(_)) => "HAVING clause",
+                    _ => "aggregate functions",
+                };
                 let what = format!("{} is not allowed with {part}", q.locks[0].strength.clause());
                 return error(PlanErrorKind::FeatureNotSupported(what), q.locks[0].at);
             }

@@ -159,6 +159,10 @@ impl Binder<'_> {
                 return Ok(Scalar::constant(Datum::Oid(t.oid), TypeId::OID));
             }
         }
+        let tables = self.scopes.iter().rev().filter(|s| !s.blocked).flat_map(|s| &s.tables);
+        for t in tables.filter(|_| name != "tableoid") {
+            self.refuse_system_column(t, name, at)?;
+        }
         let mut e =
             PlanError::new(PlanErrorKind::UndefinedColumn(format!("column \"{name}\" does not exist")))
                 .at(at);
@@ -186,6 +190,7 @@ impl Binder<'_> {
         if !is_kept && let Some(call) = self.function_of_row(&t, name, at) {
             return call;
         }
+        self.refuse_system_column(&t, name, at)?;
         let mut e =
             PlanError::new(PlanErrorKind::UndefinedColumn(format!("column {table}.{name} does not exist")))
                 .at(at);
@@ -206,17 +211,23 @@ impl Binder<'_> {
                 return Ok(first.clone());
             }
         }
+
         let blocked = self.scopes.iter().any(|s| s.blocked && s.tables.iter().any(|t| *t.alias == *table));
-        if blocked {
-            return Err(PlanError::new(PlanErrorKind::MissingFromEntry(format!(
-                "invalid reference to FROM-clause entry for table \"{table}\""
-            )))
-            .with_hint(format!(
+        let is_renamed = |t: &&ScopeTable| {
+            *t.alias != *table && self.stored_table(t).is_some_and(|stored| stored.descriptor.name == table)
+        };
+        let hint = match self.scopes.iter().rev().flat_map(|s| &s.tables).find(is_renamed) {
+            _ if blocked => format!(
                 "There is an entry for table \"{table}\", but it cannot be referenced from this part of the query."
-            ))
-            .at(at));
-        }
-        error(PlanErrorKind::MissingFromEntry(format!("missing FROM-clause entry for table \"{table}\"")), at)
+            ),
+            Some(t) => format!("Perhaps you meant to reference the table alias \"{}\".", t.alias),
+            None => {
+                let what = format!("missing FROM-clause entry for table \"{table}\"");
+                return error(PlanErrorKind::MissingFromEntry(what), at);
+            }
+        };
+        let what = format!("invalid reference to FROM-clause entry for table \"{table}\"");
+        Err(PlanError::new(PlanErrorKind::MissingFromEntry(what)).with_hint(hint).at(at))
     }
     fn similar_column(&self, name: &str) -> Option<String> {
         let scope = self.scopes.last()?;

@@ -20,14 +20,31 @@ use datum::{CastContext, SqlType, TypeId};
 /// # Errors
 /// For the client, with the position in the text.
 pub fn bind(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
+    bind_by(statement, view, types, &|b| b.statement(statement, types))
+}
+
+/// As `bind`, for the query of a cursor.
+///
+/// # Errors
+/// As `bind`.
+pub fn bind_cursor(statement: &Statement, view: &dyn CatalogView, types: &[Option<SqlType>]) -> Result<Plan> {
+    bind_by(statement, view, types, &|b| b.cursor_query(statement))
+}
+
+fn bind_by(
+    statement: &Statement,
+    view: &dyn CatalogView,
+    types: &[Option<SqlType>],
+    bind_kind: &dyn Fn(&mut Binder<'_>) -> Result<PlanKind>,
+) -> Result<Plan> {
     let mut parameters: Vec<Option<SqlType>> =
         types.iter().map(|t| t.filter(|t| t.id.0 != 0 && t.id != TypeId::UNKNOWN)).collect();
     parameters.resize(parameters.len().max(statement.parameters as usize), None);
     let mut b = Binder::new(view, parameters.clone());
-    let mut kind = b.statement(statement, types)?;
+    let mut kind = bind_kind(&mut b)?;
     if b.markers == Markers::Missed {
         b = Binder { markers: Markers::On, ..Binder::new(view, parameters) };
-        kind = b.statement(statement, types)?;
+        kind = bind_kind(&mut b)?;
     }
 
     let parameters = std::mem::take(&mut b.parameters)
@@ -253,6 +270,7 @@ impl Binder<'_> {
         self.parameters = bind(query, self.view, &types)?.parameters.into_iter().map(Some).collect();
         Ok(())
     }
+    /// `table` is empty for a domain.
     pub(super) fn check_constraints(
         &mut self,
         table: &str,
@@ -261,7 +279,10 @@ impl Binder<'_> {
     ) -> Result<()> {
         for constraint in constraints {
             let TableConstraint::Check { expr, .. } = constraint else { continue };
-            let (scope, _) = self.definition_scope(table, columns);
+            let (mut scope, _) = self.definition_scope(table, columns);
+            if !table.is_empty() {
+                self.admit_system_columns(&mut scope, expr)?;
+            }
             self.scopes.push(scope);
             let bound = self.stored_expr(expr, "check constraints");
             self.scopes.pop();

@@ -105,6 +105,7 @@ impl Fragment {
             versions: Vec::new(),
             road: Road::DataFusion,
             failure: None,
+            cursor_keys: Default::default(),
         }
     }
 }

@@ -527,6 +527,7 @@ pub struct Update {
     pub assignments: Vec<Assignment>,
     pub from: Vec<TableExpr>,
     pub filter: Option<Expr>,
+    pub current_of: Option<super::cursor::CurrentOf>,
     pub returning: Vec<SelectItem>,
     pub at: usize,
 }
@@ -538,6 +539,7 @@ pub struct Delete {
     pub alias: Option<String>,
     pub using: Vec<TableExpr>,
     pub filter: Option<Expr>,
+    pub current_of: Option<super::cursor::CurrentOf>,
     pub returning: Vec<SelectItem>,
     pub at: usize,
 }

@@ -885,8 +885,10 @@ pub enum Session {
     DeclareCursor {
         name: String,
         binary: bool,
-        scroll: bool,
+        scroll: super::cursor::Scroll,
         hold: bool,
+        /// All of the text that it came in, which `pg_cursors` shows.
+        source: std::sync::Arc<str>,
         query: Box<Statement>,
     },
     Fetch {

@@ -1,6 +1,7 @@
 //! INSERT, UPDATE, DELETE and COPY.
 
 use super::ast::*;
+use super::cursor::CurrentOf;
 use super::ddl::{CopySource, CopyStatement};
 use super::lexer::Tok;
 use super::parser::Parser;
@@ -124,27 +125,23 @@ impl Parser<'_> {
         self.expect("set")?;
         let assignments = self.assignments()?;
         let from = if self.eat("from") { self.table_list()? } else { vec![] };
-        let filter = self.dml_filter()?;
+        let (filter, current_of) = self.dml_filter()?;
         let returning = self.returning()?;
-        Ok(Update { with, table, alias, assignments, from, filter, returning, at })
+        Ok(Update { with, table, alias, assignments, from, filter, current_of, returning, at })
     }
     pub fn delete(&mut self, with: Option<With>, at: usize) -> Result<Delete> {
         self.expect_all(&["delete", "from"])?;
         let table = self.table_name()?;
         let alias = self.target_alias()?;
         let using = if self.eat("using") { self.table_list()? } else { vec![] };
-        let filter = self.dml_filter()?;
+        let (filter, current_of) = self.dml_filter()?;
         let returning = self.returning()?;
-        Ok(Delete { with, table, alias, using, filter, returning, at })
+        Ok(Delete { with, table, alias, using, filter, current_of, returning, at })
     }
-    fn dml_filter(&mut self) -> Result<Option<Expr>> {
-        if !self.eat("where") {
-            return Ok(None);
-        }
-        if self.are(&["current", "of"]) {
-            return Err(PlanError::not_supported("WHERE CURRENT OF").at(self.at()));
-        }
-        self.expr().map(Some)
+    fn dml_filter(&mut self) -> Result<(Option<Expr>, Option<CurrentOf>)> {
+        let current_of = self.current_of()?;
+        let filter = if current_of.is_none() && self.eat("where") { Some(self.expr()?) } else { None };
+        Ok((filter, current_of))
     }
 
     pub fn copy(&mut self) -> Result<CopyStatement> {
@@ -247,7 +244,11 @@ impl Parser<'_> {
             let what = "cannot use \"match\" with HEADER in COPY TO".to_owned();
             return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)));
         }
-        if out.from && self.eat("where") {
+        if !out.from && self.is("where") {
+            let what = "WHERE clause not allowed with COPY TO".to_owned();
+            return Err(PlanError::new(PlanErrorKind::SyntaxError(what)).at(self.at()));
+        }
+        if self.eat("where") {
             out.filter = Some(self.expr()?);
         }
         Ok(out)
@@ -285,6 +286,10 @@ impl Parser<'_> {
     fn copy_option(&mut self, out: &mut CopyStatement, given: &mut Given) -> Result<()> {
         let at = self.at();
         let name = self.label()?;
+        if given.names.contains(&name) {
+            return Err(PlanError::new(PlanErrorKind::SyntaxError("conflicting or redundant options".into())).at(at));
+        }
+        given.names.push(name.clone());
         match name.as_str() {
             "format" => {
                 let at = self.at();
@@ -338,6 +343,7 @@ impl Parser<'_> {
 /// Options that were given: their defaults depend on the format.
 #[derive(Default)]
 struct Given {
+    names: Vec<String>,
     delimiter: Option<String>,
     null: Option<String>,
     quote: Option<String>,

@@ -4,6 +4,7 @@ use super::ast::ExprKind;
 use super::collation::Collate;
 use super::ddl::{CreateIndex, IndexColumnDef, IndexKey, ObjectName, WrittenExpr};
 use super::layout::KeyLayout;
+use super::lexer::{Tok, Token};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::index::Method;
@@ -54,20 +55,35 @@ impl Parser<'_> {
     pub(super) fn index_key(&mut self) -> Result<(IndexKey, Collate)> {
         let start = self.start();
         let expr = self.restricted_expr()?;
-        let sql = self.text_since(start);
-        let collate = if self.eat("collate") { self.collation()? } else { Collate::default() };
+        let (mut sql, end) = (self.text_since(start), self.pos);
+        let mut collate = if self.eat("collate") { self.collation()? } else { Collate::default() };
 
         let (mut bare, mut outermost) = (&expr, collate.name.clone());
         while let ExprKind::Collate { expr, collation } = &bare.kind {
             outermost.get_or_insert_with(|| Collate::name_of(collation, bare.at));
             bare = expr;
         }
-        Ok(match &bare.kind {
-            ExprKind::Column(parts) if parts.len() == 1 => {
-                (IndexKey::Column(parts[0].clone()), Collate { name: outermost, id: 0 })
-            }
-            _ => (IndexKey::Expression(WrittenExpr { sql, expr: Box::new(expr) }), collate),
-        })
+        if let ExprKind::Column(parts) = &bare.kind
+            && let [name] = &parts[..]
+        {
+            return Ok((IndexKey::Column(name.clone()), Collate { name: outermost, id: 0 }));
+        }
+
+        // As in PostgreSQL, a COLLATE clause around the whole expression is that of the key.
+        let mut kept = &expr;
+        if let ExprKind::Collate { expr: inner, .. } = &expr.kind {
+            (kept, sql, collate.name) = (&**inner, self.without_last_collate(start, end), outermost);
+        }
+        Ok((IndexKey::Expression(WrittenExpr { sql, expr: Box::new(kept.clone()) }), collate))
+    }
+
+    /// The text from a byte up to token number `end`, without the COLLATE clause that only parentheses follow.
+    fn without_last_collate(&self, start: usize, end: usize) -> String {
+        let tokens = &self.tokens[..end];
+        let is_collate = |token: &&Token| matches!(&token.tok, Tok::Ident { name, quoted: false } if name == "collate");
+        let clause = tokens.iter().rev().find(is_collate).map_or(start, |token| token.start);
+        let closing = tokens.iter().rev().take_while(|token| token.tok == Tok::Punct(')')).count();
+        self.text[start..clause].to_owned() + &")".repeat(closing)
     }
 
     pub(super) fn operator_class(&mut self, method: Method) -> Result<Option<&'static OperatorClass>> {

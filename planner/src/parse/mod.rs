@@ -6,6 +6,7 @@ mod alter_options;
 mod analyze;
 mod as_of;
 pub mod ast;
+pub mod cursor;
 pub mod ddl;
 pub mod distribute;
 mod dml;

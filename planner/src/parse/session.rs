@@ -1,6 +1,7 @@
 //! Transactions, settings, prepared statements, cursors, jobs.
 
 use super::ast::{Statement, StatementKind};
+use super::cursor::Scroll;
 use super::ddl::*;
 use super::lexer::Tok;
 use super::parser::Parser;
@@ -337,14 +338,14 @@ impl Parser<'_> {
     }
     fn declare(&mut self) -> Result<Session> {
         let name = self.name()?;
-        let (mut binary, mut scroll, mut hold) = (false, false, false);
+        let (mut binary, mut scroll, mut hold) = (false, None, false);
         loop {
             if self.eat("binary") {
                 binary = true;
             } else if self.eat_all(&["no", "scroll"]) {
-                scroll = false;
+                scroll = Some(Scroll::Never);
             } else if self.eat("scroll") {
-                scroll = true;
+                scroll = Some(Scroll::Always);
             } else if !self.eat("insensitive") && !self.eat("asensitive") {
                 break;
             }
@@ -357,11 +358,10 @@ impl Parser<'_> {
         }
         self.expect("for")?;
         let query = Box::new(self.inner_statement()?);
-        if !matches!(query.kind, StatementKind::Query(_)) {
-            return self.unexpected();
-        }
+        let StatementKind::Query(rows) = &query.kind else { return self.unexpected() };
+        let scroll = scroll.unwrap_or_else(|| Scroll::unsaid(rows));
         query.refuse_as_of("DECLARE CURSOR")?;
-        Ok(Session::DeclareCursor { name, binary, scroll, hold, query })
+        Ok(Session::DeclareCursor { name, binary, scroll, hold, source: self.text.into(), query })
     }
     fn fetch_count(&mut self) -> Result<FetchCount> {
         let signed = |p: &Self| matches!(p.peek(), Tok::Number(_)) || p.is_op("-") || p.is_op("+");

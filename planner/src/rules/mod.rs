@@ -479,6 +479,7 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         versions: std::mem::take(&mut b.versions),
         road: Road::Router,
         failure,
+        cursor_keys: std::mem::take(&mut b.cursor_keys),
     };
     if let PlanKind::Explain(e) = &plan.kind {
         plan.access = e.statement.access.clone();

@@ -272,17 +272,17 @@ impl Session {
                 self.prepared.clear();
                 tag("DEALLOCATE ALL")
             }
-            Command::DeclareCursor { name, binary, scroll, hold, query } => {
+            Command::DeclareCursor { name, binary, scroll, hold, source, query } => {
                 let types = &compiled.plan.parameters;
                 let row = CursorRow {
                     name: name.clone(),
-                    statement: bound.prepared.statement.text.clone(),
+                    statement: source.clone(),
                     is_holdable: *hold,
                     is_binary: *binary,
-                    is_scrollable: *scroll,
+                    is_scrollable: *scroll != planner::parse::cursor::Scroll::Never,
                     created_micros: self.now_micros(),
                 };
-                self.declare(catalog, (row, query), bound, types, mode).await?;
+                self.declare(catalog, (row, *scroll, query), bound, types, mode).await?;
                 tag("DECLARE CURSOR")
             }
             Command::Fetch { name, count, is_move } => {

@@ -10,6 +10,7 @@ use crate::wire::Wire;
 use crate::wire::row::RowWriter;
 use datum::{Datum, SqlType};
 use planner::parse::Statement;
+use planner::parse::cursor::Scroll;
 use planner::parse::ddl::FetchCount;
 use planner::plan::PlanKind;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 /// a SCROLL cursor has read.
 pub(super) const HELD_BYTES_MAX: usize = 256 << 20;
 
-fn no_cursor(name: &str) -> SqlError {
+pub(super) fn no_cursor(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
 }
 
@@ -45,7 +46,7 @@ impl Session {
     pub(super) async fn declare(
         &mut self,
         catalog: &Arc<SessionCatalog>,
-        (row, query): (CursorRow, &Statement),
+        (row, scroll, query): (CursorRow, Scroll, &Statement),
         bound: &Bound,
         types: &[SqlType],
         mode: Mode,
@@ -65,7 +66,7 @@ impl Session {
         }
         let declared: Vec<Option<SqlType>> = types.iter().map(|t| Some(*t)).collect();
         // What is wrong with the query is said now.
-        let prepared = Prepared::new(Arc::new(query.clone()), declared);
+        let prepared = Prepared::of_cursor(Arc::new(query.clone()), declared);
         let (compiled, _) = prepared.plan(catalog)?;
         if !compiled.steps.is_empty() {
             return Err(SqlError::unsupported(
@@ -84,7 +85,7 @@ impl Session {
             params: bound.params.clone(),
             formats: vec![i16::from(row.is_binary)],
             state: PortalState::Ready,
-            place: Place::new(row.is_scrollable),
+            place: Place::new(scroll),
             hold,
             savepoints: Some(self.savepoints_len()),
             _listed: Some(self.shared.cursors.add(row)),
@@ -116,7 +117,7 @@ impl Session {
             let may_retry = error.retry() != Retry::Never || !self.loading.wanted.lacks.is_empty();
             self.loading.is_repeatable &= was_ready;
             let starts_over = was_ready && may_retry && !wire.sent_since_mark();
-            portal.place = Place::new(portal.place.scrolls);
+            portal.place = Place::new(portal.place.scroll);
             portal.state = if starts_over { PortalState::Ready } else { PortalState::Failed };
         }
         if !matches!(portal.state, PortalState::Ready) {

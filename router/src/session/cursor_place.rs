@@ -1,16 +1,21 @@
 //! Where a cursor stands, and how FETCH and MOVE take it on.
 //!
-//! The query runs once and only forward. A SCROLL cursor keeps the rows that it has read; any other keeps only the last.
+//! The query runs once and only forward. A cursor that can go back keeps the rows that it has read; any other keeps only the last.
 
 use super::cursor::{HELD_BYTES_MAX, row_bytes};
 use super::prepared::Suspended;
 use datum::Datum;
+use planner::parse::cursor::Scroll;
 use planner::parse::ddl::FetchCount;
+use std::collections::BTreeSet;
 use tables::error::{SqlError, SqlResult, SqlState};
+
+/// A cursor that does not say SCROLL forgets its rows once they take more memory than this.
+const SMALL_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Default)]
 pub struct Place {
-    pub scrolls: bool,
+    pub scroll: Scroll,
     /// The number of the current row; 0 is before the first, and `read + 1` behind the last.
     at: u64,
     read: u64,
@@ -19,6 +24,8 @@ pub struct Place {
     /// The last rows of those that were read.
     kept: Vec<Vec<Datum>>,
     kept_bytes: usize,
+    /// The numbers of rows, with the ids of tables, whose keys WHERE CURRENT OF has assigned.
+    rekeyed: BTreeSet<(u64, u32)>,
 }
 
 /// The rows that a FETCH visits, from where the cursor stands.
@@ -31,8 +38,8 @@ pub enum Walk {
 }
 
 impl Place {
-    pub fn new(scrolls: bool) -> Place {
-        Place { scrolls, ..Place::default() }
+    pub fn new(scroll: Scroll) -> Place {
+        Place { scroll, ..Place::default() }
     }
 
     /// Goes to where a FETCH begins.
@@ -93,13 +100,26 @@ impl Place {
         Ok(self.row())
     }
 
-    fn row(&self) -> Option<&[Datum]> {
+    /// Notes that the current row no longer tells the key of its row in a table.
+    pub fn note_rekeyed(&mut self, table_id: u32) {
+        if self.scroll == Scroll::Never {
+            self.rekeyed.retain(|(at, _)| *at == self.at);
+        }
+        self.rekeyed.insert((self.at, table_id));
+    }
+
+    pub fn is_rekeyed(&self, table_id: u32) -> bool {
+        self.rekeyed.contains(&(self.at, table_id))
+    }
+
+    /// The row that it stands on.
+    pub fn row(&self) -> Option<&[Datum]> {
         let behind = usize::try_from(self.read.checked_sub(self.at)?).ok()?;
         self.kept.iter().rev().nth(behind).map(Vec::as_slice)
     }
 
     fn need_scroll(&self) -> SqlResult<()> {
-        if self.scrolls {
+        if self.scroll != Scroll::Never {
             return Ok(());
         }
         Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward")
@@ -114,6 +134,7 @@ impl Place {
     async fn counted_from_end(&mut self, rest: Option<&mut Suspended>, count: i64) -> SqlResult<u64> {
         self.need_scroll()?;
         self.go_to(rest, u64::MAX).await?;
+        self.need_scroll()?; // it may have forgotten its rows on the way
         Ok(self.at.saturating_add_signed(count))
     }
 
@@ -137,10 +158,13 @@ impl Place {
     }
 
     fn keep(&mut self, row: Vec<Datum>) -> SqlResult<()> {
-        if self.scrolls {
-            self.kept_bytes += size_of::<Vec<Datum>>() + row_bytes(&row);
-        } else {
+        if self.scroll == Scroll::WhileSmall && self.kept_bytes > SMALL_BYTES_MAX {
+            (self.scroll, self.kept, self.kept_bytes) = (Scroll::Never, Vec::new(), 0);
+        }
+        if self.scroll == Scroll::Never {
             self.kept.clear();
+        } else {
+            self.kept_bytes += size_of::<Vec<Datum>>() + row_bytes(&row);
         }
         if self.kept_bytes > HELD_BYTES_MAX {
             let text = format!("a SCROLL cursor has read more than {HELD_BYTES_MAX} bytes of rows");

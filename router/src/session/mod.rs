@@ -59,6 +59,7 @@ mod control;
 mod copy;
 mod create_as;
 mod create_schema;
+mod current_of;
 mod cursor;
 mod cursor_place;
 mod deferring;

@@ -22,6 +22,18 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
 /// # Errors
 /// For the client.
 pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
+    planner::bind(statement, catalog, &known_types(declared, catalog)?)
+}
+
+/// As `plan`, for the query of a cursor.
+///
+/// # Errors
+/// For the client.
+pub fn plan_cursor(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
+    planner::bind::bind_cursor(statement, catalog, &known_types(declared, catalog)?)
+}
+
+fn known_types(declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Vec<Option<SqlType>>> {
     // A client names a type of the catalog by its number alone.
     let known = |ty: SqlType| -> Result<SqlType> {
         let Some(own) = ty.id.catalog_type() else { return Ok(ty) };
@@ -31,8 +43,7 @@ pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn C
         catalog.enums().find(own)?;
         Ok(if own.is_domain() { catalog.enums().sql_type(ty.id)? } else { ty })
     };
-    let declared = declared.iter().map(|ty| ty.map(known).transpose()).collect::<Result<Vec<_>>>()?;
-    planner::bind(statement, catalog, &declared)
+    declared.iter().map(|ty| ty.map(known).transpose()).collect()
 }
 
 /// For a statement that gets no values.

@@ -44,12 +44,18 @@ pub struct Prepared {
     pub statement: Arc<Statement>,
     /// As declared by Parse or PREPARE; `None`: to be inferred.
     pub declared: Vec<Option<SqlType>>,
+    is_cursor: bool,
     planned: Mutex<Option<Planned>>,
 }
 
 impl Prepared {
     pub fn new(statement: Arc<Statement>, declared: Vec<Option<SqlType>>) -> Arc<Prepared> {
-        Arc::new(Prepared { statement, declared, planned: Mutex::new(None) })
+        Arc::new(Prepared { statement, declared, is_cursor: false, planned: Mutex::new(None) })
+    }
+
+    /// As `new`, for the query of DECLARE.
+    pub fn of_cursor(statement: Arc<Statement>, declared: Vec<Option<SqlType>>) -> Arc<Prepared> {
+        Arc::new(Prepared { statement, declared, is_cursor: true, planned: Mutex::new(None) })
     }
 
     /// The plan for this catalog; made anew if the one at hand is stale. Says whether it was at hand.
@@ -97,10 +103,13 @@ impl Prepared {
 
     fn bind(&self, catalog: &SessionCatalog) -> SqlResult<Planned> {
         let recorder = Recorder::new(catalog);
-        let plan = super::planning::plan(&self.statement, &self.declared, &recorder)?;
+        let plan = match self.is_cursor {
+            true => super::planning::plan_cursor(&self.statement, &self.declared, &recorder)?,
+            false => super::planning::plan(&self.statement, &self.declared, &recorder)?,
+        };
         let fields = match &plan.kind {
             PlanKind::Session(command) => super::control::command_fields(command),
-            _ => fields(&plan.columns),
+            _ => fields(&plan.columns[..plan.columns.len() - plan.cursor_keys.width()]),
         };
         let compiled = Arc::new(Compiled::new(Arc::new(plan), fields)?);
         Ok(Planned {

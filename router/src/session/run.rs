@@ -394,6 +394,9 @@ impl Session {
                 .await?;
         }
         match (&compiled.plan.kind, &compiled.kind) {
+            _ if bound.prepared.statement.kind.open_current_of().is_some() => {
+                Box::pin(self.write_current(wire, &compiled.plan, bound, mode)).await
+            }
             _ if !compiled.steps.is_empty() => {
                 let query = self.query_context(bound, &catalog, &ctx, token);
                 Box::pin(self.run_steps(wire, &compiled, bound, mode, query)).await

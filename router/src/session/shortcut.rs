@@ -101,6 +101,7 @@ impl Session {
         let work = Work::of(compiled)?;
         let needs_more = statement.as_of.is_some()
             || matches!(statement.kind, StatementKind::ExplainResidency(_))
+            || statement.kind.open_current_of().is_some()
             || plan.failure.is_some()
             || plan.needs_backends
             || !plan.slots.is_empty()

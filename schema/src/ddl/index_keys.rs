@@ -8,7 +8,9 @@ use catalog::{IndexColumn, IndexDescriptor, TableDescriptor};
 use datum::{TypeId, inverted};
 use planner::bind::collate::index::{Serves, collation_of, stored};
 use planner::bind::index::{Place, check, define};
+use planner::bind::system_columns;
 use planner::parse::ddl::{CreateIndex, IndexKey};
+use planner::parse::stored::column_names;
 use tables::error::{SqlError, SqlResult, SqlState};
 
 /// The keys of CREATE INDEX, and its predicate. `column_id` finds a column by its name.
@@ -22,6 +24,7 @@ pub fn of_statement(
     column_id: impl Fn(&str) -> SqlResult<u32>,
 ) -> SqlResult<(Vec<IndexColumn>, Option<IndexExpression>)> {
     check_method(create)?;
+    check_system_columns(table, create)?;
     let (version, ctx) = (edit.session.catalog.snapshot.cluster_version, &edit.session.eval);
     let defined = |written, place| define(&edit.catalog, table, written, place, ctx);
     let predicate =
@@ -123,6 +126,19 @@ pub fn separate_key(timing: Timing) -> &'static str {
         Timing::NotDeferrable => "a key of citext or with a nondeterministic collation",
         _ => "a deferrable key",
     }
+}
+
+fn check_system_columns(table: &TableDescriptor, create: &CreateIndex) -> SqlResult<()> {
+    let keys = create.columns.iter().flat_map(|column| match &column.key {
+        IndexKey::Column(name) => vec![name.clone()],
+        IndexKey::Expression(written) => column_names(&written.expr),
+    });
+    let of_predicate = create.predicate.iter().flat_map(|written| column_names(&written.expr));
+    let names: Vec<String> = keys.chain(of_predicate).chain(create.include.iter().cloned()).collect();
+    if system_columns::are_among(table, &names) {
+        return Err(SqlError::unsupported("index creation on system columns is not supported"));
+    }
+    Ok(())
 }
 
 fn check_method(create: &CreateIndex) -> SqlResult<()> {

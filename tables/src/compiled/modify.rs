@@ -491,7 +491,7 @@ impl Write {
                 self.note_written(&new_full, progress)?;
                 self.codec.show_written(&new_full, &cx.eval);
                 progress.count += 1;
-                give(returning, &new, cx, returned)?;
+                give(returning, &Outcome::Updated.behind(&new, returning), cx, returned)?;
                 continue;
             }
             if !conflict.searched.is_empty()
@@ -508,7 +508,7 @@ impl Write {
             self.codec.show_written(full, &cx.eval);
             progress.seen.extend(mine.iter().map(|k| k.1.clone()));
             progress.count += 1;
-            give(returning, &self.gather(full), cx, returned)?;
+            give(returning, &Outcome::Inserted.behind(&self.gather(full), returning), cx, returned)?;
         }
         rekeyed.lock(&cx.txn).await
     }
@@ -674,6 +674,20 @@ async fn existing_keys(txn: &txn::Transaction, keys: Vec<Key>) -> SqlResult<Hash
 fn twice() -> SqlError {
     SqlError::new(SqlState::CARDINALITY_VIOLATION, "ON CONFLICT DO UPDATE command cannot affect row a second time")
         .with_hint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
+}
+
+/// What ON CONFLICT has done with a row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Inserted,
+    Updated,
+}
+
+impl Outcome {
+    /// The row that RETURNING sees, if there is such a clause.
+    fn behind(self, row: &[Datum], returning: Option<&Returning>) -> Vec<Datum> {
+        returning.map_or_else(Vec::new, |_| [row, &[Datum::Bool(self == Outcome::Updated)]].concat())
+    }
 }
 
 fn give(

@@ -132,6 +132,10 @@ impl WriteTarget {
         WriteTarget { with_defaults: table.clone(), table, layers: Vec::new(), shown: Vec::new() }
     }
 
+    pub fn is_view(&self) -> bool {
+        !self.layers.is_empty()
+    }
+
     /// The role whose rights count on the table; `None`: the current one.
     pub fn role(&self) -> Option<u32> {
         role_of(&self.layers.last()?.view)
