@@ -48,7 +48,8 @@ pub struct ColumnStorage {
 }
 
 /// With their letters in `pg_attribute.attstorage`.
-pub const STRATEGIES: [(&str, u8); 4] = [("plain", b'p'), ("external", b'e'), ("extended", b'x'), ("main", b'm')];
+pub const STRATEGIES: [(&str, u8); 4] =
+    [("plain", b'p'), ("external", b'e'), ("extended", b'x'), ("main", b'm')];
 /// With their letters in `pg_attribute.attcompression`.
 pub const COMPRESSIONS: [(&str, u8); 2] = [("pglz", b'p'), ("lz4", b'l')];
 
@@ -66,14 +67,18 @@ impl TableDescriptor {
     pub fn edit_storage(&mut self, edit: impl FnOnce(&mut TableStorage)) {
         let mut storage = self.storage.take().unwrap_or_default();
         edit(&mut storage);
-        storage.columns.retain(|id, column| self.column(*id).is_some() && *column != ColumnStorage::default());
+        storage
+            .columns
+            .retain(|id, column| self.column(*id).is_some() && *column != ColumnStorage::default());
         self.storage = (*storage != TableStorage::default()).then_some(storage);
     }
 
     /// Whether it has something that stands behind `Feature::StorageOptions`.
     pub fn has_storage_options(&self) -> bool {
         self.storage.is_some()
-            || self.all_indexes().any(|index| !index.parameters.is_empty() || !index.statistics_targets.is_empty())
+            || self
+                .all_indexes()
+                .any(|index| !index.parameters.is_empty() || !index.statistics_targets.is_empty())
             || self.checks.iter().any(|check| check.no_inherit)
     }
 

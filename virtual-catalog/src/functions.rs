@@ -160,7 +160,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
             views::assignable_columns(catalog, first).is_some_and(|ids| ids.contains(&arg_oid(args, 1))),
         ),
         "pg_index_column_has_property" => index_property(catalog, first, arg_oid(args, 1), arg_text(args, 2)),
-        "pg_describe_object" => text(names::relation_name(catalog, arg_oid(args, 1))),
+        "pg_describe_object" => {
+            text(super::describe::object(catalog, first, arg_oid(args, 1), arg_oid(args, 2))?)
+        }
         "pg_blocking_pids" => super::backends::pg_blocking_pids(catalog, args),
         "pg_trigger_depth" => Datum::Int4(0),
         _ => return Err(DatumError::FeatureNotSupported(format!("function {name} is not supported"))),

@@ -17,6 +17,7 @@
 //! create_table        SHOW CREATE TABLE, with its locality
 //! plain_dump          tables with localities and hidden columns, as pg_dump gets them
 //! names               reg* types, visibility
+//! describe            pg_describe_object
 //! defaults            defaults of columns as text
 //! relations, roles    pg_class and its kin; roles, databases, schemas, settings
 //! sequences           where they stand
@@ -52,6 +53,7 @@ mod comments;
 mod create_table;
 mod defaults;
 mod definition;
+mod describe;
 mod collations;
 mod extensions;
 mod keywords;

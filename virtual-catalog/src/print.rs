@@ -193,7 +193,11 @@ pub fn check_constraint(check: &ConstraintDescriptor, pretty: bool) -> String {
     let bare = without_parentheses(&check.check_sql);
     let valid = if check.not_valid { " NOT VALID" } else { "" };
     let inherit = if check.no_inherit { " NO INHERIT" } else { "" };
-    if pretty { format!("CHECK ({bare}){inherit}{valid}") } else { format!("CHECK (({bare})){inherit}{valid}") }
+    if pretty {
+        format!("CHECK ({bare}){inherit}{valid}")
+    } else {
+        format!("CHECK (({bare})){inherit}{valid}")
+    }
 }
 
 fn role_name(snapshot: &CatalogSnapshot, id: u32) -> String {

@@ -11,6 +11,7 @@ use catalog::{ColumnDescriptor, IndexDescriptor, SequenceDescriptor, TableDescri
 use datum::operator_class::OperatorClass;
 use datum::{Datum, SqlType, TypeId as T, inverted};
 use planner::bind::{Style, index::shown};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
 
@@ -34,7 +35,7 @@ pub fn tables_and_views(catalog: &SessionCatalog) -> impl Iterator<Item = (u32, 
 }
 
 /// `pg_attrdef.oid`: there is no other number for a default.
-fn default_oid(table: u32, column: u32) -> u32 {
+pub fn default_oid(table: u32, column: u32) -> u32 {
     table.wrapping_shl(11).wrapping_add(column)
 }
 
@@ -374,22 +375,13 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         if let Some(parent_id) = t.parent_id() {
             row!(rows, { classid: PG_CLASS, objid: id, refclassid: PG_CLASS, refobjid: parent_id, deptype: b'a' });
         }
-        let constraints: Vec<u32> = key_constraints(t).map(|i| i.oid).collect();
-        for index in shown_indexes(t) {
-            if constraints.contains(&index.oid) {
-                row!(rows, {
-                    classid: PG_CLASS, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: index.oid, deptype: b'i',
-                });
-            }
-            let class = if constraints.contains(&index.oid) { PG_CONSTRAINT } else { PG_CLASS };
-            let inputs = index.expressions().flat_map(|expression| expression.column_ids.iter().copied());
-            for column in index_columns(index).filter(|id| *id != 0).chain(inputs) {
-                row!(rows, {
-                    classid: class, objid: index.oid, refclassid: PG_CLASS, refobjid: id,
-                    refobjsubid: i32::from(attnum(column)), deptype: b'a',
-                });
-            }
+        for column in t.visible_columns().filter(|column| t.is_partitioned_by(column.id)) {
+            row!(rows, {
+                classid: PG_CLASS, objid: id, objsubid: i32::from(attnum(column.id)), refclassid: PG_CLASS, refobjid: id,
+                deptype: b'i',
+            });
         }
+        shown_indexes(t).for_each(|index| index_dependencies(rows, catalog, (id, &**t), index));
         for c in t.visible_columns().filter(|c| has_default(c) || c.generated_sql.is_some()) {
             let generated = c.generated_sql.as_deref();
             row!(rows, {
@@ -408,6 +400,37 @@ pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 });
             }
         }
+    }
+}
+
+/// The rows of `pg_depend` for an index, and for the constraint that it belongs to.
+fn index_dependencies(
+    rows: &mut Rows<'_>,
+    catalog: &SessionCatalog,
+    (id, table): (u32, &TableDescriptor),
+    index: &IndexDescriptor,
+) {
+    let is_constraint = key_constraints(table).any(|key| key.oid == index.oid);
+    if is_constraint {
+        row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CONSTRAINT, refobjid: index.oid, deptype: b'i' });
+    }
+
+    // An index that has only expressions also depends on the whole table, which is column 0.
+    let mut columns: BTreeSet<u32> = index_columns(index).filter(|id| *id != 0).collect();
+    if columns.is_empty() {
+        columns.insert(0);
+    }
+    columns.extend(index.expressions().flat_map(|expression| expression.column_ids.iter().copied()));
+    for column in columns {
+        row!(rows, {
+            classid: if is_constraint { PG_CONSTRAINT } else { PG_CLASS }, objid: index.oid, refclassid: PG_CLASS, refobjid: id,
+            refobjsubid: i32::from(attnum(column)), deptype: b'a',
+        });
+    }
+
+    if let Some(parent) = partitions::parent_element(catalog, table, index.oid) {
+        row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CLASS, refobjid: parent, deptype: b'P' });
+        row!(rows, { classid: PG_CLASS, objid: index.oid, refclassid: PG_CLASS, refobjid: id, deptype: b'S' });
     }
 }
 

@@ -63,7 +63,8 @@ pub fn statements(table: &TableDescriptor, schema: &str, name: &str) -> Vec<Stri
             of_indexes.push(format!("ALTER INDEX {schema}.{own} SET ({})", list(&index.parameters)));
         }
         for (number, target) in &index.statistics_targets {
-            of_indexes.push(format!("ALTER INDEX {schema}.{own} ALTER COLUMN {number} SET STATISTICS {target}"));
+            of_indexes
+                .push(format!("ALTER INDEX {schema}.{own} ALTER COLUMN {number} SET STATISTICS {target}"));
         }
     }
     actions.iter().map(|action| format!("ALTER TABLE {name} {action}")).chain(of_indexes).collect()

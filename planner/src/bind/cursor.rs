@@ -48,12 +48,16 @@ impl Binder<'_> {
         self.cursor_keys.is_locking = !query.locks.is_empty();
         let is_lone = query.locks.is_empty() && matches!(select.from[..], [TableExpr::Table { .. }]);
         let is_locked = |table: &ScopeTable| {
-            query.locks.iter().any(|lock| lock.of.is_empty() || lock.of.iter().any(|name| *name.name == *table.alias))
+            query
+                .locks
+                .iter()
+                .any(|lock| lock.of.is_empty() || lock.of.iter().any(|name| *name.name == *table.alias))
         };
 
         let tables = self.scopes.last().map_or_else(Vec::new, |scope| scope.tables.clone());
         for table in tables.iter().filter(|table| is_lone || is_locked(table)) {
-            let Some(stored) = self.stored_table(table).filter(|stored| stored.descriptor.view.is_none()) else {
+            let Some(stored) = self.stored_table(table).filter(|stored| stored.descriptor.view.is_none())
+            else {
                 continue;
             };
             let column_ids = key_column_ids(&stored.descriptor);
@@ -63,13 +67,22 @@ impl Binder<'_> {
             };
             let Some(key) = column_ids.iter().map(value).collect::<Option<Vec<_>>>() else { continue };
 
-            self.cursor_keys.tables.push(TableKey { table_id: table.oid, position: targets.len(), column_ids });
+            self.cursor_keys.tables.push(TableKey {
+                table_id: table.oid,
+                position: targets.len(),
+                column_ids,
+            });
             targets.extend(key);
         }
     }
 
     /// Narrows the rows of an UPDATE or DELETE, whose first columns are its table's, to the row of a cursor.
-    pub(super) fn at_cursor(&mut self, clause: Option<&CurrentOf>, into: &WriteTarget, rows: Rel) -> Result<Rel> {
+    pub(super) fn at_cursor(
+        &mut self,
+        clause: Option<&CurrentOf>,
+        into: &WriteTarget,
+        rows: Rel,
+    ) -> Result<Rel> {
         let Some(clause) = clause else { return Ok(rows) };
         if into.is_view() {
             let what = "WHERE CURRENT OF on a view is not implemented".to_owned();
@@ -79,7 +92,8 @@ impl Binder<'_> {
         let mut conditions = Vec::new();
         for (id, encoded) in &clause.key {
             let column = rows.columns.iter().find(|column| column.source == Some((into.table.id, *id)));
-            let column = column.ok_or_else(|| PlanError::internal("the key of a cursor's table has changed"))?;
+            let column =
+                column.ok_or_else(|| PlanError::internal("the key of a cursor's table has changed"))?;
             let value = Scalar::constant(datum::value_format::decode(&mut &encoded[..])?, column.ty);
             let own = Scalar::column(column.id, column.ty);
             conditions.push(self.operator(&OperatorName::plain("="), Some(own), value, 0)?);

@@ -692,7 +692,8 @@ impl Binder<'_> {
                 }
             };
             let names: Vec<String> = source.columns.iter().map(|c| c.name.to_string()).collect();
-            options.force_quote = s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
+            options.force_quote =
+                s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
             return Ok(PlanKind::CopyTo(Box::new(CopyTo { source, options })));
         }
         let CopySource::Table { name, columns: list } = &s.source else {
@@ -728,7 +729,8 @@ impl Binder<'_> {
         let mut forced = s.force_not_null.iter().chain(&s.force_null);
         forced.try_for_each(|name| self.writable(&table, name, 0).map(drop))?;
         let names: Vec<String> = input.iter().map(|i| columns[*i].name.clone()).collect();
-        options.force_quote = s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
+        options.force_quote =
+            s.force_quote.as_ref().map(|f| positions("FORCE_QUOTE", f, &names)).transpose()?;
         options.force_not_null = positions("FORCE_NOT_NULL", &s.force_not_null, &names)?;
         options.force_null = positions("FORCE_NULL", &s.force_null, &names)?;
         let generated = self.generated(&table, &columns)?;

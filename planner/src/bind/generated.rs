@@ -73,7 +73,12 @@ impl Binder<'_> {
                 let row = ty.filter(|ty| ty.is_composite()).and_then(|ty| self.composite(ty).ok());
                 let fields = row.iter().flat_map(|row| row.names.iter().zip(row.types.iter()));
                 fields
-                    .map(|(name, ty)| NamedColumn { name: name.to_string(), ty: *ty, collation_id: 0, generated: false })
+                    .map(|(name, ty)| NamedColumn {
+                        name: name.to_string(),
+                        ty: *ty,
+                        collation_id: 0,
+                        generated: false,
+                    })
                     .collect()
             }
         }

@@ -16,7 +16,8 @@ use datum::{Datum, TypeId};
 pub const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
 
 /// The transaction's number in 32 bits. Those below 3 have other meanings.
-const OWN_XID_SQL: &str = "greatest(pg_catalog.txid_current() % 4294967296, 3)::pg_catalog.text::pg_catalog.xid";
+const OWN_XID_SQL: &str =
+    "greatest(pg_catalog.txid_current() % 4294967296, 3)::pg_catalog.text::pg_catalog.xid";
 
 /// Whether one of these names means a system column of the table.
 pub fn are_among(table: &TableDescriptor, names: &[String]) -> bool {
@@ -39,17 +40,24 @@ impl Binder<'_> {
     /// The table or materialised view behind a name in scope.
     pub(super) fn stored_table(&self, table: &ScopeTable) -> Option<TableRef> {
         let is_stored = table.oid != 0 && table.columns.iter().any(|c| c.column.source.is_some());
-        is_stored.then(|| self.view.table_by_id(table.oid))?.filter(|stored| !stored.descriptor.is_plain_view())
+        is_stored
+            .then(|| self.view.table_by_id(table.oid))?
+            .filter(|stored| !stored.descriptor.is_plain_view())
     }
 
     /// Refuses a name that is no column of the table, if PostgreSQL would find a system column.
     pub(super) fn refuse_system_column(&self, table: &ScopeTable, name: &str, at: usize) -> Result<()> {
-        if !SYSTEM_COLUMNS.contains(&name) || &*table.alias == "excluded" || self.stored_table(table).is_none() {
+        if !SYSTEM_COLUMNS.contains(&name)
+            || &*table.alias == "excluded"
+            || self.stored_table(table).is_none()
+        {
             return Ok(());
         }
         let error = PlanError::not_supported(format!("system column \"{name}\"")).at(at);
         Err(match name {
-            "ctid" => error.with_hint("Use the primary key. A table without one has the hidden column \"rowid\"."),
+            "ctid" => {
+                error.with_hint("Use the primary key. A table without one has the hidden column \"rowid\".")
+            }
             "xmax" => error.with_hint("Only RETURNING of an INSERT has it."),
             _ => error,
         })
@@ -72,12 +80,18 @@ impl Binder<'_> {
 
     /// Gives `xmax` to the scope of RETURNING, whose row has the identities `ids`. As in PostgreSQL it is 0 in a new row, and the
     /// number of the transaction in one that ON CONFLICT has locked and updated.
-    pub(super) fn add_xmax(&mut self, insert: &Insert, scope: &mut Scope, ids: &mut Vec<usize>) -> Result<()> {
+    pub(super) fn add_xmax(
+        &mut self,
+        insert: &Insert,
+        scope: &mut Scope,
+        ids: &mut Vec<usize>,
+    ) -> Result<()> {
         let is_upsert = insert.on_conflict.as_ref().is_some_and(|conflict| conflict.update.is_some());
         let is_updated = is_upsert.then(|| self.fresh());
         ids.extend(is_updated);
 
-        let is_named = insert.returning.iter().flat_map(|item| column_names(&item.expr)).any(|name| name == "xmax");
+        let is_named =
+            insert.returning.iter().flat_map(|item| column_names(&item.expr)).any(|name| name == "xmax");
         if !is_named || scope.tables[0].oid == 0 || has_column(scope, "xmax") {
             return Ok(());
         }

@@ -287,7 +287,10 @@ impl Parser<'_> {
         let at = self.at();
         let name = self.label()?;
         if given.names.contains(&name) {
-            return Err(PlanError::new(PlanErrorKind::SyntaxError("conflicting or redundant options".into())).at(at));
+            return Err(PlanError::new(PlanErrorKind::SyntaxError(
+                "conflicting or redundant options".into(),
+            ))
+            .at(at));
         }
         given.names.push(name.clone());
         match name.as_str() {

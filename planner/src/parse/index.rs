@@ -80,7 +80,8 @@ impl Parser<'_> {
     /// The text from a byte up to token number `end`, without the COLLATE clause that only parentheses follow.
     fn without_last_collate(&self, start: usize, end: usize) -> String {
         let tokens = &self.tokens[..end];
-        let is_collate = |token: &&Token| matches!(&token.tok, Tok::Ident { name, quoted: false } if name == "collate");
+        let is_collate =
+            |token: &&Token| matches!(&token.tok, Tok::Ident { name, quoted: false } if name == "collate");
         let clause = tokens.iter().rev().find(is_collate).map_or(start, |token| token.start);
         let closing = tokens.iter().rev().take_while(|token| token.tok == Tok::Punct(')')).count();
         self.text[start..clause].to_owned() + &")".repeat(closing)

@@ -41,7 +41,11 @@ pub struct Like {
 impl Like {
     /// What a new partition takes over with the columns of its parent.
     pub fn of_parent(source: ObjectName) -> Like {
-        Like { source, position: 0, included: vec![Included::Compression, Included::Defaults, Included::Generated, Included::Storage] }
+        Like {
+            source,
+            position: 0,
+            included: vec![Included::Compression, Included::Defaults, Included::Generated, Included::Storage],
+        }
     }
 
     pub fn includes(&self, what: Included) -> bool {

@@ -161,7 +161,14 @@ impl Parser<'_> {
             });
             let (if_not_exists, column_names, with_data) = (false, vec![], true);
             let storage_parameters = Vec::new();
-            let create = ddl::CreateTableAs { name, if_not_exists, column_names, storage_parameters, query, with_data };
+            let create = ddl::CreateTableAs {
+                name,
+                if_not_exists,
+                column_names,
+                storage_parameters,
+                query,
+                with_data,
+            };
             let ddl = Ddl::CreateTableAs(create);
             return Ok(StatementKind::Ddl(Box::new(ddl)));
         }

@@ -81,7 +81,8 @@ impl Parser<'_> {
 
     /// An action about a table's storage, if one follows.
     pub(super) fn table_storage_action(&mut self) -> Result<Option<StorageAction>> {
-        const WITHOUT_EFFECT: [&[&str]; 3] = [&["set", "logged"], &["set", "unlogged"], &["set", "without", "oids"]];
+        const WITHOUT_EFFECT: [&[&str]; 3] =
+            [&["set", "logged"], &["set", "unlogged"], &["set", "without", "oids"]];
         if self.are(&["set", "with"]) {
             return Err(self.unexpected_at(self.pos + 1));
         }
@@ -137,7 +138,9 @@ impl Parser<'_> {
         self.pos += 1;
         let list = self.parameter_list()?;
         if list.iter().any(|(_, value)| !value.is_empty()) {
-            return Err(PlanErrorKind::SyntaxError("RESET must not include values for parameters".into()).into());
+            return Err(
+                PlanErrorKind::SyntaxError("RESET must not include values for parameters".into()).into()
+            );
         }
         Ok(Some(ParameterChange::Reset(list.into_iter().map(|(name, _)| name).collect())))
     }

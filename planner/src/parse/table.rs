@@ -145,7 +145,14 @@ impl Parser<'_> {
             self.eat_all(&["with", "data"]);
         }
         let query = Box::new(query);
-        Ok(Ddl::CreateTableAs(CreateTableAs { name, if_not_exists, column_names, storage_parameters, query, with_data }))
+        Ok(Ddl::CreateTableAs(CreateTableAs {
+            name,
+            if_not_exists,
+            column_names,
+            storage_parameters,
+            query,
+            with_data,
+        }))
     }
     pub(super) fn table_constraint(&mut self) -> Result<Option<TableConstraint>> {
         let named = self.is("constraint");

@@ -124,8 +124,11 @@ impl Parser<'_> {
             return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)));
         }
         let column_names = if is_recursive || self.is_punct('(') { self.paren_names()? } else { vec![] };
-        let (mut parameters, storage_parameters) =
-            if is_plain { (self.storage_parameters()?, Vec::new()) } else { (Vec::new(), self.view_storage()?) };
+        let (mut parameters, storage_parameters) = if is_plain {
+            (self.storage_parameters()?, Vec::new())
+        } else {
+            (Vec::new(), self.view_storage()?)
+        };
 
         self.expect("as")?;
         let (mut sql, mut query) = self.view_query(kind)?;

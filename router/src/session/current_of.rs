@@ -56,7 +56,8 @@ impl Session {
         mode: Mode,
     ) -> SqlResult<Finished> {
         let mut statement = (*bound.prepared.statement).clone();
-        let (Some(clause), Some(table)) = (statement.kind.open_current_of(), plan.kind.written_table()) else {
+        let (Some(clause), Some(table)) = (statement.kind.open_current_of(), plan.kind.written_table())
+        else {
             return Err(SqlError::internal("a write without a cursor"));
         };
         let cursor = clause.cursor.clone();
@@ -64,7 +65,8 @@ impl Session {
         let may_rekey = assigns_any(&plan.kind, &key.iter().map(|(id, _)| *id).collect::<Vec<_>>());
         statement.kind.set_current_of(CurrentOf { cursor: cursor.clone(), key });
 
-        let prepared = Prepared::new(Arc::new(statement), plan.parameters.iter().copied().map(Some).collect());
+        let prepared =
+            Prepared::new(Arc::new(statement), plan.parameters.iter().copied().map(Some).collect());
         let inner = Bound { prepared, ..bound.clone() };
         let tag = self.attempt_inner(wire, &inner, mode).await?;
 

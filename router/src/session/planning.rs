@@ -29,7 +29,11 @@ pub fn plan(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn C
 ///
 /// # Errors
 /// For the client.
-pub fn plan_cursor(statement: &Statement, declared: &[Option<SqlType>], catalog: &dyn CatalogView) -> Result<Plan> {
+pub fn plan_cursor(
+    statement: &Statement,
+    declared: &[Option<SqlType>],
+    catalog: &dyn CatalogView,
+) -> Result<Plan> {
     planner::bind::bind_cursor(statement, catalog, &known_types(declared, catalog)?)
 }
 

@@ -73,7 +73,9 @@ pub async fn one(
             return drop_column(edit, id, table, name, *if_exists, *cascade).await;
         }
         // `column_type` changes all types of a statement together.
-        AlterTable::AlterColumnType { name, .. } => return super::storage::follow_type(edit, id, table, name).await,
+        AlterTable::AlterColumnType { name, .. } => {
+            return super::storage::follow_type(edit, id, table, name).await;
+        }
         AlterTable::SetDefault { column, sql } => {
             let at = position(&table, column)?;
             not_generated(&table, at)?;

@@ -291,8 +291,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         method: create.method as i32,
         ..new_index(edit, &mut table, name, create.unique, key, stored).await?
     };
-    let serves =
-        if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
+    let serves = if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
     key_layout::apply(&mut index, &create.layout)?;
     key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;

@@ -47,7 +47,12 @@ pub async fn add_primary_key(
     }
     if timing != Timing::NotDeferrable || index_keys::need_sort_keys(edit, &table, columns) {
         // `alter_statement` has made the table a draft.
-        index::add_deferrable_primary_key(edit, &mut table, NewKey { name, columns, layout, include, timing }).await?;
+        index::add_deferrable_primary_key(
+            edit,
+            &mut table,
+            NewKey { name, columns, layout, include, timing },
+        )
+        .await?;
         return edit.put_table(id, table).await;
     }
     if !table.is_draft() {

@@ -45,7 +45,8 @@ fn source(edit: &Editor<'_>, like: &Like) -> SqlResult<Arc<TableDescriptor>> {
             Ok(Arc::new(TableDescriptor { columns: columns.collect(), ..Default::default() }))
         }
         None if edit.find_index(name)?.is_none() => {
-            let ty = edit.catalog.type_named(name.schema.as_deref(), &name.name).filter(|ty| ty.is_composite());
+            let ty =
+                edit.catalog.type_named(name.schema.as_deref(), &name.name).filter(|ty| ty.is_composite());
             let definition = ty.and_then(|ty| edit.copy_of_type(ty, edit.session.database_id)?.definition);
             let columns = definition.ok_or_else(|| undefined_table(name))?.columns;
             Ok(Arc::new(TableDescriptor { columns, ..Default::default() }))
@@ -92,7 +93,9 @@ pub async fn copy_columns<'a>(
         }
         table.columns.push(column);
         if let Some(stored) = source.column_storage(old.id) {
-            let part = |text: &String, what: Included| if like.includes(what) { text.clone() } else { String::new() };
+            let part = |text: &String, what: Included| {
+                if like.includes(what) { text.clone() } else { String::new() }
+            };
             let copy = ColumnStorage {
                 strategy: part(&stored.strategy, Included::Storage),
                 compression: part(&stored.compression, Included::Compression),

@@ -90,8 +90,14 @@ async fn create(edit: &mut Editor<'_>, statement: &CreateStatistics) -> SqlResul
 
     let keys = keys(edit, &table, &statement.keys)?;
     let kinds = kinds(&statement.kinds, &keys)?;
-    let new =
-        StatisticsObject { oid: edit.new_id().await?, name: name.name.clone(), keys, kinds, target: -1, comment: None };
+    let new = StatisticsObject {
+        oid: edit.new_id().await?,
+        name: name.name.clone(),
+        keys,
+        kinds,
+        target: -1,
+        comment: None,
+    };
     table.defined_statistics = table.statistics_objects().cloned().chain([new]).collect();
     edit.put_table(table_id, table).await
 }
@@ -181,7 +187,8 @@ async fn alter(edit: &mut Editor<'_>, table_id: u32, oid: u32, action: &AlterSta
         }
         AlterStatistics::Rename(to) => table.defined_statistics[at].name = to.clone(),
         AlterStatistics::SetTarget(target) => {
-            table.defined_statistics[at].target = super::storage::statistics_target(edit, *target)?.unwrap_or(-1);
+            table.defined_statistics[at].target =
+                super::storage::statistics_target(edit, *target)?.unwrap_or(-1);
         }
     }
     edit.put_table(table_id, table).await

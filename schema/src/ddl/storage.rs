@@ -22,7 +22,11 @@ fn invalid(text: String) -> SqlError {
 ///
 /// # Errors
 /// For the client.
-pub fn set_parameters(table: &mut TableDescriptor, holder: Holder, written: &[(String, String)]) -> SqlResult<()> {
+pub fn set_parameters(
+    table: &mut TableDescriptor,
+    holder: Holder,
+    written: &[(String, String)],
+) -> SqlResult<()> {
     let parameters = checked(holder, written)?;
     table.edit_storage(|storage| storage.parameters = parameters);
     Ok(())
@@ -30,7 +34,11 @@ pub fn set_parameters(table: &mut TableDescriptor, holder: Holder, written: &[(S
 
 /// # Errors
 /// For the client.
-pub fn alter_table(edit: &mut Editor<'_>, table: &mut TableDescriptor, action: &StorageAction) -> SqlResult<()> {
+pub fn alter_table(
+    edit: &mut Editor<'_>,
+    table: &mut TableDescriptor,
+    action: &StorageAction,
+) -> SqlResult<()> {
     match action {
         StorageAction::Parameters(change) => {
             let holder = if table.is_partitioned() { Holder::PartitionedTable } else { Holder::Table };
@@ -44,7 +52,9 @@ pub fn alter_table(edit: &mut Editor<'_>, table: &mut TableDescriptor, action: &
         }
         StorageAction::ReplicaIdentity(kind, index) => {
             let oid = index.as_ref().map_or(Ok(0), |name| identifying(table, name))?;
-            table.edit_storage(|storage| (storage.replica_identity, storage.identity_oid) = (*kind as i32, oid));
+            table.edit_storage(|storage| {
+                (storage.replica_identity, storage.identity_oid) = (*kind as i32, oid)
+            });
         }
         StorageAction::Column(name, option) => return alter_column(edit, table, name, option),
         StorageAction::NoEffect => {}
@@ -89,7 +99,12 @@ fn identifying(table: &TableDescriptor, name: &str) -> SqlResult<u32> {
     Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, text))
 }
 
-fn alter_column(edit: &mut Editor<'_>, table: &mut TableDescriptor, name: &str, option: &ColumnOption) -> SqlResult<()> {
+fn alter_column(
+    edit: &mut Editor<'_>,
+    table: &mut TableDescriptor,
+    name: &str,
+    option: &ColumnOption,
+) -> SqlResult<()> {
     let column = &table.columns[position(table, name)?];
     let (id, ty) = (column.id, column.sql_type().id);
     let has_fixed_size = ty.width() != -1;
@@ -97,7 +112,9 @@ fn alter_column(edit: &mut Editor<'_>, table: &mut TableDescriptor, name: &str, 
     let mut own = table.column_storage(id).cloned().unwrap_or_default();
     match option {
         ColumnOption::Statistics(target) => own.statistics_target = statistics_target(edit, *target)?,
-        ColumnOption::Parameters(change) => own.parameters = changed(Holder::Column, &own.parameters, change)?,
+        ColumnOption::Parameters(change) => {
+            own.parameters = changed(Holder::Column, &own.parameters, change)?
+        }
         ColumnOption::Strategy(strategy) if letter(&STRATEGIES, strategy).is_none() => {
             return Err(invalid(format!("invalid storage type \"{strategy}\"")));
         }
@@ -127,7 +144,10 @@ pub fn statistics_target(edit: &mut Editor<'_>, target: i64) -> SqlResult<Option
         return Err(invalid(format!("statistics target {target} is too low")));
     }
     if target > STATISTICS_TARGET_MAX {
-        edit.warn(format!("lowering statistics target to {STATISTICS_TARGET_MAX}"), "That is the highest one.");
+        edit.warn(
+            format!("lowering statistics target to {STATISTICS_TARGET_MAX}"),
+            "That is the highest one.",
+        );
     }
     Ok((target >= 0).then_some(target.min(STATISTICS_TARGET_MAX) as i32))
 }
@@ -136,7 +156,12 @@ pub fn statistics_target(edit: &mut Editor<'_>, target: i64) -> SqlResult<Option
 ///
 /// # Errors
 /// As `Editor::put_table`.
-pub async fn follow_type(edit: &mut Editor<'_>, id: u32, mut table: TableDescriptor, column: &str) -> SqlResult<()> {
+pub async fn follow_type(
+    edit: &mut Editor<'_>,
+    id: u32,
+    mut table: TableDescriptor,
+    column: &str,
+) -> SqlResult<()> {
     let column_id = table.column_by_name(column).map(|column| column.id);
     let Some(column_id) = column_id.filter(|id| table.column_storage(*id).is_some()) else { return Ok(()) };
     table.edit_storage(|storage| {
@@ -149,10 +174,18 @@ pub async fn follow_type(edit: &mut Editor<'_>, id: u32, mut table: TableDescrip
 
 /// # Errors
 /// For the client.
-pub async fn alter_index(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bool, actions: &[IndexAction]) -> SqlResult<()> {
+pub async fn alter_index(
+    edit: &mut Editor<'_>,
+    name: &ObjectName,
+    if_exists: bool,
+    actions: &[IndexAction],
+) -> SqlResult<()> {
     let Some((table_id, old, index_id)) = edit.find_index(name)? else {
         if edit.catalog.find_relation(name)?.is_some() {
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not an index", name.name)));
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not an index", name.name),
+            ));
         }
         if !if_exists {
             return Err(undefined_table(name));
@@ -174,7 +207,9 @@ pub async fn alter_index(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bo
             IndexAction::Statistics { column, target } => {
                 let number = computed_key(&old, index, column)?;
                 index.statistics_targets.remove(&number);
-                index.statistics_targets.extend(statistics_target(edit, *target)?.map(|target| (number, target)));
+                index
+                    .statistics_targets
+                    .extend(statistics_target(edit, *target)?.map(|target| (number, target)));
             }
         }
     }
@@ -182,7 +217,11 @@ pub async fn alter_index(edit: &mut Editor<'_>, name: &ObjectName, if_exists: bo
 }
 
 /// The number of an index's column, which must be an expression.
-fn computed_key(table: &TableDescriptor, index: &IndexDescriptor, column: &IndexColumnName) -> SqlResult<u32> {
+fn computed_key(
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+    column: &IndexColumnName,
+) -> SqlResult<u32> {
     let name_of = |id: u32| table.column(id).map_or("", |column| column.name.as_str());
     let keys = index.columns.iter().map(|key| match (&key.expression, key.declared_column_id()) {
         (Some(expression), 0) => (expression.name.as_str(), None),
@@ -197,7 +236,8 @@ fn computed_key(table: &TableDescriptor, index: &IndexDescriptor, column: &Index
     let missing = match (found, column) {
         (Some(((_, None), number)), _) => return Ok(number),
         (Some(((name, Some(kind)), _)), _) => {
-            let text = format!("cannot alter statistics on {kind} column \"{name}\" of index \"{}\"", index.name);
+            let text =
+                format!("cannot alter statistics on {kind} column \"{name}\" of index \"{}\"", index.name);
             return Err(SqlError::unsupported(text));
         }
         (None, IndexColumnName::Number(number)) => format!("number {number}"),

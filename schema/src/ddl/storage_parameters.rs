@@ -34,7 +34,9 @@ fn values_of(holder: Holder, name: &str) -> Option<Values> {
     use Holder::{Column, Index, Table, Toast};
     use Values::{Boolean, Integer, Real, Switch};
     Some(match (holder, name) {
-        (Table | Index(Method::Btree | Method::Hash | Method::Gist | Method::SpGist), "fillfactor") => Integer(10, 100),
+        (Table | Index(Method::Btree | Method::Hash | Method::Gist | Method::SpGist), "fillfactor") => {
+            Integer(10, 100)
+        }
         (Table, "toast_tuple_target") => Integer(128, 8160),
         (Table, "parallel_workers") => Integer(0, 1024),
         (Table, "user_catalog_table") => Boolean,
@@ -44,16 +46,24 @@ fn values_of(holder: Holder, name: &str) -> Option<Values> {
         (Table | Toast, "autovacuum_enabled" | "vacuum_truncate") => Boolean,
         (Table | Toast, "vacuum_index_cleanup") => Switch,
         (Table | Toast, "autovacuum_vacuum_threshold") => Integer(0, i32::MAX),
-        (Table | Toast, "autovacuum_vacuum_insert_threshold" | "log_autovacuum_min_duration") => Integer(-1, i32::MAX),
+        (Table | Toast, "autovacuum_vacuum_insert_threshold" | "log_autovacuum_min_duration") => {
+            Integer(-1, i32::MAX)
+        }
         (Table | Toast, "autovacuum_vacuum_cost_limit") => Integer(1, 10_000),
         (
             Table | Toast,
-            "autovacuum_vacuum_cost_delay" | "autovacuum_vacuum_scale_factor" | "autovacuum_vacuum_insert_scale_factor",
+            "autovacuum_vacuum_cost_delay"
+            | "autovacuum_vacuum_scale_factor"
+            | "autovacuum_vacuum_insert_scale_factor",
         ) => Real(0.0, 100.0),
-        (Table | Toast, "autovacuum_freeze_min_age" | "autovacuum_multixact_freeze_min_age") => Integer(0, 1_000_000_000),
+        (Table | Toast, "autovacuum_freeze_min_age" | "autovacuum_multixact_freeze_min_age") => {
+            Integer(0, 1_000_000_000)
+        }
         (Table | Toast, "autovacuum_freeze_max_age") => Integer(100_000, 2_000_000_000),
         (Table | Toast, "autovacuum_multixact_freeze_max_age") => Integer(10_000, 2_000_000_000),
-        (Table | Toast, "autovacuum_freeze_table_age" | "autovacuum_multixact_freeze_table_age") => Integer(0, 2_000_000_000),
+        (Table | Toast, "autovacuum_freeze_table_age" | "autovacuum_multixact_freeze_table_age") => {
+            Integer(0, 2_000_000_000)
+        }
 
         (Column, "n_distinct" | "n_distinct_inherited") => Real(-1.0, f64::MAX),
         (Index(Method::Btree), "deduplicate_items") => Boolean,
@@ -68,7 +78,8 @@ fn values_of(holder: Holder, name: &str) -> Option<Values> {
 }
 
 fn check(holder: Holder, name: &str, value: &str) -> SqlResult<()> {
-    let values = values_of(holder, name).ok_or_else(|| invalid(format!("unrecognized parameter \"{name}\"")))?;
+    let values =
+        values_of(holder, name).ok_or_else(|| invalid(format!("unrecognized parameter \"{name}\"")))?;
     let malformed = |kind: &str| invalid(format!("invalid value for {kind} option \"{name}\": {value}"));
     let outside = |least: String, most: String| {
         invalid(format!("value {value} out of bounds for option \"{name}\""))
@@ -79,10 +90,14 @@ fn check(holder: Holder, name: &str, value: &str) -> SqlResult<()> {
     match values {
         Values::Boolean => parse_bool(value).map(drop).map_err(|_| malformed("boolean")),
         Values::Switch if value.eq_ignore_ascii_case("auto") || parse_bool(value).is_ok() => Ok(()),
-        Values::Switch => Err(malformed("enum").with_detail("Valid values are \"on\", \"off\", and \"auto\".")),
+        Values::Switch => {
+            Err(malformed("enum").with_detail("Valid values are \"on\", \"off\", and \"auto\"."))
+        }
         Values::Integer(least, most) => match number.map(f64::round_ties_even) {
             Some(whole) if (f64::from(least)..=f64::from(most)).contains(&whole) => Ok(()),
-            Some(whole) if whole.abs() <= f64::from(i32::MAX) => Err(outside(least.to_string(), most.to_string())),
+            Some(whole) if whole.abs() <= f64::from(i32::MAX) => {
+                Err(outside(least.to_string(), most.to_string()))
+            }
             _ => Err(malformed("integer")),
         },
         Values::Real(least, most) => match number {
@@ -129,7 +144,9 @@ pub fn checked(holder: Holder, written: &[(String, String)]) -> SqlResult<Vec<St
 /// As `checked`.
 pub fn changed(holder: Holder, stored: &[String], change: &ParameterChange) -> SqlResult<Vec<String>> {
     let (named, new): (Vec<&String>, Vec<String>) = match change {
-        ParameterChange::Set(written) => (written.iter().map(|(name, _)| name).collect(), checked(holder, written)?),
+        ParameterChange::Set(written) => {
+            (written.iter().map(|(name, _)| name).collect(), checked(holder, written)?)
+        }
         ParameterChange::Reset(names) => (names.iter().collect(), Vec::new()),
     };
     let stays = |old: &&String| named.iter().all(|name| old.split('=').next() != Some(name.as_str()));

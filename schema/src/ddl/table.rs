@@ -267,7 +267,13 @@ pub async fn check_constraint(
                 }
             };
             let oid = edit.new_id().await?;
-            Ok(ConstraintDescriptor { oid, name, check_sql: sql.clone(), not_valid: *not_valid, no_inherit: *no_inherit })
+            Ok(ConstraintDescriptor {
+                oid,
+                name,
+                check_sql: sql.clone(),
+                not_valid: *not_valid,
+                no_inherit: *no_inherit,
+            })
         }
         TableConstraint::UsingIndex { .. } => {
             Err(SqlError::unsupported("constraints USING INDEX are not supported"))

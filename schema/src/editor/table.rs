@@ -18,9 +18,12 @@ impl Editor<'_> {
     /// 42704: such a type is gone.
     pub async fn put_table(&mut self, id: u32, mut table: TableDescriptor) -> SqlResult<()> {
         if !table.dropped {
-            if table.has_storage_options() && !self.snapshot().cluster_version.allows(Feature::StorageOptions) {
+            if table.has_storage_options() && !self.snapshot().cluster_version.allows(Feature::StorageOptions)
+            {
                 table.forget_storage_options();
-                self.notice("storage options are not kept until the cluster's upgrade is finished".to_owned());
+                self.notice(
+                    "storage options are not kept until the cluster's upgrade is finished".to_owned(),
+                );
             }
             reconcile(self, id, &mut table)?;
             table.enums = self.used_enums(&table)?;

@@ -150,7 +150,10 @@ fn of_partition(
         }
         AlterTable::AlterConstraint { name, .. } => *name = own_name(name)?,
         AlterTable::RenameConstraint { from, .. } => is_check(from).then_some(())?,
-        AlterTable::Storage(StorageAction::Column(_, ColumnOption::Statistics(_) | ColumnOption::Strategy(_)))
+        AlterTable::Storage(StorageAction::Column(
+            _,
+            ColumnOption::Statistics(_) | ColumnOption::Strategy(_),
+        ))
         | AlterTable::AlterColumnType { .. }
         | AlterTable::SetDefault { .. }
         | AlterTable::DropDefault { .. }

@@ -2,8 +2,8 @@
 
 use super::alter::check_options;
 use super::dependents::views_of;
-use crate::ddl::{schema, table};
 use crate::ddl::storage_parameters::Holder;
+use crate::ddl::{schema, table};
 use crate::editor::Editor;
 use catalog::rights::{Need, Object};
 use catalog::view::{Literal, Source, ViewDefinition, ViewKind};

@@ -1,0 +1,20 @@
+CREATE TABLE stock (item text PRIMARY KEY, amount int, CONSTRAINT z_small CHECK (amount < 100), CONSTRAINT a_even CHECK (amount % 2 = 0))
+INSERT INTO stock VALUES ('nail', 2) RETURNING xmax, xmax = 0
+INSERT INTO stock VALUES ('nail', 4), ('bolt', 6) ON CONFLICT (item) DO UPDATE SET amount = stock.amount + excluded.amount RETURNING *, (xmax = 0) AS is_new
+INSERT INTO stock AS s VALUES ('nail', 4), ('nut', 6) ON CONFLICT (item) DO UPDATE SET amount = 0 RETURNING item, CASE WHEN s.xmax::text::bigint > 0 THEN 'updated' ELSE 'inserted' END
+INSERT INTO stock VALUES ('nail', 4), ('pin', 6) ON CONFLICT DO NOTHING RETURNING item, xmax <> 0
+WITH written AS (INSERT INTO stock VALUES ('pin', 2), ('rod', 2), ('cog', 2) ON CONFLICT (item) DO UPDATE SET amount = 8 RETURNING xmax = 0 AS is_new) SELECT is_new, count(*) FROM written GROUP BY 1 ORDER BY 1
+INSERT INTO stock VALUES ('pin', 2), ('cam', 2) ON CONFLICT (item) DO UPDATE SET amount = 2 RETURNING item, xmax = 0, (SELECT count(*) FROM generate_series(1, amount))
+INSERT INTO stock VALUES ('pin', 2) ON CONFLICT (item) DO UPDATE SET amount = excluded.xmax::text::int
+SELECT stock.item FROM stock AS s
+CREATE INDEX ON stock (ctid)
+CREATE INDEX ON stock (amount) WHERE xmin::text = '1'
+CREATE TABLE wrong (i int CHECK (xmin::text <> '1'))
+CREATE TABLE wrong (i int, j text GENERATED ALWAYS AS (ctid::text) STORED)
+CREATE TABLE named (is_allowed bool, CHECK (is_allowed OR tableoid::regclass::text <> 'named'))
+INSERT INTO named VALUES (true)
+INSERT INTO named VALUES (false)
+COPY stock TO STDOUT (FORMAT csv, FORMAT text)
+COPY stock TO STDOUT WHERE amount > 0
+COPY stock (item) FROM STDIN (FORMAT csv, FORCE_NULL (amount))
+COPY stock (item) FROM STDIN (FORMAT csv, FORCE_NULL (missing))
