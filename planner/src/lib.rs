@@ -19,6 +19,7 @@ pub mod parse;
 pub mod partitions;
 pub mod plan;
 pub mod row_check;
+pub mod row_query;
 pub mod policy;
 pub mod program;
 pub mod rules;

@@ -6,6 +6,7 @@
 
 use crate::parse::ddl::{Ddl, Session};
 use crate::row_check::RowCheck;
+use crate::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use crate::scalar::Scalar;
 use crate::view::TableRef;
 use datum::table_functions::TableFunction;
@@ -511,6 +512,7 @@ pub struct Generated {
 pub struct Returning {
     pub exprs: Vec<Scalar>,
     pub columns: Vec<Column>,
+    pub query: Option<RowQuery>,
 }
 
 /// Writes new rows.
@@ -526,8 +528,8 @@ pub struct Insert {
     pub generated: Vec<Generated>,
     /// Over the row of `columns`. NOT NULL is the executor's, by the descriptor.
     pub checks: Vec<Check>,
-    /// Present if the statement names a view: the conditions of CHECK OPTION, named after their views. NULL fails them.
-    pub view_checks: Option<Vec<Check>>,
+    /// Present if the statement names a view: the conditions of CHECK OPTION.
+    pub view_checks: Option<Vec<ViewCheck>>,
     pub row_checks: Vec<RowCheck>,
     pub on_conflict: Option<OnConflict>,
     pub returning: Option<Returning>,
@@ -540,6 +542,7 @@ pub struct OnConflict {
     /// Indexes (ids) whose conflicts count; empty: any unique one.
     pub arbiters: Vec<u32>,
     pub action: ConflictAction,
+    pub queries: ConflictQueries,
 }
 
 #[derive(Clone)]
@@ -566,7 +569,7 @@ pub struct Update {
     /// Over the new row.
     pub checks: Vec<Check>,
     /// As `Insert::view_checks`.
-    pub view_checks: Option<Vec<Check>>,
+    pub view_checks: Option<Vec<ViewCheck>>,
     pub row_checks: Vec<RowCheck>,
     /// Over new row ++ extra columns.
     pub returning: Option<Returning>,
@@ -774,7 +777,7 @@ impl PlanKind {
         }
 
         let returned = |r: &Option<Returning>| r.iter().flat_map(|r| &r.exprs).any(reads_slot);
-        let checked = |checks: &Option<Vec<Check>>| checks.iter().flatten().any(|c| reads_slot(&c.condition));
+        let checked = |checks: &Option<Vec<ViewCheck>>| checks.iter().flatten().any(|c| reads_slot(&c.condition));
         match self {
             PlanKind::Insert(i) => {
                 let changed = match i.on_conflict.as_ref().map(|c| &c.action) {

@@ -13,6 +13,7 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use crate::parse::ast::{self, ConflictTarget, Expr, ExprKind, SetExpr};
 use crate::parse::ddl::{CopySource, CopyStatement, ObjectName};
 use crate::plan::*;
+use crate::row_query::ConflictQueries;
 use crate::rules::number_scalar;
 use crate::scalar::Scalar;
 use crate::view::{Relation, TableRef};
@@ -189,12 +190,12 @@ impl Binder<'_> {
         self.scopes.pop();
         let mut columns: Vec<Column> = Vec::new();
         let mut exprs = Vec::new();
-        for mut t in targets? {
+        for t in targets? {
             columns.push(self.output_column(&t.expr, &t.name, &columns, &known));
-            number_scalar(&mut t.expr, ids)?;
             exprs.push(t.expr);
         }
-        Ok(Some(Returning { exprs, columns }))
+        let query = self.over_row(exprs.iter_mut().collect(), ids)?;
+        Ok(Some(Returning { exprs, columns, query }))
     }
 
     pub(super) fn insert(&mut self, s: &ast::Insert) -> Result<Insert> {
@@ -448,7 +449,7 @@ impl Binder<'_> {
             self.reads.has_read_target = true;
         }
         let Some((assignments, condition)) = &c.update else {
-            return Ok(OnConflict { arbiters, action: ConflictAction::Nothing });
+            return Ok(OnConflict { arbiters, action: ConflictAction::Nothing, queries: ConflictQueries::default() });
         };
 
         let alias = s.alias.clone().unwrap_or_else(|| descriptor.name.clone());
@@ -463,19 +464,18 @@ impl Binder<'_> {
         let out = (|| {
             let mut bound = self.assignments(table, columns, assignments)?;
             self.need_on_target(into, privilege::UPDATE, bound.iter().map(|(at, _)| columns[*at].id));
-            for (_, e) in &mut bound {
-                number_scalar(e, &ids)?;
-            }
-            let filter = match condition {
+            let mut filter = match condition {
                 Some(f) => {
                     let b = self.plain_expr(f, "WHERE")?;
-                    let mut b = self.coerce_bool(b, "WHERE", f.location())?;
-                    number_scalar(&mut b, &ids)?;
-                    Some(b)
+                    Some(self.coerce_bool(b, "WHERE", f.location())?)
                 }
                 None => None,
             };
-            Ok(OnConflict { arbiters, action: ConflictAction::Update { assignments: bound, filter } })
+            let queries = ConflictQueries {
+                filter: self.over_row(filter.iter_mut().collect(), &ids)?,
+                assignments: self.over_row(bound.iter_mut().map(|(_, e)| e).collect(), &ids)?,
+            };
+            Ok(OnConflict { arbiters, action: ConflictAction::Update { assignments: bound, filter }, queries })
         })();
         self.scopes.pop();
         out

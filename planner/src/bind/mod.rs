@@ -34,6 +34,7 @@ mod records;
 mod recursive;
 mod residency;
 pub mod resolve;
+mod row_query;
 mod row_security;
 pub(crate) mod same;
 mod sample;

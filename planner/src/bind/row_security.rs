@@ -12,13 +12,14 @@
 
 use super::Binder;
 use super::query::filter;
+use super::row_query::needs_query;
 use super::scope::ScopeColumn;
 use super::views::WriteTarget;
 use crate::error::{PlanError, Result};
 use crate::plan::{Column, PlanKind, Rel, RelKind};
 use crate::row_check::{CheckedRow, RowCheck, RowTest};
 use crate::rules::{self, barrier, number_scalar};
-use crate::scalar::{Scalar, SubqueryKind};
+use crate::scalar::Scalar;
 use crate::view::{RowRights, TableRef};
 use catalog::ColumnDescriptor;
 use catalog::row_security::{Command, RowPolicy};
@@ -123,20 +124,6 @@ fn named_columns(table: &TableRef, scan: &Rel) -> Vec<ScopeColumn> {
 /// The scan of the table that UPDATE or DELETE writes: the leftmost leaf of its source.
 fn target_of(source: &mut Rel) -> &mut Rel {
     if source.inputs().is_empty() { source } else { target_of(source.inputs_mut().swap_remove(0)) }
-}
-
-/// Whether a condition has a subquery that cannot be evaluated once for all rows.
-fn needs_query(condition: &Scalar) -> bool {
-    condition.any(&mut |part| {
-        let Scalar::Subquery(sub) = part else { return false };
-        let fits_slot = match &sub.kind {
-            SubqueryKind::Quantified { right, .. } => {
-                matches!(&right[..], [one] if one.ty().id.array().is_some())
-            }
-            _ => true,
-        };
-        !fits_slot || !rules::free_columns(&sub.rel).is_empty()
-    })
 }
 
 /// Replaces the columns with these identities by the parameters at their positions, in subqueries too.

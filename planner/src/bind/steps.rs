@@ -10,6 +10,8 @@ pub(crate) struct Declared {
     /// The position of the statement's own WITH, the only one that may hold writes.
     top_at: Option<usize>,
     pub parts: Vec<Part>,
+    /// One of the writes runs a query for each row, which may read the WITH again.
+    pub has_row_queries: bool,
 }
 
 pub(crate) enum Part {
@@ -32,7 +34,7 @@ impl Declared {
             StatementKind::Merge(merge) => merge.with.as_ref(),
             _ => None,
         };
-        Declared { top_at: with.map(|with| with.at), parts: Vec::new() }
+        Declared { top_at: with.map(|with| with.at), ..Declared::default() }
     }
 }
 

@@ -42,6 +42,7 @@ use crate::error::Result;
 use crate::plan::*;
 use crate::program::Chain;
 use crate::row_check::RowCheck;
+use crate::row_query::ViewCheck;
 use crate::scalar::{Scalar, SubqueryKind};
 use crate::view::Methods;
 use datum::function::Volatility;
@@ -384,13 +385,8 @@ fn run_kind(r: &mut Rules<'_, '_>, kind: &mut PlanKind) -> Result<Vec<Column>> {
     Ok(columns)
 }
 
-/// The conditions of CHECK OPTION see only the written row.
-fn run_view_checks(r: &mut Rules<'_, '_>, checks: &mut Option<Vec<Check>>) -> Result<()> {
-    checks.iter_mut().flatten().try_for_each(|check| {
-        let what =
-            format!("CHECK OPTION of view \"{}\", whose condition has a correlated subquery,", check.name);
-        r.only_slots(vec![&mut check.condition]).map_err(|_| crate::PlanError::not_supported(what))
-    })
+fn run_view_checks(r: &mut Rules<'_, '_>, checks: &mut Option<Vec<ViewCheck>>) -> Result<()> {
+    r.only_slots(checks.iter_mut().flatten().map(|check| &mut check.condition).collect())
 }
 
 /// Runs the rules over what the binder made, and completes the plan.
@@ -435,6 +431,9 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
                 ctes.push(Cte { name, rel });
             }
         }
+    }
+    for part in steps.iter_mut().map(|step| &mut step.kind).chain([&mut kind]) {
+        part.row_queries_mut().into_iter().for_each(|query| query.cte = numbers[query.cte].unwrap_or(query.cte));
     }
     let Rules { mut slots, failure, .. } = r;
     let mut trees: Vec<&mut Rel> =

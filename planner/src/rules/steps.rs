@@ -4,27 +4,37 @@
 //! becomes a step too: it may be volatile, or skip locked rows.
 
 use super::estimate::Profile;
-use super::{Rules, run_kind};
-use crate::bind::steps::{Part, placeholder};
+use super::{Rules, run_kind, tree_calls_volatile};
+use crate::bind::CteEntry;
+use crate::bind::steps::{Declared, Part, placeholder};
 use crate::error::Result;
 use crate::plan::PlanKind;
 use crate::scalar::Scalar;
 use crate::steps::{Step, Steps};
 
+fn is_volatile(cte: &CteEntry) -> bool {
+    cte.rel.clone().is_some_and(|mut rel| tree_calls_volatile(&mut rel))
+}
+
 impl Rules<'_, '_> {
-    /// Keeps the rows of writes and the join of MERGE from being inlined. Call it before `choose_inlined`.
+    /// Keeps from being inlined the rows of writes, the join of MERGE, and a volatile query that might run for each written row.
+    /// Call it before `choose_inlined`.
     pub(super) fn hold_steps(&mut self) {
-        for part in &self.binder.declared.parts {
-            if let Part::Write(cte, _) | Part::Matches(cte) = part {
-                self.binder.ctes[*cte].materialized = Some(true);
-            }
+        let Declared { parts, has_row_queries, .. } = &self.binder.declared;
+        for part in parts {
+            let cte = match part {
+                Part::Write(cte, _) | Part::Matches(cte) => *cte,
+                Part::Query(cte) if *has_row_queries && is_volatile(&self.binder.ctes[*cte]) => *cte,
+                Part::Query(_) | Part::Action(_) => continue,
+            };
+            self.binder.ctes[cte].materialized = Some(true);
         }
     }
 
     /// `Step::cte` still has the binder's numbers afterwards.
     pub(super) fn run_steps(&mut self) -> Result<Steps> {
         let (parts, mut steps) = (std::mem::take(&mut self.binder.declared.parts), Steps::default());
-        if parts.iter().all(|part| matches!(part, Part::Query(_))) {
+        if !self.binder.declared.has_row_queries && parts.iter().all(|part| matches!(part, Part::Query(_))) {
             return Ok(steps);
         }
 

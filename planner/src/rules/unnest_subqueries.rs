@@ -347,10 +347,10 @@ impl Rules<'_, '_> {
         }
     }
 
-    /// Expressions outside any tree (RETURNING, ON CONFLICT): slots only.
+    /// Expressions outside any tree (RETURNING, ON CONFLICT). The binder has left them only subqueries that fit a slot.
     pub fn only_slots(&mut self, exprs: Vec<&mut Scalar>) -> Result<()> {
         if !self.hoist(Rel::one_row(), exprs, Hoisting::default())?.columns.is_empty() {
-            return Err(PlanError::not_supported("a correlated subquery in RETURNING or ON CONFLICT"));
+            return Err(PlanError::internal("a correlated subquery outside of a query"));
         }
         Ok(())
     }

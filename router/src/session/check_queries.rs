@@ -1,11 +1,12 @@
-//! Runs the queries by which row-security policies judge the rows of a write.
+//! Runs the queries that a write asks about each row: the checks of row-security policies, and `planner::row_query`.
 
+use super::source::Source;
 use super::{Session, slots};
 use crate::server::Services;
 use datum::{Datum, value_format};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use planner::PlanKind;
+use planner::{Plan, PlanKind};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tables::compiled::row_checks::CheckQueries;
@@ -20,6 +21,8 @@ const QUESTION_BYTES_MAX: usize = 512;
 
 struct Queries {
     services: Arc<Services>,
+    /// The statement's, with the rows of its steps so far.
+    plan: Arc<Plan>,
     query: QueryContext,
     before_statement: Transaction,
     /// By the address of the query and its encoded parameters. Most rows of a write belong to few owners.
@@ -30,12 +33,14 @@ impl Session {
     /// `before_statement` must see none of the statement's writes.
     pub(super) fn check_queries(
         &self,
+        plan: Arc<Plan>,
         query: QueryContext,
         before_statement: Transaction,
     ) -> Arc<dyn CheckQueries> {
         let query = QueryContext { profile: None, ..query };
         Arc::new(Queries {
             services: self.services.clone(),
+            plan,
             query,
             before_statement,
             answers: Mutex::default(),
@@ -84,6 +89,20 @@ impl CheckQueries for Queries {
                 answers.insert(question, holds);
             }
             Ok(holds)
+        })
+    }
+
+    fn values(&self, cte: usize, inputs: Vec<Datum>) -> BoxFuture<'_, SqlResult<Vec<Datum>>> {
+        Box::pin(async move {
+            let params: Arc<[Datum]> = self.query.params.iter().cloned().chain(inputs).collect();
+            let (query, rel) = (QueryContext { params, ..self.query.clone() }, &self.plan.ctes[cte].rel);
+            let rows = self.services.runner.run(&self.plan, rel, query, &self.before_statement).await?;
+
+            let (mut source, mut row) = (Source::Stream(Mutex::new(rows)), None);
+            while let Some(mut batch) = source.next().await? {
+                row = row.or(batch.pop());
+            }
+            row.ok_or_else(|| SqlError::internal("the query for a written row has no row"))
         })
     }
 }

@@ -503,6 +503,7 @@ impl Session {
                 let queries = write.asks_queries().then(|| {
                     let txn = self.transaction().at_snapshot(self.txn.reading.since);
                     self.check_queries(
+                        compiled.plan.clone(),
                         self.query_context(bound, &catalog, &ctx, token),
                         txn.open_cursor(Some(&txn.cursor())),
                     )

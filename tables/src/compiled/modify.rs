@@ -23,6 +23,7 @@ use futures::future::BoxFuture;
 use kv::Key;
 use planner::plan::{Check, ConflictAction, Delete, Generated, Insert, Returning, Update};
 use planner::row_check::CheckedRow;
+use planner::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -45,6 +46,16 @@ impl WriteContext {
     fn env(&self) -> Env<'_> {
         Env { ctx: &self.eval, params: &self.params, slots: &self.slots }
     }
+
+    /// A row behind the values that a query computes from it.
+    async fn with_values<'r>(&self, query: Option<&RowQuery>, row: &'r [Datum]) -> SqlResult<Cow<'r, [Datum]>> {
+        let Some(query) = query else { return Ok(Cow::Borrowed(row)) };
+        let queries = self.queries.as_ref().ok_or_else(|| SqlError::internal("a write cannot run its queries"))?;
+        let inputs: Vec<Datum> = query.inputs.iter().map(|at| row[*at].clone()).collect();
+        let mut values = queries.values(query.cte, inputs).await?;
+        values.extend_from_slice(row);
+        Ok(Cow::Owned(values))
+    }
 }
 
 /// A write that is ready to run.
@@ -55,7 +66,7 @@ pub struct Write {
     generated: Vec<Generated>,
     kind: Kind,
     /// Present if the statement names a view.
-    view_checks: Option<Vec<Check>>,
+    view_checks: Option<Vec<ViewCheck>>,
     row_checks: RowChecks,
     /// Columns of the source beyond `positions`.
     has_extra: bool,
@@ -91,6 +102,7 @@ struct Conflict {
     /// The same of searched exclusion constraints.
     searched: Vec<usize>,
     action: ConflictAction,
+    queries: ConflictQueries,
 }
 
 /// What an INSERT ... ON CONFLICT knows before it sees a row.
@@ -155,6 +167,7 @@ impl Write {
                 searched: (0..codec.indexes.len()).filter(is_searched).collect(),
                 arbiters: codec.indexes.iter().enumerate().filter_map(counts).collect(),
                 action: c.action.clone(),
+                queries: c.queries.clone(),
             }
         });
         Ok(Write {
@@ -263,7 +276,7 @@ impl Write {
                     }
                     let full = self.spread(cx, &row);
                     self.check(cx, checks, &row, &full)?;
-                    self.check_views(cx, &row, &full)?;
+                    self.check_views(cx, &row, &full).await?;
                     self.codec
                         .insert_deferring(&cx.txn, &full, known_unique, Some(&mut progress.changes.unsettled))
                         .await?;
@@ -271,7 +284,7 @@ impl Write {
                     self.note_written(&full, progress)?;
                     self.codec.show_written(&full, &cx.eval);
                     progress.count += 1;
-                    give(returning.as_ref(), &self.gather(&full), cx, returned)?;
+                    give(returning.as_ref(), &self.gather(&full), cx, returned).await?;
                 }
                 Ok(())
             }
@@ -299,7 +312,7 @@ impl Write {
                     }
                     let (old_full, new_full) = (self.spread(cx, &row), self.spread(cx, &new));
                     self.check(cx, checks, &new[..self.positions.len()], &new_full)?;
-                    self.check_views(cx, &new, &new_full)?;
+                    self.check_views(cx, &new, &new_full).await?;
                     let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
                     self.codec.update_deferring(&cx.txn, &old_full, &new_full, moved, unsettled).await?;
                     rekeyed.note(&self.codec, &old_full, &new_full)?;
@@ -307,7 +320,7 @@ impl Write {
                     self.note_written(&new_full, progress)?;
                     self.codec.show_written(&new_full, &cx.eval);
                     progress.count += 1;
-                    give(returning.as_ref(), &new, cx, returned)?;
+                    give(returning.as_ref(), &new, cx, returned).await?;
                 }
                 rekeyed.lock(&cx.txn).await
             }
@@ -323,7 +336,7 @@ impl Write {
                     self.codec.delete(&cx.txn, &full).await?;
                     progress.changes.deleted(&full)?;
                     progress.count += 1;
-                    give(returning.as_ref(), &row, cx, returned)?;
+                    give(returning.as_ref(), &row, cx, returned).await?;
                 }
                 Ok(())
             }
@@ -375,9 +388,16 @@ impl Write {
         self.row_checks.judge(which, row, cx.env(), cx.queries.as_deref())
     }
 
-    /// Whether a check of a row-security policy runs a query for each row.
+    /// Whether it runs a query for each row.
     pub fn asks_queries(&self) -> bool {
-        self.row_checks.has_queries()
+        let (Kind::Insert { returning, .. } | Kind::Update { returning, .. } | Kind::Delete { returning }) =
+            &self.kind;
+        let is_on_conflict = matches!(&self.kind, Kind::Insert { conflict: Some(Conflict { queries, .. }), .. }
+            if queries.filter.is_some() || queries.assignments.is_some());
+        is_on_conflict
+            || returning.as_ref().is_some_and(|returning| returning.query.is_some())
+            || self.view_checks.iter().flatten().any(|check| check.query.is_some())
+            || self.row_checks.has_queries()
     }
 
     /// ON CONFLICT DO UPDATE of a later step must not change the row again.
@@ -394,10 +414,11 @@ impl Write {
     }
 
     /// CHECK OPTION, for a row that is about to be written.
-    fn check_views(&self, cx: &WriteContext, row: &[Datum], full: &[Datum]) -> SqlResult<()> {
-        for check in self.view_checks.iter().flatten() {
-            if !passes(Some(&check.condition), row, cx.env())? {
-                return Err(self.codec.check_option_violation(&check.name, full, &cx.eval));
+    async fn check_views(&self, cx: &WriteContext, row: &[Datum], full: &[Datum]) -> SqlResult<()> {
+        for check in self.view_checks.as_deref().unwrap_or_default() {
+            let row = cx.with_values(check.query.as_ref(), row).await?;
+            if !passes(Some(&check.condition), &row, cx.env())? {
+                return Err(self.codec.check_option_violation(&check.view, full, &cx.eval));
             }
         }
         Ok(())
@@ -463,7 +484,8 @@ impl Write {
                 if is_judged {
                     self.judge(cx, CheckedRow::Existing, &both).await?;
                 }
-                if !passes(filter.as_ref(), &both, cx.env())? {
+                let tested = cx.with_values(conflict.queries.filter.as_ref(), &both).await?;
+                if !passes(filter.as_ref(), &tested, cx.env())? {
                     continue;
                 }
                 if progress.changed.is_some()
@@ -472,8 +494,9 @@ impl Write {
                     return Err(twice());
                 }
                 let mut new = both[..self.positions.len()].to_vec();
+                let given = cx.with_values(conflict.queries.assignments.as_ref(), &both).await?;
                 for (column, value) in assignments {
-                    new[*column] = eval(value, &both, cx.env())?;
+                    new[*column] = eval(value, &given, cx.env())?;
                 }
                 compute(&self.generated, std::slice::from_mut(&mut new), cx.env())?;
                 if is_judged {
@@ -481,7 +504,7 @@ impl Write {
                 }
                 let new_full = self.spread(cx, &new);
                 self.check(cx, checks, &new, &new_full)?;
-                self.check_views(cx, &new, &new_full)?;
+                self.check_views(cx, &new, &new_full).await?;
                 let (moved, unsettled) = (&mut progress.moved, Some(&mut progress.changes.unsettled));
                 self.codec.update_deferring(&cx.txn, &existing, &new_full, moved, unsettled).await?;
                 moved.write(&cx.txn).await?;
@@ -491,7 +514,7 @@ impl Write {
                 self.note_written(&new_full, progress)?;
                 self.codec.show_written(&new_full, &cx.eval);
                 progress.count += 1;
-                give(returning, &Outcome::Updated.behind(&new, returning), cx, returned)?;
+                give(returning, &Outcome::Updated.behind(&new, returning), cx, returned).await?;
                 continue;
             }
             if !conflict.searched.is_empty()
@@ -499,7 +522,7 @@ impl Write {
             {
                 continue;
             }
-            self.check_views(cx, &batch[n], full)?;
+            self.check_views(cx, &batch[n], full).await?;
             self.codec
                 .insert_deferring(&cx.txn, full, &settled, Some(&mut progress.changes.unsettled))
                 .await?;
@@ -508,7 +531,7 @@ impl Write {
             self.codec.show_written(full, &cx.eval);
             progress.seen.extend(mine.iter().map(|k| k.1.clone()));
             progress.count += 1;
-            give(returning, &Outcome::Inserted.behind(&self.gather(full), returning), cx, returned)?;
+            give(returning, &Outcome::Inserted.behind(&self.gather(full), returning), cx, returned).await?;
         }
         rekeyed.lock(&cx.txn).await
     }
@@ -690,14 +713,15 @@ impl Outcome {
     }
 }
 
-fn give(
+async fn give(
     returning: Option<&Returning>,
     row: &[Datum],
     cx: &WriteContext,
     out: &mut RowBatch,
 ) -> SqlResult<()> {
     if let Some(r) = returning {
-        out.push(r.exprs.iter().map(|e| eval(e, row, cx.env())).collect::<Result<Vec<_>, _>>()?);
+        let row = cx.with_values(r.query.as_ref(), row).await?;
+        out.push(r.exprs.iter().map(|e| eval(e, &row, cx.env())).collect::<Result<Vec<_>, _>>()?);
     }
     Ok(())
 }

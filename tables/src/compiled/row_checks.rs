@@ -7,10 +7,13 @@ use datum::Datum;
 use futures::future::BoxFuture;
 use planner::row_check::{CheckedRow, RowCheck, RowTest};
 
-/// Runs the checks that are queries. They read what the statement reads, and none of its writes.
+/// Runs queries about single rows of a write. They read what the statement reads, and none of its writes.
 pub trait CheckQueries: Send + Sync {
     /// Whether a query for one boolean says true.
     fn holds<'a>(&'a self, query: &'a Compiled, params: Vec<Datum>) -> BoxFuture<'a, SqlResult<bool>>;
+
+    /// The one row of a common table expression of the statement's plan. `inputs` follow the statement's parameters.
+    fn values(&self, cte: usize, inputs: Vec<Datum>) -> BoxFuture<'_, SqlResult<Vec<Datum>>>;
 }
 
 /// Each check, with its query if it is one.

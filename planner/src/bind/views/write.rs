@@ -15,8 +15,9 @@ use crate::parse::ast::{
 };
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
-use crate::plan::{Check, Column, Rel};
-use crate::rules::{barrier, number_scalar};
+use crate::plan::{Column, Rel};
+use crate::row_query::ViewCheck;
+use crate::rules::barrier;
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
 use catalog::ColumnDescriptor;
@@ -363,7 +364,7 @@ impl Binder<'_> {
         &mut self,
         target: &WriteTarget,
         columns: &[ColumnDescriptor],
-    ) -> Result<Option<Vec<Check>>> {
+    ) -> Result<Option<Vec<ViewCheck>>> {
         if target.layers.is_empty() {
             return Ok(None);
         }
@@ -375,8 +376,8 @@ impl Binder<'_> {
             if let Some(mut condition) =
                 seen.condition.filter(|_| is_cascaded || option == CheckOption::Local)
             {
-                number_scalar(&mut condition, &ids)?;
-                checks.insert(0, Check { name: layer.view.descriptor.name.clone(), condition });
+                let query = self.over_row(vec![&mut condition], &ids)?;
+                checks.insert(0, ViewCheck { view: layer.view.descriptor.name.clone(), condition, query });
             }
         }
         Ok(Some(checks))

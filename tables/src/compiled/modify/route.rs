@@ -276,7 +276,7 @@ impl<'a> Pass<'a> {
         to.write.judge(cx, CheckedRow::Updated, &new).await?;
         let (old_full, new_full) = (from.write.spread(cx, old), to.write.spread(cx, &new));
         to.write.check(cx, &to.checks, &new, &new_full)?;
-        to.write.check_views(cx, &new, &new_full)?;
+        to.write.check_views(cx, &new, &new_full).await?;
 
         changes.turn_to(&from.write.codec.table)?;
         from.write.codec.delete(&cx.txn, &old_full).await?;
@@ -296,7 +296,7 @@ impl<'a> Pass<'a> {
         } else {
             None
         };
-        give(returning, &new, cx, self.returned)
+        give(returning, &new, cx, self.returned).await
     }
 }
 
