@@ -452,7 +452,7 @@ impl Binder<'_> {
             _ => Scalar::Or(parts),
         })
     }
-    fn quantified(
+    pub(super) fn quantified(
         &mut self,
         op: &OperatorName,
         all: bool,

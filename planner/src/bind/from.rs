@@ -341,7 +341,12 @@ impl Binder<'_> {
         let columns: Vec<Column> = base.iter().map(|c| Column { id: self.fresh(), ..c.clone() }).collect();
         self.collations.copy(&base, &columns);
         self.copy_records(&base, &columns);
-        let scope = alias_scope(&columns, alias, &name.name, at)?;
+        let in_scope = |(column, base): (&Column, &Column)| ScopeColumn {
+            column: column.clone(),
+            hidden: self.unexpanded.contains(&base.id),
+            expr: None,
+        };
+        let scope = rename(columns.iter().zip(&base).map(in_scope).collect(), alias, &name.name, 0, at)?;
         let kind = match self.ctes[cte].working {
             true => RelKind::WorkingTable { number: cte },
             false => RelKind::CteScan { cte, fetch: (0..columns.len()).collect() },

@@ -39,6 +39,7 @@ mod row_security;
 pub(crate) mod same;
 mod sample;
 mod scope;
+mod search_cycle;
 mod shown_default;
 mod statement;
 pub(crate) mod steps;
@@ -76,6 +77,8 @@ pub struct Binder<'a> {
     pub(crate) ctes: Vec<CteEntry>,
     /// Names of CTEs in force: (name, index in `ctes`), innermost last.
     cte_names: Vec<(String, usize)>,
+    /// Columns of CTEs that `*` leaves out at the moment, by identity.
+    unexpanded: Vec<usize>,
     pub(crate) access: Vec<Access>,
     reads: column_rights::Reads,
     /// Row-security policies filter one of its tables.
@@ -125,6 +128,7 @@ impl<'a> Binder<'a> {
             scopes: vec![],
             ctes: vec![],
             cte_names: vec![],
+            unexpanded: vec![],
             access: vec![],
             reads: column_rights::Reads::default(),
             has_policies: false,

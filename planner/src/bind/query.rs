@@ -45,17 +45,14 @@ impl Binder<'_> {
                 let what = format!("WITH query name \"{}\" specified more than once", c.name);
                 return error(PlanErrorKind::DuplicateColumn(what), c.at);
             }
-            let recursive = with.recursive && query_names(&c.query, &c.name);
-            let rel = self.common_table(with, c, recursive)?;
-            if c.columns.len() > rel.columns.len() {
-                let what = format!(
-                    "WITH query \"{}\" has {} columns available but {} columns specified",
-                    c.name,
-                    rel.columns.len(),
-                    c.columns.len()
-                );
-                return error(PlanErrorKind::InvalidColumnReference(what), c.at);
+        }
+
+        for (c, reads_itself) in super::recursive::in_order(with)? {
+            if !reads_itself && (c.search.is_some() || c.cycle.is_some()) {
+                return error(PlanErrorKind::SyntaxError("WITH query is not recursive".into()), c.at);
             }
+            let rel = self.common_table(with, c, reads_itself)?;
+            check_column_names(c, rel.columns.len())?;
             let mut columns = rel.columns.clone();
             for (column, name) in columns.iter_mut().zip(&c.columns) {
                 column.name = name.as_str().into();
@@ -822,34 +819,12 @@ pub(super) fn column_name(e: &Expr) -> (String, u8) {
     }
 }
 
-/// Whether a query's FROM clauses name a table: not all that is under WITH RECURSIVE recurses.
-fn query_names(q: &Query, name: &str) -> bool {
-    for cte in q.with.iter().flat_map(|with| &with.ctes) {
-        if query_names(&cte.query, name) {
-            return true;
-        }
-        // From here on the name means the inner query.
-        if cte.name == name {
-            return false;
-        }
+/// Checks that a WITH query has a column for each name that it is given.
+pub(super) fn check_column_names(cte: &CommonTable, width: usize) -> Result<()> {
+    let (name, given) = (&cte.name, cte.columns.len());
+    if given <= width {
+        return Ok(());
     }
-    set_names(&q.body, name)
-}
-
-pub(super) fn set_names(e: &SetExpr, name: &str) -> bool {
-    fn table(t: &TableExpr, name: &str) -> bool {
-        match t {
-            TableExpr::Table { name: n, .. } => n.schema.is_none() && n.name == name,
-            TableExpr::Sampled { table: whole, .. } => table(whole, name),
-            TableExpr::Function { .. } => false,
-            TableExpr::Subquery { query, .. } => query_names(query, name),
-            TableExpr::Join { left, right, .. } => table(left, name) || table(right, name),
-        }
-    }
-    match e {
-        SetExpr::Select(s) => s.from.iter().any(|t| table(t, name)),
-        SetExpr::Values(_) | SetExpr::Write(_) => false,
-        SetExpr::Query(q) => query_names(q, name),
-        SetExpr::SetOp { left, right, .. } => set_names(left, name) || set_names(right, name),
-    }
+    let what = format!("WITH query \"{name}\" has {width} columns available but {given} columns specified");
+    error(PlanErrorKind::InvalidColumnReference(what), cte.at)
 }

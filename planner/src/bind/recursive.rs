@@ -1,135 +1,188 @@
 //! Binds a common table expression that reads itself: `initial UNION [ALL] step`.
 
 use super::query::set_at;
+use super::resolve::{can_coerce, common_type};
+use super::search_cycle::{check_names, passing_step};
 use super::{Binder, CteEntry, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{CommonTable, SetExpr, SetOperator};
-use crate::plan::{Column, JoinKind, Rel, RelKind, SetOpKind};
-use crate::rules::{for_each_rel_mut, node_scalars_mut};
-use crate::scalar::Scalar;
+use crate::parse::ast::{CommonTable, SetExpr, SetOperator, With};
+use crate::parse::references;
+use crate::plan::{Column, Rel, RelKind};
+use crate::rules::for_each_rel_mut;
 use datum::{CastContext, SqlType, TypeId};
 
-impl Binder<'_> {
-    pub(super) fn recursive(&mut self, c: &CommonTable) -> Result<Rel> {
-        let name = &c.name;
-        let q = &c.query;
-        let invalid = |what: String| error(PlanErrorKind::InvalidRecursion(what), c.at);
-        let SetExpr::SetOp { op: SetOperator::Union, all, left, right, .. } = &q.body else {
-            return invalid(format!(
-                "recursive query \"{name}\" does not have the form non-recursive-term UNION [ALL] recursive-term"
-            ));
+/// The queries of a WITH, each after those that it reads and with whether it reads itself.
+pub(super) fn in_order(with: &With) -> Result<Vec<(&CommonTable, bool)>> {
+    if !with.recursive {
+        return Ok(with.ctes.iter().map(|cte| (cte, false)).collect());
+    }
+
+    let mut waiting: Vec<(&CommonTable, Vec<String>)> = Vec::new();
+    for cte in &with.ctes {
+        waiting.push((cte, references::of_query(&cte.query).into_iter().map(|named| named.name).collect()));
+    }
+    let mut ordered = Vec::new();
+    while !waiting.is_empty() {
+        let is_ready = |(cte, read): &(&CommonTable, Vec<String>)| {
+            !waiting.iter().any(|(other, _)| other.name != cte.name && read.contains(&other.name))
         };
-        for (is_there, what) in [
-            (!q.order_by.is_empty(), "ORDER BY"),
-            (q.offset.is_some(), "OFFSET"),
-            (q.limit.is_some(), "LIMIT"),
-            (!q.locks.is_empty(), "FOR UPDATE/SHARE"),
-        ] {
-            if is_there {
-                return Err(PlanError::not_supported(format!("{what} in a recursive query")).at(c.at));
-            }
+        let Some(next) = waiting.iter().position(is_ready) else {
+            let what = "mutual recursion between WITH items is not implemented".to_owned();
+            return error(PlanErrorKind::FeatureNotSupported(what), waiting[0].0.at);
+        };
+        let (cte, read) = waiting.remove(next);
+        ordered.push((cte, read.contains(&cte.name)));
+    }
+    Ok(ordered)
+}
+
+/// The two terms of a recursive query, and whether they are joined by UNION ALL.
+///
+/// The recursive term must not do with its working table what could make rows out of none, and so never end.
+fn terms(cte: &CommonTable) -> Result<(&SetExpr, &SetExpr, bool)> {
+    let (name, query) = (&cte.name, &cte.query);
+    let SetExpr::SetOp { op: SetOperator::Union, all, left, right, .. } = &query.body else {
+        let fault = match query.body {
+            SetExpr::Write(_) => "must not contain data-modifying statements",
+            _ => "does not have the form non-recursive-term UNION [ALL] recursive-term",
+        };
+        return error(PlanErrorKind::InvalidRecursion(format!("recursive query \"{name}\" {fault}")), cte.at);
+    };
+    for (place, what) in [
+        (query.order_by.first().map(|item| item.expr.location()), "ORDER BY"),
+        (query.offset.as_ref().map(|offset| offset.location()), "OFFSET"),
+        (query.limit.as_ref().map(|limit| limit.location()), "LIMIT"),
+        (query.locks.first().map(|lock| lock.at), "FOR UPDATE/SHARE"),
+    ] {
+        if let Some(at) = place {
+            return error(PlanErrorKind::FeatureNotSupported(format!("{what} in a recursive query is not implemented")), at);
         }
-        if super::query::set_names(left, name) {
-            return invalid(format!(
-                "recursive reference to query \"{name}\" must not appear within its non-recursive term"
-            ));
-        }
+    }
+
+    let all_named = references::of_recursion(query.with.as_ref(), left, right);
+    for (earlier, own) in all_named.iter().filter(|named| named.name == *name).enumerate() {
+        let fault = match own.within {
+            Some(place) => format!("within {place}"),
+            None if earlier > 0 => "more than once".to_owned(),
+            None => continue,
+        };
+        let what = format!("recursive reference to query \"{name}\" must not appear {fault}");
+        return error(PlanErrorKind::InvalidRecursion(what), own.at);
+    }
+    Ok((&**left, &**right, *all))
+}
+
+impl Binder<'_> {
+    pub(super) fn recursive(&mut self, cte: &CommonTable) -> Result<Rel> {
+        let (left, right, all) = terms(cte)?;
+        let added = cte.added_columns().len();
+        let passing = (added > 0).then(|| passing_step(cte, left, right)).transpose()?;
+
         let named = self.cte_names.len();
-        if let Some(with) = &q.with {
+        if let Some(with) = &cte.query.with {
             self.with(with)?;
         }
-        let initial = self.set_op(left)?;
-        // Literals that nothing has given a type are text.
-        let settled = |ty: SqlType| if ty.id == TypeId::UNKNOWN { TypeId::TEXT.plain() } else { ty };
-        let types: Vec<_> = initial.columns.iter().map(|c| settled(c.ty)).collect();
-        let initial = self.cast_columns(initial, &types, c.at)?;
-        let mut columns = initial.columns.clone();
-        for (column, name) in columns.iter_mut().zip(&c.columns) {
-            column.name = name.as_str().into();
+        let mut initial = self.initial_term(cte, left)?;
+        if added > 0 {
+            check_names(cte, &initial.columns)?;
+            initial = self.first_rows(cte, initial)?;
         }
+
         let number = self.ctes.len();
-        self.cte_names.push((name.clone(), number));
+        self.cte_names.insert(named, (cte.name.clone(), number));
         self.ctes.push(CteEntry {
-            name: name.as_str().into(),
+            name: cte.name.as_str().into(),
             rel: None,
-            columns: columns.clone(),
+            columns: initial.columns.clone(),
             references: 0,
             materialized: None,
             planned: false,
             working: true,
         });
-        let step = self.set_op(right);
+        let outer = self.hide_added_columns(cte, number);
+        let step = self.set_op(passing.as_ref().unwrap_or(right));
+        self.unexpanded.truncate(outer);
         self.cte_names.truncate(named);
-        let mut step = step?;
-        if self.ctes[number].references > 1 {
-            return invalid(format!(
-                "recursive reference to query \"{name}\" must not appear more than once"
-            ));
+
+        let at = set_at(right, cte.at);
+        let mut step = self.fit_step(cte, number, step?, at)?;
+        if added > 0 {
+            step = self.later_rows(cte, step)?;
         }
-        let inner_ctes = self.ctes[number..].iter_mut().filter_map(|cte| cte.rel.as_mut());
-        if let Some(what) = inner_ctes.chain([&mut step]).find_map(|rel| misuse(rel, number, name)) {
-            return invalid(what);
+        if !all {
+            self.check_recursive_union(&initial.columns, at)?;
         }
 
-        let at = set_at(right, c.at);
+        let columns: Vec<_> =
+            initial.columns.iter().map(|c| Column { id: self.fresh(), source: None, ..c.clone() }).collect();
+        self.collations.copy(&initial.columns, &columns);
+        Ok(Rel::new(RelKind::Recursive { number, initial: Box::new(initial), step: Box::new(step), all }, columns))
+    }
+
+    /// Keeps the columns of SEARCH and CYCLE out of `*` in the query's own text. Gives the length that `unexpanded` had.
+    pub(super) fn hide_added_columns(&mut self, cte: &CommonTable, entry: usize) -> usize {
+        let before = self.unexpanded.len();
+        let added = self.ctes[entry].columns.iter().rev().take(cte.added_columns().len());
+        self.unexpanded.extend(added.map(|column| column.id));
+        before
+    }
+
+    /// Its columns have the query's names.
+    fn initial_term(&mut self, cte: &CommonTable, term: &SetExpr) -> Result<Rel> {
+        let initial = self.set_op(term)?;
+        super::query::check_column_names(cte, initial.columns.len())?;
+
+        // Literals that nothing has given a type are text.
+        let settled = |ty: SqlType| if ty.id == TypeId::UNKNOWN { TypeId::TEXT.plain() } else { ty };
+        let types: Vec<_> = initial.columns.iter().map(|c| settled(c.ty)).collect();
+        let mut initial = self.cast_columns(initial, &types, cte.at)?;
+        for (column, name) in initial.columns.iter_mut().zip(&cte.columns) {
+            column.name = name.as_str().into();
+        }
+        Ok(initial)
+    }
+
+    /// Checks the recursive term, and gives its columns the types and names of the working table.
+    fn fit_step(&mut self, cte: &CommonTable, number: usize, mut step: Rel, at: usize) -> Result<Rel> {
+        let inner_ctes = self.ctes[number..].iter_mut().filter_map(|inner| inner.rel.as_mut());
+        if inner_ctes.chain([&mut step]).any(|rel| aggregates(rel, number)) {
+            let what = "aggregate functions are not allowed in a recursive query's recursive term".to_owned();
+            return error(PlanErrorKind::InvalidRecursion(what), cte.at);
+        }
+
+        let (name, columns) = (&cte.name, self.ctes[number].columns.clone());
         if step.columns.len() != columns.len() {
             let what = "each UNION query must have the same number of columns".to_string();
             return error(PlanErrorKind::SyntaxError(what), at);
         }
         for (i, (a, b)) in columns.iter().zip(&step.columns).enumerate() {
-            if !super::resolve::can_coerce(b.ty.id, a.ty.id, CastContext::Implicit) {
+            if !can_coerce(b.ty.id, a.ty.id, CastContext::Implicit) {
                 return Err(PlanError::new(PlanErrorKind::DatatypeMismatch(format!(
                     "recursive query \"{name}\" column {} has type {} in non-recursive term but type {} overall",
                     i + 1,
                     a.ty,
-                    b.ty
+                    common_type(&[a.ty.id, b.ty.id]).unwrap_or(b.ty.id)
                 )))
                 .with_hint("Cast the output of the non-recursive term to the correct type.")
                 .at(at));
             }
         }
-        self.check_recursive_collations(name, &initial.columns, &step.columns, at)?;
-        if !*all {
-            self.check_recursive_union(&initial.columns, at)?;
-        }
-        let step = self.cast_columns(step, &types, at)?;
-        let columns: Vec<_> =
-            columns.into_iter().map(|c| Column { id: self.fresh(), source: None, ..c }).collect();
-        self.collations.copy(&initial.columns, &columns);
-        let kind = RelKind::Recursive { number, initial: Box::new(initial), step: Box::new(step), all: *all };
-        Ok(Rel::new(kind, columns))
+        self.check_recursive_collations(name, &columns, &step.columns, at)?;
+
+        let types: Vec<SqlType> = columns.iter().map(|column| column.ty).collect();
+        let mut step = self.cast_columns(step, &types, at)?;
+        step.columns.iter_mut().zip(columns).for_each(|(own, column)| own.name = column.name);
+        Ok(step)
     }
 }
 
-/// Says what a recursive term must not do with its working table: whatever could make rows out of none, and so never end.
-fn misuse(term: &mut Rel, number: usize, name: &str) -> Option<String> {
-    let mut found = None;
+/// Whether a tree aggregates the working table itself.
+fn aggregates(term: &mut Rel, number: usize) -> bool {
+    let mut found = false;
     for_each_rel_mut(term, &mut |rel| {
-        if let Some(place) = forbidden_place(rel, number) {
-            found = Some(format!("recursive reference to query \"{name}\" must not appear within {place}"));
-        } else if matches!(&rel.kind, RelKind::Aggregate(a) if !a.calls.is_empty() && is_in_from(&a.input, number))
-        {
-            found = Some("aggregate functions are not allowed in a recursive query's recursive term".into());
-        }
+        found |= matches!(&rel.kind, RelKind::Aggregate(a) if !a.calls.is_empty() && is_in_from(&a.input, number));
     });
     found
-}
-
-fn forbidden_place(rel: &mut Rel, number: usize) -> Option<&'static str> {
-    let mut is_reader = |s: &Scalar| matches!(s, Scalar::Subquery(sub) if reads(&sub.rel, number));
-    if node_scalars_mut(rel).iter().any(|s| s.any(&mut is_reader)) {
-        return Some("a subquery");
-    }
-
-    let (part, place): (&Rel, _) = match &rel.kind {
-        RelKind::Join(j) if j.kind == JoinKind::Left => (&j.right, "an outer join"),
-        RelKind::Join(j) if j.kind == JoinKind::Full => (&*rel, "an outer join"),
-        RelKind::SetOp { op: SetOpKind::Intersect, all: true, .. } => (&*rel, "INTERSECT"),
-        RelKind::SetOp { op: SetOpKind::Except, all: true, .. } => (&*rel, "EXCEPT"),
-        RelKind::SetOp { op: SetOpKind::Except, right, .. } => (&**right, "EXCEPT"),
-        _ => return None,
-    };
-    reads(part, number).then_some(place)
 }
 
 /// Whether the working table is an item of this FROM clause itself, not of a derived table.
@@ -139,10 +192,4 @@ fn is_in_from(rel: &Rel, number: usize) -> bool {
         RelKind::Filter { .. } | RelKind::Join(_) => rel.inputs().into_iter().any(|i| is_in_from(i, number)),
         _ => false,
     }
-}
-
-/// Whether a tree reads the working table, outside of its own subqueries.
-fn reads(rel: &Rel, number: usize) -> bool {
-    matches!(&rel.kind, RelKind::WorkingTable { number: n } if *n == number)
-        || rel.inputs().into_iter().any(|i| reads(i, number))
 }

@@ -91,6 +91,8 @@ pub struct CommonTable {
     pub columns: Vec<String>,
     pub materialized: Option<bool>,
     pub query: Query,
+    pub search: Option<super::search_cycle::Search>,
+    pub cycle: Option<super::search_cycle::Cycle>,
     pub at: usize,
 }
 

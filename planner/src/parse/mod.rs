@@ -39,6 +39,8 @@ mod nodes;
 mod vocabulary;
 mod release_0_5;
 mod release_0_6;
+pub mod references;
+pub mod search_cycle;
 mod schema;
 mod session;
 mod show;

@@ -39,10 +39,8 @@ impl Parser<'_> {
             p.expect_punct('(')?;
             let query = p.query_or_write()?;
             p.expect_punct(')')?;
-            if p.is_any(&["search", "cycle"]) {
-                return Err(PlanError::not_supported("SEARCH and CYCLE clauses").at(p.at()));
-            }
-            Ok(CommonTable { name, columns, materialized, query, at })
+            let (search, cycle) = (p.search_clause()?, p.cycle_clause()?);
+            Ok(CommonTable { name, columns, materialized, query, search, cycle, at })
         })?;
         Ok(Some(With { recursive, ctes, at }))
     }

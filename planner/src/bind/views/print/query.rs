@@ -8,8 +8,9 @@ use crate::bind::aggregate::SelectState;
 use crate::bind::query::{Target, named_target, output_scope};
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{
-    Distinct, Expr, ExprKind, GroupItem, Query, Select, SelectItem, SetExpr, SetOperator, With,
+    CommonTable, Distinct, Expr, ExprKind, GroupItem, Query, Select, SelectItem, SetExpr, SetOperator, With,
 };
+use crate::parse::search_cycle::{Search, SearchOrder};
 use crate::scalar::Scalar;
 use datum::functions::string_any::quote_ident;
 use datum::{SqlType, TypeId};
@@ -82,17 +83,40 @@ impl Printer<'_> {
     fn with(&mut self, with: &With, first: usize) -> Result<String> {
         let (all, mut printed) = (self.binder.cte_names.clone(), Vec::new());
         for (at, cte) in with.ctes.iter().enumerate() {
-            self.binder.cte_names = all[..first + at + usize::from(with.recursive)].to_vec();
+            self.binder.cte_names = all[..if with.recursive { all.len() } else { first + at }].to_vec();
+            let entry = all[first..].iter().find(|(name, _)| *name == cte.name);
+            let entry = entry.ok_or_else(|| PlanError::internal("a WITH query without an entry"))?.1;
+            let outer = self.binder.hide_added_columns(cte, entry);
             let columns =
                 if cte.columns.is_empty() { String::new() } else { format!("({})", names(&cte.columns)) };
             let how =
                 cte.materialized.map_or("", |is| if is { "MATERIALIZED " } else { "NOT MATERIALIZED " });
             let (query, line) = (self.query(&cte.query, Output::NAMED)?, line(self.indent));
-            printed.push(format!("{}{columns} AS {how}({line}{query}{line})", quote_ident(&cte.name)));
+            self.binder.unexpanded.truncate(outer);
+            let clauses = self.search_and_cycle(cte)?;
+            printed.push(format!("{}{columns} AS {how}({line}{query}{line}){clauses}", quote_ident(&cte.name)));
         }
         self.binder.cte_names = all;
         let recursive = if with.recursive { "RECURSIVE " } else { "" };
         Ok(format!(" WITH {recursive}{}{}", printed.join(", "), self.clause("")))
+    }
+
+    fn search_and_cycle(&mut self, cte: &CommonTable) -> Result<String> {
+        let mut sql = String::new();
+        if let Some(Search { order, columns, sequence, .. }) = &cte.search {
+            let order = if *order == SearchOrder::DepthFirst { "DEPTH" } else { "BREADTH" };
+            sql += &format!(" SEARCH {order} FIRST BY {} SET {}", names(columns), quote_ident(sequence));
+        }
+        if let Some(cycle) = &cte.cycle {
+            sql += &format!(" CYCLE {} SET {}", names(&cycle.columns), quote_ident(&cycle.mark));
+            if !matches!((&cycle.marked.kind, &cycle.unmarked.kind), (ExprKind::Bool(true), ExprKind::Bool(false))) {
+                let ty = Some(self.binder.marks(cycle)?.0.ty().id);
+                let (marked, unmarked) = (self.literal_or_expr(&cycle.marked, ty)?, self.literal_or_expr(&cycle.unmarked, ty)?);
+                sql += &format!(" TO {} DEFAULT {}", marked.sql, unmarked.sql);
+            }
+            sql += &format!(" USING {}", quote_ident(&cycle.path));
+        }
+        Ok(sql)
     }
 
     /// A body that is not a SELECT.
