@@ -40,7 +40,7 @@ pub(super) fn stand_for_value(table: &mut ScopeTable) {
 }
 
 /// Whether `stand_for_value` has made the column. One that a table has gained since a view was made is hidden and nameless too.
-pub(super) fn stands_for_value(column: &ScopeColumn) -> bool {
+fn stands_for_value(column: &ScopeColumn) -> bool {
     column.hidden && column.column.name.is_empty() && column.column.source.is_none()
 }
 

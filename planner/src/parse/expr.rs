@@ -558,9 +558,7 @@ impl Parser<'_> {
                         args.push(self.expr()?);
                     }
                 } else {
-                    while self.eat_punct(',') {
-                        args.push(self.expr()?);
-                    }
+                    return self.plain_call(at, "overlay", args).map(Some);
                 }
                 self.expect_punct(')')?;
                 Ok(Some(Expr::call(at, "overlay", args)))
@@ -737,12 +735,19 @@ impl Parser<'_> {
             self.expect("escape")?;
             args.push(self.expr()?);
         } else {
-            while self.eat_punct(',') {
-                args.push(self.expr()?);
-            }
+            return self.plain_call(at, "substring", args);
         }
         self.expect_punct(')')?;
         Ok(Expr::call(at, "substring", args))
+    }
+    /// The rest of a call that could have had key words between its arguments, and has commas.
+    fn plain_call(&mut self, at: usize, name: &str, mut args: Vec<Expr>) -> Result<Expr> {
+        while self.eat_punct(',') {
+            args.push(self.expr()?);
+        }
+        self.expect_punct(')')?;
+        let args = args.into_iter().map(|expr| Argument { name: None, expr }).collect();
+        Ok(Expr::new(at, ExprKind::Call(Box::new(Call::plain(vec![name.into()], args)))))
     }
     fn trim(&mut self, at: usize) -> Result<Expr> {
         let name = if self.eat("leading") {

@@ -440,7 +440,7 @@ impl Parser<'_> {
             "localtimestamp",
             "current_time",
         ]);
-        if is_value || !self.is("only") && self.is_call_ahead() {
+        if is_value || self.are(&["collation", "for"]) || !self.is("only") && self.is_call_ahead() {
             let expr = self.function_in_from()?;
             return self.function_tail(vec![FunctionItem { expr, column_types: vec![] }], lateral, at);
         }

@@ -46,7 +46,7 @@ fn errors_say_what_and_where() {
         (
             "with recursive w as (select * from w union all select 1) select * from w",
             "recursive reference to query \"w\" must not appear within its non-recursive term",
-            Some(16),
+            Some(36),
         ),
         // A type of the catalog prints as its number: whoever tells the client puts the name there.
         ("select 'x'::mood", "invalid input value for enum ‹16400›: \"x\"", Some(8)),

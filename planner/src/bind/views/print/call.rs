@@ -31,12 +31,45 @@ fn normal_form(call: &Call) -> Option<&str> {
     }
 }
 
+/// A call that the parser has made of a form with key words, in that form.
+fn with_key_words(call: &Call, args: &[Text], types: &[TypeId]) -> Option<String> {
+    let [schema, name] = &call.name[..] else { return None };
+    if schema != "pg_catalog" || call.variadic || call.args.iter().any(|arg| arg.name.is_some()) {
+        return None;
+    }
+
+    let has_pattern = types.get(1) == Some(&TypeId::TEXT);
+    let side = match name.as_str() {
+        "ltrim" => "LEADING",
+        "rtrim" => "TRAILING",
+        _ => "BOTH",
+    };
+    let args: Vec<&str> = args.iter().map(|arg| arg.sql.as_str()).collect();
+    Some(match (name.as_str(), &args[..]) {
+        ("overlaps", [a, b, c, d]) => format!("(({a}, {b}) OVERLAPS ({c}, {d}))"),
+        ("overlay", [whole, part, from]) => format!("OVERLAY({whole} PLACING {part} FROM {from})"),
+        ("overlay", [whole, part, from, count]) => format!("OVERLAY({whole} PLACING {part} FROM {from} FOR {count})"),
+        ("position", [whole, part]) => format!("POSITION(({part}) IN ({whole}))"),
+        ("substring", [whole, from]) if !has_pattern => format!("SUBSTRING({whole} FROM {from})"),
+        ("substring", [whole, from, count]) if !has_pattern => format!("SUBSTRING({whole} FROM {from} FOR {count})"),
+        ("substring", [whole, pattern, escape]) => format!("SUBSTRING({whole} SIMILAR {pattern} ESCAPE {escape})"),
+        ("btrim" | "ltrim" | "rtrim", [whole]) => format!("TRIM({side} FROM {whole})"),
+        ("btrim" | "ltrim" | "rtrim", [whole, characters]) => format!("TRIM({side} {characters} FROM {whole})"),
+        ("pg_collation_for", [value]) => format!("COLLATION FOR ({value})"),
+        _ => return None,
+    })
+}
+
 impl Printer<'_> {
     pub(super) fn call(&mut self, e: &Expr, call: &Call) -> Result<Text> {
         let types = self.argument_types(e, call)?;
         let mut args = Vec::new();
         for (at, arg) in call.args.iter().enumerate() {
-            args.push(self.argument(&arg.expr, types.get(at).copied())?);
+            args.push(self.typed(&arg.expr, types.get(at).copied())?);
+        }
+
+        if let Some(sql) = with_key_words(call, &args, &types) {
+            return Ok(Text::closed(sql));
         }
 
         let name = call.name.last().map_or("", String::as_str);
@@ -84,16 +117,6 @@ impl Printer<'_> {
             quote_ident(name),
             self.clauses(call)?
         )))
-    }
-
-    fn argument(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<Text> {
-        if matches!(e.kind, ExprKind::Column(_) | ExprKind::Star(_)) {
-            let bound = self.binder.expr(e)?;
-            if let Some(table) = self.table_of_row(&bound) {
-                return Ok(Text::closed(format!("{table}.*")));
-            }
-        }
-        self.typed(e, wanted)
     }
 
     /// Empty where the binder's arguments are not those that were written.

@@ -39,8 +39,21 @@ impl Printer<'_> {
     pub(super) fn literal_or_expr(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<Text> {
         match (&e.kind, wanted.filter(|ty| is_concrete(*ty))) {
             (ExprKind::String(_) | ExprKind::Null, Some(ty)) => self.cast(e, ty.plain()),
+            (ExprKind::Cast { expr, ty }, Some(_)) if self.binder.resolve_type(ty)?.id == TypeId::UNKNOWN => {
+                self.literal_or_expr(expr, wanted)
+            }
             _ => self.expr(e),
         }
+    }
+
+    /// As `literal_or_expr`, in a list where a bare `t.*` would stand for the table's columns.
+    pub(super) fn listed(&mut self, e: &Expr, wanted: Option<TypeId>) -> Result<String> {
+        let sql = self.literal_or_expr(e, wanted)?.sql;
+        if !sql.ends_with(".*") {
+            return Ok(sql);
+        }
+        let ty = self.binder.expr(e)?.ty();
+        Ok(if ty.id.is_row() { format!("{sql}::{ty}") } else { sql })
     }
 
     pub(super) fn list(&mut self, items: &[Expr], wanted: Option<TypeId>) -> Result<String> {
@@ -104,6 +117,9 @@ impl Printer<'_> {
                     (self.typed(expr, left)?.operand(), self.literal_or_expr(array, right)?.sql);
                 if is_subquery(array) {
                     // Without a cast it would be read as ANY over the subquery's rows.
+                    if parentheses == Parentheses::WhereNeeded {
+                        right = format!("({right})");
+                    }
                     right = format!("{right}::{}", self.binder.expr(array)?.ty());
                 }
                 let quantifier = if *all { "ALL" } else { "ANY" };
@@ -117,7 +133,11 @@ impl Printer<'_> {
                     (op, false) => format!("{op} ANY"),
                     (op, true) => format!("{op} ALL"),
                 };
-                let sql = format!("({} {test} {})", self.expr(expr)?.operand(), self.subquery(query)?);
+                let left = match &expr.kind {
+                    ExprKind::Row { items, .. } if items.len() > 1 => format!("({})", self.fields(items, &[])?.join(", ")),
+                    _ => self.expr(expr)?.operand(),
+                };
+                let sql = format!("({left} {test} {})", self.subquery(query)?);
                 Ok(if *negated {
                     parentheses.around(format!("NOT {sql}"), Shape::Not)
                 } else {
@@ -297,7 +317,7 @@ impl Printer<'_> {
                         fields.push(self.named(column)?.sql);
                     }
                 }
-                None => fields.push(self.literal_or_expr(item, types.get(fields.len()).map(|ty| ty.id))?.sql),
+                None => fields.push(self.listed(item, types.get(fields.len()).map(|ty| ty.id))?),
             }
         }
         Ok(fields)

@@ -1,18 +1,15 @@
 //! Prints FROM, and the names of its columns.
-//!
-//! The alias of a join is left out: its columns are printed as those of the tables within.
 
+use super::layout::{Item, Joined, alias_of, is_stored};
+use super::naming::Naming;
 use super::query::Output;
 use super::text::{Parentheses, Text, line, names, unused};
 use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
-use crate::bind::from::rename;
-use crate::bind::scope::{Scope, ScopeColumn, ScopeTable};
-use crate::bind::whole_row::stands_for_value;
+use crate::bind::scope::Scope;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{Expr, ExprKind, FunctionItem, JoinConstraint, JoinType, TableExpr};
 use crate::parse::ddl::ObjectName;
-use crate::plan::Rel;
 use crate::scalar::Scalar;
 use crate::view::Relation;
 use datum::functions::string_any::quote_ident;
@@ -20,14 +17,6 @@ use std::collections::VecDeque;
 
 /// The labels of the items of one FROM clause, from left to right.
 pub(super) type Labels = VecDeque<String>;
-
-/// A printed item of FROM.
-struct Item {
-    sql: String,
-    scope: Scope,
-    /// What the printed text calls its columns.
-    names: Vec<String>,
-}
 
 /// A table, a view, a sequence or a common table expression, as it is called now.
 struct Called {
@@ -44,11 +33,6 @@ fn oid(relation: &Relation) -> u32 {
     }
 }
 
-/// Whether it has a descriptor, which says what its columns are called now.
-fn is_stored(table: &ScopeTable) -> bool {
-    table.columns.iter().any(|column| column.column.source.is_some_and(|(id, _)| id == table.oid))
-}
-
 /// Whether it is one function whose column definition list can stand in the alias. Any other list needs ROWS FROM.
 fn defines_in_alias(item: &TableExpr) -> bool {
     let TableExpr::Function { calls, ordinality: false, alias, .. } = item else { return false };
@@ -61,8 +45,10 @@ impl Printer<'_> {
     /// Takes labels for the items of a FROM clause.
     pub(super) fn label(&mut self, item: &TableExpr, labels: &mut Labels) -> Result<()> {
         let wanted = match item {
-            TableExpr::Join { left, right, .. } => {
-                return [left, right].into_iter().try_for_each(|side| self.label(side, labels));
+            TableExpr::Join { left, right, alias, .. } => {
+                [left, right].into_iter().try_for_each(|side| self.label(side, labels))?;
+                let Some(alias) = alias else { return Ok(()) };
+                alias.name.clone()
             }
             TableExpr::Sampled { table, .. } => return self.label(table, labels),
             TableExpr::Table { alias: Some(alias), .. }
@@ -102,100 +88,79 @@ impl Printer<'_> {
 
     /// The printed items, and the names in force behind them.
     pub(super) fn items(&mut self, items: &[TableExpr], mut labels: Labels) -> Result<(Vec<String>, Scope)> {
-        let (mut printed, mut scope) = (Vec::new(), Scope::default());
-        for item in items {
-            let item = self.item(item, &scope, &mut labels)?;
-            printed.push(item.sql);
-            scope.merge(item.scope);
+        let (mut laid_out, mut scope) = (Vec::new(), Scope::default());
+        for written in items {
+            let item = self.lay_out(written, &scope, &mut labels)?;
+            scope.merge(item.scope.clone());
+            laid_out.push(item);
         }
+
+        let naming = Naming::of(&laid_out);
+        laid_out.iter().for_each(|item| naming.label(item, &mut self.labels));
+        let printed = laid_out.iter().map(|item| self.item(item, &naming)).collect::<Result<Vec<_>>>()?;
         Ok((printed, scope))
     }
 
-    /// `left` is what LATERAL may see.
-    fn item(&mut self, item: &TableExpr, left: &Scope, labels: &mut Labels) -> Result<Item> {
-        let (sql, own_name, alias) = match item {
-            TableExpr::Join { left: l, right: r, kind, constraint, alias, .. } => {
-                let l = self.item(l, left, labels)?;
-                let mut visible = left.clone();
-                visible.merge(l.scope.clone());
-                let mut right = self.item(r, &visible, labels)?;
-                if matches!(**r, TableExpr::Join { .. }) && self.parentheses == Parentheses::WhereNeeded {
-                    right.sql = format!("({})", right.sql);
-                }
-
-                let mut joined = self.join(l, right, *kind, constraint)?;
-                if alias.is_some() {
-                    joined.scope = rename(joined.scope.columns, alias.as_ref(), "", 0, 0)?;
-                }
-                return Ok(joined);
-            }
-            TableExpr::Sampled { table, sample } => {
-                let mut item = self.item(table, left, labels)?;
-                self.binder.scopes.push(left.clone());
-                item.sql +=
-                    &format!(" TABLESAMPLE {} ({})", sample.method.name, self.list(&sample.arguments, None)?);
-                if let Some(seed) = &sample.seed {
-                    item.sql += &format!(" REPEATABLE ({})", self.expr(seed)?.sql);
-                }
-                self.binder.scopes.pop();
-                return Ok(item);
-            }
-            TableExpr::Table { name, alias, .. } => {
-                let Called { name, sql } = self.called(name)?;
-                (sql, Some(name), alias)
-            }
-            TableExpr::Subquery { query, lateral, alias, .. } => {
-                self.binder.scopes.push(Scope { blocked: !lateral, ..left.clone() });
-                let sql = self.query(query, Output::NAMED)?;
-                self.binder.scopes.pop();
-                (format!("{}({sql})", if *lateral { "LATERAL " } else { "" }), None, alias)
-            }
-            TableExpr::Function { calls, ordinality, lateral, alias, .. } => {
-                let (lateral, ordinality) =
-                    (lateral.then_some("LATERAL "), ordinality.then_some(" WITH ORDINALITY"));
-                let calls = self.functions(item, calls, left)?;
-                (
-                    format!("{}{calls}{}", lateral.unwrap_or_default(), ordinality.unwrap_or_default()),
-                    None,
-                    alias,
-                )
-            }
+    fn item(&mut self, item: &Item<'_>, naming: &Naming) -> Result<String> {
+        let (Some(join), TableExpr::Join { kind, constraint, .. }) = (&item.join, item.written) else {
+            return self.leaf(item.written, item, naming);
         };
-
-        let (_, scope) = self.binder.table_expr(item, left)?;
-        let label =
-            labels.pop_front().ok_or_else(|| PlanError::internal("an item of FROM without a label"))?;
-        let (columns, is_renamed) = self.label_columns(&scope.tables[0], &label);
-        let is_aliased = alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
-        let list = match item {
-            TableExpr::Function { calls, .. } if defines_in_alias(item) => {
-                self.column_definitions(&calls[0])?
+        let sql = self.join(join, *kind, constraint, naming)?;
+        Ok(match &item.label {
+            Some(label) if naming.renames(item) => {
+                format!("({sql}) {}({})", quote_ident(label), names(&naming.listed(item)))
             }
-            TableExpr::Function { .. } => format!("({})", names(&columns)),
-            _ if is_renamed || is_aliased && !is_stored(&scope.tables[0]) => format!("({})", names(&columns)),
-            _ => String::new(),
-        };
-        let is_labelled = own_name.as_ref() != Some(&label) || !list.is_empty();
-        let sql = if is_labelled { format!("{sql} {}{list}", quote_ident(&label)) } else { sql };
-        Ok(Item { sql, scope, names: columns })
+            Some(label) => format!("({sql}) {}", quote_ident(label)),
+            None if self.parentheses == Parentheses::Always => format!("({sql})"),
+            None => sql,
+        })
     }
 
-    /// Gives the names of the columns, and whether one had to be numbered because another has its name.
-    fn label_columns(&mut self, table: &ScopeTable, label: &str) -> (Vec<String>, bool) {
-        let stored = is_stored(table).then(|| self.binder.view.table_by_id(table.oid)).flatten();
-        let (mut columns, mut is_renamed) = (Vec::new(), false);
-        for ScopeColumn { column, .. } in
-            table.columns.iter().filter(|c| c.expr.is_none() && !stands_for_value(c))
-        {
-            let own =
-                stored.as_ref().zip(column.source).and_then(|(table, (_, id))| table.descriptor.column(id));
-            let wanted = own.map_or(&*column.name, |own| own.name.as_str());
-            let name = unused(wanted, &columns);
-            is_renamed |= name != wanted;
-            self.labels.insert(column.id, Label { table: label.to_owned(), column: name.clone() });
-            columns.push(name);
-        }
-        (columns, is_renamed)
+    /// `written` is the item, or the table that it samples.
+    fn leaf(&mut self, written: &TableExpr, item: &Item<'_>, naming: &Naming) -> Result<String> {
+        let lateral = |is_lateral: &bool| if *is_lateral { "LATERAL " } else { "" };
+        let (sql, own_name) = match written {
+            TableExpr::Sampled { table, sample } => {
+                let mut sql = self.leaf(table, item, naming)?;
+                self.binder.scopes.push(item.before.clone());
+                sql += &format!(" TABLESAMPLE {} ({})", sample.method.name, self.list(&sample.arguments, None)?);
+                if let Some(seed) = &sample.seed {
+                    sql += &format!(" REPEATABLE ({})", self.expr(seed)?.sql);
+                }
+                self.binder.scopes.pop();
+                return Ok(sql);
+            }
+            TableExpr::Table { name, .. } => {
+                let Called { name, sql } = self.called(name)?;
+                (sql, Some(name))
+            }
+            TableExpr::Subquery { query, lateral: is_lateral, .. } => {
+                self.binder.scopes.push(Scope { blocked: !is_lateral, ..item.before.clone() });
+                let sql = self.query(query, Output::NAMED)?;
+                self.binder.scopes.pop();
+                (format!("{}({sql})", lateral(is_lateral)), None)
+            }
+            TableExpr::Function { calls, ordinality, lateral: is_lateral, .. } => {
+                let (calls, ordinality) = (self.functions(written, calls, &item.before)?, ordinality.then_some(" WITH ORDINALITY"));
+                (format!("{}{calls}{}", lateral(is_lateral), ordinality.unwrap_or_default()), None)
+            }
+            TableExpr::Join { .. } => return Err(PlanError::internal("a join without sides")),
+        };
+
+        let is_aliased = alias_of(written).is_some_and(|alias| !alias.columns.is_empty());
+        let is_renamed = naming.renames(item) || is_aliased && !is_stored(&item.scope.tables[0]);
+        let listed = naming.listed(item);
+        let list = match written {
+            TableExpr::Function { calls, .. } if defines_in_alias(written) => self.column_definitions(&calls[0], &listed)?,
+            _ if is_renamed || matches!(written, TableExpr::Function { .. }) => format!("({})", names(&listed)),
+            _ => String::new(),
+        };
+        Ok(match &item.label {
+            Some(label) if own_name.as_ref() != Some(label) || !list.is_empty() => {
+                format!("{sql} {}{list}", quote_ident(label))
+            }
+            _ => sql,
+        })
     }
 
     fn functions(&mut self, item: &TableExpr, calls: &[FunctionItem], left: &Scope) -> Result<String> {
@@ -214,10 +179,14 @@ impl Printer<'_> {
                     let arrays: Vec<Expr> = unnest.args.iter().map(|arg| arg.expr.clone()).collect();
                     format!("UNNEST({})", self.list(&arrays, None)?)
                 }
+                // FROM takes only what looks like a call.
+                ExprKind::Cast { ty, .. } => {
+                    format!("CAST({} AS {})", self.expr(&call.expr)?.sql, self.binder.resolve_type(ty)?)
+                }
                 _ => self.expr(&call.expr)?.sql,
             };
             if !is_bare && !call.column_types.is_empty() {
-                sql += &format!(" AS {}", self.column_definitions(call)?);
+                sql += &format!(" AS {}", self.column_definitions(call, &[])?);
             }
             printed.push(sql);
         }
@@ -226,45 +195,38 @@ impl Printer<'_> {
         Ok(if is_bare { printed.remove(0) } else { format!("ROWS FROM({})", printed.join(", ")) })
     }
 
-    fn column_definitions(&self, call: &FunctionItem) -> Result<String> {
-        let columns = call.column_types.iter();
-        let columns =
-            columns.map(|(name, ty)| Ok(format!("{} {}", quote_ident(name), self.binder.resolve_type(ty)?)));
-        Ok(format!("({})", columns.collect::<Result<Vec<_>>>()?.join(", ")))
+    /// `renamed` may be empty.
+    fn column_definitions(&self, call: &FunctionItem, renamed: &[String]) -> Result<String> {
+        let mut columns = Vec::new();
+        for (at, (own, ty)) in call.column_types.iter().enumerate() {
+            columns.push(format!("{} {}", quote_ident(renamed.get(at).unwrap_or(own)), self.binder.resolve_type(ty)?));
+        }
+        Ok(format!("({})", columns.join(", ")))
     }
 
-    fn join(&mut self, left: Item, right: Item, kind: JoinType, constraint: &JoinConstraint) -> Result<Item> {
-        let side = |item: &Item| (Rel::one_row(), item.scope.clone());
-        let (_, scope) = self.binder.join_tables(side(&left), side(&right), kind, constraint, 0)?;
-        let mut all = [left.names.clone(), right.names.clone()].concat();
+    fn join(&mut self, join: &Joined<'_>, kind: JoinType, constraint: &JoinConstraint, naming: &Naming) -> Result<String> {
+        let (left, mut right) = (self.item(&join.left, naming)?, self.item(&join.right, naming)?);
+        if join.right.label.is_none() && self.parentheses == Parentheses::WhereNeeded {
+            right = format!("({right})");
+        }
 
-        let condition = match constraint {
-            JoinConstraint::None => String::new(),
+        let mut condition = match constraint {
             JoinConstraint::On(condition) => {
-                self.binder.scopes.push(scope.clone());
+                self.binder.scopes.push(join.scope.clone());
                 let sql = self.expr(condition)?.sql;
                 self.binder.scopes.pop();
-                if self.parentheses == Parentheses::Always {
-                    format!(" ON ({sql})")
-                } else {
-                    format!(" ON {sql}")
-                }
+                if self.parentheses == Parentheses::Always { format!(" ON ({sql})") } else { format!(" ON {sql}") }
             }
-            JoinConstraint::Using { columns, .. } => self.using(&left, &right, columns, &mut all)?,
-            JoinConstraint::Natural => {
-                let shown = |item: &Item| -> Vec<String> {
-                    item.scope
-                        .columns
-                        .iter()
-                        .filter(|c| !c.hidden)
-                        .map(|c| c.column.name.to_string())
-                        .collect()
-                };
-                let (mut common, of_right) = (shown(&left), shown(&right));
-                common.retain(|name| of_right.contains(name));
-                self.using(&left, &right, &common, &mut all)?
-            }
+            _ if !join.merged.is_empty() => format!(" USING ({})", names(&naming.using(join))),
+            _ if kind == JoinType::Inner => String::new(),
+            _ => " ON TRUE".to_owned(),
         };
+        // No printed column needs this alias, so a table that has taken its name may keep it.
+        if let JoinConstraint::Using { alias: Some(alias), .. } = constraint
+            && !self.taken.contains(alias)
+        {
+            condition += &format!(" AS {}", quote_ident(alias));
+        }
 
         let words = match kind {
             JoinType::Inner if condition.is_empty() => "CROSS JOIN",
@@ -273,75 +235,37 @@ impl Printer<'_> {
             JoinType::Right => "RIGHT JOIN",
             JoinType::Full => "FULL JOIN",
         };
-        let sql =
-            format!("{}{}     {words} {}{condition}", left.sql, line(self.indent - QUERY_INDENT), right.sql);
-        let sql = if self.parentheses == Parentheses::Always { format!("({sql})") } else { sql };
-        Ok(Item { sql, scope, names: all })
+        Ok(format!("{left}{}     {words} {right}{condition}", line(self.indent - QUERY_INDENT)))
     }
 
-    /// USING, unless renames have made the names of a pair different or ambiguous. `all` loses the names that it merges.
-    fn using(
-        &mut self,
-        left: &Item,
-        right: &Item,
-        columns: &[String],
-        all: &mut Vec<String>,
-    ) -> Result<String> {
-        let (mut shared, mut pairs) = (Vec::new(), Vec::new());
-        for name in columns {
-            let side = |item: &Item| -> Result<(Option<String>, String)> {
-                let column = item.scope.columns.iter().find(|c| *c.column.name == **name);
-                let column = column.ok_or_else(|| PlanError::internal("USING names no column"))?;
-                let now = self.labels.get(&column.column.id).map(|label| label.column.clone());
-                let is_unique = |now: &String| item.names.iter().filter(|other| *other == now).count() == 1;
-                Ok((now.filter(is_unique), self.named(&column.scalar())?.sql))
-            };
-            let ((l, left_sql), (r, right_sql)) = (side(left)?, side(right)?);
-            shared.extend(l.filter(|l| Some(l) == r.as_ref()));
-            pairs.push(format!("({left_sql} = {right_sql})"));
-        }
-
-        if pairs.is_empty() {
-            return Ok(" ON TRUE".into());
-        }
-        if shared.len() < pairs.len() {
-            return Ok(format!(" ON ({})", pairs.join(" AND ")));
-        }
-        all.retain(|name| !shared.contains(name));
-        all.extend(shared.iter().cloned());
-        Ok(format!(" USING ({})", names(&shared)))
-    }
-
-    /// What the binder has made of a name: a column, a column that USING has merged, or a whole row.
+    /// What the binder has made of a name: a column or a whole row.
     pub(super) fn named(&self, bound: &Scalar) -> Result<Text> {
         let unknown = || PlanError::internal("a column without a label");
-        let list =
-            |parts: &[Scalar]| parts.iter().map(|part| Ok(self.named(part)?.sql)).collect::<Result<Vec<_>>>();
-        Ok(Text::closed(match (bound, &bound.children()[..]) {
-            (Scalar::Column { index, .. }, _) => match self.labels.get(index).ok_or_else(unknown)? {
-                Label { table, column } if table.is_empty() || self.is_bare() => quote_ident(column),
-                Label { table, column } => format!("{}.{}", quote_ident(table), quote_ident(column)),
+        Ok(Text::closed(match bound {
+            Scalar::Column { index, .. } => match self.labels.get(index).ok_or_else(unknown)? {
+                Label { table, column, .. } if table.is_empty() || self.is_bare() => quote_ident(column),
+                Label { table, column, .. } => format!("{}.{}", quote_ident(table), quote_ident(column)),
             },
-            (Scalar::WholeRow { fields, .. }, _) => match self.table_of_row(bound) {
-                Some(table) => table,
-                None => format!("ROW({})", list(fields)?.join(", ")),
+            Scalar::WholeRow { fields, .. } => match self.table_of_row(fields) {
+                Some(table) => format!("{}.*", quote_ident(table)),
+                None => {
+                    let fields = fields.iter().map(|field| Ok(self.named(field)?.sql));
+                    format!("ROW({})", fields.collect::<Result<Vec<_>>>()?.join(", "))
+                }
             },
-            (Scalar::Coalesce { args, .. }, _) => format!("COALESCE({})", list(args)?.join(", ")),
-            (cast, [arg]) => return Ok(self.parentheses.cast(self.named(arg)?, cast.ty())),
             _ => return Err(unknown()),
         }))
     }
 
-    /// The quoted label of the item of which this is the whole row.
-    pub(super) fn table_of_row(&self, bound: &Scalar) -> Option<String> {
-        let Scalar::WholeRow { fields, .. } = bound else { return None };
+    /// The label of the item of which these fields are the whole row.
+    fn table_of_row(&self, fields: &[Scalar]) -> Option<&str> {
         let first = self.table_of(fields.first()?)?;
-        fields.iter().all(|field| self.table_of(field) == Some(first)).then(|| quote_ident(first))
+        fields.iter().all(|field| self.table_of(field) == Some(first)).then_some(first)
     }
 
     pub(super) fn table_of(&self, column: &Scalar) -> Option<&str> {
         let Scalar::Column { index, .. } = column else { return None };
-        Some(&self.labels.get(index)?.table)
+        self.labels.get(index).filter(|label| !label.is_merged).map(|label| label.table.as_str())
     }
 
     /// The label of the table that the query calls `name`, or of its only one.

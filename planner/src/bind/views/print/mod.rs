@@ -8,6 +8,8 @@
 mod text;
 mod call;
 mod expr;
+mod layout;
+mod naming;
 mod from;
 mod query;
 
@@ -79,6 +81,15 @@ impl<'a> Printer<'a> {
 /// What the printed text calls a column.
 #[derive(Clone)]
 struct Label {
+    /// Empty if it has none.
     table: String,
     column: String,
+    /// It is a column of USING, and so no part of the whole row of `table`.
+    is_merged: bool,
+}
+
+impl Label {
+    fn new(table: &str, column: String) -> Label {
+        Label { table: table.to_owned(), column, is_merged: false }
+    }
 }

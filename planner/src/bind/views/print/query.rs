@@ -181,7 +181,7 @@ impl Printer<'_> {
         }
         let result = self.binder.set_op(&query.body)?;
         for column in &result.columns {
-            self.labels.insert(column.id, Label { table: String::new(), column: column.name.to_string() });
+            self.labels.insert(column.id, Label::new("", column.name.to_string()));
         }
 
         self.binder.scopes.push(output_scope(&result));
@@ -282,7 +282,7 @@ impl Printer<'_> {
         for (at, (target, written)) in targets.bound.iter().zip(&targets.written).enumerate() {
             let ty = output.types.get(at).map_or(TypeId::TEXT, |ty| ty.id);
             let mut sql = match written {
-                Some(e) => self.literal_or_expr(e, Some(ty))?.sql,
+                Some(e) => self.listed(e, Some(ty))?,
                 None => self.named(&target.expr)?.sql,
             };
 
