@@ -3,8 +3,9 @@
 //! Its functions, types and operators are listed, so later ones are noticed without another line here. New syntax, and what is new
 //! only for certain types of operands, is named below.
 
-use super::ast::{Expr, ExprKind, Query, TableExpr, TypeName};
+use super::ast::{Expr, ExprKind, Query, TableExpr, TypeName, With};
 use super::nodes::Node;
+use super::references::reads_ahead;
 use super::vocabulary::{Vocabulary, type_called};
 
 const KNOWN: Vocabulary = Vocabulary(include_str!("release_0_6.txt"));
@@ -60,11 +61,17 @@ fn is_new_use_of_row(expr: &Expr) -> bool {
 }
 
 fn is_new_query(query: &Query) -> bool {
-    query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| KNOWN.lacks_operator(op))
+    let is_new_with = |with: &With| reads_ahead(with) || with.ctes.iter().any(|cte| !cte.added_columns().is_empty());
+    query.with.as_ref().is_some_and(is_new_with)
+        || query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| KNOWN.lacks_operator(op))
 }
 
 fn is_new_source(table: &TableExpr) -> bool {
     let TableExpr::Function { calls, .. } = table else { return false };
+    // COLLATION FOR.
+    if matches!(&calls[0].expr.kind, ExprKind::Call(call) if call.name == ["pg_catalog", "pg_collation_for"]) {
+        return true;
+    }
     // Only the functions of JSON took a column definition list.
     let is_of_json = |e: &Expr| matches!(&e.kind, ExprKind::Call(call) if call.name.last().is_some_and(|name| name.starts_with("json")));
     calls
@@ -82,6 +89,17 @@ mod tests {
 
     fn is_gated(sql: &str) -> bool {
         Node::Query(&crate::parse::view::parse_query(sql).unwrap()).any(is_unknown_to_0_6)
+    }
+
+    #[test]
+    fn new_forms_of_queries_are_gated() {
+        for sql in [
+            "with recursive w (n) as (select 1 union select n from w) cycle n set c using p select 1",
+            "with recursive a as (table b), b as (select 1) table a",
+            "select * from collation for ('a')",
+        ] {
+            assert!(is_gated(sql), "{sql}");
+        }
     }
 
     #[test]
