@@ -171,7 +171,7 @@ impl Parser<'_> {
             }
             temp
         };
-        if temporary && !self.is("table") {
+        if temporary && !self.is_any(&["table", "sequence"]) {
             let what = self.word().unwrap_or("table").to_uppercase();
             return Err(PlanError::not_supported(format!("CREATE TEMPORARY {what}")).at(at));
         }
@@ -181,6 +181,7 @@ impl Parser<'_> {
         if self.eat("sequence") {
             let if_not_exists = self.eat_if_not_exists();
             let name = self.object_name()?;
+            let name = if temporary { name.into_temporary()? } else { name };
             return Ok(Ddl::CreateSequence { name, if_not_exists, options: self.sequence_options()? });
         }
         if self.eat("type") {

@@ -12,16 +12,23 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::foreign_key::Timing;
 use datum::TypeId;
 
+impl ObjectName {
+    /// The name of a relation that CREATE TEMPORARY makes.
+    pub(super) fn into_temporary(mut self) -> Result<ObjectName> {
+        if *self.schema.get_or_insert_with(|| TEMPORARY_SCHEMA.into()) != TEMPORARY_SCHEMA {
+            let what = "cannot create temporary relation in non-temporary schema".to_string();
+            return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(self.at));
+        }
+        Ok(self)
+    }
+}
+
 impl Parser<'_> {
     pub(super) fn create_table(&mut self, temporary: bool) -> Result<Ddl> {
         let if_not_exists = self.eat_if_not_exists();
         let mut name = self.object_name()?;
         if temporary {
-            if name.schema.as_deref().is_some_and(|s| s != TEMPORARY_SCHEMA) {
-                let what = "cannot create temporary relation in non-temporary schema".to_string();
-                return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(name.at));
-            }
-            name.schema = Some(TEMPORARY_SCHEMA.into());
+            name = name.into_temporary()?;
         }
         let parameters = self.storage_parameters()?;
         if self.are(&["on", "commit"]) {

@@ -1,7 +1,7 @@
 //! CREATE, ALTER, DROP and REFRESH of views and materialised views.
 
 use super::ast::{Query, SetExpr, StatementKind};
-use super::ddl::{Ddl, ObjectName, TEMPORARY_SCHEMA};
+use super::ddl::{Ddl, ObjectName};
 use super::parser::Parser;
 use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::view::{CheckOption, ViewKind, ViewOptions};
@@ -119,9 +119,8 @@ impl Parser<'_> {
 
         let if_not_exists = !is_plain && self.eat_if_not_exists();
         let mut name = self.object_name()?;
-        if is_temporary && *name.schema.get_or_insert_with(|| TEMPORARY_SCHEMA.into()) != TEMPORARY_SCHEMA {
-            let what = "cannot create temporary relation in non-temporary schema".to_string();
-            return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)));
+        if is_temporary {
+            name = name.into_temporary()?;
         }
         let column_names = if is_recursive || self.is_punct('(') { self.paren_names()? } else { vec![] };
         let (mut parameters, storage_parameters) = if is_plain {

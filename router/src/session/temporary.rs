@@ -26,6 +26,7 @@ impl Session {
             Ddl::View(ViewStatement::Create(view)) => (&view.name, false),
             Ddl::Type(TypeStatement::CreateRange(create)) => (&create.name, false),
             Ddl::CreateEnum { name, .. }
+            | Ddl::CreateSequence { name, .. }
             | Ddl::Type(
                 TypeStatement::CreateDomain { name, .. } | TypeStatement::CreateComposite { name, .. },
             ) => (name, false),

@@ -204,6 +204,9 @@ pub async fn execute(
             "ALTER INDEX"
         }
         Ddl::CreateSequence { name, if_not_exists, options } => {
+            if name.schema.as_deref() == Some(TEMPORARY_SCHEMA) {
+                schema::create_temporary(edit).await?;
+            }
             sequence::create(edit, name, *if_not_exists, options).await?;
             "CREATE SEQUENCE"
         }
