@@ -187,6 +187,11 @@ pub trait CatalogView {
         RowRights::ByPolicies(Vec::new())
     }
 
+    /// Whether the session has asked that no view of users be opened, as pg_dump does.
+    fn restricts_views(&self) -> bool {
+        false
+    }
+
     /// Whether reading all of a table takes a request to another region.
     fn is_remote(&self, _table: &TableRef) -> bool {
         false

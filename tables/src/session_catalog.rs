@@ -65,6 +65,8 @@ pub struct SessionCatalog {
     pub methods: planner::Methods,
     /// The setting `row_security`.
     pub row_security: bool,
+    /// The setting `restrict_nonsystem_relation_kind` names views.
+    pub restricts_views: bool,
     /// The region of the session's router; empty if it has none.
     pub gateway_region: Arc<str>,
     /// For views and schema changes that concern the state of the session.
@@ -221,6 +223,9 @@ impl CatalogView for SessionCatalog {
     }
     fn methods(&self) -> planner::Methods {
         self.methods
+    }
+    fn restricts_views(&self) -> bool {
+        self.restricts_views
     }
     fn row_rights(&self, table: &planner::TableRef, role: Option<u32>) -> RowRights {
         let (roles, who) = (&*self.snapshot, role.unwrap_or(self.user_id));

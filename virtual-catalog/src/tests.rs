@@ -150,6 +150,7 @@ fn catalog() -> Arc<SessionCatalog> {
         temporary_schema: None,
         methods: Default::default(),
         row_security: true,
+        restricts_views: false,
         gateway_region: "".into(),
         session: Default::default(),
         virtuals: Arc::new(Virtuals::new(Arc::new(NoCluster))),

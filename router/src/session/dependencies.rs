@@ -95,6 +95,10 @@ impl CatalogView for Recorder<'_> {
         self.ask(("methods", None, ""), |c, _, _| c.methods, PartialEq::eq)
     }
 
+    fn restricts_views(&self) -> bool {
+        self.ask(("restricts_views", None, ""), |c, _, _| c.restricts_views, PartialEq::eq)
+    }
+
     fn row_rights(&self, table: &TableRef, role: Option<u32>) -> planner::view::RowRights {
         let (name, table) = (format!("{} {role:?}", table.id), table.clone());
         self.ask(("row_rights", None, &name), move |c, _, _| c.row_rights(&table, role), PartialEq::eq)

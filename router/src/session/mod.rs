@@ -192,6 +192,7 @@ impl Session {
             temporary_schema: None,
             methods: Default::default(),
             row_security: true,
+            restricts_views: false,
             gateway_region: services.options.region.as_str().into(),
             session: Default::default(),
             virtuals: services.virtuals.clone(),
@@ -331,6 +332,7 @@ impl Session {
             path.into_iter().map(|s| if s == "$user" { self.user.to_string() } else { s }).collect();
         let methods = self.shared.settings.lock().methods();
         let row_security = self.shared.settings.lock().row_security();
+        let restricts_views = self.shared.settings.lock().restricts_views();
         let shared = Arc::downgrade(&self.shared);
         let surveyor = shared.clone();
         let catalog = Arc::new(SessionCatalog {
@@ -344,6 +346,7 @@ impl Session {
             temporary_schema: self.temporary_schema.clone(),
             methods,
             row_security,
+            restricts_views,
             gateway_region: self.services.options.region.as_str().into(),
             session: Some(shared.clone()),
             virtuals: self.services.virtuals.clone(),

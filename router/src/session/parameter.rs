@@ -20,6 +20,8 @@ pub enum Kind {
     },
     /// Lower-case names; several may mean the same, the first of a pair is kept.
     Enum(&'static [&'static str]),
+    /// Any of these lower-case names, with commas between them.
+    Several(&'static [&'static str]),
     Text,
     /// A list of identifiers.
     Path,
@@ -176,6 +178,7 @@ parameters! {
     "plan_cache_mode" = "auto", Kind::Enum(&["auto", "force_generic_plan", "force_custom_plan"]), false, "Accepted; of no effect.";
     "quote_all_identifiers" = "off", Kind::Bool, false, "When generating SQL fragments, quote all identifiers.";
     "random_page_cost" = "4", COST, false, "Accepted; of no effect.";
+    "restrict_nonsystem_relation_kind" = "", Kind::Several(&["view", "foreign-table"]), false, "Prohibits access to non-system relations of specified kinds.";
     "role" = "none", Kind::Text, false, "Sets the current role.";
     "row_security" = "on", Kind::Bool, false, "Enable row security.";
     "search_path" = "\"$user\", public", Kind::Path, false, "Sets the schema search order for names that are not schema-qualified.";
@@ -368,6 +371,11 @@ impl Parameter {
                     return Ok(v);
                 }
                 Err(invalid(self, &v).with_hint(format!("Available values: {}.", names.join(", "))))
+            }
+            Kind::Several(names) => {
+                let list = values.join(", ");
+                let is_known = split_idents(&list).iter().all(|name| names.contains(&name.as_str()));
+                if is_known { Ok(list) } else { Err(invalid(self, &list)) }
             }
             Kind::Text => Ok(values.join(", ")),
             Kind::Path => Ok(values.iter().map(|v| quote_ident(v)).collect::<Vec<_>>().join(", ")),

@@ -162,6 +162,10 @@ impl Settings {
     pub fn row_security(&self) -> bool {
         self.lookup("row_security").is_none_or(|value| value != "off")
     }
+    pub fn restricts_views(&self) -> bool {
+        let kinds = self.get("restrict_nonsystem_relation_kind").unwrap_or_default();
+        parameter::split_idents(&kinds).iter().any(|kind| kind == "view")
+    }
     pub fn search_path(&self) -> Vec<String> {
         parameter::split_idents(&self.get("search_path").unwrap_or_default())
     }

@@ -107,6 +107,14 @@ fn check_nesting<'v>(view: &TableRef, mut outer: impl ExactSizeIterator<Item = &
 }
 
 impl Binder<'_> {
+    fn check_unrestricted(&self, view: &TableRef) -> Result<()> {
+        if self.views.is_describing || !self.view.restricts_views() {
+            return Ok(());
+        }
+        let what = format!("access to non-system view \"{}\" is restricted", view.descriptor.name);
+        Err(datum::DatumError::ObjectNotInPrerequisiteState(what).into())
+    }
+
     /// Binds a part of a view's query, which sees no name of the statement around it.
     fn in_view<T>(
         &mut self,

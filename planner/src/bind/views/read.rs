@@ -29,6 +29,7 @@ impl Binder<'_> {
                 .with_hint("Use the REFRESH MATERIALIZED VIEW command."));
         }
 
+        self.check_unrestricted(relation)?;
         let mut rel = self.query_of(relation, alias)?;
         if view.options.security_barrier() {
             rel = barrier(rel);

@@ -181,6 +181,7 @@ impl Binder<'_> {
     }
 
     fn view_target(&mut self, view: &TableRef, verb: &str) -> Result<WriteTarget> {
+        self.check_unrestricted(view)?;
         let (mut layers, mut below) = (Vec::<Layer>::new(), view.clone());
         while below.descriptor.is_plain_view() {
             check_nesting(&below, layers.iter().map(|layer| &layer.view))?;
