@@ -75,6 +75,22 @@ pub struct ViewOptions {
     pub security_invoker: Option<bool>,
     #[prost(enumeration = "CheckOption", tag = "3")]
     pub check_option: i32,
+    /// The tags of the fields above as decimal digits, in the order in which they were last set. Only the catalog shows it.
+    #[prost(uint32, tag = "110")]
+    pub order: u32,
+}
+
+impl ViewOptions {
+    /// Notes that the option with this tag has been set after the others.
+    pub fn put_last(&mut self, tag: u32) {
+        let others = self.ordered_tags().into_iter().filter(|other| *other != tag);
+        self.order = others.chain([tag]).fold(0, |order, digit| order * 10 + digit);
+    }
+
+    /// The tags of all options, set or not.
+    pub fn ordered_tags(&self) -> [u32; 3] {
+        if self.order == 0 { [1, 2, 3] } else { [100, 10, 1].map(|place| self.order / place % 10) }
+    }
 }
 
 /// A relation that the query names.
@@ -185,6 +201,7 @@ mod tests {
                 security_barrier: Some(true),
                 security_invoker: Some(false),
                 check_option: CheckOption::Cascaded as i32,
+                order: 0,
             },
             rule_oid: 5,
             is_populated: true,

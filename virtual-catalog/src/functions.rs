@@ -130,9 +130,9 @@ pub fn function(catalog: &SessionCatalog, name: &str, args: &[Datum]) -> Result<
         | "pg_get_function_arg_default"
         | "pg_get_functiondef" => text(signatures::describe(catalog, name, first, arg_oid(args, 1))),
         "pg_get_viewdef" => views::pg_get_viewdef(catalog, args)?,
-        // Rules, triggers and functions of users do not exist.
-        "pg_get_ruledef"
-        | "pg_get_triggerdef"
+        "pg_get_ruledef" => views::pg_get_ruledef(catalog, first, args)?,
+        // Triggers and functions of users do not exist.
+        "pg_get_triggerdef"
         | "pg_get_function_sqlbody"
         | "pg_get_replica_identity_index"
         | "pg_relation_filepath"

@@ -59,6 +59,7 @@ pub fn options(table: &TableDescriptor) -> Datum {
         (view.options.check_option() != CheckOption::None)
             .then(|| format!("check_option={}", check_option(view))),
     ];
+    let options = view.options.ordered_tags().map(|tag| options.get(tag as usize - 1).cloned().flatten());
     if options.iter().all(Option::is_none) { Datum::Null } else { texts(options.into_iter().flatten()) }
 }
 
@@ -102,9 +103,26 @@ pub fn pg_get_viewdef(catalog: &SessionCatalog, args: &[Datum]) -> Result<Datum,
         }
         None => args.first().and_then(Datum::as_i64).and_then(|id| u32::try_from(id).ok()).unwrap_or(0),
     };
+    Ok(definition(catalog, id, asked_parentheses(args))?.map_or(Datum::Null, Datum::text))
+}
+
+fn asked_parentheses(args: &[Datum]) -> Parentheses {
     let is_pretty = args.get(1).is_some_and(|pretty| pretty.as_bool() != Some(false));
-    let parentheses = if is_pretty { Parentheses::WhereNeeded } else { Parentheses::Always };
-    Ok(definition(catalog, id, parentheses)?.map_or(Datum::Null, Datum::text))
+    if is_pretty { Parentheses::WhereNeeded } else { Parentheses::Always }
+}
+
+/// `pg_get_ruledef`. Only views have rules.
+pub fn pg_get_ruledef(catalog: &SessionCatalog, oid: u32, args: &[Datum]) -> Result<Datum, DatumError> {
+    let Some((id, table, _)) = all(catalog).find(|(.., view)| view.rule_oid == oid) else { return Ok(Datum::Null) };
+    let parentheses = asked_parentheses(args);
+    let name = match parentheses {
+        Parentheses::WhereNeeded => names::relation_name(catalog, id).unwrap_or_default(),
+        Parentheses::Always => {
+            super::print::qualified(&catalog.snapshot.schema_name(table.schema_id).unwrap_or_default(), &table.name)
+        }
+    };
+    let rule = |query: String| format!("CREATE RULE \"{RULE_NAME}\" AS\n    ON SELECT TO {name} DO INSTEAD {query}");
+    Ok(definition(catalog, id, parentheses)?.map(rule).map_or(Datum::Null, Datum::text))
 }
 
 /// The ids of the columns of a relation that a statement can assign; `None` if not even DELETE works.

@@ -67,6 +67,11 @@ impl ViewOption {
             ViewOption::SecurityInvoker(value) => options.security_invoker = value,
             ViewOption::Check(value) => options.set_check_option(value),
         }
+        options.put_last(match self {
+            ViewOption::SecurityBarrier(_) => 1,
+            ViewOption::SecurityInvoker(_) => 2,
+            ViewOption::Check(_) => 3,
+        });
     }
 }
 
