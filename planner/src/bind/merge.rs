@@ -28,6 +28,8 @@ struct Matches {
     /// What the clauses for matched and for other rows may name.
     both: Scope,
     source: Scope,
+    /// The table where it must not be named, for the error.
+    blocked: Scope,
 }
 
 fn number(clause: usize) -> Scalar {
@@ -102,13 +104,16 @@ impl Binder<'_> {
             scan.lock = None;
         }
         self.restrict_read(&table, &mut target)?;
+        let blocked = Scope { blocked: true, ..both.clone() };
+        self.scopes.push(blocked.clone());
         let (rows, source) = self.table_list(std::slice::from_ref(&s.source))?;
+        self.scopes.pop();
         both.check_aliases(&source, s.at)?;
         both.merge(source.clone());
         let on = self.condition_in(&both, &s.on, "JOIN conditions")?;
 
         let row = target.columns.clone();
-        Ok((self.join(rows, target, kind, Some(on)), Matches { table, columns, row, both, source }))
+        Ok((self.join(rows, target, kind, Some(on)), Matches { table, columns, row, both, source, blocked }))
     }
 
     fn condition_in(&mut self, scope: &Scope, condition: &Expr, place: &'static str) -> Result<Scalar> {
@@ -129,8 +134,10 @@ impl Binder<'_> {
         for (at, clause) in s.clauses.iter().enumerate() {
             let mut conditions = vec![Scalar::is_absent(Scalar::column(key.id, key.ty), clause.is_matched)];
             if let Some(condition) = &clause.condition {
-                let scope = if clause.is_matched { &matches.both } else { &matches.source };
+                let (scope, depth) = (if clause.is_matched { &matches.both } else { &matches.source }, self.scopes.len());
+                self.scopes.extend((!clause.is_matched).then(|| matches.blocked.clone()));
                 conditions.push(self.condition_in(scope, condition, "MERGE WHEN conditions")?);
+                self.scopes.truncate(depth);
             }
             let does_nothing = matches!(clause.action, MergeAction::Nothing);
             whens.push((Scalar::And(conditions), if does_nothing { Scalar::null(ty) } else { number(at) }));
@@ -165,9 +172,10 @@ impl Binder<'_> {
     }
 
     fn merged_insert(&mut self, s: &ast::Insert, pairs: Rel, matches: &Matches) -> Result<PlanKind> {
-        self.scopes.push(matches.source.clone());
+        let depth = self.scopes.len();
+        self.scopes.extend([matches.blocked.clone(), matches.source.clone()]);
         let insert = self.insert(s);
-        self.scopes.pop();
+        self.scopes.truncate(depth);
         let mut insert = insert?;
 
         let RelKind::Values(rows) = &mut insert.source.kind else {

@@ -45,7 +45,10 @@ impl Parser<'_> {
                 Some("insert") => Write::Insert(Box::new(p.insert(with, at)?)),
                 Some("update") => Write::Update(Box::new(p.update(with, at)?)),
                 Some("delete") => Write::Delete(Box::new(p.delete(with, at)?)),
-                Some("merge") => return Err(PlanError::not_supported("MERGE in a WITH query").at(at)),
+                Some("merge") => {
+                    let what = "MERGE not supported in WITH query".to_owned();
+                    return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(what)).at(at));
+                }
                 _ => return p.query_after_with(with, at),
             };
             Ok(Query::of(SetExpr::Write(write), at))

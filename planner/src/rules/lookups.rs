@@ -22,6 +22,7 @@ const FUNCTIONS: &[&str] = &[
     "pg_get_indexdef",
     "pg_get_serial_sequence",
     "pg_get_viewdef",
+    "pg_get_ruledef",
     "pg_index_column_has_property",
     "pg_index_has_property",
     "pg_relation_is_updatable",

@@ -15,7 +15,7 @@ use planner::parse::view::ViewStatement;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
-use tables::error::{SqlError, SqlResult};
+use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Whether the statement changes the rows of a materialised view.
 pub(super) fn has_rows(statement: &ViewStatement) -> bool {
@@ -98,13 +98,14 @@ impl Session {
         let view = id?.and_then(|id| catalog.snapshot.table(id));
         let view = view.ok_or_else(|| SqlError::internal("a materialized view is gone after its change"))?;
         let (id, _as_owner) = (view.id, AsOwner::begin(&self.shared, view.descriptor.owner));
-        let ViewStatement::Refresh { with_data, .. } = statement else {
+        let ViewStatement::Refresh { with_data, concurrently, .. } = statement else {
             let inserted = self.refill(wire, bound, id, Refill::Load).await?;
             return Ok(format!("SELECT {}", inserted.rsplit(' ').next().unwrap_or("0")));
         };
         self.refill(wire, bound, id, Refill::Clear).await?;
         if *with_data {
-            self.refill(wire, bound, id, Refill::Load).await?;
+            let loaded = self.refill(wire, bound, id, Refill::Load).await;
+            loaded.map_err(|error| if *concurrently { error } else { as_if_rebuilt(error) })?;
         }
         Ok(tag)
     }
@@ -115,6 +116,15 @@ impl Session {
         let mode = Mode { describe: false, rows_max: 0, autocommit: false, discard: false };
         Ok(self.attempt_inner(wire, &bound, mode).await?.unwrap_or_default())
     }
+}
+
+/// PostgreSQL builds the indexes of a refreshed view anew, and reports a duplicate as CREATE INDEX does.
+fn as_if_rebuilt(mut error: SqlError) -> SqlError {
+    if let Some(index) = error.0.constraint.clone().filter(|_| error.code() == SqlState::UNIQUE_VIOLATION) {
+        error.0.message = format!("could not create unique index \"{index}\"");
+        error.0.detail = error.0.detail.take().map(|key| key.replace(") already exists.", ") is duplicated."));
+    }
+    error
 }
 
 fn view_id(catalog: &SessionCatalog, statement: &ViewStatement) -> SqlResult<Option<u32>> {

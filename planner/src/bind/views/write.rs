@@ -159,12 +159,16 @@ impl WriteTarget {
 
     /// A SET clause with the table's names.
     pub fn assignments<'s>(&self, list: &'s [Assignment]) -> Result<Cow<'s, [Assignment]>> {
+        self.renamed(list, "update")
+    }
+
+    fn renamed<'s>(&self, list: &'s [Assignment], verb: &str) -> Result<Cow<'s, [Assignment]>> {
         if self.layers.is_empty() {
             return Ok(Cow::Borrowed(list));
         }
         let mut list = list.to_vec();
         for (name, at) in list.iter_mut().flat_map(|assignment| &mut assignment.columns) {
-            *name = self.column(name, *at, "update")?;
+            *name = self.column(name, *at, verb)?;
         }
         Ok(Cow::Owned(list))
     }
@@ -347,7 +351,7 @@ impl Binder<'_> {
             }
         }
         if let Some((list, _)) = insert.on_conflict.as_mut().and_then(|conflict| conflict.update.as_mut()) {
-            *list = target.assignments(list)?.into_owned();
+            *list = target.renamed(list, "insert into")?.into_owned();
         }
         Ok(Cow::Owned(insert))
     }
