@@ -777,7 +777,8 @@ impl PlanKind {
         }
 
         let returned = |r: &Option<Returning>| r.iter().flat_map(|r| &r.exprs).any(reads_slot);
-        let checked = |checks: &Option<Vec<ViewCheck>>| checks.iter().flatten().any(|c| reads_slot(&c.condition));
+        let checked =
+            |checks: &Option<Vec<ViewCheck>>| checks.iter().flatten().any(|c| reads_slot(&c.condition));
         match self {
             PlanKind::Insert(i) => {
                 let changed = match i.on_conflict.as_ref().map(|c| &c.action) {

@@ -113,15 +113,19 @@ fn asked_parentheses(args: &[Datum]) -> Parentheses {
 
 /// `pg_get_ruledef`. Only views have rules.
 pub fn pg_get_ruledef(catalog: &SessionCatalog, oid: u32, args: &[Datum]) -> Result<Datum, DatumError> {
-    let Some((id, table, _)) = all(catalog).find(|(.., view)| view.rule_oid == oid) else { return Ok(Datum::Null) };
+    let Some((id, table, _)) = all(catalog).find(|(.., view)| view.rule_oid == oid) else {
+        return Ok(Datum::Null);
+    };
     let parentheses = asked_parentheses(args);
     let name = match parentheses {
         Parentheses::WhereNeeded => names::relation_name(catalog, id).unwrap_or_default(),
-        Parentheses::Always => {
-            super::print::qualified(&catalog.snapshot.schema_name(table.schema_id).unwrap_or_default(), &table.name)
-        }
+        Parentheses::Always => super::print::qualified(
+            &catalog.snapshot.schema_name(table.schema_id).unwrap_or_default(),
+            &table.name,
+        ),
     };
-    let rule = |query: String| format!("CREATE RULE \"{RULE_NAME}\" AS\n    ON SELECT TO {name} DO INSTEAD {query}");
+    let rule =
+        |query: String| format!("CREATE RULE \"{RULE_NAME}\" AS\n    ON SELECT TO {name} DO INSTEAD {query}");
     Ok(definition(catalog, id, parentheses)?.map(rule).map_or(Datum::Null, Datum::text))
 }
 

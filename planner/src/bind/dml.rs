@@ -449,7 +449,11 @@ impl Binder<'_> {
             self.reads.has_read_target = true;
         }
         let Some((assignments, condition)) = &c.update else {
-            return Ok(OnConflict { arbiters, action: ConflictAction::Nothing, queries: ConflictQueries::default() });
+            return Ok(OnConflict {
+                arbiters,
+                action: ConflictAction::Nothing,
+                queries: ConflictQueries::default(),
+            });
         };
 
         let alias = s.alias.clone().unwrap_or_else(|| descriptor.name.clone());
@@ -475,7 +479,11 @@ impl Binder<'_> {
                 filter: self.over_row(filter.iter_mut().collect(), &ids)?,
                 assignments: self.over_row(bound.iter_mut().map(|(_, e)| e).collect(), &ids)?,
             };
-            Ok(OnConflict { arbiters, action: ConflictAction::Update { assignments: bound, filter }, queries })
+            Ok(OnConflict {
+                arbiters,
+                action: ConflictAction::Update { assignments: bound, filter },
+                queries,
+            })
         })();
         self.scopes.pop();
         out

@@ -134,7 +134,8 @@ impl Binder<'_> {
         for (at, clause) in s.clauses.iter().enumerate() {
             let mut conditions = vec![Scalar::is_absent(Scalar::column(key.id, key.ty), clause.is_matched)];
             if let Some(condition) = &clause.condition {
-                let (scope, depth) = (if clause.is_matched { &matches.both } else { &matches.source }, self.scopes.len());
+                let (scope, depth) =
+                    (if clause.is_matched { &matches.both } else { &matches.source }, self.scopes.len());
                 self.scopes.extend((!clause.is_matched).then(|| matches.blocked.clone()));
                 conditions.push(self.condition_in(scope, condition, "MERGE WHEN conditions")?);
                 self.scopes.truncate(depth);

@@ -55,7 +55,10 @@ fn terms(cte: &CommonTable) -> Result<(&SetExpr, &SetExpr, bool)> {
         (query.locks.first().map(|lock| lock.at), "FOR UPDATE/SHARE"),
     ] {
         if let Some(at) = place {
-            return error(PlanErrorKind::FeatureNotSupported(format!("{what} in a recursive query is not implemented")), at);
+            return error(
+                PlanErrorKind::FeatureNotSupported(format!("{what} in a recursive query is not implemented")),
+                at,
+            );
         }
     }
 
@@ -116,7 +119,10 @@ impl Binder<'_> {
         let columns: Vec<_> =
             initial.columns.iter().map(|c| Column { id: self.fresh(), source: None, ..c.clone() }).collect();
         self.collations.copy(&initial.columns, &columns);
-        Ok(Rel::new(RelKind::Recursive { number, initial: Box::new(initial), step: Box::new(step), all }, columns))
+        Ok(Rel::new(
+            RelKind::Recursive { number, initial: Box::new(initial), step: Box::new(step), all },
+            columns,
+        ))
     }
 
     /// Keeps the columns of SEARCH and CYCLE out of `*` in the query's own text. Gives the length that `unexpanded` had.
@@ -180,7 +186,8 @@ impl Binder<'_> {
 fn aggregates(term: &mut Rel, number: usize) -> bool {
     let mut found = false;
     for_each_rel_mut(term, &mut |rel| {
-        found |= matches!(&rel.kind, RelKind::Aggregate(a) if !a.calls.is_empty() && is_in_from(&a.input, number));
+        found |=
+            matches!(&rel.kind, RelKind::Aggregate(a) if !a.calls.is_empty() && is_in_from(&a.input, number));
     });
     found
 }

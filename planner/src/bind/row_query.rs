@@ -29,14 +29,20 @@ fn note_columns(expr: &mut Scalar, named: &mut HashMap<usize, SqlType>) {
         Scalar::Column { index, ty } => {
             named.insert(*index, *ty);
         }
-        Scalar::Subquery(sub) => rules::for_each_scalar_mut(&mut sub.rel, &mut |inner| note_columns(inner, named)),
+        Scalar::Subquery(sub) => {
+            rules::for_each_scalar_mut(&mut sub.rel, &mut |inner| note_columns(inner, named))
+        }
         _ => {}
     });
 }
 
 impl Binder<'_> {
     /// Numbers the expressions of one clause over a row of the columns with these identities, behind the values of their query.
-    pub(super) fn over_row(&mut self, mut exprs: Vec<&mut Scalar>, row: &[usize]) -> Result<Option<RowQuery>> {
+    pub(super) fn over_row(
+        &mut self,
+        mut exprs: Vec<&mut Scalar>,
+        row: &[usize],
+    ) -> Result<Option<RowQuery>> {
         let mut named = HashMap::new();
         if exprs.iter().any(|expr| expr.has_subquery()) {
             for rel in self.ctes.iter_mut().filter_map(|cte| cte.rel.as_mut()) {
@@ -56,7 +62,8 @@ impl Binder<'_> {
             }
         }
 
-        let ids: Vec<usize> = computed.iter().map(|(column, _)| column.id).chain(row.iter().copied()).collect();
+        let ids: Vec<usize> =
+            computed.iter().map(|(column, _)| column.id).chain(row.iter().copied()).collect();
         exprs.into_iter().try_for_each(|expr| number_scalar(expr, &ids))?;
         Ok((!computed.is_empty()).then(|| self.row_query(computed, row, &named)))
     }

@@ -24,7 +24,7 @@ impl Binder<'_> {
         left: &Scope,
     ) -> Result<(Rel, Scope)> {
         let (rel, scope) = self.table_expr(table, left)?;
-        let stored = self.stored_table(table)?;
+        let stored = self.table_to_sample(table)?;
 
         self.scopes.push(left.clone());
         let args = self.sample_arguments(sample);
@@ -36,7 +36,7 @@ impl Binder<'_> {
         Ok((filter(rel, call(&IS_TAKEN, args)), scope))
     }
 
-    fn stored_table(&mut self, table: &TableExpr) -> Result<TableRef> {
+    fn table_to_sample(&mut self, table: &TableExpr) -> Result<TableRef> {
         let TableExpr::Table { name, at, .. } = table else {
             return Err(PlanError::internal("TABLESAMPLE of something that has no name"));
         };

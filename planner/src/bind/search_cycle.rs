@@ -11,7 +11,9 @@
 use super::query::filter;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{CommonTable, Expr, ExprKind, GroupItem, OperatorName, SelectItem, SetExpr, TableExpr};
+use crate::parse::ast::{
+    CommonTable, Expr, ExprKind, GroupItem, OperatorName, SelectItem, SetExpr, TableExpr,
+};
 use crate::parse::search_cycle::{Cycle, SearchOrder};
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
@@ -26,7 +28,8 @@ fn is_set_operation(term: &SetExpr) -> bool {
 
 /// Checks the form of the terms, and gives the recursive one with the added columns of the working table behind its own.
 pub(super) fn passing_step(cte: &CommonTable, initial: &SetExpr, step: &SetExpr) -> Result<SetExpr> {
-    let refusal = |what: String| PlanErrorKind::FeatureNotSupported(format!("with a SEARCH or CYCLE clause, {what}"));
+    let refusal =
+        |what: String| PlanErrorKind::FeatureNotSupported(format!("with a SEARCH or CYCLE clause, {what}"));
     for (term, side) in [(initial, "left"), (step, "right")] {
         if is_set_operation(term) {
             return Err(refusal(format!("the {side} side of the UNION must be a SELECT")).into());
@@ -36,7 +39,9 @@ pub(super) fn passing_step(cte: &CommonTable, initial: &SetExpr, step: &SetExpr)
     let mut step = step.clone();
     if pass_added_columns(cte, &mut step).is_none() {
         let name = &cte.name;
-        let what = format!("the recursive reference to WITH query \"{name}\" must be at the top level of its right-hand SELECT");
+        let what = format!(
+            "the recursive reference to WITH query \"{name}\" must be at the top level of its right-hand SELECT"
+        );
         return Err(refusal(what).into());
     }
     Ok(step)
@@ -69,7 +74,9 @@ fn called(item: &TableExpr, working: &str) -> Option<String> {
         TableExpr::Table { name, alias, .. } if name.schema.is_none() && name.name == working => {
             (name.name.clone(), alias)
         }
-        TableExpr::Join { left, right, alias, .. } => (called(left, working).or_else(|| called(right, working))?, alias),
+        TableExpr::Join { left, right, alias, .. } => {
+            (called(left, working).or_else(|| called(right, working))?, alias)
+        }
         _ => return None,
     };
     Some(alias.as_ref().map_or(own, |alias| alias.name.clone()))
@@ -79,7 +86,9 @@ fn called(item: &TableExpr, working: &str) -> Option<String> {
 pub(super) fn check_names(cte: &CommonTable, own: &[Column]) -> Result<()> {
     let is_own = |name: &str| own.iter().any(|column| *column.name == *name);
     let of_search = cte.search.iter().map(|search| ("search", &search.columns, search.at));
-    for (clause, keys, at) in of_search.chain(cte.cycle.iter().map(|cycle| ("cycle", &cycle.columns, cycle.at))) {
+    for (clause, keys, at) in
+        of_search.chain(cte.cycle.iter().map(|cycle| ("cycle", &cycle.columns, cycle.at)))
+    {
         for (place, key) in keys.iter().enumerate() {
             if !is_own(key) {
                 let what = format!("{clause} column \"{key}\" not in WITH query column list");
@@ -152,13 +161,16 @@ impl Binder<'_> {
     /// The recursive term of `passing_step`, whose columns have the query's names, with new values in the added columns.
     pub(super) fn later_rows(&mut self, cte: &CommonTable, mut step: Rel) -> Result<Rel> {
         let mut row = step.columns.clone();
-        let old: Vec<Scalar> = row.split_off(row.len() - cte.added_columns().len()).iter().map(value).collect();
+        let old: Vec<Scalar> =
+            row.split_off(row.len() - cte.added_columns().len()).iter().map(value).collect();
         let op = OperatorName::plain;
 
         let mut added = Vec::new();
         if let (Some(search), Some(sequence)) = (&cte.search, old.first().cloned()) {
             added.push(match search.order {
-                SearchOrder::DepthFirst => self.operator(&op("||"), Some(sequence), path(&search.columns, &row), 0)?,
+                SearchOrder::DepthFirst => {
+                    self.operator(&op("||"), Some(sequence), path(&search.columns, &row), 0)?
+                }
                 SearchOrder::BreadthFirst => {
                     let depth = Scalar::Field { arg: Box::new(sequence), index: 0, ty: TypeId::INT8.plain() };
                     level(self.operator(&op("+"), Some(depth), number(1), 0)?, &search.columns, &row)

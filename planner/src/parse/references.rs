@@ -1,8 +1,8 @@
 //! Finds where a query names the queries of a WITH around it. That orders WITH RECURSIVE, and tells where a recursion is misplaced.
 
 use super::ast::{
-    Assignment, Distinct, Expr, ExprKind, GroupItem, JoinConstraint, JoinType, Query, Select, SelectItem, SetExpr,
-    SetOperator, TableExpr, With, Write,
+    Assignment, Distinct, Expr, ExprKind, GroupItem, JoinConstraint, JoinType, Query, Select, SelectItem,
+    SetExpr, SetOperator, TableExpr, With, Write,
 };
 
 /// A name in FROM that has no schema, and that no WITH within the walked query declares.
@@ -35,7 +35,11 @@ pub fn of_recursion(with: Option<&With>, initial: &SetExpr, step: &SetExpr) -> V
 pub fn reads_ahead(with: &With) -> bool {
     let is_later = |at: usize, name: &str| with.ctes[at + 1..].iter().any(|later| later.name == name);
     with.recursive
-        && with.ctes.iter().enumerate().any(|(at, cte)| of_query(&cte.query).iter().any(|r| is_later(at, &r.name)))
+        && with
+            .ctes
+            .iter()
+            .enumerate()
+            .any(|(at, cte)| of_query(&cte.query).iter().any(|r| is_later(at, &r.name)))
 }
 
 type Within = Option<&'static str>;
@@ -154,8 +158,14 @@ impl Walk {
             TableExpr::Subquery { query, .. } => self.query(query, within),
             TableExpr::Join { left, right, kind, constraint, .. } => {
                 let padded = within.or(Some("an outer join"));
-                self.table(left, if matches!(kind, JoinType::Right | JoinType::Full) { padded } else { within });
-                self.table(right, if matches!(kind, JoinType::Left | JoinType::Full) { padded } else { within });
+                self.table(
+                    left,
+                    if matches!(kind, JoinType::Right | JoinType::Full) { padded } else { within },
+                );
+                self.table(
+                    right,
+                    if matches!(kind, JoinType::Left | JoinType::Full) { padded } else { within },
+                );
                 if let JoinConstraint::On(condition) = constraint {
                     self.exprs([condition]);
                 }

@@ -61,7 +61,8 @@ fn is_new_use_of_row(expr: &Expr) -> bool {
 }
 
 fn is_new_query(query: &Query) -> bool {
-    let is_new_with = |with: &With| reads_ahead(with) || with.ctes.iter().any(|cte| !cte.added_columns().is_empty());
+    let is_new_with =
+        |with: &With| reads_ahead(with) || with.ctes.iter().any(|cte| !cte.added_columns().is_empty());
     query.with.as_ref().is_some_and(is_new_with)
         || query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| KNOWN.lacks_operator(op))
 }
@@ -69,7 +70,8 @@ fn is_new_query(query: &Query) -> bool {
 fn is_new_source(table: &TableExpr) -> bool {
     let TableExpr::Function { calls, .. } = table else { return false };
     // COLLATION FOR.
-    if matches!(&calls[0].expr.kind, ExprKind::Call(call) if call.name == ["pg_catalog", "pg_collation_for"]) {
+    if matches!(&calls[0].expr.kind, ExprKind::Call(call) if call.name == ["pg_catalog", "pg_collation_for"])
+    {
         return true;
     }
     // Only the functions of JSON took a column definition list.

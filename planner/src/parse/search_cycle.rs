@@ -65,7 +65,8 @@ impl Parser<'_> {
         self.expect("set")?;
         let mark = self.name()?;
 
-        let (mut marked, mut unmarked) = (Expr::new(at, ExprKind::Bool(true)), Expr::new(at, ExprKind::Bool(false)));
+        let (mut marked, mut unmarked) =
+            (Expr::new(at, ExprKind::Bool(true)), Expr::new(at, ExprKind::Bool(false)));
         if self.eat("to") {
             marked = self.cycle_mark()?;
             self.expect("default")?;
@@ -82,7 +83,11 @@ impl Parser<'_> {
         let literal = if let ExprKind::Cast { expr, .. } = &value.kind { &expr.kind } else { &value.kind };
         let is_literal = matches!(
             literal,
-            ExprKind::Number(_) | ExprKind::String(_) | ExprKind::BitString(_) | ExprKind::Bool(_) | ExprKind::Null
+            ExprKind::Number(_)
+                | ExprKind::String(_)
+                | ExprKind::BitString(_)
+                | ExprKind::Bool(_)
+                | ExprKind::Null
         );
         if is_literal { Ok(value) } else { Err(self.unexpected_at(first)) }
     }

@@ -433,7 +433,9 @@ pub(crate) fn finish(mut b: Binder<'_>, mut kind: PlanKind, parameters: Vec<SqlT
         }
     }
     for part in steps.iter_mut().map(|step| &mut step.kind).chain([&mut kind]) {
-        part.row_queries_mut().into_iter().for_each(|query| query.cte = numbers[query.cte].unwrap_or(query.cte));
+        part.row_queries_mut()
+            .into_iter()
+            .for_each(|query| query.cte = numbers[query.cte].unwrap_or(query.cte));
     }
     let Rules { mut slots, failure, .. } = r;
     let mut trees: Vec<&mut Rel> =

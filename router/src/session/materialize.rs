@@ -122,7 +122,8 @@ impl Session {
 fn as_if_rebuilt(mut error: SqlError) -> SqlError {
     if let Some(index) = error.0.constraint.clone().filter(|_| error.code() == SqlState::UNIQUE_VIOLATION) {
         error.0.message = format!("could not create unique index \"{index}\"");
-        error.0.detail = error.0.detail.take().map(|key| key.replace(") already exists.", ") is duplicated."));
+        error.0.detail =
+            error.0.detail.take().map(|key| key.replace(") already exists.", ") is duplicated."));
     }
     error
 }

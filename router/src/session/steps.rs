@@ -192,9 +192,9 @@ impl Session {
         slots: Arc<[Datum]>,
     ) -> SqlResult<Outcome> {
         let (eval, params) = (attempt.query.eval.clone(), attempt.query.params.clone());
-        let queries = write
-            .asks_queries()
-            .then(|| self.check_queries(attempt.plan.clone(), attempt.query.clone(), attempt.before_statement.clone()));
+        let queries = write.asks_queries().then(|| {
+            self.check_queries(attempt.plan.clone(), attempt.query.clone(), attempt.before_statement.clone())
+        });
         let cx = self.write_context(eval, params, slots, queries);
         let (scope, changes) = self.begin_write(&attempt.query.catalog, &write.codec.table, &cx.eval)?;
         let mut progress = Progress::new(changes);

@@ -48,9 +48,14 @@ impl WriteContext {
     }
 
     /// A row behind the values that a query computes from it.
-    async fn with_values<'r>(&self, query: Option<&RowQuery>, row: &'r [Datum]) -> SqlResult<Cow<'r, [Datum]>> {
+    async fn with_values<'r>(
+        &self,
+        query: Option<&RowQuery>,
+        row: &'r [Datum],
+    ) -> SqlResult<Cow<'r, [Datum]>> {
         let Some(query) = query else { return Ok(Cow::Borrowed(row)) };
-        let queries = self.queries.as_ref().ok_or_else(|| SqlError::internal("a write cannot run its queries"))?;
+        let queries =
+            self.queries.as_ref().ok_or_else(|| SqlError::internal("a write cannot run its queries"))?;
         let inputs: Vec<Datum> = query.inputs.iter().map(|at| row[*at].clone()).collect();
         let mut values = queries.values(query.cte, inputs).await?;
         values.extend_from_slice(row);

@@ -210,7 +210,8 @@ fn replaced(
         let (from, to) = (old.sql_type(), new.sql_type());
         if from == to && old.collation_id != new.collation_id {
             let name = |column: &ColumnDescriptor| {
-                let oid = if column.collation_id == 0 { datum::collation::DEFAULT } else { column.collation_id };
+                let oid =
+                    if column.collation_id == 0 { datum::collation::DEFAULT } else { column.collation_id };
                 edit.catalog.collation_by_oid(oid).map(|collation| collation.name).unwrap_or_default()
             };
             return Err(invalid(format!(

@@ -48,13 +48,21 @@ fn with_key_words(call: &Call, args: &[Text], types: &[TypeId]) -> Option<String
     Some(match (name.as_str(), &args[..]) {
         ("overlaps", [a, b, c, d]) => format!("(({a}, {b}) OVERLAPS ({c}, {d}))"),
         ("overlay", [whole, part, from]) => format!("OVERLAY({whole} PLACING {part} FROM {from})"),
-        ("overlay", [whole, part, from, count]) => format!("OVERLAY({whole} PLACING {part} FROM {from} FOR {count})"),
+        ("overlay", [whole, part, from, count]) => {
+            format!("OVERLAY({whole} PLACING {part} FROM {from} FOR {count})")
+        }
         ("position", [whole, part]) => format!("POSITION(({part}) IN ({whole}))"),
         ("substring", [whole, from]) if !has_pattern => format!("SUBSTRING({whole} FROM {from})"),
-        ("substring", [whole, from, count]) if !has_pattern => format!("SUBSTRING({whole} FROM {from} FOR {count})"),
-        ("substring", [whole, pattern, escape]) => format!("SUBSTRING({whole} SIMILAR {pattern} ESCAPE {escape})"),
+        ("substring", [whole, from, count]) if !has_pattern => {
+            format!("SUBSTRING({whole} FROM {from} FOR {count})")
+        }
+        ("substring", [whole, pattern, escape]) => {
+            format!("SUBSTRING({whole} SIMILAR {pattern} ESCAPE {escape})")
+        }
         ("btrim" | "ltrim" | "rtrim", [whole]) => format!("TRIM({side} FROM {whole})"),
-        ("btrim" | "ltrim" | "rtrim", [whole, characters]) => format!("TRIM({side} {characters} FROM {whole})"),
+        ("btrim" | "ltrim" | "rtrim", [whole, characters]) => {
+            format!("TRIM({side} {characters} FROM {whole})")
+        }
         ("pg_collation_for", [value]) => format!("COLLATION FOR ({value})"),
         _ => return None,
     })

@@ -134,7 +134,9 @@ impl Printer<'_> {
                     (op, true) => format!("{op} ALL"),
                 };
                 let left = match &expr.kind {
-                    ExprKind::Row { items, .. } if items.len() > 1 => format!("({})", self.fields(items, &[])?.join(", ")),
+                    ExprKind::Row { items, .. } if items.len() > 1 => {
+                        format!("({})", self.fields(items, &[])?.join(", "))
+                    }
                     _ => self.expr(expr)?.operand(),
                 };
                 let sql = format!("({left} {test} {})", self.subquery(query)?);

@@ -123,7 +123,8 @@ impl Printer<'_> {
             TableExpr::Sampled { table, sample } => {
                 let mut sql = self.leaf(table, item, naming)?;
                 self.binder.scopes.push(item.before.clone());
-                sql += &format!(" TABLESAMPLE {} ({})", sample.method.name, self.list(&sample.arguments, None)?);
+                sql +=
+                    &format!(" TABLESAMPLE {} ({})", sample.method.name, self.list(&sample.arguments, None)?);
                 if let Some(seed) = &sample.seed {
                     sql += &format!(" REPEATABLE ({})", self.expr(seed)?.sql);
                 }
@@ -141,7 +142,8 @@ impl Printer<'_> {
                 (format!("{}({sql})", lateral(is_lateral)), None)
             }
             TableExpr::Function { calls, ordinality, lateral: is_lateral, .. } => {
-                let (calls, ordinality) = (self.functions(written, calls, &item.before)?, ordinality.then_some(" WITH ORDINALITY"));
+                let (calls, ordinality) =
+                    (self.functions(written, calls, &item.before)?, ordinality.then_some(" WITH ORDINALITY"));
                 (format!("{}{calls}{}", lateral(is_lateral), ordinality.unwrap_or_default()), None)
             }
             TableExpr::Join { .. } => return Err(PlanError::internal("a join without sides")),
@@ -151,8 +153,12 @@ impl Printer<'_> {
         let is_renamed = naming.renames(item) || is_aliased && !is_stored(&item.scope.tables[0]);
         let listed = naming.listed(item);
         let list = match written {
-            TableExpr::Function { calls, .. } if defines_in_alias(written) => self.column_definitions(&calls[0], &listed)?,
-            _ if is_renamed || matches!(written, TableExpr::Function { .. }) => format!("({})", names(&listed)),
+            TableExpr::Function { calls, .. } if defines_in_alias(written) => {
+                self.column_definitions(&calls[0], &listed)?
+            }
+            _ if is_renamed || matches!(written, TableExpr::Function { .. }) => {
+                format!("({})", names(&listed))
+            }
             _ => String::new(),
         };
         Ok(match &item.label {
@@ -199,12 +205,22 @@ impl Printer<'_> {
     fn column_definitions(&self, call: &FunctionItem, renamed: &[String]) -> Result<String> {
         let mut columns = Vec::new();
         for (at, (own, ty)) in call.column_types.iter().enumerate() {
-            columns.push(format!("{} {}", quote_ident(renamed.get(at).unwrap_or(own)), self.binder.resolve_type(ty)?));
+            columns.push(format!(
+                "{} {}",
+                quote_ident(renamed.get(at).unwrap_or(own)),
+                self.binder.resolve_type(ty)?
+            ));
         }
         Ok(format!("({})", columns.join(", ")))
     }
 
-    fn join(&mut self, join: &Joined<'_>, kind: JoinType, constraint: &JoinConstraint, naming: &Naming) -> Result<String> {
+    fn join(
+        &mut self,
+        join: &Joined<'_>,
+        kind: JoinType,
+        constraint: &JoinConstraint,
+        naming: &Naming,
+    ) -> Result<String> {
         let (left, mut right) = (self.item(&join.left, naming)?, self.item(&join.right, naming)?);
         if join.right.label.is_none() && self.parentheses == Parentheses::WhereNeeded {
             right = format!("({right})");
@@ -215,7 +231,11 @@ impl Printer<'_> {
                 self.binder.scopes.push(join.scope.clone());
                 let sql = self.expr(condition)?.sql;
                 self.binder.scopes.pop();
-                if self.parentheses == Parentheses::Always { format!(" ON ({sql})") } else { format!(" ON {sql}") }
+                if self.parentheses == Parentheses::Always {
+                    format!(" ON ({sql})")
+                } else {
+                    format!(" ON {sql}")
+                }
             }
             _ if !join.merged.is_empty() => format!(" USING ({})", names(&naming.using(join))),
             _ if kind == JoinType::Inner => String::new(),

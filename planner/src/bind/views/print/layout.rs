@@ -104,7 +104,12 @@ fn shared_names(constraint: &JoinConstraint, left: &Scope, right: &Scope) -> Vec
 }
 
 impl Printer<'_> {
-    pub(super) fn lay_out<'q>(&mut self, written: &'q TableExpr, before: &Scope, labels: &mut Labels) -> Result<Item<'q>> {
+    pub(super) fn lay_out<'q>(
+        &mut self,
+        written: &'q TableExpr,
+        before: &Scope,
+        labels: &mut Labels,
+    ) -> Result<Item<'q>> {
         let TableExpr::Join { left, right, kind, constraint, alias, .. } = written else {
             return self.lay_out_leaf(written, before, labels);
         };
@@ -117,7 +122,8 @@ impl Printer<'_> {
         // A column that has been dropped is in the scope, but in no item.
         let mut columns = Vec::new();
         for (at, ScopeColumn { column, .. }) in join.scope.columns.iter().enumerate() {
-            let below = join.left.columns.iter().chain(&join.right.columns).find(|below| below.id == column.id);
+            let below =
+                join.left.columns.iter().chain(&join.right.columns).find(|below| below.id == column.id);
             let (own, sight) = match below {
                 Some(below) => (below.own.clone(), below.sight),
                 None if at < join.merged.len() => (column.name.to_string(), Sight::Known),
@@ -140,14 +146,21 @@ impl Printer<'_> {
         Ok(Item { written, before: before.clone(), scope, label, columns, join: Some(Box::new(join)) })
     }
 
-    fn lay_out_leaf<'q>(&mut self, written: &'q TableExpr, before: &Scope, labels: &mut Labels) -> Result<Item<'q>> {
+    fn lay_out_leaf<'q>(
+        &mut self,
+        written: &'q TableExpr,
+        before: &Scope,
+        labels: &mut Labels,
+    ) -> Result<Item<'q>> {
         let (_, scope) = self.binder.table_expr(written, before)?;
         let table = &scope.tables[0];
         let stored = is_stored(table).then(|| self.binder.view.table_by_id(table.oid)).flatten();
 
         let mut columns = Vec::new();
-        for ScopeColumn { column, hidden, .. } in scope.columns.iter().filter(|column| column.expr.is_none()) {
-            let today = stored.as_ref().zip(column.source).and_then(|(table, (_, id))| table.descriptor.column(id));
+        for ScopeColumn { column, hidden, .. } in scope.columns.iter().filter(|column| column.expr.is_none())
+        {
+            let today =
+                stored.as_ref().zip(column.source).and_then(|(table, (_, id))| table.descriptor.column(id));
             let sight = match (*hidden, column.name.is_empty()) {
                 (false, _) => Sight::Known,
                 (true, true) => Sight::Added,
@@ -161,7 +174,14 @@ impl Printer<'_> {
                 sight,
             });
         }
-        Ok(Item { written, before: before.clone(), scope, label: Some(next_label(labels)?), columns, join: None })
+        Ok(Item {
+            written,
+            before: before.clone(),
+            scope,
+            label: Some(next_label(labels)?),
+            columns,
+            join: None,
+        })
     }
 
     fn merge_columns<'q>(
@@ -175,7 +195,9 @@ impl Printer<'_> {
         let (_, mut scope) = self.binder.join_tables(side(&left), side(&right), kind, constraint, 0)?;
 
         let mut merged = Vec::new();
-        for (name, column) in shared_names(constraint, &left.scope, &right.scope).iter().zip(&mut scope.columns) {
+        for (name, column) in
+            shared_names(constraint, &left.scope, &right.scope).iter().zip(&mut scope.columns)
+        {
             let of = |item: &Item<'_>| {
                 let found = item.scope.columns.iter().find(|c| *c.column.name == **name);
                 found.map(|c| c.column.clone()).ok_or_else(|| PlanError::internal("USING names no column"))
@@ -192,7 +214,9 @@ impl Printer<'_> {
             merged.push(Merged { id: self.renew(column), sides: [l.id, r.id], shown });
         }
 
-        if let (JoinConstraint::Using { alias: Some(_), .. }, Some(shared)) = (constraint, scope.tables.last_mut()) {
+        if let (JoinConstraint::Using { alias: Some(_), .. }, Some(shared)) =
+            (constraint, scope.tables.last_mut())
+        {
             shared.columns = scope.columns[..merged.len()].to_vec();
         }
         Ok(Joined { left, right, scope, merged })

@@ -27,7 +27,8 @@ fn has_bare_column(item: &Item<'_>) -> bool {
 
 impl Naming {
     pub fn of(items: &[Item<'_>]) -> Naming {
-        let mut naming = Naming { exclusive: items.iter().any(has_bare_column).then(Vec::new), ..Naming::default() };
+        let mut naming =
+            Naming { exclusive: items.iter().any(has_bare_column).then(Vec::new), ..Naming::default() };
         items.iter().for_each(|item| naming.name_merged(item, &[]));
         items.iter().for_each(|item| naming.name_others(item, &[]));
         naming
@@ -39,7 +40,11 @@ impl Naming {
 
     /// The list of an alias for the item.
     pub fn listed(&self, item: &Item<'_>) -> Vec<String> {
-        item.columns.iter().filter(|column| column.sight != Sight::Hidden).map(|column| self.name(column.id)).collect()
+        item.columns
+            .iter()
+            .filter(|column| column.sight != Sight::Hidden)
+            .map(|column| self.name(column.id))
+            .collect()
     }
 
     /// Whether a column of the item is called otherwise than it would be without that list.
@@ -64,7 +69,9 @@ impl Naming {
             }
         }
         if let Some(table) = &item.label {
-            labels.extend(item.columns.iter().map(|column| (column.id, Label::new(table, self.name(column.id)))));
+            labels.extend(
+                item.columns.iter().map(|column| (column.id, Label::new(table, self.name(column.id)))),
+            );
         }
     }
 
@@ -89,7 +96,9 @@ impl Naming {
                     name
                 }
             };
-            self.names.extend([column.id, merged.id, merged.sides[0], merged.sides[1]].map(|id| (id, name.clone())));
+            self.names.extend(
+                [column.id, merged.id, merged.sides[0], merged.sides[1]].map(|id| (id, name.clone())),
+            );
         }
 
         let above = [above.to_vec(), self.using(join)].concat();

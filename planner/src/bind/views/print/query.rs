@@ -94,7 +94,8 @@ impl Printer<'_> {
             let (query, line) = (self.query(&cte.query, Output::NAMED)?, line(self.indent));
             self.binder.unexpanded.truncate(outer);
             let clauses = self.search_and_cycle(cte)?;
-            printed.push(format!("{}{columns} AS {how}({line}{query}{line}){clauses}", quote_ident(&cte.name)));
+            printed
+                .push(format!("{}{columns} AS {how}({line}{query}{line}){clauses}", quote_ident(&cte.name)));
         }
         self.binder.cte_names = all;
         let recursive = if with.recursive { "RECURSIVE " } else { "" };
@@ -109,9 +110,13 @@ impl Printer<'_> {
         }
         if let Some(cycle) = &cte.cycle {
             sql += &format!(" CYCLE {} SET {}", names(&cycle.columns), quote_ident(&cycle.mark));
-            if !matches!((&cycle.marked.kind, &cycle.unmarked.kind), (ExprKind::Bool(true), ExprKind::Bool(false))) {
+            if !matches!(
+                (&cycle.marked.kind, &cycle.unmarked.kind),
+                (ExprKind::Bool(true), ExprKind::Bool(false))
+            ) {
                 let ty = Some(self.binder.marks(cycle)?.0.ty().id);
-                let (marked, unmarked) = (self.literal_or_expr(&cycle.marked, ty)?, self.literal_or_expr(&cycle.unmarked, ty)?);
+                let (marked, unmarked) =
+                    (self.literal_or_expr(&cycle.marked, ty)?, self.literal_or_expr(&cycle.unmarked, ty)?);
                 sql += &format!(" TO {} DEFAULT {}", marked.sql, unmarked.sql);
             }
             sql += &format!(" USING {}", quote_ident(&cycle.path));
