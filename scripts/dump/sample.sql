@@ -63,3 +63,56 @@ create policy known on visits as restrictive with check (exists (select from aut
 comment on policy near on visits is 'of a policy';
 comment on schema "Odd schema" is 'of a schema';
 comment on sequence "Odd schema".book_numbers is 'of a sequence';
+
+create domain percent as int default 0 constraint in_range check (value between 0 and 100);
+comment on constraint in_range on domain percent is 'of a domain''s constraint';
+create domain series as int[];
+create type label as (word text collate "C", share percent);
+comment on column label.word is 'of an attribute';
+revoke usage on type label from public;
+grant usage on domain percent to "dump reader";
+alter default privileges grant usage on types to "dump reader";
+create table labels of label;
+insert into labels values ('typed', 7);
+
+create table samples (
+  id int primary key with (fillfactor = 80),
+  tag label,
+  runs series[],
+  body jsonb,
+  during daterange,
+  place tid,
+  xact xid8 not null,
+  seen pg_snapshot,
+  note text,
+  exclude using gist (during with &&)
+) with (fillfactor = 70, autovacuum_enabled = false);
+create unique index by_xact on samples (xact);
+create index by_body on samples using gin (body jsonb_path_ops) with (fastupdate = off);
+create index by_hash on samples (hashtext(note));
+alter index by_hash alter column 1 set statistics 50;
+alter table samples cluster on by_xact, replica identity using index by_xact;
+alter table samples alter note set storage external, alter note set compression pglz, alter note set statistics 200;
+alter table samples alter id set (n_distinct = -1);
+create statistics of_samples on id, note from samples;
+comment on statistics of_samples is 'of statistics';
+insert into samples values (1, ('a b', 5), '{"{1,2}","{3}"}', '{"n": 1.50}', '[2026-01-01,)', '(4,17)', '18446744073709551615', '10:20:14', 'x');
+
+-- A dump of data alone fills partitions in the order of their names, whatever foreign keys say.
+create table areas (name text collate "de-x-icu") partition by range (name);
+-- Not a primary key: PostgreSQL itself fails to restore a partitioned one with --clean.
+create unique index on areas (name);
+create table areas_early partition of areas for values from (minvalue) to ('m');
+create table areas_late partition of areas default;
+create table shops (id int, area text collate "de-x-icu" references areas (name) on update cascade) partition by hash (id);
+create table shops_even partition of shops for values with (modulus 2, remainder 0);
+create table shops_odd partition of shops for values with (modulus 2, remainder 1);
+insert into areas values ('Ägäis'), ('Zug');
+insert into shops select n, 'Ägäis' from generate_series(1, 4) n;
+
+create view cheap with (security_barrier) as select id, price from "Odd schema"."Books" where price < 5 with local check option;
+create view chains as
+  with recursive chain (id, next) as (select id, ticket from authors union all select a.id, a.ticket from authors a join chain on a.id = chain.next)
+    search depth first by id set place cycle id set is_cycle using path
+  select id, is_cycle from chain;
+create materialized view shop_counts with (fillfactor = 60) as select area, count(*) from shops group by area;
