@@ -135,6 +135,23 @@ gated=()
   "create policy everybody on parents using (true)"
   "create statistics together on name, size from parents"
 )
+gated+=(
+  "create table marks (xact xid8)"
+  "create index on parents (hashtext(name))"
+  "create view hashes as select (select hashtext(name)) from parents"
+  "create view loops as with recursive w (n) as (select 1 union all select n from w) cycle n set seen using path select n from w"
+  "create policy hashed on parents using (hashtext(name) > 0)"
+  "create domain hashable as text check (hashtext(value) <> 0)"
+  "create domain series as int[]; create table runs (laps series[])"
+  "create type label as (word text collate \"de-x-icu\")"
+  "create type colour as enum ('red'); revoke usage on type colour from public"
+  "create statistics noted on id, size from parents; comment on statistics noted is 'kept'"
+  "create table surnames (name text collate \"de-x-icu\") partition by range (name)"
+  "create table shelves (id int primary key) partition by hash (id); create table books (shelf int references shelves)"
+  "alter role keeper set statement_timeout = '5s'"
+  "alter role keeper valid until '2100-01-01'"
+  "grant pg_checkpoint to keeper"
+)
 
 start "$old"
 on router "create role reader; create role keeper; create table parents (id int primary key, name text, size int);

@@ -72,17 +72,55 @@ async fn new_features_and_formats_wait_until_the_upgrade_is_finished() {
     cluster.shutdown().await;
 }
 
+/// A new cluster whose catalog records an earlier version.
+async fn cluster_at(dir: &std::path::Path, version: ClusterVersion) -> Arc<local::LocalCluster> {
+    let places = local::tests::places();
+    let cluster = Arc::new(local::LocalCluster::start(dir, &places[..3], None).await.unwrap());
+    demo::make_database(&cluster, "secret").await.unwrap();
+    let lower = |txn: txn::Transaction| async move {
+        txn.put(reserved::descriptor_key(reserved::CLUSTER_ID), version.descriptor().encode_to_vec()).await
+    };
+    cluster.home().run(Default::default(), lower).await.unwrap();
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_definition_holds_what_release_0_6_cannot_bind() {
+    // Each has one place for the name of a function.
+    const DEFINITIONS: [&str; 7] = [
+        "create table checked_@ (word text check (@(word) <> 0))",
+        "create index on words (@(word))",
+        "create index on words (word) where @(word) > 0",
+        "create table parted_@ (word text) partition by range (@(word))",
+        "create domain word_@ as text check (@(value) <> 0)",
+        "create view viewed_@ as select (select @(word)) as n from words",
+        "create policy by_@ on words using (@(word) > 0)",
+    ];
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = cluster_at(dir.path(), ClusterVersion::V0_6).await;
+    let (address, _upkeep) = serve(&cluster, "eu-west", 1).await;
+    let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
+    let client = workload::postgres::connect(&url).await.unwrap();
+
+    client.batch_execute("create table words (word text)").await.unwrap();
+    for sql in DEFINITIONS {
+        client.batch_execute(&sql.replace('@', "length")).await.expect(sql);
+        let error = client.batch_execute(&sql.replace('@', "hashtext")).await.expect_err(sql);
+        assert_eq!(error.code(), Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE), "{sql}");
+    }
+
+    raise_cluster_version(&cluster.home()).await.unwrap();
+    for sql in DEFINITIONS {
+        client.batch_execute(&sql.replace('@', "hashtext")).await.expect(sql);
+    }
+    cluster.shutdown().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn jobs_store_no_array_that_release_0_5_cannot_read() {
-    let (dir, places) = (tempfile::tempdir().unwrap(), local::tests::places());
-    let cluster = Arc::new(local::LocalCluster::start(dir.path(), &places[..3], None).await.unwrap());
-    demo::make_database(&cluster, "secret").await.unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = cluster_at(dir.path(), ClusterVersion::V0_5).await;
     let db = cluster.home();
-    let lower = |txn: txn::Transaction| async move {
-        let version = ClusterVersion::V0_5.descriptor().encode_to_vec();
-        txn.put(reserved::descriptor_key(reserved::CLUSTER_ID), version).await
-    };
-    db.run(Default::default(), lower).await.unwrap();
 
     let (address, _upkeep) = serve(&cluster, "eu-west", 1).await;
     let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
