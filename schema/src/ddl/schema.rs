@@ -85,10 +85,12 @@ pub async fn drop_all(
     Ok(())
 }
 
-/// What messages call the objects of a schema. The sequence of a column goes with its table, and is not named.
+/// What messages call the objects of a schema. Partitions and the sequences of columns go with their tables, and are not named.
 fn named_contents(edit: &Editor<'_>, ids: &[u32]) -> Vec<String> {
     let is_part = |id: u32| {
-        edit.snapshot().sequence(id).is_some_and(|(_, sequence)| ids.contains(&sequence.owned_by_table))
+        let parent_id = edit.snapshot().table(id).and_then(|table| table.descriptor.parent_id());
+        let owner_id = edit.snapshot().sequence(id).map(|(_, sequence)| sequence.owned_by_table);
+        parent_id.or(owner_id).is_some_and(|id| ids.contains(&id))
     };
     ids.iter().filter(|id| !is_part(**id)).map(|id| views::described(edit, *id)).collect()
 }

@@ -46,6 +46,8 @@ impl Editor<'_> {
         let texts = defaults.chain(table.checks.iter().map(|c| c.check_sql.as_str()));
         let texts =
             texts.chain(table.indexes.iter().flat_map(|index| index.expressions()).map(|e| e.sql.as_str()));
+        let partition_keys = table.partition_keys().iter().filter_map(|key| key.expression.as_ref());
+        let texts = texts.chain(partition_keys.map(|e| e.sql.as_str()));
         let mut ids: BTreeSet<u32> = texts.flat_map(types::marked).map(|t| t.0).collect();
         let computed = table.indexes.iter().flat_map(|index| index.expressions());
         ids.extend(computed.filter_map(|key| TypeId(key.type_oid).catalog_type()).map(|ty| ty.0));

@@ -50,10 +50,17 @@ fn of_type(edit: &Editor<'_>, id: u32, other: &EnumDescriptor, ty: TypeId) -> Ve
     found
 }
 
+/// Whether a partition key needs the type. The table cannot do without its key.
+fn is_partitioned_by(table: &TableDescriptor, ty: TypeId) -> bool {
+    let mut expressions = table.partition_keys().iter().filter_map(|key| key.expression.as_ref());
+    expressions.any(|key| names(&key.sql, ty))
+        || table.columns.iter().any(|c| c.declared_type() == Some(ty) && table.is_partitioned_by(c.id))
+}
+
 fn of_table(id: u32, table: &TableDescriptor, ty: TypeId) -> Vec<Dependent> {
     let (name, mut found) = (&table.name, Vec::new());
     let mut add = |part, what, on| found.push(Dependent { id, part, what, on });
-    if table.of_type == ty.0 {
+    if table.of_type == ty.0 || is_partitioned_by(table, ty) {
         add(Part::Whole, format!("table {name}"), ty);
         return found;
     }
@@ -86,7 +93,7 @@ fn of_table(id: u32, table: &TableDescriptor, ty: TypeId) -> Vec<Dependent> {
 /// # Errors
 /// 2BP01 without CASCADE.
 pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents) -> SqlResult<()> {
-    let (mut found, mut going) = (Vec::new(), String::new());
+    let (mut found, mut going) = (Vec::<Dependent>::new(), String::new());
     for id in ids {
         let (ty, kind) = match edit.snapshot().entry(*id).map(|entry| &entry.object) {
             Some(Object::Enum(_)) => (TypeId(*id), "type"),
@@ -101,7 +108,11 @@ pub async fn release(edit: &mut Editor<'_>, ids: &[u32], dependents: Dependents)
         let tables = edit.snapshot().tables_using_enum(ty.0).filter(|(_, table)| table.view.is_none());
         found.extend(tables.flat_map(|(id, table)| of_table(id, table, ty)));
     }
-    found.retain(|dependent| !ids.contains(&dependent.id));
+    // Partitions go with their table.
+    let whole = found.iter().filter(|one| matches!(one.part, Part::Whole));
+    let below: Vec<u32> =
+        whole.flat_map(|one| edit.snapshot().subtree(one.id).into_iter().skip(1)).map(|t| t.id).collect();
+    found.retain(|dependent| !ids.contains(&dependent.id) && !below.contains(&dependent.id));
 
     if dependents == Dependents::Restrict && !found.is_empty() {
         let text = match ids {
