@@ -74,6 +74,12 @@ pub fn inherits_check(catalog: &SessionCatalog, table: &TableDescriptor, name: &
     parent.is_some_and(|parent| parent.descriptor.declared_checks().any(|check| check.name == name))
 }
 
+/// Whether a partition has an index that stands for the one with this OID.
+pub fn has_attached(catalog: &SessionCatalog, table: &TableDescriptor, oid: u32) -> bool {
+    let mut partitions = table.members().iter().filter_map(|member| catalog.snapshot.table(member.table_id));
+    partitions.any(|own| own.descriptor.index_for(oid).is_some())
+}
+
 pub fn pg_partitioned_table(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, t) in catalog.snapshot.tables(catalog.database_id) {
         let Some(by) = &t.partitioning else { continue };

@@ -76,8 +76,8 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
         for index in shown_indexes(t) {
             row!(rows, {
                 oid: index.oid, relname: &index.name, relnamespace: t.schema_id, relowner: t.owner, relam: index.method().oid(),
-                relfilenode: if has_rows { index.oid } else { 0 }, reltuples: tuples.clone(), relpersistence: b'p',
-                relkind: if has_rows { b'i' } else { b'I' }, relhassubclass: !t.members().is_empty(),
+                relfilenode: if has_rows { index.oid } else { 0 }, reltuples: tuples.clone(), relpersistence: if temporary { b't' } else { b'p' },
+                relkind: if has_rows { b'i' } else { b'I' }, relhassubclass: partitions::has_attached(catalog, t, index.oid),
                 relispartition: partitions::parent_element(catalog, t, index.oid).is_some(),
                 relnatts: count(index.columns.len() + index.stored_column_ids.len()), relispopulated: true,
                 relreplident: b'n', reloptions: storage::options(&index.parameters),
@@ -87,7 +87,8 @@ pub fn pg_class(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (id, s) in catalog.sequences() {
         row!(rows, {
             oid: id, relname: &s.name, relnamespace: s.schema_id, relowner: s.owner, relfilenode: id,
-            reltuples: Datum::Float4(1.0), relpersistence: b'p', relkind: b'S', relnatts: 3i16, relispopulated: true,
+            reltuples: Datum::Float4(1.0), relpersistence: if snapshot.is_temporary(s.schema_id) { b't' } else { b'p' },
+            relkind: b'S', relnatts: 3i16, relispopulated: true,
             relreplident: b'n', relacl: print::access_list(snapshot, rights::Object::sequence(s)),
         });
     }

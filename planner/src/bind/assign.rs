@@ -33,7 +33,7 @@ impl Binder<'_> {
                     let old = earlier.map(|e| out.remove(e).1);
                     let (i, c) = self.assigned(table, columns, &out, name, *at)?;
                     Self::check_updatable(&c)?;
-                    let value = value.ok_or_else(|| no_default_for_part(value_at))?;
+                    let value = value.ok_or_else(|| super::parts::no_default(part, value_at))?;
                     out.push((i, self.set_part(part, (value, value_at), &c, old)?));
                     parts.push(i);
                     continue;
@@ -185,10 +185,6 @@ impl Binder<'_> {
         Err(PlanError::new(PlanErrorKind::GeneratedAlways(what))
             .with_detail(format!("Column \"{name}\" is {kind}.")))
     }
-}
-
-pub(super) fn no_default_for_part(at: usize) -> PlanError {
-    PlanError::new(PlanErrorKind::FeatureNotSupported("cannot set an array element to DEFAULT".into())).at(at)
 }
 
 fn table_column(columns: &[ColumnDescriptor], i: usize, name: &str) -> bool {

@@ -335,8 +335,8 @@ impl Binder<'_> {
             Self::too_many(row.len(), targets, s, row.get(targets.len()).map_or(0, |e| e.at))?;
             let mut given: Vec<Option<Scalar>> = vec![None; columns.len()];
             for (place, (e, (c, _))) in row.iter().zip(targets).enumerate() {
-                if s.part(place).is_some() && matches!(e.kind, ExprKind::Default) {
-                    return Err(super::assign::no_default_for_part(e.at));
+                if let Some(part) = s.part(place).filter(|_| matches!(e.kind, ExprKind::Default)) {
+                    return Err(super::parts::no_default(part, e.at));
                 }
                 if matches!(e.kind, ExprKind::Default) || (c.identity != 0 && s.overriding == Some(false)) {
                     continue;

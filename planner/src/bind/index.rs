@@ -104,11 +104,17 @@ pub fn define(
         let is_there = c.is_public() || !c.is_leaving() && c.generated_sql.is_none();
         if is_there && Some(c.id) != table.row_id() { c.name.clone() } else { String::new() }
     };
-    let mut bound = bind_over(view, table, name, &written.expr, place)?;
-    if bound.has_subquery() {
+    let mut has_subquery = false;
+    written.expr.walk(&mut |part| {
+        use ExprKind::{ArrayQuery, Exists, QuantifiedQuery, ScalarQuery};
+        has_subquery |=
+            matches!(part.kind, Exists(_) | ScalarQuery(_) | ArrayQuery(_) | QuantifiedQuery { .. });
+    });
+    if has_subquery {
         let text = format!("cannot use subquery in {}", place.name());
         return Err(PlanError::new(PlanErrorKind::FeatureNotSupported(text)).at(written.expr.location()));
     }
+    let mut bound = bind_over(view, table, name, &written.expr, place)?;
 
     let mut column_ids = Vec::new();
     for name in column_names(&written.expr) {

@@ -23,6 +23,15 @@ fn steps(mut part: &Expr) -> Vec<&Expr> {
     steps
 }
 
+/// The error for DEFAULT as the value of a part.
+pub(super) fn no_default(part: &Expr, at: usize) -> PlanError {
+    let what = match steps(part).first().map(|step| &step.kind) {
+        Some(ExprKind::Field { .. }) => "a subfield",
+        _ => "an array element",
+    };
+    PlanError::new(PlanErrorKind::FeatureNotSupported(format!("cannot set {what} to DEFAULT"))).at(at)
+}
+
 impl Binder<'_> {
     /// `whole` with the part that `part` names replaced by a value, which comes with its position.
     pub(super) fn with_part(

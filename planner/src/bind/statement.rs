@@ -304,7 +304,7 @@ impl Binder<'_> {
         let e = crate::parse::parse_expr(sql)?;
         let bound = self.stored_expr(&e, "DEFAULT expressions").map_err(|mut e| {
             e.0.position = None;
-            if let PlanErrorKind::UndefinedColumn(_) = e.kind() {
+            if let PlanErrorKind::UndefinedColumn(_) | PlanErrorKind::MissingFromEntry(_) = e.kind() {
                 return PlanError::new(PlanErrorKind::FeatureNotSupported(
                     "cannot use column reference in DEFAULT expression".into(),
                 ));

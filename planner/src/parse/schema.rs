@@ -176,7 +176,12 @@ impl Parser<'_> {
             return Err(PlanError::not_supported(format!("CREATE TEMPORARY {what}")).at(at));
         }
         if self.eat("table") {
-            return self.create_table(temporary);
+            use super::table::Persistence;
+            return self.create_table(match (temporary, unlogged) {
+                (true, _) => Persistence::Temporary,
+                (_, true) => Persistence::Unlogged,
+                _ => Persistence::Unsaid,
+            });
         }
         if self.eat("sequence") {
             let if_not_exists = self.eat_if_not_exists();

@@ -23,13 +23,26 @@ impl ObjectName {
     }
 }
 
+/// What CREATE says before TABLE.
+#[derive(Clone, Copy)]
+pub(super) enum Persistence {
+    Unsaid,
+    Temporary,
+    Unlogged,
+}
+
 impl Parser<'_> {
-    pub(super) fn create_table(&mut self, temporary: bool) -> Result<Ddl> {
+    pub(super) fn create_table(&mut self, persistence: Persistence) -> Result<Ddl> {
         let if_not_exists = self.eat_if_not_exists();
-        let mut name = self.object_name()?;
-        if temporary {
-            name = name.into_temporary()?;
-        }
+        let name = self.object_name()?;
+        let name = match persistence {
+            Persistence::Temporary => name.into_temporary()?,
+            Persistence::Unlogged if name.schema.as_deref() == Some(TEMPORARY_SCHEMA) => {
+                let what = "only temporary relations may be created in temporary schemas".to_string();
+                return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(name.at));
+            }
+            Persistence::Unsaid | Persistence::Unlogged => name,
+        };
         let parameters = self.storage_parameters()?;
         if self.are(&["on", "commit"]) {
             return Err(PlanError::not_supported("ON COMMIT of CREATE TABLE AS").at(self.at()));
@@ -100,6 +113,9 @@ impl Parser<'_> {
         }
         self.eat_all(&["using", "heap"]);
         table.storage_parameters = self.storage_parameters()?;
+        if self.is("with") {
+            return Err(self.unexpected_at(self.pos + 1));
+        }
         self.eat_all(&["without", "oids"]);
         let at = self.at();
         if self.eat_all(&["on", "commit"]) {

@@ -31,6 +31,14 @@ pub async fn alter_partition(edit: &mut Editor<'_>, statement: &AlterPartition) 
             return Err(wrong_type(format!("\"{}\" is not an index", name.name)));
         }
         PartitionAction::AttachIndex => ("ALTER INDEX", None),
+        PartitionAction::Attach(_) if edit.find_index(name)?.is_some() => {
+            return Err(invalid_object(format!("\"{}\" is not a partitioned table", name.name)));
+        }
+        _ if edit.find_index(name)?.is_some() => {
+            let text =
+                format!("ALTER action DETACH PARTITION cannot be performed on relation \"{}\"", name.name);
+            return Err(wrong_type(text).with_detail("This operation is not supported for indexes."));
+        }
         _ => ("ALTER TABLE", edit.find_table(name)?),
     };
     let Some((parent_id, parent)) = found else {

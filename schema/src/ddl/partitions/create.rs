@@ -1,6 +1,6 @@
 //! CREATE TABLE with PARTITION BY or PARTITION OF: makes an ordinary table, and then gives it its keys or attaches it.
 
-use super::{attach, bound, guard, inherit, invalid_object};
+use super::{attach, bound, guard, inherit, invalid_object, invalid_table};
 use crate::ddl::{index_keys, operator_class, table as create_table};
 use crate::editor::{Editor, undefined_table};
 use catalog::index::Method;
@@ -8,7 +8,9 @@ use catalog::partitioning::{Partitioning, Strategy};
 use catalog::{Feature, IndexColumn, LocalityKind, TableDescriptor};
 use planner::bind::collate::index::{Serves, stored};
 use planner::bind::partitions::key_expression;
-use planner::parse::ddl::{ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause};
+use planner::parse::ddl::{
+    ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint,
+};
 use planner::parse::partitions::PartitionBy;
 use planner::parse::stored::column_names;
 use std::collections::BTreeMap;
@@ -24,6 +26,11 @@ pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlRes
     if edit.name_taken(schema_id, name) {
         // It skips the statement, or refuses it.
         return create_table::create(edit, create).await;
+    }
+
+    let excludes = create.constraints.iter().any(|c| matches!(c, TableConstraint::Exclude { .. }));
+    if excludes && create.partitioning.by.is_some() {
+        return Err(guard::no_exclusion());
     }
 
     let (mut complete, mut joins) = (create.clone(), None);
@@ -112,7 +119,9 @@ fn partitioning(edit: &Editor<'_>, table: &TableDescriptor, by: &PartitionBy) ->
         return Err(invalid_object("cannot use \"list\" partition strategy with more than one column"));
     }
 
-    let keys = by.keys.iter().map(|(written, at)| key(edit, table, by.strategy, written, *at));
+    let keys = (1..)
+        .zip(&by.keys)
+        .map(|(number, (written, at))| key(edit, table, by.strategy, number, written, *at));
     let keys = keys.collect::<SqlResult<Vec<_>>>()?;
 
     let serves = if by.strategy == Strategy::Range { Serves::Order } else { Serves::Equality };
@@ -133,6 +142,7 @@ fn key(
     edit: &Editor<'_>,
     table: &TableDescriptor,
     strategy: Strategy,
+    number: usize,
     written: &IndexColumnDef,
     at: usize,
 ) -> SqlResult<IndexColumn> {
@@ -170,6 +180,9 @@ fn key(
     }
 
     let ty = key.sql_type(table).id;
+    if ty == datum::TypeId::RECORD {
+        return Err(invalid_table(format!("partition key column {number} has pseudo-type {ty}")));
+    }
     // A stored bound does not know the fields of its values.
     if ty.element().unwrap_or(ty).is_row() {
         return Err(SqlError::unsupported("a partition key of a composite type is not supported")

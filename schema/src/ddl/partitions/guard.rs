@@ -12,6 +12,10 @@ fn for_partitions(what: &str, table: &TableDescriptor) -> SqlError {
         .with_hint("It holds no rows. Each of its partitions can have that.")
 }
 
+pub fn no_exclusion() -> SqlError {
+    SqlError::unsupported("exclusion constraints are not supported on partitioned tables")
+}
+
 /// Checks a partitioned table after a change.
 ///
 /// # Errors
@@ -41,7 +45,7 @@ pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
 /// Each partition keeps only its own rows apart, so equal keys must mean the same partition.
 fn check_index(table: &TableDescriptor, index: &IndexDescriptor) -> SqlResult<()> {
     if index.is_exclusion {
-        return Err(SqlError::unsupported("exclusion constraints are not supported on partitioned tables"));
+        return Err(no_exclusion());
     }
 
     let kind = if table.is_primary_key(index) { "PRIMARY KEY" } else { "UNIQUE" };
