@@ -312,7 +312,9 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 false if t.is_primary_key(index) => b'p',
                 false => b'u',
             };
-            let parent = partitions::parent_element(catalog, t, index.oid);
+            let is_constraint =
+                |oid: &u32| catalog.snapshot.index_by_oid(*oid).is_some_and(|(_, above)| above.constraint);
+            let parent = partitions::parent_element(catalog, t, index.oid).filter(is_constraint);
             // The constraint has its index's number: they are numbers of different tables.
             row!(rows, {
                 oid: index.oid, conname: &index.name, connamespace: t.schema_id,

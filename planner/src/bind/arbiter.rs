@@ -3,6 +3,8 @@
 use super::generated::NamedColumn;
 use super::index::BoundIndex;
 use super::same::same;
+use super::scope::Scope;
+use super::views::WriteTarget;
 use super::{Binder, error};
 use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::{Expr, ExprKind};
@@ -15,17 +17,13 @@ impl Binder<'_> {
     /// The ids of the indexes that have just these keys, in any order, and whose predicates the condition implies.
     pub(super) fn arbiters(
         &mut self,
-        table: &TableDescriptor,
+        into: &WriteTarget,
         alias: &str,
         written: &[(Expr, Option<&OperatorClass>)],
         condition: Option<&Expr>,
     ) -> Result<Vec<u32>> {
-        let named = |c: &ColumnDescriptor| NamedColumn {
-            name: if c.is_public() { c.name.clone() } else { String::new() },
-            ..c.into()
-        };
-        let columns: Vec<NamedColumn> = table.columns.iter().map(named).collect();
-        let (scope, ids) = self.definition_scope(alias, &columns);
+        let table = &*into.table.descriptor;
+        let (scope, ids) = self.arbiter_scope(into, alias)?;
         let scopes = std::mem::replace(&mut self.scopes, vec![scope]);
         let keys: Result<Vec<Scalar>> = written.iter().map(|(key, _)| self.arbiter_part(key, &ids)).collect();
         let condition = condition.map(|condition| self.arbiter_part(condition, &ids)).transpose();
@@ -60,6 +58,21 @@ impl Binder<'_> {
             return error(PlanErrorKind::InvalidColumnReference(what.to_owned()), 0);
         }
         Ok(arbiters)
+    }
+
+    /// The names that an arbiter may use, over a row laid out as the table's columns.
+    fn arbiter_scope(&mut self, into: &WriteTarget, alias: &str) -> Result<(Scope, Vec<usize>)> {
+        let columns = &into.table.descriptor.columns;
+        if into.is_view() {
+            let (row, ids) = self.row_scope(&into.table, alias, columns);
+            return Ok((self.target_scope(into, row)?, ids));
+        }
+
+        let named = |c: &ColumnDescriptor| NamedColumn {
+            name: if c.is_public() { c.name.clone() } else { String::new() },
+            ..c.into()
+        };
+        Ok(self.definition_scope(alias, &columns.iter().map(named).collect::<Vec<_>>()))
     }
 
     fn arbiter_part(&mut self, mut expr: &Expr, ids: &[usize]) -> Result<Scalar> {

@@ -89,11 +89,17 @@ impl Binder<'_> {
             return Err(PlanErrorKind::FeatureNotSupported(what).into());
         }
 
+        let key_ids = clause.key.iter().map(|(id, _)| *id);
+        if !clause.key.is_empty() && !key_ids.eq(key_column_ids(&into.table.descriptor)) {
+            let what = "WHERE CURRENT OF after a change of the table's primary key";
+            return Err(PlanError::not_supported(what).with_hint("Declare the cursor again."));
+        }
+
         let mut conditions = Vec::new();
         for (id, encoded) in &clause.key {
             let column = rows.columns.iter().find(|column| column.source == Some((into.table.id, *id)));
             let column =
-                column.ok_or_else(|| PlanError::internal("the key of a cursor's table has changed"))?;
+                column.ok_or_else(|| PlanError::internal("a write does not read its table's key"))?;
             let value = Scalar::constant(datum::value_format::decode(&mut &encoded[..])?, column.ty);
             let own = Scalar::column(column.id, column.ty);
             conditions.push(self.operator(&OperatorName::plain("="), Some(own), value, 0)?);

@@ -421,7 +421,7 @@ impl Binder<'_> {
             }
             ConflictTarget::Keys(keys, condition) => {
                 let alias = s.alias.as_deref().unwrap_or(&descriptor.name);
-                arbiters = self.arbiters(descriptor, alias, keys, condition.as_deref())?;
+                arbiters = self.arbiters(into, alias, keys, condition.as_deref())?;
             }
             ConflictTarget::Constraint(name) => match unique().find(|i| i.name == *name) {
                 Some(i) if i.is_exclusion && c.update.is_some() => {

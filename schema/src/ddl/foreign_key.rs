@@ -8,6 +8,7 @@ use catalog::foreign_key::{Action, Timing};
 use catalog::job::{JobDetails, ValidateForeignKey};
 use catalog::{ForeignKey, TableDescriptor};
 use datum::functions::string_any::quote_ident;
+use planner::bind::system_columns::SYSTEM_COLUMNS;
 use planner::parse::ddl::ForeignKeyDef;
 use std::sync::Arc;
 use tables::compiled::foreign_key::{Link, Links, Scope, are_comparable, verify_table};
@@ -15,7 +16,6 @@ use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Columns of a foreign key at most, as in PostgreSQL.
 const COLUMNS_MAX: usize = 32;
-const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
 
 /// Why stored rows are checked.
 #[derive(Clone, Copy, PartialEq, Eq)]

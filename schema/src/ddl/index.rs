@@ -272,6 +272,8 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         index_keys::of_statement(edit, &table, create, |name| column_id(&table, name))?;
     let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
 
+    // As in PostgreSQL, a wrong parameter is reported even if the name is taken.
+    checked(Holder::Index(create.method), &create.layout.parameters)?;
     let column_names = index_keys::names(&table, &mut key, &create.include);
     let name = match &create.name {
         Some(n) if edit.name_taken(table.schema_id, n) => {

@@ -90,14 +90,14 @@ fn choose(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<Vec<Chosen>> 
     let schema_id = match &statement.object {
         Reindexed::Index(name) => return Ok(vec![of_index(edit, name)?]),
         Reindexed::Table(name) => return of_table(edit, name),
+        Reindexed::System(_) if statement.concurrently => {
+            return Err(SqlError::unsupported("cannot reindex system catalogs concurrently"));
+        }
         Reindexed::Schema(name) => Some(edit.schema(name)?.0),
         Reindexed::Database(name) | Reindexed::System(name) if *name != *edit.catalog.database => {
             return Err(SqlError::unsupported("can only reindex the currently open database"));
         }
         Reindexed::Database(_) => None,
-        Reindexed::System(_) if statement.concurrently => {
-            return Err(SqlError::unsupported("cannot reindex system catalogs concurrently"));
-        }
         // The catalogs are computed, and have no indexes.
         Reindexed::System(_) => return Ok(Vec::new()),
     };

@@ -18,3 +18,12 @@ COPY stock TO STDOUT (FORMAT csv, FORMAT text)
 COPY stock TO STDOUT WHERE amount > 0
 COPY stock (item) FROM STDIN (FORMAT csv, FORCE_NULL (amount))
 COPY stock (item) FROM STDIN (FORMAT csv, FORCE_NULL (missing))
+CREATE TABLE members (id int PRIMARY KEY, mail text, is_active bool, visits int DEFAULT 0)
+CREATE UNIQUE INDEX ON members (lower(mail)) WHERE is_active
+CREATE VIEW people AS SELECT visits, mail AS address, id AS number, is_active AS is_here, lower(mail) AS folded FROM members
+INSERT INTO people (number, address, is_here) VALUES (1, 'A@x', true)
+INSERT INTO people AS p (number, address, is_here) VALUES (2, 'a@X', true) ON CONFLICT (lower(address)) WHERE p.is_here DO UPDATE SET visits = p.visits + 1 RETURNING *
+INSERT INTO people (number, address, is_here) VALUES (3, 'a@x', true) ON CONFLICT (folded) WHERE is_here DO NOTHING
+INSERT INTO people (number, address, is_here) VALUES (3, 'a@x', true) ON CONFLICT (lower(address)) DO NOTHING
+INSERT INTO people (number) VALUES (1) ON CONFLICT (id) DO NOTHING
+INSERT INTO people (number) VALUES (1) ON CONFLICT (number) DO UPDATE SET visits = 9 RETURNING visits

@@ -10,9 +10,7 @@ use crate::bind::scope::{Scope, ScopeColumn, ScopeTable};
 use crate::bind::whole_row::Presence;
 use crate::bind::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
-use crate::parse::ast::{
-    Assignment, ConflictTarget, Expr, ExprKind, Insert, Query, Select, SetExpr, TableExpr,
-};
+use crate::parse::ast::{Assignment, Expr, ExprKind, Insert, Query, Select, SetExpr, TableExpr};
 use crate::parse::ddl::ObjectName;
 use crate::parse::view::parse_query;
 use crate::plan::{Column, Rel};
@@ -336,20 +334,6 @@ impl Binder<'_> {
             *name = target.column(name, *at, "insert into")?;
         }
 
-        if let Some(ConflictTarget::Keys(keys, condition)) =
-            insert.on_conflict.as_mut().map(|c| &mut c.target)
-        {
-            if let Some(condition) = condition {
-                return Err(PlanError::not_supported("a condition on the arbiter of a view").at(condition.at));
-            }
-            for (key, _) in keys {
-                let ExprKind::Column(parts) = &mut key.kind else {
-                    return Err(PlanError::not_supported("an expression as arbiter of a view").at(key.at));
-                };
-                *parts =
-                    vec![target.column(parts.last().map_or("", String::as_str), key.at, "insert into")?];
-            }
-        }
         if let Some((list, _)) = insert.on_conflict.as_mut().and_then(|conflict| conflict.update.as_mut()) {
             *list = target.renamed(list, "insert into")?.into_owned();
         }

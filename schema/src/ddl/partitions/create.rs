@@ -8,6 +8,7 @@ use catalog::partitioning::{Partitioning, Strategy};
 use catalog::{Feature, IndexColumn, LocalityKind, TableDescriptor};
 use planner::bind::collate::index::{Serves, stored};
 use planner::bind::partitions::key_expression;
+use planner::bind::system_columns::SYSTEM_COLUMNS;
 use planner::parse::ddl::{
     ColumnDef, CreateTable, IndexColumnDef, IndexKey, LocalityClause, TableConstraint,
 };
@@ -18,7 +19,6 @@ use tables::error::{SqlError, SqlResult, SqlState};
 
 /// Keys of a partitioned table, as in PostgreSQL.
 const KEYS_MAX: usize = 32;
-const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "ctid", "xmin", "xmax", "cmin", "cmax"];
 
 pub async fn create_table(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()> {
     edit.snapshot().cluster_version.require(Feature::Partitions)?;
