@@ -223,6 +223,8 @@ pub enum ColumnConstraint {
     /// Of an inverted index, whose span has only these: the rows that may meet `key operator operand`. `key` is a position in
     /// `IndexDescriptor::columns`. The condition stays in the filter.
     Search {
+        /// Neighbours with the same number are joined by OR.
+        condition: usize,
         key: usize,
         operator: &'static str,
         operand: Scalar,
@@ -896,6 +898,14 @@ fn reads_slot(e: &Scalar) -> bool {
 }
 
 impl ColumnConstraint {
+    /// Whether both are searches of which a row need meet only one.
+    pub fn is_alternative_to(&self, other: &ColumnConstraint) -> bool {
+        matches!(
+            (self, other),
+            (ColumnConstraint::Search { condition: a, .. }, ColumnConstraint::Search { condition: b, .. }) if a == b
+        )
+    }
+
     /// Whether it admits a run of values, so that later columns of the index cannot narrow the span.
     pub fn is_range(&self) -> bool {
         matches!(

@@ -189,6 +189,8 @@ async fn long_lists_orders_joins_and_parameters_use_the_indexes() {
     let plan = rows(&client, "explain select * from d where doc @@ '$.n == 3'").await;
     assert!(plan.contains("using by_doc"), "{plan}");
     assert_eq!(rows(&client, r#"execute wanted ('{"n": 3, "tags": [1]}')"#).await, "50");
+    let plan = rows(&client, r#"explain select * from d where doc @> '{"n": 3}' or doc @> '{"n": 4}'"#).await;
+    assert!(plan.contains("using by_doc") && plan.contains("::jsonb OR doc @>"), "{plan}");
 
     let first = "select lower(name) from t where live order by lower(name) desc limit 2";
     let plan = rows(&client, &format!("explain {first}")).await;

@@ -45,7 +45,12 @@ pub(super) fn describe(scan: &Scan, node: &mut Node) {
             };
             Some(constraint(&name, c))
         };
-        let parts: Vec<String> = span.columns.iter().enumerate().filter_map(part).collect();
+        let numbered: Vec<(usize, &ColumnConstraint)> = span.columns.iter().enumerate().collect();
+        let mut parts: Vec<String> = Vec::new();
+        for alternatives in numbered.chunk_by(|a, b| a.1.is_alternative_to(b.1)) {
+            let shown: Vec<String> = alternatives.iter().copied().filter_map(part).collect();
+            parts.extend(if shown.len() > 1 { vec![format!("({})", shown.join(" OR "))] } else { shown });
+        }
         parts.join(" AND ")
     };
     // Of a shard alone there is nothing to say here.

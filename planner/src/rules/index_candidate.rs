@@ -2,6 +2,7 @@
 //! so that `choose_index` matches it like any other.
 
 use super::choose_index::independent;
+use super::split_or::branches;
 use super::{Rules, implies};
 use crate::bind::same::same;
 use crate::plan::{ColumnConstraint, Rel, RelKind, Scan};
@@ -158,31 +159,35 @@ fn searches(
     conditions: &[Scalar],
 ) -> Vec<ColumnConstraint> {
     let mut found = Vec::new();
-    for condition in conditions {
-        let Scalar::Operator { operator, args, .. } = condition else { continue };
-        let [left, right] = &args[..] else { continue };
-        let turned = match operator.name {
-            "@>" => Some("<@"),
-            "<@" => Some("@>"),
-            "&&" | "=" => Some(operator.name),
-            _ => None,
-        };
-
-        for (operator, subject, operand) in
-            [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)))
-        {
-            let serves = |at: &usize| {
-                let class = index.columns[*at].inverted_class(&scan.table.descriptor);
-                same(unlabelled(&keys[*at]), unlabelled(subject))
-                    && class.is_some_and(|class| class.serves(operator))
-            };
-            if let Some(key) = (0..keys.len()).find(serves).filter(|_| independent(operand, &scan.fetch_ids))
-            {
-                found.push(ColumnConstraint::Search { key, operator, operand: operand.clone() });
-            }
-        }
+    for (number, condition) in conditions.iter().enumerate() {
+        // Of a disjunction the index must serve some part of every branch.
+        let all = branches(condition).unwrap_or_else(|| vec![vec![condition]]);
+        let served = all.iter().map(|parts| parts.iter().find_map(|part| search(scan, index, keys, part, number)));
+        found.extend(served.collect::<Option<Vec<_>>>().unwrap_or_default());
     }
     found
+}
+
+/// What an inverted index is asked for one test within the condition with this number.
+fn search(scan: &Scan, index: &IndexDescriptor, keys: &[Scalar], test: &Scalar, condition: usize) -> Option<ColumnConstraint> {
+    let Scalar::Operator { operator, args, .. } = test else { return None };
+    let [left, right] = &args[..] else { return None };
+    let turned = match operator.name {
+        "@>" => Some("<@"),
+        "<@" => Some("@>"),
+        "&&" | "=" => Some(operator.name),
+        _ => None,
+    };
+
+    let mut readings = [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)));
+    readings.find_map(|(operator, subject, operand)| {
+        let serves = |at: &usize| {
+            let class = index.columns[*at].inverted_class(&scan.table.descriptor);
+            same(unlabelled(&keys[*at]), unlabelled(subject)) && class.is_some_and(|class| class.serves(operator))
+        };
+        let key = (0..keys.len()).find(serves).filter(|_| independent(operand, &scan.fetch_ids))?;
+        Some(ColumnConstraint::Search { condition, key, operator, operand: operand.clone() })
+    })
 }
 
 /// An array without a relabelling that leaves the equality of its elements as it is.

@@ -53,7 +53,7 @@ fn disjunction(branches: &[Vec<&Scalar>], keep: impl Fn(&Scalar) -> Option<Scala
 }
 
 /// The conjuncts of each branch of a disjunction.
-fn branches(condition: &Scalar) -> Option<Vec<Vec<&Scalar>>> {
+pub fn branches(condition: &Scalar) -> Option<Vec<Vec<&Scalar>>> {
     let Scalar::Or(args) = condition else { return None };
     Some(args.iter().flat_map(|arg| branches(arg).unwrap_or_else(|| vec![conjuncts(arg)])).collect())
 }

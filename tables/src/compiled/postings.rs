@@ -12,7 +12,7 @@ use datum::Datum;
 use datum::inverted::Groups;
 use kv::{Key, Span};
 use planner::plan::{ColumnConstraint, IndexSpan};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use txn::{ScanOptions, Transaction};
 
 /// Further groups, and a group with more terms, are left to the filter.
@@ -40,6 +40,33 @@ struct List {
     unread: Option<Span>,
 }
 
+/// The groups of one search, with their terms in key form. `None`: it is no search.
+fn groups_of(table: &TableCodec, index: &IndexEntry, search: &ColumnConstraint, env: Env<'_>) -> SqlResult<Option<Groups>> {
+    let ColumnConstraint::Search { key, operator, operand, .. } = search else { return Ok(None) };
+    let Some(descriptor) = table.descriptor().index(index.id) else { return Ok(None) };
+    let class = inverted_class(table.descriptor(), descriptor, *key)?;
+    let encoded = |term: &Vec<u8>| {
+        let mut out = Vec::new();
+        index.codec.key_columns[0].encode(&mut out, &Datum::bytea(stored_term(*key, term)));
+        out
+    };
+    let groups = class.search(operator, &eval(operand, &[], env)?);
+    Ok(Some(groups.iter().map(|group| group.iter().map(encoded).collect::<Vec<_>>()).collect()))
+}
+
+/// What a row has that meets one of several searches: any choice of one group from each search, united, is a group of all.
+/// The choices here pair the first groups, then the second ones, and so on, as they belong together in searches of one form.
+fn any_of(alternatives: &[Groups]) -> Groups {
+    if alternatives.iter().any(Vec::is_empty) {
+        return Groups::new();
+    }
+    let united = |at: usize| {
+        let terms: BTreeSet<&Vec<u8>> = alternatives.iter().flat_map(|groups| &groups[at % groups.len()]).collect();
+        terms.into_iter().cloned().collect::<Vec<_>>()
+    };
+    (0..alternatives.iter().map(Vec::len).max().unwrap_or(0).min(GROUPS_MAX)).map(united).collect()
+}
+
 impl Postings {
     /// `None`: the index is not inverted, or the conditions rule out no row by its terms.
     ///
@@ -52,17 +79,13 @@ impl Postings {
         env: Env<'_>,
     ) -> SqlResult<Option<Box<Postings>>> {
         let mut terms = Groups::new();
-        for constraint in spans.iter().flat_map(|span| &span.columns) {
-            let ColumnConstraint::Search { key, operator, operand } = constraint else { return Ok(None) };
-            let Some(descriptor) = table.descriptor().index(index.id) else { return Ok(None) };
-            let class = inverted_class(table.descriptor(), descriptor, *key)?;
-            let encoded = |term: &Vec<u8>| {
-                let mut out = Vec::new();
-                index.codec.key_columns[0].encode(&mut out, &Datum::bytea(stored_term(*key, term)));
-                out
-            };
-            let groups = class.search(operator, &eval(operand, &[], env)?);
-            terms.extend(groups.iter().map(|group| group.iter().map(encoded).collect::<Vec<_>>()));
+        for searches in spans.iter().flat_map(|span| span.columns.chunk_by(ColumnConstraint::is_alternative_to)) {
+            let mut alternatives = Vec::new();
+            for search in searches {
+                let Some(groups) = groups_of(table, index, search, env)? else { return Ok(None) };
+                alternatives.push(groups);
+            }
+            terms.extend(any_of(&alternatives));
         }
 
         terms.retain(|group| group.len() <= GROUP_TERMS_MAX);
