@@ -294,7 +294,8 @@ pub fn reg_out(catalog: &SessionCatalog, type_oid: u32, oid: u32) -> Option<Stri
         }),
         T::REGPROCEDURE => {
             let types = |r: &routines::Routine| r.args.iter().map(T::to_string).collect::<Vec<_>>().join(",");
-            routines::by_oid(oid).map(|r| format!("{}({})", quote_ident(r.name), types(r)))
+            routines::by_oid(oid)
+                .map(|r| format!("{}({})", quote_ident(r.name), catalog.name_types(&types(r))))
         }
         T::REGOPER => operators::by_oid(oid).map(|o| {
             let one = operators::by_name(o.name).len() == 1;

@@ -162,14 +162,21 @@ fn searches(
     for (number, condition) in conditions.iter().enumerate() {
         // Of a disjunction the index must serve some part of every branch.
         let all = branches(condition).unwrap_or_else(|| vec![vec![condition]]);
-        let served = all.iter().map(|parts| parts.iter().find_map(|part| search(scan, index, keys, part, number)));
+        let served =
+            all.iter().map(|parts| parts.iter().find_map(|part| search(scan, index, keys, part, number)));
         found.extend(served.collect::<Option<Vec<_>>>().unwrap_or_default());
     }
     found
 }
 
 /// What an inverted index is asked for one test within the condition with this number.
-fn search(scan: &Scan, index: &IndexDescriptor, keys: &[Scalar], test: &Scalar, condition: usize) -> Option<ColumnConstraint> {
+fn search(
+    scan: &Scan,
+    index: &IndexDescriptor,
+    keys: &[Scalar],
+    test: &Scalar,
+    condition: usize,
+) -> Option<ColumnConstraint> {
     let Scalar::Operator { operator, args, .. } = test else { return None };
     let [left, right] = &args[..] else { return None };
     let turned = match operator.name {
@@ -179,11 +186,13 @@ fn search(scan: &Scan, index: &IndexDescriptor, keys: &[Scalar], test: &Scalar, 
         _ => None,
     };
 
-    let mut readings = [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)));
+    let mut readings =
+        [(operator.name, left, right)].into_iter().chain(turned.map(|name| (name, right, left)));
     readings.find_map(|(operator, subject, operand)| {
         let serves = |at: &usize| {
             let class = index.columns[*at].inverted_class(&scan.table.descriptor);
-            same(unlabelled(&keys[*at]), unlabelled(subject)) && class.is_some_and(|class| class.serves(operator))
+            same(unlabelled(&keys[*at]), unlabelled(subject))
+                && class.is_some_and(|class| class.serves(operator))
         };
         let key = (0..keys.len()).find(serves).filter(|_| independent(operand, &scan.fetch_ids))?;
         Some(ColumnConstraint::Search { condition, key, operator, operand: operand.clone() })

@@ -41,7 +41,12 @@ struct List {
 }
 
 /// The groups of one search, with their terms in key form. `None`: it is no search.
-fn groups_of(table: &TableCodec, index: &IndexEntry, search: &ColumnConstraint, env: Env<'_>) -> SqlResult<Option<Groups>> {
+fn groups_of(
+    table: &TableCodec,
+    index: &IndexEntry,
+    search: &ColumnConstraint,
+    env: Env<'_>,
+) -> SqlResult<Option<Groups>> {
     let ColumnConstraint::Search { key, operator, operand, .. } = search else { return Ok(None) };
     let Some(descriptor) = table.descriptor().index(index.id) else { return Ok(None) };
     let class = inverted_class(table.descriptor(), descriptor, *key)?;
@@ -61,7 +66,8 @@ fn any_of(alternatives: &[Groups]) -> Groups {
         return Groups::new();
     }
     let united = |at: usize| {
-        let terms: BTreeSet<&Vec<u8>> = alternatives.iter().flat_map(|groups| &groups[at % groups.len()]).collect();
+        let terms: BTreeSet<&Vec<u8>> =
+            alternatives.iter().flat_map(|groups| &groups[at % groups.len()]).collect();
         terms.into_iter().cloned().collect::<Vec<_>>()
     };
     (0..alternatives.iter().map(Vec::len).max().unwrap_or(0).min(GROUPS_MAX)).map(united).collect()
@@ -79,7 +85,9 @@ impl Postings {
         env: Env<'_>,
     ) -> SqlResult<Option<Box<Postings>>> {
         let mut terms = Groups::new();
-        for searches in spans.iter().flat_map(|span| span.columns.chunk_by(ColumnConstraint::is_alternative_to)) {
+        for searches in
+            spans.iter().flat_map(|span| span.columns.chunk_by(ColumnConstraint::is_alternative_to))
+        {
             let mut alternatives = Vec::new();
             for search in searches {
                 let Some(groups) = groups_of(table, index, search, env)? else { return Ok(None) };
