@@ -193,7 +193,10 @@ fn parts(
                 .with_hint("Columns have the privileges SELECT, INSERT, UPDATE and REFERENCES."));
         }
         for name in columns {
-            let column_id = table.columns[super::alter::position(&table, &name)?].id;
+            let column_id = match super::alter::position(&table, &name) {
+                Err(_) if name == "tableoid" && !table.is_plain_view() => planner::partitions::TABLEOID_ID,
+                position => table.columns[position?].id,
+            };
             let shown = Some(format!("column \"{name}\" of relation \"{}\"", table.name));
             parts.push(Part { column_id, bits: bits & privilege::COLUMN_ALL, is_all, shown });
         }

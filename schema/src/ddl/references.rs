@@ -173,13 +173,8 @@ async fn release(
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
     }
 
-    let lines: Vec<String> =
-        told.into_iter().map(|d| format!("drop cascades to {}", constraint(d))).collect();
-    edit.outcome.notices.push(match &lines[..] {
-        [line] => SqlError::notice(line),
-        _ => SqlError::notice(format!("drop cascades to {} other objects", lines.len()))
-            .with_detail(lines.join("\n")),
-    });
+    let named: Vec<String> = told.into_iter().map(constraint).collect();
+    edit.notice_cascade(&named);
     for Dependent { child, key, .. } in found {
         remove(edit, child.id, &key).await?;
     }

@@ -55,6 +55,11 @@ GRANT SELECT ON ur.early TO ur_bob GRANTED BY ur_ann
 SELECT has_table_privilege('ur.early', 'RULE')
 SELECT has_table_privilege('ur.early', 'USAGE')
 SELECT has_schema_privilege('ur', 'SELECT')
+SET LOCAL ROLE ur_own; CREATE TABLE ur.parts (k int, secret int) PARTITION BY LIST (k); CREATE TABLE ur.one PARTITION OF ur.parts FOR VALUES IN (1); INSERT INTO ur.parts VALUES (1, 2); GRANT SELECT (k) ON ur.parts TO ur_ann
+SET LOCAL ROLE ur_ann; SELECT tableoid::regclass, k FROM ur.parts
+SET LOCAL ROLE ur_own; GRANT SELECT (tableoid) ON ur.parts TO ur_ann
+SET LOCAL ROLE ur_ann; SELECT tableoid::regclass, k FROM ur.parts
+SET LOCAL ROLE ur_ann; SELECT secret FROM ur.parts
 DROP OWNED BY ur_ann, ur_bob, ur_own CASCADE
 SELECT has_language_privilege('ur_ann', 'sql', 'USAGE')
 DROP ROLE ur_own, ur_ann, ur_bob

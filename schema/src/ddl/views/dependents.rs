@@ -185,12 +185,7 @@ pub async fn release(edit: &mut Editor<'_>, going: Going<'_>, dependents: Depend
             .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
     }
 
-    let lines: Vec<_> = named.iter().map(|(name, _)| format!("drop cascades to {name}")).collect();
-    edit.outcome.notices.push(match &lines[..] {
-        [line] => SqlError::notice(line),
-        _ => SqlError::notice(format!("drop cascades to {} other objects", lines.len()))
-            .with_detail(lines.join("\n")),
-    });
+    edit.notice_cascade(&named.into_iter().map(|(name, _)| name).collect::<Vec<_>>());
     for policy in policies {
         row_security::remove(edit, policy.table_id, policy.oid).await?;
     }
