@@ -36,3 +36,13 @@ UPDATE wr_capped SET n = n + 1
 INSERT INTO wr_stock AS s VALUES (20, 'pen', 1) RETURNING wr_stock.id
 MERGE INTO wr_stock s USING wr_kinds k ON s.kind = k.kind WHEN NOT MATCHED THEN INSERT VALUES (s.id)
 SELECT id, (id, n) < ALL (VALUES (3, 2), (4, 0)), (id, n) >= ANY (SELECT price, nullif(cap, 3) FROM wr_kinds WHERE price > 1) FROM wr_stock
+
+CREATE TABLE wr_people (id int PRIMARY KEY, mail text, is_active bool DEFAULT true)
+CREATE UNIQUE INDEX ON wr_people (lower(mail)) WHERE is_active
+CREATE VIEW wr_users AS SELECT id AS number, mail AS address, mail AS login, lower(mail) AS folded, is_active AS is_on FROM wr_people
+INSERT INTO wr_users VALUES (1, 'Ann')
+INSERT INTO wr_users VALUES (2, 'ANN') ON CONFLICT (lower(address)) WHERE is_on DO NOTHING RETURNING *
+INSERT INTO wr_users VALUES (3, 'aNN') ON CONFLICT (folded) WHERE is_on DO UPDATE SET login = excluded.address RETURNING *
+INSERT INTO wr_users VALUES (4, 'ann') ON CONFLICT (folded) DO NOTHING
+INSERT INTO wr_users VALUES (4, 'ann') ON CONFLICT (id) DO NOTHING
+INSERT INTO wr_users VALUES (5, 'bo', 'b')

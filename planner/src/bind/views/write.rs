@@ -155,6 +155,19 @@ impl WriteTarget {
         self.shown[position].clone().ok_or_else(|| computed_column(verb, name, &view.name))
     }
 
+    /// The columns of an INSERT with the table's names. Two columns of the view may show the same one.
+    fn inserted_columns(&self, written: &[(String, usize)]) -> Result<Vec<(String, usize)>> {
+        let mut columns: Vec<(String, usize)> = Vec::new();
+        for (name, at) in written {
+            let own = self.column(name, *at, "insert into")?;
+            if columns.iter().zip(written).any(|(earlier, as_written)| earlier.0 == own && as_written.0 != *name) {
+                return error(PlanErrorKind::SyntaxError(format!("multiple assignments to same column \"{own}\"")), 0);
+            }
+            columns.push((own, *at));
+        }
+        Ok(columns)
+    }
+
     /// A SET clause with the table's names.
     pub fn assignments<'s>(&self, list: &'s [Assignment]) -> Result<Cow<'s, [Assignment]>> {
         self.renamed(list, "update")
@@ -330,9 +343,7 @@ impl Binder<'_> {
             let given = view.columns.iter().take(self.width(source)?);
             insert.columns = given.map(|column| (column.name.clone(), s.at)).collect();
         }
-        for (name, at) in &mut insert.columns {
-            *name = target.column(name, *at, "insert into")?;
-        }
+        insert.columns = target.inserted_columns(&insert.columns)?;
 
         if let Some((list, _)) = insert.on_conflict.as_mut().and_then(|conflict| conflict.update.as_mut()) {
             *list = target.renamed(list, "insert into")?.into_owned();
