@@ -24,3 +24,10 @@ CREATE VIEW vd_options WITH (check_option = local, security_invoker, security_ba
 SELECT reloptions FROM pg_class WHERE relname = 'vd_options'
 ALTER VIEW vd_options SET (security_invoker = false)
 SELECT reloptions FROM pg_class WHERE relname = 'vd_options'
+
+CREATE TABLE vd_d (k int, m int, state varchar(5), tags text[])
+CREATE VIEW vd_tests AS SELECT state IN ('on', 'off') AS a, k NOT IN (m, 1, 2) AS b, k IN (m, 3) AS c, (k, m) = (1, 2) AS d, (k, m) <> (m, k) AS e, k IS NOT DISTINCT FROM m AS f, tag FROM vd_d, unnest(tags) tag
+CREATE VIEW vd_sets AS (SELECT k FROM vd_d UNION SELECT 1) UNION SELECT 2 EXCEPT ALL (SELECT 3 INTERSECT SELECT 4)
+SELECT replace(pg_get_viewdef('vd_tests'), E'\n', '|')
+SELECT replace(pg_get_viewdef('vd_tests', true), E'\n', '|')
+SELECT replace(pg_get_viewdef('vd_sets'), E'\n', '|')

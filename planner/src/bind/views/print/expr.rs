@@ -2,10 +2,12 @@
 
 use super::Printer;
 use super::query::Output;
+use super::spelled_out::{between, field_by_field, one_by_one};
 use super::text::{Parentheses, Shape, Text, line};
+use crate::bind::resolve::common_type;
 use crate::bind::shown_default::{literal, value_text};
 use crate::error::{PlanError, Result};
-use crate::parse::ast::{Expr, ExprKind, OperatorName, Query};
+use crate::parse::ast::{Expr, ExprKind, Query};
 use crate::scalar::Scalar;
 use datum::functions::string_any::quote_ident;
 use datum::{CastContext, SqlType, TypeId};
@@ -90,9 +92,13 @@ impl Printer<'_> {
             ExprKind::Unary { op, expr } => {
                 Ok(parentheses.around(format!("{} {}", op.name, self.expr(expr)?.operand()), Shape::Operator))
             }
-            ExprKind::Binary { op, left, right } => self.binary(e, &op.name, left, right),
+            ExprKind::Binary { op, left, right } => match field_by_field(left, &op.name, right) {
+                Some(comparisons) => self.expr(&comparisons),
+                None => self.binary(e, &op.name, left, right),
+            },
             ExprKind::IsDistinct { left, right, negated } => {
-                self.binary(e, &format!("IS {}DISTINCT FROM", negation(*negated)), left, right)
+                let test = self.binary(e, "IS DISTINCT FROM", left, right)?;
+                Ok(if *negated { parentheses.around(format!("NOT {}", test.within(Shape::Not)), Shape::Not) } else { test })
             }
             ExprKind::And(list) => self.joined(list, " AND ", Shape::And),
             ExprKind::Or(list) => self.joined(list, " OR ", Shape::Or),
@@ -106,7 +112,7 @@ impl Printer<'_> {
                 value.map_or("UNKNOWN", |value| if value { "TRUE" } else { "FALSE" }),
             ),
             ExprKind::Between { expr, low, high, negated, symmetric } => {
-                self.expr(&spelled_out(expr, [low, high], *negated, *symmetric))
+                self.expr(&between(expr, [low, high], *negated, *symmetric))
             }
             ExprKind::InList { expr, list, negated } => self.in_list(e, expr, list, *negated),
             ExprKind::Quantified { expr, op, all, array } => {
@@ -255,19 +261,26 @@ impl Printer<'_> {
     }
 
     fn in_list(&mut self, e: &Expr, arg: &Expr, list: &[Expr], negated: bool) -> Result<Text> {
-        if let [only] = list {
-            return self.expr(&comparison(arg, if negated { "<>" } else { "=" }, only));
+        let (mut fixed, mut varying, mut own_types) = (Vec::new(), Vec::new(), vec![self.binder.expr(arg)?.ty().id]);
+        for item in list {
+            let bound = self.binder.expr(item)?;
+            own_types.push(bound.ty().id);
+            if self.binder.names_own_column(&bound) { varying.push(item) } else { fixed.push(item.clone()) }
         }
+        if list.len() == 1 || !varying.is_empty() {
+            return self.expr(&one_by_one(arg, fixed, &varying, negated));
+        }
+
         let bound = self.binder.expr(e)?;
         let types: Vec<TypeId> = bound.children().iter().map(|child| child.ty().id).collect();
-        let sql = match (&bound, &types[..]) {
-            (Scalar::InList { .. }, [left, item, ..]) if item.array().is_some() && is_concrete(*item) => {
+        let sql = match (&bound, &types[..], types.get(1).and_then(|item| item.array())) {
+            (Scalar::InList { .. }, [left, item, ..], Some(array)) if is_concrete(*item) => {
+                // The items get their common type first, and then the array gets that of the operator.
+                let common = common_type(&own_types).filter(|ty| *ty == TypeId::VARCHAR).unwrap_or(*item);
+                let items = Text::closed(format!("ARRAY[{}]", self.list(list, Some(common))?));
+                let items = if common == *item { items } else { self.parentheses.cast(items, array.plain()) };
                 let test = if negated { "<> ALL" } else { "= ANY" };
-                format!(
-                    "{} {test} (ARRAY[{}])",
-                    self.typed(arg, Some(*left))?.operand(),
-                    self.list(list, Some(*item))?
-                )
+                format!("{} {test} ({})", self.typed(arg, Some(*left))?.operand(), items.sql)
             }
             _ => {
                 format!("{} {}IN ({})", self.expr(arg)?.operand(), negation(negated), self.list(list, None)?)
@@ -364,25 +377,4 @@ impl Printer<'_> {
         let sql = self.expr(e)?.sql;
         Ok(if is_wrapped { format!("({sql})") } else { sql })
     }
-}
-
-fn comparison(left: &Expr, op: &str, right: &Expr) -> Expr {
-    let (op, left, right) = (OperatorName::plain(op), Box::new(left.clone()), Box::new(right.clone()));
-    Expr::new(0, ExprKind::Binary { op, left, right })
-}
-
-/// BETWEEN as the comparisons that it means.
-fn spelled_out(value: &Expr, [low, high]: [&Expr; 2], negated: bool, symmetric: bool) -> Expr {
-    let within = |low: &Expr, high: &Expr| {
-        let kind = match negated {
-            true => ExprKind::Or(vec![comparison(value, "<", low), comparison(value, ">", high)]),
-            false => ExprKind::And(vec![comparison(value, ">=", low), comparison(value, "<=", high)]),
-        };
-        Expr::new(0, kind)
-    };
-    if !symmetric {
-        return within(low, high);
-    }
-    let both = vec![within(low, high), within(high, low)];
-    Expr::new(0, if negated { ExprKind::And(both) } else { ExprKind::Or(both) })
 }

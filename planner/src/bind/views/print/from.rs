@@ -118,7 +118,7 @@ impl Printer<'_> {
 
     /// `written` is the item, or the table that it samples.
     fn leaf(&mut self, written: &TableExpr, item: &Item<'_>, naming: &Naming) -> Result<String> {
-        let lateral = |is_lateral: &bool| if *is_lateral { "LATERAL " } else { "" };
+        let lateral = |is_lateral: bool| if is_lateral { "LATERAL " } else { "" };
         let (sql, own_name) = match written {
             TableExpr::Sampled { table, sample } => {
                 let mut sql = self.leaf(table, item, naming)?;
@@ -139,12 +139,12 @@ impl Printer<'_> {
                 self.binder.scopes.push(Scope { blocked: !is_lateral, ..item.before.clone() });
                 let sql = self.query(query, Output::NAMED)?;
                 self.binder.scopes.pop();
-                (format!("{}({sql})", lateral(is_lateral)), None)
+                (format!("{}({sql})", lateral(*is_lateral)), None)
             }
             TableExpr::Function { calls, ordinality, lateral: is_lateral, .. } => {
                 let (calls, ordinality) =
                     (self.functions(written, calls, &item.before)?, ordinality.then_some(" WITH ORDINALITY"));
-                (format!("{}{calls}{}", lateral(is_lateral), ordinality.unwrap_or_default()), None)
+                (format!("{}{calls}{}", lateral(*is_lateral || item.is_lateral), ordinality.unwrap_or_default()), None)
             }
             TableExpr::Join { .. } => return Err(PlanError::internal("a join without sides")),
         };

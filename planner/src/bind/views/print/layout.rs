@@ -16,6 +16,8 @@ pub(super) struct Item<'q> {
     pub written: &'q TableExpr,
     /// What LATERAL may see.
     pub before: Scope,
+    /// It names a column of `before`.
+    pub is_lateral: bool,
     /// The names in force behind it.
     pub scope: Scope,
     /// A join without an alias has none.
@@ -143,7 +145,7 @@ impl Printer<'_> {
             scope = rename(scope.columns, alias.as_ref(), "", 0, 0)?;
             label = Some(next_label(labels)?);
         }
-        Ok(Item { written, before: before.clone(), scope, label, columns, join: Some(Box::new(join)) })
+        Ok(Item { written, before: before.clone(), is_lateral: false, scope, label, columns, join: Some(Box::new(join)) })
     }
 
     fn lay_out_leaf<'q>(
@@ -152,7 +154,8 @@ impl Printer<'_> {
         before: &Scope,
         labels: &mut Labels,
     ) -> Result<Item<'q>> {
-        let (_, scope) = self.binder.table_expr(written, before)?;
+        let (rel, scope) = self.binder.table_expr(written, before)?;
+        let is_lateral = crate::rules::free_columns(&rel).into_iter().any(|id| before.holds(id));
         let table = &scope.tables[0];
         let stored = is_stored(table).then(|| self.binder.view.table_by_id(table.oid)).flatten();
 
@@ -177,6 +180,7 @@ impl Printer<'_> {
         Ok(Item {
             written,
             before: before.clone(),
+            is_lateral,
             scope,
             label: Some(next_label(labels)?),
             columns,

@@ -7,6 +7,7 @@
 
 mod text;
 mod call;
+mod spelled_out;
 mod expr;
 mod layout;
 mod naming;

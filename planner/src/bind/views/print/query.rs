@@ -46,6 +46,14 @@ fn has_clauses(query: &Query) -> bool {
         || !query.locks.is_empty()
 }
 
+/// Without the parentheses that hold no clause.
+fn unwrapped(body: &SetExpr) -> &SetExpr {
+    match body {
+        SetExpr::Query(inner) if !has_clauses(inner) => unwrapped(&inner.body),
+        other => other,
+    }
+}
+
 impl Printer<'_> {
     pub(super) fn query(&mut self, query: &Query, output: Output<'_>) -> Result<String> {
         if let (SetExpr::Query(inner), false) = (&query.body, has_clauses(query)) {
@@ -130,21 +138,25 @@ impl Printer<'_> {
         let types: Vec<SqlType> = columns.iter().map(|column| column.ty).collect();
         match body {
             SetExpr::SetOp { op, all, left, right, .. } => {
-                let goes_on = matches!(**left, SetExpr::SetOp { op: o, all: a, .. } if (o, a) == (*op, *all));
-                let output = Output { types: &types, ..output };
-                let left = if goes_on { self.compound(left, output)? } else { self.branch(left, output)? };
-                let right = self.branch(right, Output { is_named: false, ..output })?;
+                let (left, right, output) = (unwrapped(left), unwrapped(right), Output { types: &types, ..output });
+                let left = match left {
+                    SetExpr::SetOp { op: o, all: a, .. } if (o, a) == (op, all) => {
+                        self.compound(left, output)? + &self.clause("")
+                    }
+                    SetExpr::SetOp { .. } => self.nested(left, output)? + " ",
+                    _ => self.branch(left, output)? + &self.clause(""),
+                };
+                let output = Output { is_named: false, ..output };
+                let right = match right {
+                    SetExpr::SetOp { .. } => format!(" {}", self.nested(right, output)?),
+                    _ => self.clause("") + &self.branch(right, output)?,
+                };
                 let word = match op {
                     SetOperator::Union => "UNION",
                     SetOperator::Intersect => "INTERSECT",
                     SetOperator::Except => "EXCEPT",
                 };
-                Ok(format!(
-                    "{left}{}{}{}",
-                    self.clause(word),
-                    if *all { " ALL" } else { "" },
-                    self.clause(&right)
-                ))
+                Ok(format!("{left}{word}{}{right}", if *all { " ALL" } else { "" }))
             }
             SetExpr::Values(rows) => {
                 let rows = rows.iter().map(|row| Ok(format!("({})", self.fields(row, &types)?.join(","))));
@@ -163,6 +175,14 @@ impl Printer<'_> {
                 Err(PlanError::internal("a query that no view can hold"))
             }
         }
+    }
+
+    /// A set operation as a side of another.
+    fn nested(&mut self, side: &SetExpr, output: Output<'_>) -> Result<String> {
+        self.indent += QUERY_INDENT;
+        let sql = self.clause("") + &self.compound(side, output)?;
+        self.indent -= QUERY_INDENT;
+        Ok(format!("({sql}{}", self.clause(")")))
     }
 
     /// One side of a set operation.
