@@ -40,6 +40,9 @@ async fn views_hold_beside_other_sessions() {
     the_past_shows_no_wider_view(Scene::new(&demo, "narrowed").await).await;
     a_merge_without_actions_locks_no_row(Scene::new(&demo, "idle_merges").await).await;
     a_temporary_view_is_its_sessions_own(Scene::new(&demo, "temporaries").await).await;
+    a_temporary_sequence_is_its_sessions_own(Scene::new(&demo, "counters").await).await;
+    a_restricted_session_opens_no_view(Scene::new(&demo, "restricted").await).await;
+    a_returned_subquery_sees_parameters_and_earlier_writes(Scene::new(&demo, "returned").await).await;
     a_refresh_keeps_out_only_another_refresh(Scene::new(&demo, "refreshes").await).await;
     a_refresh_runs_as_the_owner(Scene::new(&demo, "owners").await).await;
     a_literal_keeps_its_first_meaning(Scene::new(&demo, "literals").await).await;
@@ -233,6 +236,34 @@ async fn a_temporary_view_is_its_sessions_own(s: Scene) {
     refused(&s.two, "drop table t", "2BP01", "other objects depend").await;
     run(&s.one, "discard temp").await;
     run(&s.two, "drop table t").await;
+}
+
+async fn a_temporary_sequence_is_its_sessions_own(s: Scene) {
+    run(&s.one, "create temp sequence counter start 5").await;
+    assert_eq!(rows(&s.one, "select nextval('counter')").await, "5");
+    refused(&s.two, "select nextval('counter')", "42P01", "does not exist").await;
+    refused(&s.one, "create temp sequence public.lasting", "42P16", "temporary").await;
+    refused(&s.one, "create schema other create temp sequence lasting", "42P16", "temporary").await;
+    run(&s.one, "discard temp").await;
+    refused(&s.one, "select nextval('counter')", "42P01", "does not exist").await;
+}
+
+async fn a_restricted_session_opens_no_view(s: Scene) {
+    run(&s.one, "create view w as select id from t").await;
+    assert_eq!(rows(&s.one, "select count(*) from w").await, "2");
+    run(&s.one, "set restrict_nonsystem_relation_kind = 'view, foreign-table'").await;
+    refused(&s.one, "select count(*) from w", "55000", "is restricted").await;
+    refused(&s.one, "insert into w values (3)", "55000", "is restricted").await;
+    assert_eq!(rows(&s.one, "select count(definition) from pg_views where viewname = 'w'").await, "1");
+    refused(&s.one, "set restrict_nonsystem_relation_kind = 'table'", "22023", "invalid value").await;
+}
+
+async fn a_returned_subquery_sees_parameters_and_earlier_writes(s: Scene) {
+    let returned = "(select o.v + $1 from t o where o.id = t.id)";
+    run(&s.one, &format!("prepare p (int) as update t set v = 0 where id = $1 returning {returned}")).await;
+    run(&s.one, "begin; update t set v = 100").await;
+    assert_eq!(rows(&s.one, "execute p (2)").await, "102");
+    run(&s.one, "commit").await;
 }
 
 async fn a_refresh_keeps_out_only_another_refresh(s: Scene) {

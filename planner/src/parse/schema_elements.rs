@@ -7,8 +7,8 @@ use super::view::ViewStatement;
 use crate::error::{PlanError, PlanErrorKind, Result};
 
 /// The words that may follow CREATE there.
-const KINDS: [&str; 10] =
-    ["sequence", "table", "view", "index", "unique", "unlogged", "recursive", "or", "trigger", "constraint"];
+const KINDS: [&str; 12] =
+    ["sequence", "table", "view", "index", "unique", "unlogged", "temp", "temporary", "recursive", "or", "trigger", "constraint"];
 
 /// When an element runs, and the name that lies in the schema. `None`: the statement is no element.
 fn rank_and_name(element: &Statement) -> Option<(u8, Option<&ObjectName>)> {
@@ -26,10 +26,13 @@ fn rank_and_name(element: &Statement) -> Option<(u8, Option<&ObjectName>)> {
 /// Refuses an element that names another schema. The parser cannot, since the schema may be named after the current role.
 ///
 /// # Errors
-/// 42P15.
+/// 42P15, or 42P16 for a temporary one.
 pub fn check_schema(elements: &[Statement], schema: &str) -> Result<()> {
     let mut named = elements.iter().filter_map(|element| rank_and_name(element)?.1?.schema.as_deref());
     let Some(other) = named.find(|other| *other != schema) else { return Ok(()) };
+    if other == super::ddl::TEMPORARY_SCHEMA {
+        return Err(super::table::temporary_elsewhere());
+    }
     let what = format!("CREATE specifies a schema ({other}) different from the one being created ({schema})");
     Err(PlanError::new(PlanErrorKind::InvalidSchemaDefinition(what)))
 }

@@ -12,12 +12,15 @@ use crate::error::{PlanError, PlanErrorKind, Result};
 use catalog::foreign_key::Timing;
 use datum::TypeId;
 
+pub(super) fn temporary_elsewhere() -> PlanError {
+    PlanErrorKind::InvalidTableDefinition("cannot create temporary relation in non-temporary schema".into()).into()
+}
+
 impl ObjectName {
     /// The name of a relation that CREATE TEMPORARY makes.
     pub(super) fn into_temporary(mut self) -> Result<ObjectName> {
         if *self.schema.get_or_insert_with(|| TEMPORARY_SCHEMA.into()) != TEMPORARY_SCHEMA {
-            let what = "cannot create temporary relation in non-temporary schema".to_string();
-            return Err(PlanError::new(PlanErrorKind::InvalidTableDefinition(what)).at(self.at));
+            return Err(temporary_elsewhere().at(self.at));
         }
         Ok(self)
     }
