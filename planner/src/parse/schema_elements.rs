@@ -7,8 +7,20 @@ use super::view::ViewStatement;
 use crate::error::{PlanError, PlanErrorKind, Result};
 
 /// The words that may follow CREATE there.
-const KINDS: [&str; 12] =
-    ["sequence", "table", "view", "index", "unique", "unlogged", "temp", "temporary", "recursive", "or", "trigger", "constraint"];
+const KINDS: [&str; 12] = [
+    "sequence",
+    "table",
+    "view",
+    "index",
+    "unique",
+    "unlogged",
+    "temp",
+    "temporary",
+    "recursive",
+    "or",
+    "trigger",
+    "constraint",
+];
 
 /// When an element runs, and the name that lies in the schema. `None`: the statement is no element.
 fn rank_and_name(element: &Statement) -> Option<(u8, Option<&ObjectName>)> {

@@ -13,7 +13,8 @@ use catalog::foreign_key::Timing;
 use datum::TypeId;
 
 pub(super) fn temporary_elsewhere() -> PlanError {
-    PlanErrorKind::InvalidTableDefinition("cannot create temporary relation in non-temporary schema".into()).into()
+    PlanErrorKind::InvalidTableDefinition("cannot create temporary relation in non-temporary schema".into())
+        .into()
 }
 
 impl ObjectName {

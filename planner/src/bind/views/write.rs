@@ -160,8 +160,15 @@ impl WriteTarget {
         let mut columns: Vec<(String, usize)> = Vec::new();
         for (name, at) in written {
             let own = self.column(name, *at, "insert into")?;
-            if columns.iter().zip(written).any(|(earlier, as_written)| earlier.0 == own && as_written.0 != *name) {
-                return error(PlanErrorKind::SyntaxError(format!("multiple assignments to same column \"{own}\"")), 0);
+            if columns
+                .iter()
+                .zip(written)
+                .any(|(earlier, as_written)| earlier.0 == own && as_written.0 != *name)
+            {
+                return error(
+                    PlanErrorKind::SyntaxError(format!("multiple assignments to same column \"{own}\"")),
+                    0,
+                );
             }
             columns.push((own, *at));
         }

@@ -98,7 +98,11 @@ impl Printer<'_> {
             },
             ExprKind::IsDistinct { left, right, negated } => {
                 let test = self.binary(e, "IS DISTINCT FROM", left, right)?;
-                Ok(if *negated { parentheses.around(format!("NOT {}", test.within(Shape::Not)), Shape::Not) } else { test })
+                Ok(if *negated {
+                    parentheses.around(format!("NOT {}", test.within(Shape::Not)), Shape::Not)
+                } else {
+                    test
+                })
             }
             ExprKind::And(list) => self.joined(list, " AND ", Shape::And),
             ExprKind::Or(list) => self.joined(list, " OR ", Shape::Or),
@@ -261,7 +265,8 @@ impl Printer<'_> {
     }
 
     fn in_list(&mut self, e: &Expr, arg: &Expr, list: &[Expr], negated: bool) -> Result<Text> {
-        let (mut fixed, mut varying, mut own_types) = (Vec::new(), Vec::new(), vec![self.binder.expr(arg)?.ty().id]);
+        let (mut fixed, mut varying, mut own_types) =
+            (Vec::new(), Vec::new(), vec![self.binder.expr(arg)?.ty().id]);
         for item in list {
             let bound = self.binder.expr(item)?;
             own_types.push(bound.ty().id);

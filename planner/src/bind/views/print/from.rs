@@ -144,7 +144,14 @@ impl Printer<'_> {
             TableExpr::Function { calls, ordinality, lateral: is_lateral, .. } => {
                 let (calls, ordinality) =
                     (self.functions(written, calls, &item.before)?, ordinality.then_some(" WITH ORDINALITY"));
-                (format!("{}{calls}{}", lateral(*is_lateral || item.is_lateral), ordinality.unwrap_or_default()), None)
+                (
+                    format!(
+                        "{}{calls}{}",
+                        lateral(*is_lateral || item.is_lateral),
+                        ordinality.unwrap_or_default()
+                    ),
+                    None,
+                )
             }
             TableExpr::Join { .. } => return Err(PlanError::internal("a join without sides")),
         };

@@ -145,7 +145,15 @@ impl Printer<'_> {
             scope = rename(scope.columns, alias.as_ref(), "", 0, 0)?;
             label = Some(next_label(labels)?);
         }
-        Ok(Item { written, before: before.clone(), is_lateral: false, scope, label, columns, join: Some(Box::new(join)) })
+        Ok(Item {
+            written,
+            before: before.clone(),
+            is_lateral: false,
+            scope,
+            label,
+            columns,
+            join: Some(Box::new(join)),
+        })
     }
 
     fn lay_out_leaf<'q>(

@@ -138,7 +138,8 @@ impl Printer<'_> {
         let types: Vec<SqlType> = columns.iter().map(|column| column.ty).collect();
         match body {
             SetExpr::SetOp { op, all, left, right, .. } => {
-                let (left, right, output) = (unwrapped(left), unwrapped(right), Output { types: &types, ..output });
+                let (left, right, output) =
+                    (unwrapped(left), unwrapped(right), Output { types: &types, ..output });
                 let left = match left {
                     SetExpr::SetOp { op: o, all: a, .. } if (o, a) == (op, all) => {
                         self.compound(left, output)? + &self.clause("")

@@ -24,7 +24,8 @@ pub(super) fn between(value: &Expr, [low, high]: [&Expr; 2], negated: bool, symm
 
 /// `=` and `<>` of two rows that list their fields.
 pub(super) fn field_by_field(left: &Expr, op: &str, right: &Expr) -> Option<Expr> {
-    let (ExprKind::Row { items: left, .. }, ExprKind::Row { items: right, .. }) = (&left.kind, &right.kind) else {
+    let (ExprKind::Row { items: left, .. }, ExprKind::Row { items: right, .. }) = (&left.kind, &right.kind)
+    else {
         return None;
     };
     // Such a field stands for several, or is compared otherwise once it is alone.
@@ -49,7 +50,10 @@ pub(super) fn one_by_one(value: &Expr, fixed: Vec<Expr>, varying: &[&Expr], nega
     let op = if negated { "<>" } else { "=" };
     let mut parts: Vec<Expr> = varying.iter().map(|item| comparison(value, op, item)).collect();
     if fixed.len() > 1 {
-        parts.insert(0, Expr::new(0, ExprKind::InList { expr: Box::new(value.clone()), list: fixed, negated }));
+        parts.insert(
+            0,
+            Expr::new(0, ExprKind::InList { expr: Box::new(value.clone()), list: fixed, negated }),
+        );
     } else if let Some(only) = fixed.first() {
         let place = varying.iter().take_while(|item| item.at < only.at).count();
         parts.insert(place, comparison(value, op, only));
