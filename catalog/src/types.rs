@@ -25,7 +25,7 @@ fn catalog_type(id: u32, members: &[EnumMember], definition: Option<&TypeDefinit
                 checks,
             }))
         }
-        (Some(TypeKind::Range | TypeKind::Multirange), _) => CatalogType::Range,
+        (Some(TypeKind::Range | TypeKind::Multirange), [part]) => CatalogType::Range(part.sql_type()),
         (_, columns) => CatalogType::Composite(Arc::new(row_type(TypeId(id), columns.iter()))),
     }
 }

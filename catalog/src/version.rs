@@ -70,6 +70,8 @@ pub enum Feature {
     /// Collations of attributes, and comments on attributes and on the constraints of domains.
     PartsOfTypes,
     NestedArrays,
+    /// Older routers would not check the bounds.
+    RangesOverDomains,
 
     RangeTypes,
     StatisticsObjects,
@@ -143,6 +145,7 @@ impl Feature {
             Feature::DefaultPrivileges => (ClusterVersion::V0_6, "default privileges"),
             Feature::CompositeTypes => (ClusterVersion::V0_6, "domains and composite types"),
             Feature::PartsOfTypes => (ClusterVersion::V0_7, "this comment or collation in a type"),
+            Feature::RangesOverDomains => (ClusterVersion::V0_7, "a range type over a domain"),
             Feature::NestedArrays => (ClusterVersion::V0_7, "arrays of a domain over an array"),
             Feature::StatisticsObjects => (ClusterVersion::V0_6, "CREATE STATISTICS"),
             Feature::StatisticsComments => (ClusterVersion::V0_7, "COMMENT ON STATISTICS"),

@@ -8,6 +8,7 @@
 //! ```
 //! So keys, columns of Arrow and the choice of an operator need no catalog. The numbers are stored.
 
+use crate::range_types::RangeType;
 use crate::record::RowType;
 use crate::types::FIRST_CATALOG_TYPE;
 use crate::{Datum, DatumError, EnumType, SqlType, TypeId};
@@ -116,8 +117,8 @@ pub enum CatalogType {
     Enum(Arc<EnumType>),
     Domain(Arc<DomainType>),
     Composite(Arc<RowType>),
-    /// A range type or a multirange type. Its number tells all of it.
-    Range,
+    /// A range type with its subtype, or a multirange type with its range type. Its number tells all of it but a domain.
+    Range(SqlType),
 }
 
 /// Gives the row type of the table with an id.
@@ -173,6 +174,18 @@ impl EnumTypes {
     /// As `find`.
     pub fn composite(&self, ty: TypeId) -> Result<Arc<RowType>, DatumError> {
         let CatalogType::Composite(found) = self.find(ty)? else { return Err(undefined(ty)) };
+        Ok(found)
+    }
+
+    /// The subtype of a range type or a multirange type, with its domain.
+    ///
+    /// # Errors
+    /// As `find`.
+    pub fn subtype(&self, kind: RangeType) -> Result<SqlType, DatumError> {
+        if kind.range.kind().is_none() {
+            return Ok(kind.subtype.plain());
+        }
+        let CatalogType::Range(found) = self.find(kind.range)? else { return Err(undefined(kind.range)) };
         Ok(found)
     }
 

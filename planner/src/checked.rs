@@ -16,6 +16,8 @@ pub enum Rules {
         checks: Vec<(String, Scalar)>,
     },
     Elements(Arc<Rules>),
+    /// Of a range value or a multirange.
+    Bounds(Arc<Rules>),
     /// By position.
     Fields(Vec<(usize, Arc<Rules>)>),
 }
@@ -41,7 +43,11 @@ impl Rules {
             (Rules::Fields(fields), Datum::Record(row)) => fields
                 .iter()
                 .try_for_each(|(at, rules)| rules.check(row.get(*at).unwrap_or(&Datum::Null), env)),
-            (Rules::Elements(_) | Rules::Fields(_), _) => Ok(()),
+            (Rules::Bounds(rules), Datum::Range(range)) => {
+                let cuts = range.pieces().iter().flat_map(|piece| [&piece.lower, &piece.upper]);
+                cuts.filter_map(|cut| cut.value()).try_for_each(|bound| rules.check(bound, env))
+            }
+            (Rules::Elements(_) | Rules::Bounds(_) | Rules::Fields(_), _) => Ok(()),
         }
     }
 }

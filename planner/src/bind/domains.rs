@@ -10,6 +10,7 @@ use crate::rules::number_scalar;
 use crate::scalar::Scalar;
 use crate::view::CatalogView;
 use catalog::ColumnDescriptor;
+use datum::range_types::RangeType;
 use datum::{CastContext, SqlType, TypeId};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -60,8 +61,9 @@ pub fn default_sql(view: &dyn CatalogView, ty: SqlType, own: Option<&String>) ->
     Ok(Some(view.enums().domain(ty.domain)?.default_sql.clone().unwrap_or_else(|| "NULL".to_owned())))
 }
 
-fn has_rows(ty: SqlType) -> bool {
-    ty.id.catalog_type().is_some_and(TypeId::is_composite)
+/// Whether its values, or their elements, have fields or bounds, which may belong to a domain.
+fn has_parts(ty: SqlType) -> bool {
+    ty.id.catalog_type().is_some_and(|own| own.is_composite() || own.range_type().is_some())
 }
 
 /// The same value under another type.
@@ -85,7 +87,7 @@ impl Binder<'_> {
         if from.id.is_composite() && to.id == TypeId::RECORD {
             return Ok(expr);
         }
-        if to.domain.0 == 0 && !has_rows(to) {
+        if to.domain.0 == 0 && !has_parts(to) {
             let value = self.coerce_base(expr, to, context, at)?;
             let leaves_domain = context == CastContext::Explicit && value.ty().domain.0 != 0;
             return Ok(if leaves_domain { relabeled(value, to) } else { value });
@@ -149,7 +151,7 @@ impl Binder<'_> {
     }
 
     fn rules_of(&mut self, ty: SqlType) -> Result<Option<Arc<Rules>>> {
-        if ty.domain.0 == 0 && !has_rows(ty) {
+        if ty.domain.0 == 0 && !has_parts(ty) {
             return Ok(None);
         }
         let declared = ty.declared().id;
@@ -164,10 +166,11 @@ impl Binder<'_> {
         }
 
         self.rules.depth += 1;
-        let rules = match ty.element() {
+        let rules = match (ty.element(), ty.id.range_type()) {
             _ if ty.domain.is_domain() => self.rules_of_domain(ty.domain),
-            Some(element) => self.rules_of(element).map(|rules| rules.map(Rules::Elements)),
-            None => self.rules_of_fields(ty.id),
+            (Some(element), _) => self.rules_of(element).map(|rules| rules.map(Rules::Elements)),
+            (None, Some(kind)) => self.rules_of_bounds(kind),
+            (None, None) => self.rules_of_fields(ty.id),
         };
         self.rules.depth -= 1;
 
@@ -190,6 +193,11 @@ impl Binder<'_> {
         let not_null = not_null || domain.not_null;
         let has_rules = not_null || parts.is_some() || !checks.is_empty();
         Ok(has_rules.then_some(Rules::Domain { id, parts, not_null, checks }))
+    }
+
+    fn rules_of_bounds(&mut self, kind: RangeType) -> Result<Option<Rules>> {
+        let subtype = self.view.enums().subtype(kind)?;
+        Ok(self.rules_of(subtype)?.map(Rules::Bounds))
     }
 
     fn rules_of_fields(&mut self, id: TypeId) -> Result<Option<Rules>> {

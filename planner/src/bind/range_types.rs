@@ -45,6 +45,10 @@ fn is_built_in(function: &str) -> bool {
 
 /// The arguments that were written in a call of the constructor of a user's type.
 pub(super) fn constructor_arguments(expr: &Scalar) -> Option<&[Scalar]> {
+    let expr = match expr {
+        Scalar::Checked { arg, ty, .. } if *ty == arg.ty() => &**arg,
+        other => other,
+    };
     let Scalar::Call { function, args, spread: false, .. } = expr else { return None };
     args.get(1..).filter(|_| [RANGE_OF_TYPE, MULTIRANGE_OF_TYPE].contains(&function.name))
 }
@@ -112,6 +116,6 @@ impl Binder<'_> {
         }
         let (function, spread) =
             (datum::functions::by_name(function)[0], call.variadic && ty == kind.multirange);
-        Ok(Scalar::Call { function, args, spread, ty: ty.plain() })
+        self.checked(Scalar::Call { function, args, spread, ty: ty.plain() }, ty.plain())
     }
 }

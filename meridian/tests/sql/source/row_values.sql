@@ -136,3 +136,18 @@ DROP TABLE desk.owners;
 ALTER TABLE desk.owners DROP COLUMN id;
 ALTER DOMAIN ticket DROP DEFAULT;
 DROP TABLE desk.owners;
+
+-- The bounds of a range type over a domain meet its constraints.
+CREATE TYPE digit_range AS RANGE (subtype = digit);
+CREATE TABLE dials (r digit_range, many digit_multirange, list digit_range[]);
+INSERT INTO dials VALUES ('[1,5)', '{[1,2),[7,)}', ARRAY[digit_range(2, 3)]) RETURNING *, r @> 3::digit, upper(r);
+INSERT INTO dials (r) VALUES ('[1,10)');
+INSERT INTO dials (many) VALUES ('{[1,2),[11,)}');
+INSERT INTO dials (list) VALUES ('{"[-1,2)"}');
+SELECT digit_range(1, 10);
+SELECT digit_range(NULL, 4), digit_multirange(digit_range(1, 2));
+SELECT rngsubtype::regtype FROM pg_range WHERE rngtypid = 'digit_range'::regtype;
+DROP TABLE safes;
+ALTER DOMAIN digit ADD CHECK (VALUE <> 7);
+DROP DOMAIN digit CASCADE;
+SELECT count(*) FROM pg_type WHERE typname IN ('digit_range', 'digit_multirange');

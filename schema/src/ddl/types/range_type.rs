@@ -39,7 +39,8 @@ pub async fn create(edit: &mut Editor<'_>, statement: &CreateRange) -> SqlResult
         );
         SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, text).with_hint("Use a built-in range type.")
     })?;
-    let bound = ColumnDescriptor { collation_id, ..ColumnDescriptor::of_type(1, "bound", subtype.plain()) };
+    let declared = subtype.plain().in_domain(statement.bound.ty.domain);
+    let bound = ColumnDescriptor { collation_id, ..ColumnDescriptor::of_type(1, "bound", declared) };
     let definition = TypeDefinition { columns: vec![bound], distance_function, ..Default::default() };
     let schema_id = schema_for(edit, &statement.name).await?;
     put(edit, kind.range, schema_id, &statement.name.name, definition).await?;
@@ -84,7 +85,7 @@ fn multirange_name(range: &str) -> String {
 }
 
 fn check_subtype(edit: &Editor<'_>, subtype: SqlType) -> SqlResult<()> {
-    let (ty, name) = (subtype.declared().id, shown(edit, subtype.declared().id));
+    let (ty, name) = (subtype.id, shown(edit, subtype.declared().id));
     if matches!(ty.category(), 'P' | 'X') && ty.info().is_some() {
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, format!("range subtype cannot be {name}")));
     }
@@ -97,7 +98,16 @@ fn check_subtype(edit: &Editor<'_>, subtype: SqlType) -> SqlResult<()> {
         return Err(SqlError::unsupported(format!("a range type over {name} is not supported"))
             .with_hint(format!("The subtype can be {}.", known.join(", "))));
     }
-    Ok(())
+    if subtype.domain.0 == 0 {
+        return Ok(());
+    }
+
+    // Bounds are read by the number of the range type, which has no room for a modifier.
+    if subtype.typmod >= 0 {
+        let text = format!("a range type over {name}, whose base type has a modifier, is not supported");
+        return Err(SqlError::unsupported(text));
+    }
+    Ok(edit.snapshot().cluster_version.require(Feature::RangesOverDomains)?)
 }
 
 /// Bounds compare by the default class of their type, and texts by their bytes. Returns the collation that the statement names, or 0.
