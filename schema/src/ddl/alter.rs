@@ -279,6 +279,10 @@ pub async fn one(
                 *sql = rename_columns(sql, |name| (name == from).then(|| to.clone()))?;
             }
             table.columns[at].name.clone_from(to);
+            if let Some(attribute) = super::types::Attribute::of_column(id, &table, from) {
+                let followers = attribute.followers(edit, to)?;
+                Box::pin(followers.put(edit)).await?;
+            }
         }
         AlterTable::RenameConstraint { from, to } => {
             keys::check_rename(edit, &table, from, to)?;
@@ -367,6 +371,9 @@ pub async fn drop_column(
     let column = droppable(&table, name)?.id;
     views::release(edit, Going::Column { table: id, column }, Dependents::of(cascade)).await?;
     defaults::release(edit, Dropped::Column { table: id, column }, Dependents::of(cascade)).await?;
+    if let Some(attribute) = super::types::Attribute::of_column(id, &table, name) {
+        Box::pin(attribute.release(edit, Dependents::of(cascade))).await?;
+    }
     let (of_table, readers) = (&table.name, generated_from(&table, name)?);
     if !readers.is_empty() && !cascade {
         let depends = |r: &String| {

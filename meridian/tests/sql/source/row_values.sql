@@ -151,3 +151,15 @@ DROP TABLE safes;
 ALTER DOMAIN digit ADD CHECK (VALUE <> 7);
 DROP DOMAIN digit CASCADE;
 SELECT count(*) FROM pg_type WHERE typname IN ('digit_range', 'digit_multirange');
+
+-- The same holds for a column of a table whose rows another one stores.
+ALTER TABLE bookings ADD CONSTRAINT by_day CHECK ((s).hour < 20);
+CREATE VIEW booked_hours AS SELECT (s).hour FROM bookings;
+ALTER TABLE slots RENAME COLUMN hour TO begins;
+INSERT INTO bookings VALUES ((1, 22, NULL));
+SELECT hour FROM booked_hours;
+CREATE VIEW booked_notes AS SELECT (s).note FROM bookings;
+ALTER TABLE slots DROP COLUMN note;
+ALTER TABLE slots DROP COLUMN note CASCADE;
+SELECT * FROM booked_notes;
+SELECT * FROM bookings;

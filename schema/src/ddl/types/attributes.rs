@@ -9,7 +9,7 @@ use crate::ddl::{enums, views};
 use crate::editor::{Editor, rewrite_must_rest};
 use catalog::rights::Dependents;
 use catalog::{EnumDescriptor, TableDescriptor};
-use datum::TypeId;
+use datum::{TypeId, TypeKind};
 use datum::functions::string_any::quote_ident;
 use planner::bind::views::check_view;
 use planner::parse::stored::after_dots;
@@ -37,7 +37,12 @@ fn replaced(sql: &str, word: &Range<usize>, by: &str) -> String {
     format!("{}{by}{}", &sql[..word.start], &sql[word.end..])
 }
 
-impl Attribute<'_> {
+impl<'a> Attribute<'a> {
+    /// A table's column, as an attribute of its row type. `None`: nothing else holds values of that.
+    pub fn of_column(id: u32, table: &TableDescriptor, name: &'a str) -> Option<Attribute<'a>> {
+        table.lends_row_type.then_some(Attribute { ty: TypeKind::TableRow.type_id(id), name })
+    }
+
     /// The words that select it, the last one first. `refusal` binds a text.
     fn words(&self, sql: &str, refusal: impl Fn(String) -> Option<PlanError>) -> Vec<Range<usize>> {
         let selects = |word: &Range<usize>| {
@@ -143,7 +148,8 @@ impl Attribute<'_> {
     pub async fn release(&self, edit: &mut Editor<'_>, users: Dependents) -> SqlResult<()> {
         let found = self.readers(edit)?;
         if users == Dependents::Restrict && !found.is_empty() {
-            let going = format!("column {} of composite type {}", self.name, shown(edit, self.ty));
+            let kind = if self.ty.table_id().is_some() { "table" } else { "composite type" };
+            let going = format!("column {} of {kind} {}", self.name, shown(edit, self.ty));
             let lines: Vec<_> =
                 found.iter().map(|(_, _, what)| format!("{what} depends on {going}")).collect();
             let text = format!("cannot drop {going} because other objects depend on it");
@@ -171,7 +177,7 @@ fn described(table: &TableDescriptor, part: &Part) -> String {
 }
 
 impl Followers {
-    /// Writes them, once the type has its new attribute. The tables come first, because a domain writes its tables anew.
+    /// Writes them. The tables come first, because a domain writes its tables anew.
     pub async fn put(self, edit: &mut Editor<'_>) -> SqlResult<()> {
         for (id, table) in self.relations {
             rewrite_must_rest(&table)?;

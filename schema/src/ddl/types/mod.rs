@@ -29,6 +29,7 @@ mod follow;
 mod collation_users;
 
 pub use collation_users::release_collation;
+pub use attributes::Attribute;
 pub use dependents::release;
 pub use follow::follow;
 pub use range_type::{refuse_lone_multiranges, with_partners};
