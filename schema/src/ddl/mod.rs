@@ -55,6 +55,7 @@ mod owner;
 mod owned;
 mod users;
 mod collation;
+mod cascades;
 mod comment;
 mod extension;
 mod default_privileges;
@@ -349,6 +350,7 @@ pub async fn execute(
     foreign_key_regions::check_confinement(edit)?;
     views::check_copies(edit)?;
     crate::attached::run_declared(edit, crate::attached::Effects::of(ddl)).await?;
+    cascades::gather_notices(edit);
     edit.outcome.tag = tag.to_owned();
     Ok(())
 }
