@@ -19,14 +19,16 @@ fn of_users(catalog: &SessionCatalog) -> impl Iterator<Item = (TypeId, RangeType
 }
 
 pub fn pg_range(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
-    let mut add = |kind: RangeType, subtype: TypeId, named_collation: u32, (canonical, distance): (u32, u32)| {
-        let class = OperatorClass::default_for(kind.subtype).map_or(0, |class| class.oid);
-        let collation = Some(named_collation).filter(|oid| *oid != 0).or(collation::of_type(kind.subtype));
-        row!(rows, {
-            rngtypid: kind.range, rngsubtype: subtype, rngmultitypid: kind.multirange, rngsubopc: class,
-            rngcollation: collation.unwrap_or(0), rngcanonical: canonical, rngsubdiff: distance,
-        });
-    };
+    let mut add =
+        |kind: RangeType, subtype: TypeId, named_collation: u32, (canonical, distance): (u32, u32)| {
+            let class = OperatorClass::default_for(kind.subtype).map_or(0, |class| class.oid);
+            let collation =
+                Some(named_collation).filter(|oid| *oid != 0).or(collation::of_type(kind.subtype));
+            row!(rows, {
+                rngtypid: kind.range, rngsubtype: subtype, rngmultitypid: kind.multirange, rngsubopc: class,
+                rngcollation: collation.unwrap_or(0), rngcanonical: canonical, rngsubdiff: distance,
+            });
+        };
 
     for (kind, functions) in BUILT_IN.into_iter().zip(FUNCTIONS) {
         add(kind, kind.subtype, 0, functions);

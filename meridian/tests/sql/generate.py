@@ -3,7 +3,7 @@
 
 Usage: generate.py PSQL_ARGUMENT...   (for example -h SOCKET_DIRECTORY -U postgres; the cluster's collation must be C)
 
-A source file holds one statement a line. A query whose text has no ORDER BY is compared with its rows sorted.
+A source file holds one statement or comment a line. A query whose text has no ORDER BY is compared with its rows sorted.
 Lines named in differences.md (`- file: statement`) are left out, until the difference is gone.
 SLT=joins,views writes only these files.
 """
@@ -35,7 +35,7 @@ for source in sorted((here / "source").glob("*.sql")):
     run("postgres", f"CREATE DATABASE {database}")
     text = f"# Written by generate.py from source/{source.name}: the answers are PostgreSQL 15's.\n"
     for line in source.read_text().splitlines():
-        if not line.strip():
+        if not line.strip() or line.startswith("--"):
             continue
         # What changes tables is run in PostgreSQL even when it is left out here, or all that follows would differ.
         statement = line.rstrip().removesuffix(";")

@@ -237,7 +237,11 @@ impl Binder<'_> {
             if !(*all && *op == SetOperator::Union) {
                 check_equality(common.plain(), set_at(left, *at))?;
             }
-            types.push(if a.ty == b.ty && a.ty.id != TypeId::UNKNOWN { a.ty } else { super::resolve::named_among(common, [a.ty, b.ty]) });
+            types.push(if a.ty == b.ty && a.ty.id != TypeId::UNKNOWN {
+                a.ty
+            } else {
+                super::resolve::named_among(common, [a.ty, b.ty])
+            });
         }
         let collations = self.common_collations(&l.columns, &r.columns, set_at(right, *at))?;
         let (l, r) =

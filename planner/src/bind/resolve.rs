@@ -583,7 +583,11 @@ impl Binder<'_> {
         };
         let first = exprs.first().map(|e| e.ty());
         let same = exprs.iter().all(|e| Some(e.ty()) == first && e.ty().id == common);
-        let ty = if same { first.unwrap_or(common.plain()) } else { named_among(common, exprs.iter().map(Scalar::ty)) };
+        let ty = if same {
+            first.unwrap_or(common.plain())
+        } else {
+            named_among(common, exprs.iter().map(Scalar::ty))
+        };
         let exprs = exprs
             .into_iter()
             .enumerate()

@@ -22,7 +22,10 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     fn bind(&mut self, expr: &Expr) -> Option<Scalar> {
-        self.binder.plain_expr(expr, "DEFAULT expressions").ok().filter(|bound| !bound.ty().id.is_nested_array())
+        self.binder
+            .plain_expr(expr, "DEFAULT expressions")
+            .ok()
+            .filter(|bound| !bound.ty().id.is_nested_array())
     }
 
     /// A literal without a type takes `wanted`; any other expression keeps its own type.

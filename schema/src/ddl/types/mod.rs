@@ -28,8 +28,8 @@ mod range_type;
 mod follow;
 mod collation_users;
 
-pub use collation_users::release_collation;
 pub use attributes::Attribute;
+pub use collation_users::release_collation;
 pub use dependents::release;
 pub use follow::follow;
 pub use range_type::{refuse_lone_multiranges, with_partners};
