@@ -16,7 +16,9 @@ PACKAGES = ["setuptools>=77", "wheel", "cython", "pytest", "pytest-timeout", "gr
 PGX = "github.com/jackc/pgx/v5@v5.12.0"
 TEST_SECONDS_MAX = 180
 DJANGO_APPLICATIONS = ["basic", "transactions", "queries", "expressions", "lookup", "ordering", "introspection", "backends",
-                       "schema", "aggregation"]
+                       "schema", "aggregation", "migrations", "db_functions", "expressions_window", "expressions_case",
+                       "model_fields", "constraints", "indexes", "bulk_create", "annotations", "aggregation_regress", "inspectdb",
+                       "select_for_update", "update", "delete"]
 
 
 def install_python():
