@@ -66,7 +66,7 @@ async fn children_keep_their_parents_among_partitions() {
     for level in LEVELS {
         let scene = Scene::new(&demo, level).await;
         a_new_child_and_the_removal_of_its_parent_take_turns(&scene).await;
-        a_move_takes_along_the_child_that_it_waited_for(&scene).await;
+        a_move_takes_along_the_child_that_it_waited_for(&scene, level).await;
         a_new_child_and_a_detach_take_turns(&scene).await;
         a_new_key_waits_for_the_writers_of_partitions(&scene).await;
         racing_sessions_leave_no_orphan(&scene, level).await;
@@ -85,9 +85,18 @@ async fn a_new_child_and_the_removal_of_its_parent_take_turns(s: &Scene) {
     }
 }
 
-async fn a_move_takes_along_the_child_that_it_waited_for(s: &Scene) {
+async fn a_move_takes_along_the_child_that_it_waited_for(s: &Scene, level: &str) {
     s.refill().await;
-    assert_eq!(s.meet("insert into item values (2)", "update t set id = id - 1").await, "");
+    let update = "update t set id = id - 1";
+    let outcome = s.meet("insert into item values (2)", update).await;
+
+    // As in PostgreSQL, an action there changes no row that its snapshot lacks.
+    if level == "repeatable read" {
+        assert_eq!(outcome, "40001");
+        run(&s.two, update).await;
+    } else {
+        assert_eq!(outcome, "");
+    }
     assert_eq!(rows(&s.one, "select tableoid::regclass, t from item").await, "odd|1");
 }
 

@@ -129,3 +129,24 @@ CREATE TABLE flag (land text REFERENCES zone (land))
 CREATE TABLE post (id int PRIMARY KEY)
 CREATE TABLE mail (id int REFERENCES post) PARTITION BY LIST (id)
 ALTER TABLE mail ATTACH PARTITION post DEFAULT
+CREATE TABLE staff (id int, boss int) PARTITION BY RANGE (id)
+CREATE TABLE staff_old PARTITION OF staff FOR VALUES FROM (0) TO (10)
+CREATE TABLE staff_new PARTITION OF staff FOR VALUES FROM (10) TO (20)
+INSERT INTO staff VALUES (1, 11), (11, 1), (12, NULL)
+ALTER TABLE staff ADD UNIQUE (id), ADD CONSTRAINT led FOREIGN KEY (boss) REFERENCES staff (id) ON UPDATE CASCADE ON DELETE SET NULL DEFERRABLE
+CREATE TABLE temps (id int, boss int) PARTITION BY LIST (id)
+CREATE TABLE temps_a PARTITION OF temps FOR VALUES IN (21)
+CREATE TABLE temps_b PARTITION OF temps FOR VALUES IN (22)
+INSERT INTO temps VALUES (21, 22), (22, 23)
+ALTER TABLE staff ATTACH PARTITION temps FOR VALUES FROM (20) TO (30)
+UPDATE temps SET boss = 1 WHERE id = 22
+ALTER TABLE staff ATTACH PARTITION temps FOR VALUES FROM (20) TO (30)
+INSERT INTO staff VALUES (1, NULL) ON CONFLICT (id) DO UPDATE SET id = 2
+WITH gone AS (DELETE FROM staff WHERE id = 22 RETURNING id) UPDATE staff SET id = 3 WHERE id = 11
+SELECT tableoid::regclass, * FROM staff ORDER BY id
+BEGIN; SET CONSTRAINTS led DEFERRED; INSERT INTO staff VALUES (4, 14); INSERT INTO staff VALUES (14, 4); COMMIT
+ALTER TABLE staff RENAME CONSTRAINT staff_boss_fkey TO led_old
+SELECT conname, confrelid::regclass FROM pg_constraint WHERE conrelid = 'staff'::regclass AND contype = 'f' ORDER BY 1
+ALTER TABLE staff DROP CONSTRAINT led
+SELECT count(*) FROM pg_constraint WHERE contype = 'f' AND conrelid IN (SELECT relid FROM pg_partition_tree('staff'))
+DROP TABLE staff_old
