@@ -97,6 +97,12 @@ pub fn needed_for(change: &DescriptorChange) -> BTreeSet<Lock> {
             locks.insert(Lock::Withdraw(Fact::Object(change.id)));
         }
     }
+    // Children rely on their parent for the places of its partitions.
+    if let (Some(DescriptorKind::Table(old)), Some(DescriptorKind::Table(new))) = (before, after)
+        && old.locality != new.locality
+    {
+        locks.extend(old.referenced_above().iter().map(|id| Lock::Withdraw(Fact::Object(*id))));
+    }
 
     let (old_code, new_code) = (code_of(before), code_of(after));
     locks.extend(old_code.difference(&new_code).cloned().map(Lock::Withdraw));
