@@ -383,29 +383,29 @@ impl Parser<'_> {
         ["select", "values", "with", "table"].iter().any(|w| self.is_at(ahead, w))
             && (ahead == 0 || !self.closes_before_end(ahead))
     }
-    /// Whether `((select 1) + 2` rather than `((select 1) union ...`: the parenthesis that `ahead` opened closes and an
-    /// operator or comma follows inside the outer one.
+    /// Whether `((select 1) + 2` rather than `((select 1) union ...`: one of the `ahead` parentheses before the query closes,
+    /// and an operator or a comma follows.
     fn closes_before_end(&self, ahead: usize) -> bool {
-        let mut depth = ahead;
-        let mut i = ahead;
-        loop {
+        const CLAUSES: [&str; 9] = ["union", "intersect", "except", "order", "limit", "offset", "fetch", "for", "with"];
+        let (mut depth, mut still_open, mut i) = (ahead, ahead, ahead);
+        while still_open > 0 {
             match self.peek_at(i) {
                 Tok::End => return false,
                 Tok::Punct('(') => depth += 1,
-                Tok::Punct(')') => {
-                    depth -= 1;
-                    if depth < ahead {
-                        // what follows decides
-                        return !matches!(self.peek_at(i + 1), Tok::Punct(')' | ';') | Tok::End)
-                            && !["union", "intersect", "except", "order", "limit", "offset", "fetch", "for"]
-                                .iter()
-                                .any(|w| self.is_at(i + 1, w));
-                    }
-                }
+                Tok::Punct(')') => depth -= 1,
                 _ => {}
             }
             i += 1;
+
+            if depth < still_open {
+                still_open = depth;
+                let is_at_end = matches!(self.peek_at(i), Tok::Punct(')' | ';') | Tok::End);
+                if !is_at_end && !CLAUSES.iter().any(|word| self.is_at(i, word)) {
+                    return true;
+                }
+            }
         }
+        false
     }
     fn parenthesised(&mut self) -> Result<Expr> {
         let at = self.at();

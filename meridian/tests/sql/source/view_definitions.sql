@@ -31,3 +31,8 @@ CREATE VIEW vd_sets AS (SELECT k FROM vd_d UNION SELECT 1) UNION SELECT 2 EXCEPT
 SELECT replace(pg_get_viewdef('vd_tests'), E'\n', '|')
 SELECT replace(pg_get_viewdef('vd_tests', true), E'\n', '|')
 SELECT replace(pg_get_viewdef('vd_sets'), E'\n', '|')
+
+SELECT 1 = ANY (((SELECT ARRAY[1, 2]))::int[]), (((SELECT 1)) + 1), 1 IN (((SELECT 1) UNION (SELECT 2))), (((SELECT 3) EXCEPT (SELECT 1)) * 2)
+CREATE VIEW vd_enclosed AS (SELECT k FROM vd_d WHERE k > 0) WITH CHECK OPTION
+CREATE MATERIALIZED VIEW vd_twice AS ((SELECT 1)) WITH NO DATA
+INSERT INTO vd_enclosed VALUES (0)
