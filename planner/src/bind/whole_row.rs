@@ -90,8 +90,8 @@ impl Binder<'_> {
 
         // In a view, it has the columns that the table has now (`as_defined`).
         let is_dropped = |c: &ScopeColumn| table.oid != 0 && c.expr.is_some() && c.column.source.is_none();
-        let visible =
-            || table.columns.iter().filter(|c| (!c.hidden || c.column.name.is_empty()) && !is_dropped(c));
+        let is_added = |c: &ScopeColumn| table.oid != 0 && c.column.name.is_empty();
+        let visible = || table.columns.iter().filter(|c| (!c.hidden || is_added(c)) && !is_dropped(c));
         visible().for_each(|column| self.note_named(column));
         // A stored table's row has the table's type, whatever an alias calls the columns.
         let stored = self.view.table_by_id(table.oid);

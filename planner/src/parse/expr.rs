@@ -386,7 +386,8 @@ impl Parser<'_> {
     /// Whether `((select 1) + 2` rather than `((select 1) union ...`: one of the `ahead` parentheses before the query closes,
     /// and an operator or a comma follows.
     fn closes_before_end(&self, ahead: usize) -> bool {
-        const CLAUSES: [&str; 9] = ["union", "intersect", "except", "order", "limit", "offset", "fetch", "for", "with"];
+        const CLAUSES: [&str; 9] =
+            ["union", "intersect", "except", "order", "limit", "offset", "fetch", "for", "with"];
         let (mut depth, mut still_open, mut i) = (ahead, ahead, ahead);
         while still_open > 0 {
             match self.peek_at(i) {

@@ -36,3 +36,8 @@ SELECT 1 = ANY (((SELECT ARRAY[1, 2]))::int[]), (((SELECT 1)) + 1), 1 IN (((SELE
 CREATE VIEW vd_enclosed AS (SELECT k FROM vd_d WHERE k > 0) WITH CHECK OPTION
 CREATE MATERIALIZED VIEW vd_twice AS ((SELECT 1)) WITH NO DATA
 INSERT INTO vd_enclosed VALUES (0)
+
+INSERT INTO vd_c VALUES (1, 'z')
+CREATE VIEW vd_joined AS SELECT row_to_json(j)::text AS j FROM (vd_c CROSS JOIN (SELECT 2 AS two) s) j
+ALTER TABLE vd_c ADD later int
+SELECT * FROM vd_joined
