@@ -263,13 +263,29 @@ impl<'a> Asking<'a> {
                 self.change.objects.insert(id);
             }
 
-            // As in PostgreSQL, only schemas and databases need what OWNER TO needs.
+            // As in PostgreSQL, only schemas, databases, statistics objects and collations need what OWNER TO needs.
+            let has_statistics = || {
+                let table = self.catalog.snapshot.table(id);
+                table.is_some_and(|table| table.descriptor.statistics_objects().next().is_some())
+            };
             if object.owner == role
-                && matches!(object.kind, "schema" | "database")
+                && (matches!(object.kind, "schema" | "database") || has_statistics())
                 && let Some((found, heir)) = target::by_id(self.catalog, id).zip(heir)
             {
                 self.give(found, heir)?;
             }
+        }
+        heir.map_or(Ok(()), |heir| self.give_collations(role, heir))
+    }
+
+    fn give_collations(&self, role: u32, heir: u32) -> SqlResult<()> {
+        let catalog = self.catalog;
+        if role == heir || catalog.may(Need::Superuser).is_ok() {
+            return Ok(());
+        }
+        let Some(database) = catalog.snapshot.database_by_id(catalog.database_id) else { return Ok(()) };
+        for collation in database.collations.iter().filter(|collation| collation.owner == role) {
+            catalog.need_as(heir, collation.schema_id, CREATE)?;
         }
         Ok(())
     }
