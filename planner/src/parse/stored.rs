@@ -34,15 +34,21 @@ pub fn names_column(sql: &str, column: &str) -> Result<bool> {
     Ok(column_names(&super::parse_expr(sql)?).iter().any(|n| n == column))
 }
 
-/// The gated features that the expressions and queries in a descriptor use.
-pub fn expression_features(kind: &DescriptorKind) -> Vec<Feature> {
+/// The gated features that the expressions and queries in a descriptor use. `before`: the descriptor that it replaces.
+pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind>) -> Vec<Feature> {
     let mut used = match kind {
         DescriptorKind::Table(table) => features_before_0_7(table),
         _ => Vec::new(),
     };
 
-    let mut expressions = kind.stored_expressions().into_iter().filter_map(|sql| super::parse_expr(sql).ok());
-    let mut queries = kind.stored_queries().into_iter().filter_map(|sql| super::view::parse_query(sql).ok());
+    // The gate knows no types, and so refuses some texts that 0.6 has stored itself.
+    let known = before.map_or_else(Vec::new, |old| [old.stored_expressions(), old.stored_queries()].concat());
+    let (mut expressions, mut queries) = (kind.stored_expressions(), kind.stored_queries());
+    expressions.retain(|sql| !known.contains(sql));
+    queries.retain(|sql| !known.contains(sql));
+
+    let mut expressions = expressions.into_iter().filter_map(|sql| super::parse_expr(sql).ok());
+    let mut queries = queries.into_iter().filter_map(|sql| super::view::parse_query(sql).ok());
     let is_new = expressions.any(|expr| Node::Expr(&expr).any(is_unknown_to_0_6))
         || queries.any(|query| Node::Query(&query).any(is_unknown_to_0_6));
     used.extend(is_new.then_some(Feature::ExpressionsOf0_7));
@@ -212,6 +218,24 @@ mod tests {
         {
             assert!(!is_gated(sql), "{sql}");
         }
+    }
+
+    #[test]
+    fn a_text_that_is_stored_already_is_not_gated() {
+        let table = |texts: &[&str]| {
+            let mut table = TableDescriptor::default();
+            for sql in texts {
+                let check_sql = (*sql).to_owned();
+                table
+                    .checks
+                    .push(catalog::descriptor::ConstraintDescriptor { check_sql, ..Default::default() });
+            }
+            DescriptorKind::Table(table)
+        };
+        let (old, wider) = (table(&["(p).f1 > 0"]), table(&["(p).f1 > 0", "hashtext(a) > 0"]));
+
+        assert!(!expression_features(&old, Some(&old)).contains(&Feature::ExpressionsOf0_7));
+        assert!(expression_features(&wider, Some(&old)).contains(&Feature::ExpressionsOf0_7));
     }
 
     #[test]

@@ -221,7 +221,8 @@ impl<'a> Editor<'a> {
         let version = self.snapshot().cluster_version;
         // The gate has no parser to look into expressions.
         if version < catalog::ClusterVersion::CURRENT {
-            let used = planner::parse::stored::expression_features(&kind);
+            let before = self.snapshot().entry(id).and_then(|entry| descriptor_of(entry).kind);
+            let used = planner::parse::stored::expression_features(&kind, before.as_ref());
             used.into_iter().try_for_each(|feature| version.require(feature))?;
         }
 
