@@ -10,6 +10,7 @@ use crate::parse::references;
 use crate::plan::{Column, Rel, RelKind};
 use crate::rules::for_each_rel_mut;
 use datum::{CastContext, SqlType, TypeId};
+use std::collections::HashSet;
 
 /// The queries of a WITH, each after those that it reads and with whether it reads itself.
 pub(super) fn in_order(with: &With) -> Result<Vec<(&CommonTable, bool)>> {
@@ -21,16 +22,18 @@ pub(super) fn in_order(with: &With) -> Result<Vec<(&CommonTable, bool)>> {
     for cte in &with.ctes {
         waiting.push((cte, references::of_query(&cte.query).into_iter().map(|named| named.name).collect()));
     }
+    let mut unordered: HashSet<&str> = with.ctes.iter().map(|cte| cte.name.as_str()).collect();
     let mut ordered = Vec::new();
     while !waiting.is_empty() {
         let is_ready = |(cte, read): &(&CommonTable, Vec<String>)| {
-            !waiting.iter().any(|(other, _)| other.name != cte.name && read.contains(&other.name))
+            read.iter().all(|name| *name == cte.name || !unordered.contains(name.as_str()))
         };
         let Some(next) = waiting.iter().position(is_ready) else {
             let what = "mutual recursion between WITH items is not implemented".to_owned();
             return error(PlanErrorKind::FeatureNotSupported(what), waiting[0].0.at);
         };
         let (cte, read) = waiting.remove(next);
+        unordered.remove(cte.name.as_str());
         ordered.push((cte, read.contains(&cte.name)));
     }
     Ok(ordered)
@@ -198,5 +201,23 @@ fn is_in_from(rel: &Rel, number: usize) -> bool {
         RelKind::WorkingTable { number: n } => *n == number,
         RelKind::Filter { .. } | RelKind::Join(_) => rel.inputs().into_iter().any(|i| is_in_from(i, number)),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_chain_that_reads_ahead_is_ordered_from_its_end() {
+        const LAST: usize = 2_000;
+        let chain: Vec<String> = (0..LAST).map(|n| format!("w{n} as (select * from w{})", n + 1)).collect();
+        let sql = format!("with recursive {}, w{LAST} as (select 1) select 1", chain.join(", "));
+        let query = crate::parse::view::parse_query(&sql).unwrap();
+
+        let ordered = in_order(query.with.as_ref().unwrap()).unwrap();
+        assert!(
+            ordered.iter().map(|(cte, _)| cte.name.clone()).eq((0..=LAST).rev().map(|n| format!("w{n}")))
+        );
     }
 }
