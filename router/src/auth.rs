@@ -122,10 +122,11 @@ async fn log_in(
         )
     })?;
     let role = services.catalog.role_for_login(user).await?;
-    let verifier = role.as_ref().map(|r| r.1.scram_verifier.as_str()).filter(|v| !v.is_empty());
-    authenticate(wire, user, offer, scram::Secret::of(user, verifier, &options.salt_seed)).await?;
+    // Before the exchange, whose answer would tell that an expired password is the right one.
     let now_micros = (services.db.clock().now().wall_ns / 1_000) as i64 + UNIX_EPOCH_MICROS;
     let role = role.filter(|(_, role)| role.valid_until_micros.is_none_or(|until| now_micros <= until));
+    let verifier = role.as_ref().map(|r| r.1.scram_verifier.as_str()).filter(|v| !v.is_empty());
+    authenticate(wire, user, offer, scram::Secret::of(user, verifier, &options.salt_seed)).await?;
     let (user_id, role) = role.ok_or_else(|| wrong_password(user))?;
     if !role.login {
         return Err(SqlError::new(
