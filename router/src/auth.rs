@@ -152,7 +152,8 @@ async fn log_in(
     let (database_id, descriptor) = snapshot.database(database).ok_or_else(|| {
         SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{database}\" does not exist"))
     })?;
-    if snapshot.may(user_id, Need::All(Object::database(descriptor), privilege::CONNECT)).is_err() {
+    let within = snapshot.within(database_id);
+    if within.may(user_id, Need::All(Object::database(descriptor), privilege::CONNECT)).is_err() {
         return Err(SqlError::new(
             SqlState::INSUFFICIENT_PRIVILEGE,
             format!("permission denied for database \"{database}\""),
@@ -177,8 +178,8 @@ async fn log_in(
     }
     settings.set_initial("max_connections", options.connections_max.to_string());
     let stored = StoredSettings::new(&role, database_id, descriptor);
-    stored.choose_role(&mut settings, &snapshot, user_id);
-    identity::log_in(&mut settings, &snapshot, user_id)?;
+    stored.choose_role(&mut settings, &within, user_id);
+    identity::log_in(&mut settings, &within, user_id)?;
     stored.apply(&mut settings);
     settings.begin_isolation(&role, descriptor);
     // Only now: `log_in` takes what it finds for the client's wish.

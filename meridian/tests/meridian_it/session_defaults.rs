@@ -29,6 +29,9 @@ async fn a_session_begins_with_the_nearest_stored_setting() {
     run(&root, "revoke site from web").await;
     assert_eq!(answer(&connect(&web).await, "select current_user").await, "web");
 
+    run(&root, "alter database app owner to web; alter role web set role = pg_database_owner").await;
+    assert_eq!(answer(&connect(&web).await, "select current_user").await, "pg_database_owner");
+
     run(&root, "alter role web valid until '2001-01-01'").await;
     assert!(workload::postgres::connect(&web).await.is_err());
     run(&root, "alter role web valid until 'infinity'").await;
