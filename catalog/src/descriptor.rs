@@ -576,7 +576,7 @@ pub struct ConstraintDescriptor {
     pub not_valid: bool,
     /// It says NO INHERIT, so its table cannot be partitioned.
     #[prost(bool, tag = "125")]
-    pub no_inherit: bool,
+    pub not_inherited: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

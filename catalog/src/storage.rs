@@ -79,7 +79,7 @@ impl TableDescriptor {
             || self
                 .all_indexes()
                 .any(|index| !index.parameters.is_empty() || !index.statistics_targets.is_empty())
-            || self.checks.iter().any(|check| check.no_inherit)
+            || self.checks.iter().any(|check| check.not_inherited)
     }
 
     /// Takes out all that `has_storage_options` looks for.
@@ -90,6 +90,6 @@ impl TableDescriptor {
             index.parameters.clear();
             index.statistics_targets.clear();
         }
-        self.checks.iter_mut().for_each(|check| check.no_inherit = false);
+        self.checks.iter_mut().for_each(|check| check.not_inherited = false);
     }
 }

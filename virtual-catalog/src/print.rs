@@ -192,7 +192,7 @@ fn parenthesized(sql: &str) -> bool {
 pub fn check_constraint(check: &ConstraintDescriptor, pretty: bool) -> String {
     let bare = without_parentheses(&check.check_sql);
     let valid = if check.not_valid { " NOT VALID" } else { "" };
-    let inherit = if check.no_inherit { " NO INHERIT" } else { "" };
+    let inherit = if check.not_inherited { " NO INHERIT" } else { "" };
     if pretty {
         format!("CHECK ({bare}){inherit}{valid}")
     } else {

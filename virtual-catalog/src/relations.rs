@@ -334,7 +334,7 @@ pub fn pg_constraint(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
                 convalidated: !check.not_valid, conrelid: id, confupdtype: b' ', confdeltype: b' ',
                 confmatchtype: b' ', conislocal: !is_inherited, coninhcount: i32::from(is_inherited),
                 conkey: int2s(columns.iter().map(|c| attnum(c.id))),
-                connoinherit: check.no_inherit, conbin: &check.check_sql,
+                connoinherit: check.not_inherited, conbin: &check.check_sql,
             });
         }
     }

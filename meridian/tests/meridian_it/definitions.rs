@@ -16,6 +16,21 @@ async fn a_table_is_what_its_definition_says() {
     a_hidden_generated_column_is_kept_right(&client).await;
     copy_leaves_generated_columns_out(&client).await;
     defaults_know_where_they_are_evaluated(&demo).await;
+    what_earlier_releases_accepted_is_accepted(&client).await;
+}
+
+async fn what_earlier_releases_accepted_is_accepted(client: &Client) {
+    run(client, "create table tuned (a int) with (schema_locked = true, fillfactor = 70, heap.x = 1)").await;
+    run(
+        client,
+        "create index tuned_a on tuned (a) with (fastupdate = on); alter table tuned set (ttl = 'on')",
+    )
+    .await;
+    let kept = "select reloptions from pg_class where relname in ('tuned', 'tuned_a') order by relname";
+    assert_eq!(rows(client, kept).await, "{fillfactor=70}\nNULL");
+
+    run(client, "create table parted (a int primary key) partition by list (a) with (fillfactor = 70)").await;
+    run(client, "create table beside (a int, b int, primary key (a, b)) interleave in parted").await;
 }
 
 const TABLES: &str = r#"

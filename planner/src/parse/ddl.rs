@@ -471,7 +471,7 @@ pub enum TableConstraint {
         /** The same, parsed. */
         expr: Box<Expr>,
         not_valid: bool,
-        no_inherit: bool,
+        not_inherited: bool,
         /** The columns that it names. */
         columns: Vec<String>,
     },

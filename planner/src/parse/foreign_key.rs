@@ -9,7 +9,7 @@ use catalog::foreign_key::{Action, Timing};
 struct Attributes {
     timing: Timing,
     not_valid: bool,
-    no_inherit: bool,
+    not_inherited: bool,
 }
 
 impl Parser<'_> {
@@ -95,7 +95,7 @@ impl Parser<'_> {
         let is_deferrable = attributes.timing != Timing::NotDeferrable;
 
         match &mut constraint {
-            TableConstraint::ForeignKey(_) if attributes.no_inherit => {
+            TableConstraint::ForeignKey(_) if attributes.not_inherited => {
                 return Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at));
             }
             TableConstraint::ForeignKey(key) => {
@@ -104,9 +104,9 @@ impl Parser<'_> {
             TableConstraint::Check { .. } if is_deferrable => {
                 return Err(cannot_be_marked("CHECK", "DEFERRABLE").at(at));
             }
-            TableConstraint::Check { not_valid, no_inherit, .. } => {
+            TableConstraint::Check { not_valid, not_inherited, .. } => {
                 *not_valid = attributes.not_valid;
-                *no_inherit |= attributes.no_inherit;
+                *not_inherited |= attributes.not_inherited;
             }
             TableConstraint::PrimaryKey { timing, .. }
             | TableConstraint::Unique { timing, .. }
@@ -117,7 +117,7 @@ impl Parser<'_> {
     }
 
     fn attributes(&mut self) -> Result<Attributes> {
-        let (mut deferrable, mut deferred, mut not_valid, mut no_inherit) = (None, None, false, false);
+        let (mut deferrable, mut deferred, mut not_valid, mut not_inherited) = (None, None, false, false);
         loop {
             let at = self.at();
             let syntax = |what: &str| Err(PlanError::new(PlanErrorKind::SyntaxError(what.to_owned())).at(at));
@@ -133,7 +133,7 @@ impl Parser<'_> {
                 not_valid = true;
                 continue;
             } else if self.eat_all(&["no", "inherit"]) {
-                no_inherit = true;
+                not_inherited = true;
                 continue;
             } else {
                 break;
@@ -152,7 +152,7 @@ impl Parser<'_> {
             (Some(true), _) => Timing::InitiallyImmediate,
             _ => Timing::NotDeferrable,
         };
-        Ok(Attributes { timing, not_valid, no_inherit })
+        Ok(Attributes { timing, not_valid, not_inherited })
     }
 
     /// What follows ALTER CONSTRAINT.
@@ -161,7 +161,9 @@ impl Parser<'_> {
         let at = self.at();
         match self.attributes()? {
             Attributes { not_valid: true, .. } => Err(cannot_be_marked("FOREIGN KEY", "NOT VALID").at(at)),
-            Attributes { no_inherit: true, .. } => Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at)),
+            Attributes { not_inherited: true, .. } => {
+                Err(cannot_be_marked("FOREIGN KEY", "NO INHERIT").at(at))
+            }
             Attributes { timing, .. } => Ok(AlterTable::AlterConstraint { name, timing }),
         }
     }

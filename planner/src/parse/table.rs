@@ -232,9 +232,16 @@ impl Parser<'_> {
         let expr = self.expr()?;
         let sql = rename_columns(&self.text_since(start), |_| None)?;
         self.expect_punct(')')?;
-        let no_inherit = self.eat_all(&["no", "inherit"]);
+        let not_inherited = self.eat_all(&["no", "inherit"]);
         let columns = column_names(&expr);
-        Ok(TableConstraint::Check { name, sql, expr: Box::new(expr), not_valid: false, no_inherit, columns })
+        Ok(TableConstraint::Check {
+            name,
+            sql,
+            expr: Box::new(expr),
+            not_valid: false,
+            not_inherited,
+            columns,
+        })
     }
     pub(super) fn column_def(&mut self, table: &str) -> Result<(ColumnDef, Vec<TableConstraint>)> {
         self.column_typed_by(table, Self::type_name)

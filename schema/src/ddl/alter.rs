@@ -485,7 +485,7 @@ async fn add_constraint(
         TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
             let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
             (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
-            key_layout::apply(&mut index, layout)?;
+            key_layout::apply(edit, &mut index, layout)?;
             index::add(edit, id, table, index).await
         }
         TableConstraint::Exclude { index: written, timing } => {

@@ -174,7 +174,7 @@ pub async fn primary_key(
 
 /// Gives a table without rows, or a draft, a primary key that does not hold the rows: a deferrable one, or one of sort keys.
 pub async fn add_deferrable_primary_key(
-    edit: &Editor<'_>,
+    edit: &mut Editor<'_>,
     table: &mut TableDescriptor,
     NewKey { name, columns, layout, include, timing }: NewKey<'_>,
 ) -> SqlResult<()> {
@@ -184,7 +184,7 @@ pub async fn add_deferrable_primary_key(
     table.indexes.push(IndexDescriptor {
         timing: timing as i32,
         stands_for_primary: true,
-        parameters: checked(Holder::Index(Method::Btree), &layout.parameters)?,
+        parameters: checked(edit, Holder::Index(Method::Btree), &layout.parameters)?,
         // The distribution stays with the hidden primary index, which holds the rows.
         shard_column_id: 0,
         buckets: None,
@@ -238,7 +238,7 @@ pub async fn unique(
 
 /// The index of an EXCLUDE constraint.
 pub async fn exclusion(
-    edit: &Editor<'_>,
+    edit: &mut Editor<'_>,
     table: &mut TableDescriptor,
     written: &CreateIndex,
     timing: Timing,
@@ -256,7 +256,7 @@ pub async fn exclusion(
         is_exclusion: true,
         predicate: predicate.map(Box::new),
         method: written.method as i32,
-        parameters: checked(Holder::Index(written.method), &written.layout.parameters)?,
+        parameters: checked(edit, Holder::Index(written.method), &written.layout.parameters)?,
         timing: timing as i32,
         ..new_index(edit, table, name, unique, key, stored).await?
     };
@@ -272,8 +272,6 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
         index_keys::of_statement(edit, &table, create, |name| column_id(&table, name))?;
     let stored = create.include.iter().map(|c| column_id(&table, c)).collect::<SqlResult<_>>()?;
 
-    // As in PostgreSQL, a wrong parameter is reported even if the name is taken.
-    checked(Holder::Index(create.method), &create.layout.parameters)?;
     let column_names = index_keys::names(&table, &mut key, &create.include);
     let name = match &create.name {
         Some(n) if edit.name_taken(table.schema_id, n) => {
@@ -295,7 +293,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateIndex) -> SqlResult<()
     };
     let serves = if create.layout.is_plain() { index_keys::serves(&index) } else { Serves::Equality };
     index_keys::collate_for(edit, &table, &mut index, serves)?;
-    key_layout::apply(&mut index, &create.layout)?;
+    key_layout::apply(edit, &mut index, &create.layout)?;
     key_layout::note_cuts(edit, (table_id, &table), &index, &create.layout.split_at)?;
     add(edit, table_id, table, index).await?;
     super::draft::end_statement(edit, table_id).await

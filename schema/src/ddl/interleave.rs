@@ -38,7 +38,7 @@ pub async fn join(edit: &mut Editor<'_>, id: u32, clause: &Interleave) -> SqlRes
     edit.covered(parent_id)?;
     edit.let_jobs_end(parent_id)?;
     let (mut parent, mut table) = (edit.table_to_edit(parent_id)?, edit.table_to_edit(id)?);
-    if parent.is_partitioned() {
+    if parent.is_partitioned() && clause.on_delete.is_some() {
         let text = format!("INTERLEAVE IN PARENT of partitioned table \"{}\" is not supported", parent.name);
         return Err(SqlError::unsupported(text).with_hint("It holds no rows. Name one of its partitions."));
     }

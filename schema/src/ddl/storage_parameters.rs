@@ -1,7 +1,10 @@
 //! The storage parameters that PostgreSQL 15 knows, and the values that it allows. A dump must restore there.
 //!
+//! Other names are left out with a warning: applications name those of other databases, and earlier releases have accepted them.
+//!
 //! Source: PostgreSQL's manual, "Storage Parameters" of CREATE TABLE and of CREATE INDEX.
 
+use crate::editor::Editor;
 use catalog::index::Method;
 use datum::text_format::parse_bool;
 use planner::parse::storage::ParameterChange;
@@ -77,9 +80,7 @@ fn values_of(holder: Holder, name: &str) -> Option<Values> {
     })
 }
 
-fn check(holder: Holder, name: &str, value: &str) -> SqlResult<()> {
-    let values =
-        values_of(holder, name).ok_or_else(|| invalid(format!("unrecognized parameter \"{name}\"")))?;
+fn check(values: Values, name: &str, value: &str) -> SqlResult<()> {
     let malformed = |kind: &str| invalid(format!("invalid value for {kind} option \"{name}\": {value}"));
     let outside = |least: String, most: String| {
         invalid(format!("value {value} out of bounds for option \"{name}\""))
@@ -112,7 +113,11 @@ fn check(holder: Holder, name: &str, value: &str) -> SqlResult<()> {
 ///
 /// # Errors
 /// 22023; 0A000 for `oids`.
-pub fn checked(holder: Holder, written: &[(String, String)]) -> SqlResult<Vec<String>> {
+pub fn checked(
+    edit: &mut Editor<'_>,
+    holder: Holder,
+    written: &[(String, String)],
+) -> SqlResult<Vec<String>> {
     let is_table = matches!(holder, Holder::Table | Holder::PartitionedTable);
     let mut kept = Vec::new();
     for (at, (name, value)) in written.iter().enumerate() {
@@ -121,19 +126,21 @@ pub fn checked(holder: Holder, written: &[(String, String)]) -> SqlResult<Vec<St
         }
 
         let value = if value.is_empty() { "true" } else { value.as_str() };
-        match name.split_once('.') {
-            Some(("toast", name)) if is_table => check(Holder::Toast, name, value)?,
-            Some((space, _)) => return Err(invalid(format!("unrecognized parameter namespace \"{space}\""))),
-            None if is_table && name == "oids" => {
-                if parse_bool(value)? {
-                    return Err(SqlError::unsupported("tables declared WITH OIDS are not supported"));
-                }
+        if is_table && name == "oids" {
+            if parse_bool(value)? {
+                return Err(SqlError::unsupported("tables declared WITH OIDS are not supported"));
             }
-            None => {
-                check(holder, name, value)?;
-                kept.push(format!("{name}={value}"));
-            }
+            continue;
         }
+
+        let of_toast = name.strip_prefix("toast.").filter(|_| is_table);
+        let (holder, short_name) = of_toast.map_or((holder, name.as_str()), |short| (Holder::Toast, short));
+        let Some(values) = values_of(holder, short_name) else {
+            edit.warn(format!("unrecognized parameter \"{name}\" is ignored"), "Leave it out.");
+            continue;
+        };
+        check(values, short_name, value)?;
+        kept.extend((holder != Holder::Toast).then(|| format!("{name}={value}")));
     }
     Ok(kept)
 }
@@ -142,10 +149,15 @@ pub fn checked(holder: Holder, written: &[(String, String)]) -> SqlResult<Vec<St
 ///
 /// # Errors
 /// As `checked`.
-pub fn changed(holder: Holder, stored: &[String], change: &ParameterChange) -> SqlResult<Vec<String>> {
+pub fn changed(
+    edit: &mut Editor<'_>,
+    holder: Holder,
+    stored: &[String],
+    change: &ParameterChange,
+) -> SqlResult<Vec<String>> {
     let (named, new): (Vec<&String>, Vec<String>) = match change {
         ParameterChange::Set(written) => {
-            (written.iter().map(|(name, _)| name).collect(), checked(holder, written)?)
+            (written.iter().map(|(name, _)| name).collect(), checked(edit, holder, written)?)
         }
         ParameterChange::Reset(names) => (names.iter().collect(), Vec::new()),
     };

@@ -48,7 +48,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
         ..Default::default()
     };
     let holder = if create.partitioning.by.is_some() { Holder::PartitionedTable } else { Holder::Table };
-    super::storage::set_parameters(&mut table, holder, &create.storage_parameters)?;
+    super::storage::set_parameters(edit, &mut table, holder, &create.storage_parameters)?;
     edit.schema.created.insert(id);
     let mut copied = Vec::new();
     for position in 0..=create.columns.len() {
@@ -107,7 +107,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             None => table.primary = hidden_primary(edit, &mut table)?,
         },
     }
-    key_layout::apply(&mut table.primary, &create.layout.primary)?;
+    key_layout::apply(edit, &mut table.primary, &create.layout.primary)?;
     index_keys::advise_order(edit, &table);
     if let Some(call) = &create.shard_by {
         policy_column::shard_key(edit, &mut table, call)?;
@@ -118,7 +118,7 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateTable) -> SqlResult<()
             TableConstraint::Unique { name, columns, layout, include, nulls_not_distinct, timing } => {
                 let mut index = index::unique(edit, &mut table, name.as_deref(), columns, include).await?;
                 (index.nulls_not_distinct, index.timing) = (*nulls_not_distinct, *timing as i32);
-                key_layout::apply(&mut index, layout)?;
+                key_layout::apply(edit, &mut index, layout)?;
                 table.indexes.push(index);
             }
             TableConstraint::Exclude { index: written, timing } => {
@@ -257,7 +257,7 @@ pub async fn check_constraint(
     constraint: &TableConstraint,
 ) -> SqlResult<ConstraintDescriptor> {
     match constraint {
-        TableConstraint::Check { name, sql, not_valid, no_inherit, columns, .. } => {
+        TableConstraint::Check { name, sql, not_valid, not_inherited, columns, .. } => {
             let name = match name {
                 Some(n) => super::keys::must_be_free(table, n).map(|()| n.clone())?,
                 None => {
@@ -272,7 +272,7 @@ pub async fn check_constraint(
                 name,
                 check_sql: sql.clone(),
                 not_valid: *not_valid,
-                no_inherit: *no_inherit,
+                not_inherited: *not_inherited,
             })
         }
         TableConstraint::UsingIndex { .. } => {

@@ -7,15 +7,11 @@ SELECT reloptions FROM pg_class WHERE relname = 'crates'
 ALTER TABLE crates RESET (fillfactor = 3)
 ALTER TABLE crates SET (fillfactor = 5)
 ALTER TABLE crates SET (fillfactor = 'much')
-ALTER TABLE crates SET (fill_factor = 50)
 ALTER TABLE crates SET (fillfactor = 50, fillfactor = 60)
 ALTER TABLE crates SET (autovacuum_enabled = 7)
 ALTER TABLE crates SET (vacuum_index_cleanup = sometimes)
 ALTER TABLE crates SET (autovacuum_vacuum_scale_factor = -1)
-ALTER TABLE crates SET (heap.fillfactor = 50)
-ALTER TABLE crates SET (toast.fillfactor = 50)
 CREATE TABLE with_oids (i int) WITH (oids = true)
-CREATE TABLE parted (i int) PARTITION BY LIST (i) WITH (fillfactor = 50)
 CREATE TABLE copied WITH (fillfactor = 40) AS SELECT 1 AS one
 CREATE MATERIALIZED VIEW kept WITH (fillfactor = 30) AS SELECT 1 AS one
 ALTER MATERIALIZED VIEW kept SET (parallel_workers = 2)
@@ -23,8 +19,6 @@ SELECT relname, reloptions FROM pg_class WHERE relname IN ('copied', 'kept') ORD
 CREATE INDEX by_label ON crates (lower(label), weight) INCLUDE (id) WITH (fillfactor = 50, deduplicate_items = off) WHERE weight > 0
 CREATE INDEX by_tags ON crates USING gin (tags) WITH (fastupdate = on)
 CREATE UNIQUE INDEX by_weight ON crates (weight)
-CREATE INDEX wrong ON crates USING gin (tags) WITH (fillfactor = 50)
-CREATE INDEX wrong ON crates (weight) WITH (toast.fillfactor = 50)
 ALTER INDEX by_tags SET (gin_pending_list_limit = 256), RESET (fastupdate)
 ALTER INDEX by_weight SET (fillfactor = 101)
 ALTER INDEX crates SET (fillfactor = 50)

@@ -31,7 +31,7 @@ pub fn check_partitioned(table: &TableDescriptor) -> SqlResult<()> {
     if table.columns.iter().any(|column| column.hidden && Some(column.id) != table.row_id()) {
         return Err(for_partitions("a column that is NOT VISIBLE", table));
     }
-    if table.checks.iter().any(|check| check.no_inherit) {
+    if table.checks.iter().any(|check| check.not_inherited) {
         let text = format!("cannot add NO INHERIT constraint to partitioned table \"{}\"", table.name);
         return Err(invalid_table(text));
     }
