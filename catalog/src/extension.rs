@@ -47,7 +47,7 @@ impl DatabaseDescriptor {
         of_extensions
             .chain(of_collations)
             .chain(of_privileges)
-            .chain(self.language_grants.iter().flat_map(|list| &list.grants).map(|grant| grant.grantee))
+            .chain(self.language_grants.iter().flat_map(crate::descriptor::UsageGrants::grantees))
             .filter(|id| *id != crate::reserved::PG_CATALOG_OID)
     }
 }

@@ -33,6 +33,10 @@ impl<'a> Object<'a> {
 }
 
 impl UsageGrants {
+    pub fn grantees(&self) -> impl Iterator<Item = u32> {
+        self.grants.iter().map(|grant| grant.grantee)
+    }
+
     /// The list that a descriptor stores for these entries; none if a new object has the same.
     pub fn stored(owner: u32, grants: Vec<Grant>) -> Option<UsageGrants> {
         (grants != Acl::initial(owner, USAGE).into_parts().1).then_some(UsageGrants { grants })
