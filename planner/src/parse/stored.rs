@@ -1,7 +1,7 @@
 //! Stored expressions (checks, generated columns) are kept as text: the columns that they name, and the text anew when one of
 //! them gets another name. Only names change; everything else stays as written.
 
-use super::ast::{Expr, ExprKind};
+use super::ast::{Expr, ExprKind, Query, SetExpr};
 use super::lexer::{Tok, Token, tokenize};
 use super::nodes::Node;
 use super::release_0_5::{has_several_dimensions, is_unknown_to_0_5};
@@ -11,6 +11,20 @@ use catalog::{DescriptorKind, Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{TypeId, functions::network};
 use std::collections::HashMap;
+
+/// Whether an item of any select list in the query has this alias, and does nothing but select a field.
+pub fn has_field_named(query: &Query, alias: &str) -> bool {
+    fn in_body(body: &SetExpr, alias: &str) -> bool {
+        match body {
+            SetExpr::Select(select) => select.items.iter().any(|item| {
+                item.alias.as_deref() == Some(alias) && matches!(item.expr.kind, ExprKind::Field { .. })
+            }),
+            SetExpr::SetOp { left, right, .. } => in_body(left, alias) || in_body(right, alias),
+            SetExpr::Values(_) | SetExpr::Query(_) | SetExpr::Write(_) => false,
+        }
+    }
+    Node::Query(query).any(|node| matches!(node, Node::Query(query) if in_body(&query.body, alias)))
+}
 
 /// The columns that an expression names, each once.
 pub fn column_names(expr: &Expr) -> Vec<String> {

@@ -163,3 +163,11 @@ ALTER TABLE slots DROP COLUMN note;
 ALTER TABLE slots DROP COLUMN note CASCADE;
 SELECT * FROM booked_notes;
 SELECT * FROM bookings;
+
+-- An item that only ends in an attribute does not get its old name, which ORDER BY would then mean.
+CREATE TYPE ranking AS (place int);
+CREATE TABLE ranked (place int, r ranking);
+INSERT INTO ranked VALUES (1, ROW(10)), (2, ROW(20));
+CREATE VIEW best AS SELECT 0 - (r).place FROM ranked ORDER BY place LIMIT 1;
+ALTER TYPE ranking RENAME ATTRIBUTE place TO points;
+SELECT * FROM best;

@@ -12,7 +12,7 @@ use catalog::{EnumDescriptor, TableDescriptor};
 use datum::functions::string_any::quote_ident;
 use datum::{TypeId, TypeKind};
 use planner::bind::views::check_view;
-use planner::parse::stored::after_dots;
+use planner::parse::stored::{after_dots, has_field_named};
 use planner::parse::view::parse_query;
 use planner::{PlanError, PlanErrorKind, TableRef};
 use std::collections::BTreeMap;
@@ -76,6 +76,14 @@ impl<'a> Attribute<'a> {
         all.map(|relation| (relation.id, relation)).collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
+    /// An item of a select list that has its name from the word keeps that name, by which an outer query may read it.
+    fn renamed_in_query(&self, sql: &str, word: &Range<usize>, to: &str) -> String {
+        let aliased = |alias: &str| replaced(sql, word, &format!("{to} AS {}", quote_ident(alias)));
+        let names_item =
+            parse_query(&aliased(NO_ATTRIBUTE)).is_ok_and(|query| has_field_named(&query, NO_ATTRIBUTE));
+        if names_item { aliased(self.name) } else { replaced(sql, word, to) }
+    }
+
     /// The texts for the time after it has got the name `to`.
     pub fn followers(&self, edit: &Editor<'_>, to: &str) -> SqlResult<Followers> {
         let to = quote_ident(to);
@@ -97,10 +105,7 @@ impl<'a> Attribute<'a> {
             texts::of_table(edit, &mut table, &mut rename)?;
             if let Some(view) = &mut table.view {
                 for word in self.in_view(edit, &relation, &view.sql) {
-                    // An item of a select list keeps its name, by which an outer query may read it.
-                    let named = replaced(&view.sql, &word, &format!("{to} AS {}", quote_ident(self.name)));
-                    view.sql =
-                        if parse_query(&named).is_ok() { named } else { replaced(&view.sql, &word, &to) };
+                    view.sql = self.renamed_in_query(&view.sql, &word, &to);
                 }
             }
             followers.relations.extend((table != *relation.descriptor).then_some((relation.id, table)));
