@@ -102,8 +102,10 @@ impl<'a> Asking<'a> {
             R::Superuser(action) => {
                 catalog.may(Need::Superuser).map_err(|_| denied(format!("must be superuser to {action}")))
             }
-            R::OverSuperuser(name, action) => self.over_role(name, action, |role| role.superuser),
-            R::OverReplicator(name, action) => self.over_role(name, action, |role| role.replication),
+            R::OverSuperuser(name, action) => {
+                self.over_role(name, action, |id, _| catalog.snapshot.may(id, Need::Superuser).is_ok())
+            }
+            R::OverReplicator(name, action) => self.over_role(name, action, |_, role| role.replication),
             R::StoreParameter(name) => Ok(catalog.snapshot.may_store(catalog.user_id, name)?),
             R::SetParameter(name) => Ok(catalog.snapshot.may_set(catalog.user_id, name)?),
         }
@@ -122,9 +124,9 @@ impl<'a> Asking<'a> {
         &mut self,
         name: &str,
         action: &'static str,
-        has: fn(&catalog::RoleDescriptor) -> bool,
+        has: impl Fn(u32, &catalog::RoleDescriptor) -> bool,
     ) -> SqlResult<()> {
-        let is_reserved = self.catalog.role_named(name).is_ok_and(|(_, role)| has(&role));
+        let is_reserved = self.catalog.role_named(name).is_ok_and(|(id, role)| has(id, &role));
         if is_reserved { self.ask(Requirement::Superuser(action)) } else { Ok(()) }
     }
 
