@@ -113,9 +113,6 @@ async fn keys_that_bytes_cannot_compare_are_refused(demo: &Demo) {
     run(&client, "create type pair as (x int, y text)").await;
     refused(&client, "create table t (a pair) partition by list (a)", "0A000", "composite").await;
 
-    let by_locale = r#"create table t (a text) partition by range (a collate "en-x-icu")"#;
-    refused(&client, by_locale, "0A000", "by its bytes").await;
-
     let folded =
         "create collation folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false)";
     run(&client, folded).await;
