@@ -234,9 +234,9 @@ mod tests {
         let (brake, begun) =
             (Brake { level: LEVEL_MAX.into(), ..Brake::default() }, tokio::time::Instant::now());
         for _ in 0..1_000 {
-            brake.rest(Duration::from_micros(150)).await;
+            brake.rest(Duration::from_micros(200)).await;
         }
-        assert_eq!(begun.elapsed(), Duration::from_millis(150));
+        assert_eq!(begun.elapsed(), Duration::from_millis(200));
     }
 
     #[test]
