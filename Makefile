@@ -46,6 +46,7 @@ test-upgrade: bin/meridian ## rolls three cells and a router from each earlier r
 	@scripts/test-upgrade.sh 3df7efb
 	@scripts/test-upgrade.sh 0e34cb8
 	@scripts/test-upgrade.sh 3cde50a
+	@scripts/test-upgrade.sh 64ed9bc
 
 test-apps: bin/meridian ## eight real applications on three processes; needs root, downloads 500 MB; ARGS="django quartz" for some
 	@scripts/test-apps.sh $(ARGS)

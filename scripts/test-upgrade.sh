@@ -217,7 +217,7 @@ stop router
 refused "an old router does not start" "$shut_out" \
   timeout 60 "$old" router --join "$join" --certs "$dir/certs/router" --listen-sql 127.0.0.1:0
 stop cell3
-refused "an old cell does not open its store" "store of version 7" timeout 60 "$old" cell --store "$dir/cell3" \
+refused "an old cell does not open its store" "store of version 8" timeout 60 "$old" cell --store "$dir/cell3" \
   --region local --zone zone-3 --join "$join" --certs "$dir/certs/cell3" --listen 127.0.0.1:0
 start "$new"
 all_serve router "the upgrade is finished"

@@ -347,8 +347,9 @@ impl ClusterVersion {
     pub const V0_5: ClusterVersion = ClusterVersion { major: 0, minor: 5 };
     pub const V0_6: ClusterVersion = ClusterVersion { major: 0, minor: 6 };
     pub const V0_7: ClusterVersion = ClusterVersion { major: 0, minor: 7 };
+    pub const V0_8: ClusterVersion = ClusterVersion { major: 0, minor: 8 };
     /// The version of this binary: new clusters begin with it, and a finished upgrade raises a cluster to it.
-    pub const CURRENT: ClusterVersion = ClusterVersion::V0_7;
+    pub const CURRENT: ClusterVersion = ClusterVersion::V0_8;
 
     /// Reads `major.minor` from the start of a version such as `0.2` or `0.2.1`.
     pub fn parse(text: &str) -> Option<ClusterVersion> {
