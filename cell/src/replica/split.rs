@@ -53,6 +53,16 @@ fn measure(
     Ok((bytes, None))
 }
 
+/// Bytes of the versions and the intents in `span`. A range counts both, and takes an intent's off when it is resolved.
+fn bytes_in(snapshot: &dyn StateReader, span: &Span) -> Result<u64, StoreError> {
+    let (mut bytes, _) = measure(snapshot, span, u64::MAX)?;
+    for pair in snapshot.range(Keyspace::Locks, &span.start, &span.end, false) {
+        let (key, lock) = pair?;
+        bytes += (key.len() + lock.len()) as u64;
+    }
+    Ok(bytes)
+}
+
 /// The size of a right half, counted while writers went on.
 pub(super) struct Measured {
     right: Span,
@@ -132,8 +142,10 @@ impl Replica {
     }
 
     async fn measure_right(&self, right: Span) -> Result<Measured, KvError> {
-        let range_bytes = self.applied().bytes;
-        let (right_bytes, _) = self.measure(right.clone(), u64::MAX).await.map_err(corrupt)?;
+        let (range_bytes, snapshot, span) =
+            (self.applied().bytes, self.shared.state.snapshot(), right.clone());
+        let count = move || txn::background::paced(|| bytes_in(&*snapshot, &span));
+        let right_bytes = self.shared.blocking.run(count).await.map_err(corrupt)?;
         Ok(Measured { right, right_bytes, range_bytes })
     }
 

@@ -7,6 +7,7 @@ use kv::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
+use txn::{Db, DbOptions, SeededEntropy};
 
 /// All ranges of the cluster by id, and on how many cells each is served without a fault.
 fn ranges(c: &Cluster) -> BTreeMap<RangeId, (RangeDescriptor, usize)> {
@@ -55,6 +56,31 @@ async fn a_split_gives_two_ranges_that_serve_at_once() {
         assert_eq!(c.get(n).await.unwrap(), if n == 30 { "after" } else { "before" });
     }
     until("all replicas are there", 5, || ranges(&c).values().all(|r| r.1 == 3)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_bytes_of_intents_go_with_their_half() {
+    const ROWS: u64 = 40;
+    const VALUE_BYTES: u64 = 5_000;
+    let mut c = Cluster::new();
+    c.plain = false;
+    let c = Arc::new(c);
+    c.begin().await;
+    let db = Db::new(c.distributor(9), c.clock(), Arc::new(SeededEntropy::new(9)), DbOptions::default());
+    let load = db.begin(Default::default());
+    for n in 0..ROWS {
+        load.put(key(n), "v".repeat(VALUE_BYTES as usize)).await.unwrap();
+    }
+    load.flush().await.unwrap();
+
+    split(&c, 10).await;
+    let rows_by_range = || {
+        let ranges = c.cell(1).ranges().into_iter();
+        let rows: BTreeMap<_, _> =
+            ranges.map(|r| (r.descriptor.span.start.clone(), r.bytes / VALUE_BYTES)).collect();
+        rows.into_values().collect::<Vec<_>>()
+    };
+    until("the meta span has no row, and the halves have theirs", 5, || rows_by_range() == [0, 10, 30]).await;
 }
 
 #[tokio::test(start_paused = true)]
