@@ -82,6 +82,8 @@ pub enum Feature {
     TimeAndBitTypes,
     /// Columns of tid, xid8 and the types of snapshots.
     PackedTypes,
+    /// Stored values of `tid` that have more than 48 bits.
+    LongTids,
 
     Collations,
 
@@ -153,6 +155,7 @@ impl Feature {
             Feature::RangeTypes => (ClusterVersion::V0_6, "range types and exclusion constraints"),
             Feature::TimeAndBitTypes => (ClusterVersion::V0_6, "this type or shape of array"),
             Feature::PackedTypes => (ClusterVersion::V0_7, "this type"),
+            Feature::LongTids => (ClusterVersion::V0_8, "a stored tid of more than 48 bits"),
             Feature::Collations => (ClusterVersion::V0_6, "collations"),
             Feature::RowSecurity => (ClusterVersion::V0_6, "row-level security and privileges on columns"),
             Feature::UsagePrivileges => (ClusterVersion::V0_7, "privileges on types and languages"),

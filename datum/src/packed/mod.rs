@@ -3,7 +3,7 @@
 //! Equal values have equal bytes, and bytes compare as their values do. So keys, rows and executors need to know none of these types.
 
 pub(crate) mod snapshot;
-mod tid;
+pub(crate) mod tid;
 pub(crate) mod xid8;
 
 use crate::{Datum, DatumError, TypeId as T};

@@ -1,11 +1,44 @@
-//! The type `tid`: the block and the place of a row in a PostgreSQL, as 32 and 16 bits. Meridian's own rows have none.
+//! The type `tid`, which names a row.
+//!
+//! ```text
+//! short   (4,17)       32 and 16 bits, as in PostgreSQL
+//! long    (0x01d1,0)   the six bytes of `LONG`, then a key of any length
+//! ```
+//! The long form is Meridian's own: most keys do not fit into 48 bits, and a hash of them could name two rows.
 
 use super::Codec;
 
-pub(super) static CODEC: Codec =
-    Codec { parse, receive: |body| (body.len() == 6).then(|| body.to_vec()), text, name: "tid" };
+pub(super) static CODEC: Codec = Codec { parse, receive, text, name: "tid" };
+
+const SHORT_BYTES: usize = 6;
+/// No key has this short form, so a driver that reads only six bytes of a long one finds no row by them.
+const LONG: [u8; SHORT_BYTES] = [0x80, 0, 0, 0, 0, 0];
+
+/// The short form of an integer, in two's complement. `None`: it has none.
+pub(crate) fn of_integer(number: i64) -> Option<Vec<u8>> {
+    (number.unsigned_abs() < (1 << 47)).then(|| number.to_be_bytes()[8 - SHORT_BYTES..].to_vec())
+}
+
+pub(crate) fn integer(bytes: &[u8]) -> Option<i64> {
+    let widened = [bytes, &[0; 8 - SHORT_BYTES][..]].concat();
+    Some(i64::from_be_bytes(widened.try_into().ok()?) >> 16)
+}
+
+pub(crate) fn of_key(key: &[u8]) -> Vec<u8> {
+    [&LONG[..], key].concat()
+}
+
+/// The key in a long form.
+pub(crate) fn key(bytes: &[u8]) -> Option<&[u8]> {
+    bytes.strip_prefix(&LONG[..]).filter(|key| !key.is_empty())
+}
 
 fn parse(text: &str) -> Option<Vec<u8>> {
+    if let Some(rest) = text.trim().strip_prefix("(0x") {
+        let key = hex::decode(rest.strip_suffix(",0)")?).ok()?;
+        return (!key.is_empty()).then(|| of_key(&key));
+    }
+
     let (block, place) = text.trim().strip_prefix('(')?.strip_suffix(')')?.split_once(',')?;
     let (block, place) = (block.trim_start(), place.trim_start().parse::<u16>().ok()?);
     // As an OID, a block may be written as a signed number.
@@ -13,7 +46,14 @@ fn parse(text: &str) -> Option<Vec<u8>> {
     Some([&block.to_be_bytes()[..], &place.to_be_bytes()[..]].concat())
 }
 
+fn receive(body: &[u8]) -> Option<Vec<u8>> {
+    (body.len() == SHORT_BYTES || key(body).is_some()).then(|| body.to_vec())
+}
+
 fn text(bytes: &[u8]) -> Option<String> {
+    if let Some(key) = key(bytes) {
+        return Some(format!("(0x{},0)", hex::encode(key)));
+    }
     let (block, place) = bytes.split_first_chunk::<4>()?;
     Some(format!("({},{})", u32::from_be_bytes(*block), u16::from_be_bytes(place.try_into().ok()?)))
 }

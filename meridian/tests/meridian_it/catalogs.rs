@@ -54,7 +54,7 @@ async fn a_stale_statement_names_the_routine_that_drivers_expect(client: &Client
 
 async fn what_is_absent_is_refused_by_name(client: &Client) {
     for (sql, text) in [
-        ("select ctid from watched", "system column \"ctid\""),
+        ("select cmin from watched", "system column \"cmin\""),
         ("delete from watched w returning w.xmax", "system column \"xmax\""),
         ("with gone as (delete from watched where current of c) select 1", "WHERE CURRENT OF"),
         ("select lo_create(0)", "large objects"),

@@ -13,6 +13,7 @@ mod catalogs;
 mod cluster;
 mod column_types;
 mod cost;
+mod ctid;
 mod cut_off;
 mod definitions;
 mod demo;

@@ -87,7 +87,11 @@ impl Binder<'_> {
     /// Notes that the statement reads a column, by its name, by `*` or as part of a whole row.
     pub(super) fn note_named(&mut self, column: &ScopeColumn) {
         self.views.note_read(&column.scalar());
+        self.need_to_read(column);
+    }
 
+    /// As `note_named`, but a new view does not come to depend on the column.
+    pub(super) fn need_to_read(&mut self, column: &ScopeColumn) {
         let depth = self.views.depth();
         let Some(origin) = self.reads.origins.get(&column.column.id).copied().filter(|o| o.depth == depth)
         else {

@@ -1,5 +1,6 @@
 //! The condition of COPY FROM ... WHERE.
 
+use super::ctid::key_of_ctid;
 use super::{Binder, error};
 use crate::error::{PlanErrorKind, Result};
 use crate::parse::ast::Expr;
@@ -26,6 +27,10 @@ impl Binder<'_> {
         if condition.any(&mut |s| matches!(s, Scalar::Subquery(_))) {
             let what = "cannot use subquery in COPY FROM WHERE condition".to_owned();
             return error(PlanErrorKind::FeatureNotSupported(what), filter.at);
+        }
+        if condition.any(&mut |s| key_of_ctid(s).is_some()) {
+            let what = "system columns are not supported in COPY FROM WHERE conditions".to_owned();
+            return error(PlanErrorKind::InvalidColumnReference(what), filter.at);
         }
         let named = column_names(filter);
         if columns.iter().any(|column| column.generated_sql.is_some() && named.contains(&column.name)) {

@@ -11,6 +11,7 @@ mod column_rights;
 mod composites;
 pub mod conversion;
 mod copy_filter;
+pub(crate) mod ctid;
 mod cursor;
 mod deparse;
 mod direct_arguments;

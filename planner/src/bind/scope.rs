@@ -1,5 +1,6 @@
 //! Names in force: the tables of a FROM clause and their columns, inside those of enclosing queries.
 
+use super::ctid::{CTID, key_of_ctid};
 use super::whole_row::Presence;
 use super::{Binder, error};
 use crate::error::{PlanError, PlanErrorKind, Result};
@@ -132,10 +133,18 @@ impl Binder<'_> {
                 return error(PlanErrorKind::FeatureNotSupported(what), at);
             }
         };
-        self.views.note_read(&found);
+        if key_of_ctid(&found).is_none() {
+            self.views.note_read(&found);
+        }
         Ok(found)
     }
     fn unqualified(&mut self, name: &str, at: usize) -> Result<Scalar> {
+        if name == CTID
+            && let Some(owner) = self.owner_of_ctid(at)?
+            && let Some(ctid) = self.ctid(&owner, at)?
+        {
+            return Ok(ctid);
+        }
         for scope in self.scopes.iter().rev().filter(|s| !s.blocked) {
             let mut hits = scope.columns.iter().filter(|c| *c.column.name == *name);
             if let Some(first) = hits.next() {
@@ -184,6 +193,11 @@ impl Binder<'_> {
         }
         if name == "tableoid" && t.oid != 0 {
             return Ok(Scalar::constant(Datum::Oid(t.oid), TypeId::OID));
+        }
+        if name == CTID
+            && let Some(ctid) = self.ctid(&t, at)?
+        {
+            return Ok(ctid);
         }
         // Kept text must not turn into a call when its column is dropped.
         let is_kept = self.is_stored || self.views.is_inside() || self.views.binds_definition();

@@ -1,5 +1,5 @@
-//! PostgreSQL's system columns. `tableoid` means the same here, and so does `xmax` in RETURNING of an INSERT. The others tell of a
-//! heap and of transaction numbers that rows do not carry, and are refused.
+//! PostgreSQL's system columns. `tableoid` means the same here, and so does `xmax` in RETURNING of an INSERT. `ctid` has a module of
+//! its own. The others tell of transaction numbers that rows do not carry, and are refused.
 
 use super::Binder;
 use super::scope::{Scope, ScopeColumn, ScopeTable};
@@ -55,9 +55,6 @@ impl Binder<'_> {
         }
         let error = PlanError::not_supported(format!("system column \"{name}\"")).at(at);
         Err(match name {
-            "ctid" => {
-                error.with_hint("Use the primary key. A table without one has the hidden column \"rowid\".")
-            }
             "xmax" => error.with_hint("Only RETURNING of an INSERT has it."),
             _ => error,
         })

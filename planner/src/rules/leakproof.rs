@@ -4,6 +4,7 @@
 use super::{for_each_rel_mut, is_volatile, used_by};
 use crate::plan::{Rel, RelKind};
 use crate::scalar::Scalar;
+use datum::functions::ctid;
 use datum::{Operator, TypeId};
 use std::collections::HashSet;
 
@@ -73,7 +74,10 @@ pub fn is_leakproof(scalar: &Scalar) -> bool {
         Scalar::Cast { cast, .. } => {
             is_integer(cast.from) && is_integer(cast.to) && cast.from.width() <= cast.to.width()
         }
-        Scalar::Call { .. } => crate::bind::collate::keyed_value(scalar).is_some(),
+        Scalar::Call { function, .. } => {
+            [&ctid::OF_KEY, &ctid::KEY_COLUMN].into_iter().any(|safe| std::ptr::eq(safe, *function))
+                || crate::bind::collate::keyed_value(scalar).is_some()
+        }
         other => is_comparison(other),
     };
     is_safe && scalar.children().into_iter().all(is_leakproof)

@@ -20,6 +20,7 @@ mod inline_ctes;
 mod joins;
 mod key_conditions;
 mod leakproof;
+mod look_up_ctids;
 mod number_columns;
 mod postpone_locks;
 mod prune_columns;
@@ -306,6 +307,7 @@ impl Rules<'_, '_> {
             self.settle_operands(&mut rel);
         }
         rel = push_down_filter::push_down(rel, vec![]);
+        self.look_up_ctids(&mut rel);
         if self.binder.has_policies {
             barriers::lift(&mut rel);
         }

@@ -149,12 +149,17 @@ impl IndexEntry {
     }
 }
 
-/// Release 0.5 cannot read an array of several dimensions, though it knows the column's type.
+/// Release 0.5 cannot read an array of several dimensions, nor 0.7 a long `tid`, though they know the column's type.
 fn check_shapes(row: &[Datum], ctx: &EvalContext) -> SqlResult<()> {
-    if row.iter().any(|value| matches!(value, Datum::Array(array) if array.is_multidimensional()))
-        && let Some((major, minor)) = ctx.session.as_ref().and_then(|session| session.cluster_version())
-    {
-        catalog::version::ClusterVersion { major, minor }.require(catalog::Feature::TimeAndBitTypes)?;
+    let newest_feature = |value: &Datum| match value {
+        _ if datum::functions::ctid::holds_long_form(value) => Some(catalog::Feature::LongTids),
+        Datum::Array(array) if array.is_multidimensional() => Some(catalog::Feature::TimeAndBitTypes),
+        _ => None,
+    };
+    for feature in row.iter().filter_map(newest_feature) {
+        if let Some((major, minor)) = ctx.session.as_ref().and_then(|session| session.cluster_version()) {
+            catalog::version::ClusterVersion { major, minor }.require(feature)?;
+        }
     }
     Ok(())
 }

@@ -16,6 +16,9 @@ use datum::TypeId;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
 
+/// No statement can contain it.
+const UNWRITABLE_NAME: &str = "\0";
+
 #[derive(Default)]
 pub(super) struct Notes {
     sources: Vec<Source>,
@@ -241,7 +244,7 @@ impl<'a> Binder<'a> {
     /// Shows the present columns of a relation as the view at hand has known them.
     ///
     /// A column that has been dropped keeps its place, as NULL. Columns that were added come last, hidden and without a name: only
-    /// a whole row has them.
+    /// a whole row has them. Hidden ones that were added are there for `ctid` alone.
     pub(super) fn as_defined(
         &mut self,
         name: &ObjectName,
@@ -260,8 +263,9 @@ impl<'a> Binder<'a> {
             (column.column.name, column.hidden) = (old.name.as_str().into(), old.hidden);
             columns.push(column);
         }
-        for mut added in present.into_iter().filter(|column| !column.hidden && column_id(column) != 0) {
-            (added.column.name, added.hidden) = ("".into(), true);
+        for mut added in present.into_iter().filter(|column| column_id(column) != 0) {
+            let name = if added.hidden { UNWRITABLE_NAME } else { "" };
+            (added.column.name, added.hidden) = (name.into(), true);
             columns.push(added);
         }
 

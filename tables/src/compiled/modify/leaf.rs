@@ -30,6 +30,8 @@ pub(super) struct OwnColumns {
     table_id: u32,
     /// In the partition's descriptor, for each field of the record.
     positions: Vec<usize>,
+    /// The position of the row id in the named table's row, and in the partition's descriptor.
+    row_id: Option<(usize, usize)>,
 }
 
 pub(super) struct Leaf {
@@ -65,6 +67,9 @@ impl OwnColumns {
         let values: Vec<Datum> = self.positions.iter().map(|at| full[*at].clone()).collect();
         row[self.carried.tableoid] = Datum::Oid(self.table_id);
         row[self.carried.own] = Datum::Record(values.into());
+        if let Some((named, own)) = self.row_id {
+            row[named] = full[own].clone();
+        }
     }
 }
 
@@ -190,7 +195,8 @@ impl Leaf {
         write.positions = shared_ids.iter().map(position).collect::<SqlResult<_>>()?;
         let positions =
             beyond.iter().map(|column| write.codec.position(column.id)).collect::<SqlResult<_>>()?;
-        write.own_columns = Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions }));
+        let row_id = columns.iter().position(|id| Some(*id) == above.row_id()).zip(write.codec.row_id);
+        write.own_columns = Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions, row_id }));
         Ok(Leaf { write, defaults, region, generated, checks })
     }
 }

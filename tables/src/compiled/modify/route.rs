@@ -296,7 +296,10 @@ impl<'a> Pass<'a> {
         } else {
             None
         };
-        give(returning, &new, cx, self.returned).await
+        // The row has got a new row id.
+        let mut written = new.clone();
+        to.write.own_columns.iter().for_each(|own| own.pack(&new_full, &mut written));
+        give(returning, &written, cx, self.returned).await
     }
 }
 

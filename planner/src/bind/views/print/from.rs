@@ -6,6 +6,7 @@ use super::query::Output;
 use super::text::{Parentheses, Text, line, names, unused};
 use super::{Label, Printer, QUERY_INDENT};
 use crate::bind::aggregate::SelectState;
+use crate::bind::ctid::{CTID, key_of_ctid};
 use crate::bind::scope::Scope;
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{Expr, ExprKind, FunctionItem, JoinConstraint, JoinType, TableExpr};
@@ -265,9 +266,14 @@ impl Printer<'_> {
         Ok(format!("{left}{}     {words} {right}{condition}", line(self.indent - QUERY_INDENT)))
     }
 
-    /// What the binder has made of a name: a column or a whole row.
+    /// What the binder has made of a name: a column, `ctid` or a whole row.
     pub(super) fn named(&self, bound: &Scalar) -> Result<Text> {
         let unknown = || PlanError::internal("a column without a label");
+        if let Some([Scalar::Column { index, .. }, ..]) = key_of_ctid(bound) {
+            let table = &self.labels.get(index).ok_or_else(unknown)?.table;
+            let sql = if self.is_bare() { CTID.to_owned() } else { format!("{}.{CTID}", quote_ident(table)) };
+            return Ok(Text::closed(sql));
+        }
         Ok(Text::closed(match bound {
             Scalar::Column { index, .. } => match self.labels.get(index).ok_or_else(unknown)? {
                 Label { table, column, .. } if table.is_empty() || self.is_bare() => quote_ident(column),

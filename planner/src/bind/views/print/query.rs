@@ -4,6 +4,7 @@ use super::call::direction;
 use super::from::Labels;
 use super::text::{line, names};
 use super::{Label, Printer, QUERY_INDENT};
+use crate::bind::ctid::{CTID, key_of_ctid};
 use crate::bind::aggregate::SelectState;
 use crate::bind::query::{Target, named_target, output_scope};
 use crate::error::{PlanError, Result};
@@ -318,6 +319,7 @@ impl Printer<'_> {
                 Scalar::Column { index, .. } if is_column => {
                     self.labels.get(index).map(|label| label.column.as_str())
                 }
+                bound if is_column && key_of_ctid(bound).is_some() => Some(CTID),
                 _ => (!output.is_named).then_some("?column?"),
             };
             if own != Some(name.as_str()) {

@@ -1,0 +1,78 @@
+//! What `tests/sql/ctid.slt` cannot show: the forms of `ctid`, its plans, and tables that PostgreSQL does not have.
+
+use crate::backends::session;
+use crate::demo::Demo;
+use crate::sql::{refused, rows, run};
+use tokio_postgres::Client;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ctid_names_one_row_and_finds_it_by_its_key() {
+    let demo = Demo::start();
+    let (client, _) = session(&demo, 0, "app").await;
+    run(&client, "create database places primary region \"eu-west\" regions \"us-east\"").await;
+    let (client, _) = session(&demo, 0, "places").await;
+
+    for definition in [
+        "(n int)",
+        "(n int primary key)",
+        "(n int primary key using hash with (bucket_count = 2))",
+        "(n int, id uuid default gen_random_uuid(), primary key (id, n))",
+        "(n int) locality regional by row",
+        "(n int) partition by list (n); create table rest partition of t default",
+    ] {
+        run(&client, &format!("create table t {definition}")).await;
+        a_client_edits_the_row_that_it_has_read(&client, definition).await;
+        run(&client, "drop table t").await;
+    }
+    rows_of_partitions_differ(&client).await;
+    a_regional_partition_agrees_with_its_parent(&client).await;
+    a_column_of_that_name_keeps_its_meaning(&client).await;
+}
+
+async fn a_client_edits_the_row_that_it_has_read(client: &Client, definition: &str) {
+    run(client, "insert into t (n) values (1), (2)").await;
+    let ctid = rows(client, "insert into t (n) values (3) returning ctid").await;
+    assert_eq!(rows(client, "select ctid from t where n = 3").await, ctid, "{definition}");
+
+    for test in [
+        format!("= '{ctid}'"),
+        format!("in ('{ctid}', '(0,0)')"),
+        format!("= any (array(select '{ctid}'::tid))"),
+        format!("in (select '{ctid}'::tid limit 1)"),
+    ] {
+        let plan = rows(client, &format!("explain delete from t where ctid {test}")).await;
+        assert!(!plan.contains("Seq Scan"), "{definition}\n{plan}");
+        assert_eq!(rows(client, &format!("select n from t where ctid {test}")).await, "3", "{definition}");
+    }
+    assert_eq!(rows(client, &format!("delete from t where ctid = '{ctid}' returning n")).await, "3");
+}
+
+/// The dropped keys become row ids, which are equal in both partitions.
+async fn rows_of_partitions_differ(client: &Client) {
+    run(client, "create table whole (id int, part int) partition by list (part)").await;
+    for part in [1, 2] {
+        run(client, &format!("create table p{part} (id int primary key, part int); insert into p{part} values (7, {part})")).await;
+        run(client, &format!("alter table whole attach partition p{part} for values in ({part})")).await;
+        refused(client, "select ctid from whole", "0A000", "keys of their own").await;
+        run(client, &format!("alter table p{part} drop constraint p{part}_pkey")).await;
+    }
+
+    assert_eq!(rows(client, "select count(distinct ctid) from whole").await, "2");
+
+    let moved = rows(client, "update whole set part = 2 where part = 1 returning ctid").await;
+    assert_eq!(rows(client, &format!("select count(*) from whole where ctid = '{moved}'")).await, "1");
+}
+
+async fn a_regional_partition_agrees_with_its_parent(client: &Client) {
+    run(client, "create table t (n int) partition by list (n); create table rest partition of t default")
+        .await;
+    run(client, "alter table rest set locality regional by row").await;
+    let ctid = rows(client, "insert into t values (1) returning ctid").await;
+    assert_eq!(rows(client, "select ctid from rest").await, ctid);
+}
+
+async fn a_column_of_that_name_keeps_its_meaning(client: &Client) {
+    run(client, "create table own (ctid tid); create table other (n int)").await;
+    run(client, "insert into own values ('(5,5)'); insert into other values (1)").await;
+    assert_eq!(rows(client, "select ctid, (select ctid from other) from own, other o").await, "(5,5)|(5,5)");
+}

@@ -1,0 +1,130 @@
+//! The system column `ctid`. Rows have no place in a heap, so it is computed from the key that tells them apart
+//! (`datum::functions::ctid`), and `rules::look_up_ctids` finds the way back.
+
+use super::scope::{ScopeColumn, ScopeTable};
+use super::{Binder, error};
+use crate::error::{PlanError, PlanErrorKind, Result};
+use crate::partitions::{TABLEOID_ID, below};
+use crate::scalar::Scalar;
+use crate::view::TableRef;
+use catalog::TableDescriptor;
+use datum::functions::ctid::OF_KEY;
+use datum::{Datum, TypeId};
+
+pub const CTID: &str = "ctid";
+
+/// The key of which an expression is the `ctid`.
+pub fn key_of_ctid(expr: &Scalar) -> Option<&[Scalar]> {
+    match expr {
+        Scalar::Call { function, args, .. } if std::ptr::eq(*function, &OF_KEY) => Some(args.as_slice()),
+        _ => None,
+    }
+}
+
+/// The columns of the primary index in its order, and the region if a key may come once in each. The hidden key of SHARD BY
+/// follows from the others. A column that may be NULL only spreads rows whose ids are unique without it.
+fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
+    // A parent sees no other hidden column of its partitions, and must give their rows the same `ctid` as they do.
+    if table.has_hidden_primary() && table.is_in_partition_tree() {
+        return table.row_id().into_iter().collect();
+    }
+
+    let primary = &table.primary;
+    let mut ids: Vec<u32> = primary.key_columns().map(|key| key.column_id).collect();
+    if primary.unique_by_region && !primary.partitions.is_empty() && !ids.contains(&primary.region_column_id) {
+        ids.push(primary.region_column_id);
+    }
+
+    let is_declared = |id: u32| primary.columns.iter().any(|key| key.column_id == id);
+    let is_given = |id: u32| id != primary.policy_column_id() && table.column(id).is_some_and(|c| c.not_null);
+    ids.retain(|id| is_declared(*id) || is_given(*id));
+    ids
+}
+
+/// The same columns in terms that partitions share. `None` stands for the row id.
+fn key_column_names(table: &TableDescriptor) -> Vec<Option<&str>> {
+    let name =
+        |id: u32| table.column(id).filter(|_| Some(id) != table.row_id()).map(|column| column.name.as_str());
+    key_column_ids(table).into_iter().map(name).collect()
+}
+
+impl Binder<'_> {
+    /// The table in scope whose system column a bare `ctid` means. `None`: the name is that of an ordinary column, or of nothing.
+    pub(super) fn owner_of_ctid(&self, at: usize) -> Result<Option<ScopeTable>> {
+        let scopes = || self.scopes.iter().rev().filter(|scope| !scope.blocked);
+        let is_named = |column: &ScopeColumn| &*column.column.name == CTID;
+
+        // Unlike PostgreSQL's, a table may have a column of its own with this name. Statements about it keep their meaning.
+        let has_own =
+            |table: &ScopeTable| table.columns.iter().any(is_named) && self.stored_table(table).is_some();
+        let has_other_type = |column: &ScopeColumn| is_named(column) && column.column.ty.id != TypeId::TID;
+        if scopes().any(|scope| scope.tables.iter().any(has_own) || scope.columns.iter().any(has_other_type))
+        {
+            return Ok(None);
+        }
+
+        for scope in scopes() {
+            let has_system_column =
+                |table: &&ScopeTable| !table.columns.iter().any(is_named) && self.keyed_table(table).is_some();
+            let owners: Vec<&ScopeTable> = scope.tables.iter().filter(has_system_column).collect();
+            match (&owners[..], scope.columns.iter().any(is_named)) {
+                ([], false) => {}
+                ([], true) => break,
+                ([only], false) => return Ok(Some((*only).clone())),
+                _ => return error(PlanErrorKind::AmbiguousColumn(CTID.into()), at),
+            }
+        }
+        Ok(None)
+    }
+
+    /// The `ctid` of a table in scope; `None` if it has none. It shows the key, so it takes the right to read that.
+    pub(super) fn ctid(&mut self, table: &ScopeTable, at: usize) -> Result<Option<Scalar>> {
+        let Some(stored) = self.keyed_table(table) else { return Ok(None) };
+        let descriptor = &*stored.descriptor;
+        self.require_same_key_below(&stored).map_err(|error| error.at(at))?;
+        let mut ids = key_column_ids(descriptor);
+
+        // Row ids that were made from a dropped primary key can repeat in other partitions.
+        let mut own_oid = None;
+        if descriptor.has_hidden_primary() && descriptor.is_partitioned() {
+            ids.push(TABLEOID_ID);
+        } else if descriptor.has_hidden_primary() && descriptor.is_in_partition_tree() {
+            own_oid = Some(Scalar::constant(Datum::Oid(stored.id), TypeId::OID));
+        }
+
+        let mut args = Vec::with_capacity(ids.len() + 1);
+        for id in ids {
+            let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, id)));
+            let changing = || PlanError::not_supported("\"ctid\" of a table whose key is being changed").at(at);
+            let column = column.ok_or_else(changing)?;
+            // A view must not keep a table from losing a hidden column.
+            if column.hidden {
+                self.need_to_read(column);
+            } else {
+                self.note_named(column);
+            }
+            args.push(column.scalar());
+        }
+        args.extend(own_oid);
+        Ok(Some(Scalar::Call { function: &OF_KEY, args, spread: false, ty: TypeId::TID.plain() }))
+    }
+
+    /// The table behind a name in scope, if its rows there are stored ones.
+    fn keyed_table(&self, table: &ScopeTable) -> Option<TableRef> {
+        self.stored_table(table).filter(|_| !self.is_stored && &*table.alias != "excluded")
+    }
+
+    /// Otherwise the parent's columns would not tell the rows of a partition apart, or give them a second `ctid`.
+    fn require_same_key_below(&mut self, parent: &TableRef) -> Result<()> {
+        let key = key_column_names(&parent.descriptor);
+        for partition in below(parent, self.view) {
+            self.uses(partition.id, partition.version);
+            if key_column_names(&partition.descriptor) != key {
+                let what = "\"ctid\" of a partitioned table whose partitions have keys of their own";
+                let hint = format!("Name partition \"{}\" itself.", partition.descriptor.name);
+                return Err(PlanError::not_supported(what).with_hint(hint));
+            }
+        }
+        Ok(())
+    }
+}
