@@ -109,7 +109,7 @@ gated=()
   "comment on index parents_pkey is 'by number'"
   "grant reader to keeper with admin option"
 )
-[ "$from" = 0.6 ] || gated+=(
+[[ $from != 0.[1-5] ]] || gated+=(
   "create table spread (id int primary key using hash with (bucket_count = 2))"
   "create table inside (id int primary key) interleave in parents"
   "select create_distributed_table('tenants', 'id')"
@@ -135,7 +135,7 @@ gated=()
   "create policy everybody on parents using (true)"
   "create statistics together on name, size from parents"
 )
-gated+=(
+[[ $from != 0.[1-6] ]] || gated+=(
   "create table marks (xact xid8)"
   "create index on parents (hashtext(name))"
   "create view hashes as select (select hashtext(name)) from parents"
@@ -151,6 +151,13 @@ gated+=(
   "alter role keeper set statement_timeout = '5s'"
   "alter role keeper valid until '2100-01-01'"
   "grant pg_checkpoint to keeper"
+  "create view sums as select (((select 1)) + 1) as two"
+)
+gated+=(
+  "create view places as select ctid from parents"
+  "create policy placed on parents using (ctid <> '(0,0)')"
+  "create table spots (place tid); insert into spots values ('(0x0180,0)')"
+  "create extension if not exists pgcrypto; create table sealed (secret bytea check (pgp_key_id(secret) <> ''))"
 )
 
 start "$old"

@@ -110,6 +110,8 @@ pub enum Feature {
 
     /// As `NewExpressions`, for what 0.7 added. It covers domains, and the queries of views and row-security policies too.
     ExpressionsOf0_7,
+    /// As `ExpressionsOf0_7`, for what 0.8 added.
+    ExpressionsOf0_8,
 }
 
 impl Feature {
@@ -170,6 +172,7 @@ impl Feature {
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),
+            Feature::ExpressionsOf0_8 => (ClusterVersion::V0_8, "this expression in a definition"),
         }
     }
 }

@@ -39,6 +39,7 @@ mod nodes;
 mod vocabulary;
 mod release_0_5;
 mod release_0_6;
+mod release_0_7;
 pub mod references;
 pub mod search_cycle;
 mod schema;

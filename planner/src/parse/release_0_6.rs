@@ -3,10 +3,11 @@
 //! Its functions, types and operators are listed, so later ones are noticed without another line here. New syntax, and what is new
 //! only for certain types of operands, is named below.
 
-use super::ast::{Expr, ExprKind, Query, TableExpr, TypeName, With};
+use super::ast::{Expr, ExprKind, TableExpr, With};
+use super::lexer::{Tok, tokenize};
 use super::nodes::Node;
 use super::references::reads_ahead;
-use super::vocabulary::{Vocabulary, type_called};
+use super::vocabulary::{Vocabulary, calls_one_of};
 
 const KNOWN: Vocabulary = Vocabulary(include_str!("release_0_6.txt"));
 /// Release 0.6 binds these, and refuses every call.
@@ -21,30 +22,46 @@ const REFUSED_FUNCTIONS: [&str; 6] = [
 
 /// Of one node, without what it contains.
 pub(super) fn is_unknown_to_0_6(node: Node<'_>) -> bool {
-    match node {
-        Node::Expr(expr) => is_new_expression(expr) || is_new_use_of_row(expr),
-        Node::Query(query) => is_new_query(query),
+    let is_new_syntax = match node {
+        Node::Expr(expr) => is_new_use_of_row(expr),
+        Node::Query(query) => query.with.as_ref().is_some_and(is_new_with),
         Node::Table(table) => is_new_source(table),
-    }
+    };
+    is_new_syntax || KNOWN.lacks_name_in(node) || calls_one_of(&REFUSED_FUNCTIONS, node)
 }
 
-fn is_new_expression(expr: &Expr) -> bool {
-    match &expr.kind {
-        ExprKind::Cast { ty, .. } => is_new_type(ty),
-        ExprKind::Call(call)
-            if call.name.last().is_some_and(|name| REFUSED_FUNCTIONS.contains(&name.as_str())) =>
-        {
-            true
+/// Whether the text has an operand such as `(((SELECT 1)) + 1)`. Release 0.6 lets what follows the innermost pair of parentheses
+/// decide, and so takes all of it for a query. The tree does not show this, because it does not count parentheses.
+pub(super) fn has_twice_enclosed_subquery(sql: &str) -> bool {
+    let tokens: Vec<Tok> = tokenize(sql).unwrap_or_default().into_iter().map(|token| token.tok).collect();
+    let is_word = |token: &Tok, words: &[&str]| {
+        matches!(token, Tok::Ident { name, quoted: false } if words.contains(&name.as_str()))
+    };
+    let continues_query = |token: &Tok| {
+        *token == Tok::Punct(')')
+            || is_word(token, &["union", "intersect", "except", "order", "limit", "offset", "fetch", "for"])
+    };
+
+    let mut starts = (0..tokens.len()).filter(|at| is_word(&tokens[*at], &["select", "values", "with", "table"]));
+    starts.any(|start| {
+        let opened = tokens[..start].iter().rev().take_while(|token| **token == Tok::Punct('(')).count();
+        let mut followers = after_closing(&tokens[start..]).take(opened.saturating_sub(1));
+        followers.next().is_some_and(continues_query) && !followers.all(continues_query)
+    })
+}
+
+/// The token after each parenthesis that was opened before these tokens, the innermost first.
+fn after_closing(tokens: &[Tok]) -> impl Iterator<Item = &Tok> {
+    let mut depth = 0_usize;
+    tokens.windows(2).filter_map(move |pair| {
+        match pair[0] {
+            Tok::Punct(')') if depth == 0 => return Some(&pair[1]),
+            Tok::Punct(')') => depth -= 1,
+            Tok::Punct('(') => depth += 1,
+            _ => {}
         }
-        ExprKind::Call(call) => {
-            KNOWN.lacks_function(call) || type_called(call).is_some_and(|ty| KNOWN.lacks_type(ty))
-        }
-        ExprKind::Unary { op, .. }
-        | ExprKind::Binary { op, .. }
-        | ExprKind::Quantified { op, .. }
-        | ExprKind::QuantifiedQuery { op, .. } => KNOWN.lacks_operator(op),
-        _ => false,
-    }
+        None
+    })
 }
 
 /// Rows that are ordered by bytes or against a subquery, and the numbered fields of a column of records.
@@ -60,11 +77,8 @@ fn is_new_use_of_row(expr: &Expr) -> bool {
     }
 }
 
-fn is_new_query(query: &Query) -> bool {
-    let is_new_with =
-        |with: &With| reads_ahead(with) || with.ctes.iter().any(|cte| !cte.added_columns().is_empty());
-    query.with.as_ref().is_some_and(is_new_with)
-        || query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| KNOWN.lacks_operator(op))
+fn is_new_with(with: &With) -> bool {
+    reads_ahead(with) || with.ctes.iter().any(|cte| !cte.added_columns().is_empty())
 }
 
 fn is_new_source(table: &TableExpr) -> bool {
@@ -76,13 +90,7 @@ fn is_new_source(table: &TableExpr) -> bool {
     }
     // Only the functions of JSON took a column definition list.
     let is_of_json = |e: &Expr| matches!(&e.kind, ExprKind::Call(call) if call.name.last().is_some_and(|name| name.starts_with("json")));
-    calls
-        .iter()
-        .any(|call| call.column_types.iter().any(|(_, ty)| is_new_type(ty) || !is_of_json(&call.expr)))
-}
-
-fn is_new_type(name: &TypeName) -> bool {
-    super::types::resolve_type(name).is_ok_and(|ty| KNOWN.lacks_type(ty.id))
+    calls.iter().any(|call| !call.column_types.is_empty() && !is_of_json(&call.expr))
 }
 
 #[cfg(test)]
@@ -101,6 +109,16 @@ mod tests {
             "select * from collation for ('a')",
         ] {
             assert!(is_gated(sql), "{sql}");
+        }
+    }
+
+    #[test]
+    fn a_subquery_in_two_pairs_of_parentheses_is_gated_as_an_operand() {
+        for sql in ["select (((select (1))) + 1)", "select 1 = any (((select a))::int[])"] {
+            assert!(has_twice_enclosed_subquery(sql), "{sql}");
+        }
+        for sql in ["select ((select 1) + 1)", "select (((select 1))) + 1", "select (((select 1) + 1) * 2)"] {
+            assert!(!has_twice_enclosed_subquery(sql), "{sql}");
         }
     }
 

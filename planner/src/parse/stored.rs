@@ -5,7 +5,8 @@ use super::ast::{Expr, ExprKind, Query, SetExpr};
 use super::lexer::{Tok, Token, tokenize};
 use super::nodes::Node;
 use super::release_0_5::{has_several_dimensions, is_unknown_to_0_5};
-use super::release_0_6::is_unknown_to_0_6;
+use super::release_0_6::{has_twice_enclosed_subquery, is_unknown_to_0_6};
+use super::release_0_7::{is_unknown_to_0_7, names_ctid};
 use crate::error::Result;
 use catalog::{DescriptorKind, Feature, TableDescriptor};
 use datum::functions::string_any::quote_ident;
@@ -55,17 +56,22 @@ pub fn expression_features(kind: &DescriptorKind, before: Option<&DescriptorKind
         _ => Vec::new(),
     };
 
-    // The gate knows no types, and so refuses some texts that 0.6 has stored itself.
+    // The gate knows no types, and so refuses some texts that an earlier release has stored itself.
     let known = before.map_or_else(Vec::new, |old| [old.stored_expressions(), old.stored_queries()].concat());
     let (mut expressions, mut queries) = (kind.stored_expressions(), kind.stored_queries());
     expressions.retain(|sql| !known.contains(sql));
     queries.retain(|sql| !known.contains(sql));
 
-    let mut expressions = expressions.into_iter().filter_map(|sql| super::parse_expr(sql).ok());
-    let mut queries = queries.into_iter().filter_map(|sql| super::view::parse_query(sql).ok());
-    let is_new = expressions.any(|expr| Node::Expr(&expr).any(is_unknown_to_0_6))
-        || queries.any(|query| Node::Query(&query).any(is_unknown_to_0_6));
-    used.extend(is_new.then_some(Feature::ExpressionsOf0_7));
+    let is_misparsed = expressions.iter().chain(&queries).any(|sql| has_twice_enclosed_subquery(sql));
+    let expressions: Vec<_> = expressions.into_iter().filter_map(|sql| super::parse_expr(sql).ok()).collect();
+    let queries: Vec<_> = queries.into_iter().filter_map(|sql| super::view::parse_query(sql).ok()).collect();
+    let in_queries = |test: fn(Node<'_>) -> bool| queries.iter().any(|query| Node::Query(query).any(test));
+    let anywhere = |test: fn(Node<'_>) -> bool| {
+        in_queries(test) || expressions.iter().any(|expr| Node::Expr(expr).any(test))
+    };
+
+    used.extend((is_misparsed || anywhere(is_unknown_to_0_6)).then_some(Feature::ExpressionsOf0_7));
+    used.extend((anywhere(is_unknown_to_0_7) || in_queries(names_ctid)).then_some(Feature::ExpressionsOf0_8));
     used
 }
 

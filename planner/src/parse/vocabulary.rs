@@ -3,13 +3,39 @@
 //! A release lists them as words: `lower` for a function with all its overloads, `substr/3` for those with three arguments, `::int4`
 //! for a type, and an operator as it is written.
 
-use super::ast::{Call, OperatorName};
+use super::ast::{Call, ExprKind, OperatorName, TableExpr, TypeName};
+use super::nodes::Node;
 use datum::TypeId;
 
 /// The words of one release, between white space.
 pub(super) struct Vocabulary(pub &'static str);
 
 impl Vocabulary {
+    /// Whether one node, without what it contains, names a function, type or operator that the release lacks.
+    pub fn lacks_name_in(&self, node: Node<'_>) -> bool {
+        let lacks_type = |name: &TypeName| super::types::resolve_type(name).is_ok_and(|ty| self.lacks_type(ty.id));
+        match node {
+            Node::Expr(expr) => match &expr.kind {
+                ExprKind::Cast { ty, .. } => lacks_type(ty),
+                ExprKind::Call(call) => {
+                    self.lacks_function(call) || type_called(call).is_some_and(|ty| self.lacks_type(ty))
+                }
+                ExprKind::Unary { op, .. }
+                | ExprKind::Binary { op, .. }
+                | ExprKind::Quantified { op, .. }
+                | ExprKind::QuantifiedQuery { op, .. } => self.lacks_operator(op),
+                _ => false,
+            },
+            Node::Query(query) => {
+                query.order_by.iter().filter_map(|item| item.using.as_ref()).any(|op| self.lacks_operator(op))
+            }
+            Node::Table(TableExpr::Function { calls, .. }) => {
+                calls.iter().flat_map(|call| &call.column_types).any(|(_, ty)| lacks_type(ty))
+            }
+            Node::Table(_) => false,
+        }
+    }
+
     /// Whether the call names a built-in function that the release lacks, or lacks with this number of arguments.
     pub fn lacks_function(&self, call: &Call) -> bool {
         let Some(name) = call.name.last() else { return false };
@@ -35,6 +61,12 @@ impl Vocabulary {
     fn has(&self, word: &str) -> bool {
         self.0.split_ascii_whitespace().any(|known| known == word)
     }
+}
+
+/// Whether the node calls a function with one of these names.
+pub(super) fn calls_one_of(names: &[&str], node: Node<'_>) -> bool {
+    let Node::Expr(expr) = node else { return false };
+    matches!(&expr.kind, ExprKind::Call(call) if call.name.last().is_some_and(|name| names.contains(&name.as_str())))
 }
 
 /// The built-in type to which a call such as `int4(a)` casts.

@@ -117,6 +117,40 @@ async fn no_definition_holds_what_release_0_6_cannot_bind() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_stored_holds_what_release_0_7_cannot_read() {
+    const WAITING: [&str; 4] = [
+        "create view placed as select ctid from words",
+        "create policy by_place on words using (ctid <> '(0,1)')",
+        "create table sealed (secret bytea check (pgp_key_id(secret) <> ''))",
+        "insert into places select ctid from words",
+    ];
+    let dir = tempfile::tempdir().unwrap();
+    let cluster = cluster_at(dir.path(), ClusterVersion::V0_7).await;
+    let (address, _upkeep) = serve(&cluster, "eu-west", 1).await;
+    let url = format!("postgresql://root:secret@{address}/app?sslmode=require");
+    let client = workload::postgres::connect(&url).await.unwrap();
+
+    for sql in [
+        "create extension pgcrypto",
+        "create table words (word text check (hashtext(word) <> 0)); create table places (place tid)",
+        "insert into words values ('a'), ('a'); insert into places values ('(0,1)')",
+        "delete from words where ctid in (select min(ctid) from words)",
+    ] {
+        client.batch_execute(sql).await.expect(sql);
+    }
+    for sql in WAITING {
+        let error = client.batch_execute(sql).await.expect_err(sql);
+        assert_eq!(error.code(), Some(&SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE), "{sql}");
+    }
+
+    raise_cluster_version(&cluster.home()).await.unwrap();
+    for sql in WAITING {
+        client.batch_execute(sql).await.expect(sql);
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn jobs_store_no_array_that_release_0_5_cannot_read() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = cluster_at(dir.path(), ClusterVersion::V0_5).await;
