@@ -52,6 +52,18 @@ pub struct ViewDefinition {
     pub extensions: Vec<String>,
     #[prost(message, repeated, tag = "430")]
     pub collations: Vec<NamedType>,
+    /// Empty in a view that was defined before the upgrade to 0.8 was finished.
+    #[prost(message, repeated, tag = "145")]
+    pub row_shapes: Vec<RowShape>,
+}
+
+/// A composite type of which the query has a literal, with the numbers of the attributes that it had then.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct RowShape {
+    #[prost(uint32, tag = "1")]
+    pub type_oid: u32,
+    #[prost(uint32, repeated, tag = "2")]
+    pub numbers: Vec<u32>,
 }
 
 /// A date or time in the query whose meaning depends on settings or on the clock.
@@ -194,6 +206,7 @@ mod tests {
         let definition = ViewDefinition {
             sql: "x".into(),
             collations: Vec::new(),
+            row_shapes: Vec::new(),
             sources: vec![source],
             types: vec![NamedType { oid: 9, qualifier: "q".into(), name: "e".into() }],
             kind: ViewKind::Materialized as i32,

@@ -31,6 +31,23 @@ pub(super) fn parse(ty: TypeId, text: &str, ctx: &EvalContext) -> Result<Datum, 
     Ok(Datum::Record(Record::typed(row_type, values)))
 }
 
+/// The text of a row with the attributes `from`, rewritten for the attributes `to`. Those that it lacks are NULL.
+/// `None`: it is no such row.
+pub fn with_attributes(text: &str, from: &[u32], to: &[u32]) -> Option<String> {
+    let mut chars = text.trim_ascii().strip_prefix('(')?.chars().peekable();
+    let mut fields = Vec::with_capacity(from.len());
+    while fields.len() < from.len() {
+        fields.push(match chars.peek() {
+            Some(',' | ')') => String::new(),
+            _ => format!("\"{}\"", field(&mut chars)?.replace('\\', "\\\\").replace('"', "\"\"")),
+        });
+        chars.next_if_eq(if fields.len() < from.len() { &',' } else { &')' })?;
+    }
+
+    let kept = |number: &u32| from.iter().position(|old| old == number).map_or("", |at| fields[at].as_str());
+    chars.next().is_none().then(|| format!("({})", to.iter().map(kept).collect::<Vec<_>>().join(",")))
+}
+
 /// Takes the characters up to the next delimiter, without quotes and escapes. `None`: the text ends before one.
 fn field(chars: &mut Peekable<Chars<'_>>) -> Option<String> {
     let (mut text, mut is_quoted) = (String::new(), false);

@@ -472,6 +472,7 @@ impl Binder<'_> {
         match expr {
             Scalar::Const { value: Datum::Null, .. } => Ok(Scalar::null(to)),
             Scalar::Const { value: Datum::Text(text), ty } => {
+                let text = self.literal_of_today(to.id, text)?;
                 // A written cast cuts strings silently, the input function does not.
                 let input_ty = if explicit { to.id.plain() } else { to };
                 let typmod = |s: Scalar| {

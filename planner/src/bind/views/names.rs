@@ -11,10 +11,11 @@ use crate::parse::view::parse_query;
 use crate::plan::{Column, Rel};
 use crate::scalar::Scalar;
 use crate::view::{CatalogView, Relation, TableRef};
-use catalog::view::{NamedType, Source, SourceColumn};
+use catalog::view::{NamedType, RowShape, Source, SourceColumn};
 use datum::TypeId;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 /// No statement can contain it.
 const UNWRITABLE_NAME: &str = "\0";
@@ -27,6 +28,7 @@ pub(super) struct Notes {
     types: RefCell<Vec<NamedType>>,
     collations: RefCell<Vec<NamedType>>,
     literals: Vec<(TypeId, String)>,
+    row_shapes: Vec<RowShape>,
     extensions: RefCell<BTreeSet<String>>,
 }
 
@@ -37,6 +39,7 @@ pub struct Described {
     pub types: Vec<NamedType>,
     /// The dates and times that the session must give their meaning.
     pub literals: Vec<(TypeId, String)>,
+    pub row_shapes: Vec<RowShape>,
     pub extensions: Vec<String>,
     pub collations: Vec<NamedType>,
     /// `ColumnDescriptor::collation_id` of each column.
@@ -76,7 +79,7 @@ fn describe(
     binder.views = Views { is_describing: true, notes: Some(Notes::default()), ..Views::default() };
     let columns = bind(&mut binder)?;
     let column_collations = binder.stored_collations(&columns, "view column")?;
-    let Notes { sources, types, literals, extensions, collations, .. } =
+    let Notes { sources, types, literals, row_shapes, extensions, collations, .. } =
         binder.views.notes.unwrap_or_default();
     let extensions = extensions.into_inner().into_iter().collect();
     Ok(Described {
@@ -84,6 +87,7 @@ fn describe(
         sources,
         types: types.into_inner(),
         literals,
+        row_shapes,
         extensions,
         collations: collations.into_inner(),
         column_collations,
@@ -206,6 +210,22 @@ impl<'a> Binder<'a> {
         let frames = vec![Frame { view: view.clone(), alias: "".into() }];
         let views = Views { frames, is_describing: true, ..Views::default() };
         Binder { views, ..Binder::new(catalog, Vec::new()) }
+    }
+
+    /// A literal of the view at hand, for the attributes that its type has today. A new view notes those that it knows.
+    pub(in crate::bind) fn literal_of_today(&mut self, ty: TypeId, written: Arc<str>) -> Result<Arc<str>> {
+        if !ty.is_composite() || self.is_stored || !self.views.binds_definition() {
+            return Ok(written);
+        }
+        let today = RowShape { type_oid: ty.0, numbers: self.composite(ty)?.numbers.clone() };
+        if let Some(notes) = self.views.notes.as_mut().filter(|notes| !notes.row_shapes.contains(&today)) {
+            notes.row_shapes.push(today.clone());
+        }
+
+        let shapes = self.views.definition().map_or(&[][..], |view| &view.row_shapes[..]);
+        let known = shapes.iter().find(|known| known.type_oid == ty.0 && **known != today);
+        let text = known.and_then(|known| datum::text_format::with_attributes(&written, &known.numbers, &today.numbers));
+        Ok(text.map_or(written, Arc::from))
     }
 
     /// The relation that a name means in the view at hand. Nobody needs USAGE on its schema.

@@ -62,12 +62,17 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
 
 /// A query as it is stored, with what its names and literals mean now.
 pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlResult<ViewDefinition> {
-    let Described { columns: _, column_collations: _, mut sources, types, literals, extensions, collations } =
+    let Described { columns: _, column_collations: _, mut sources, types, literals, mut row_shapes, extensions, collations } =
         described;
     let sql = with_oids(edit, sql, &mut sources)?;
     let literals =
         literals.into_iter().map(|(ty, written)| settle(edit, ty, written)).collect::<SqlResult<_>>()?;
-    Ok(ViewDefinition { sql, sources, types, literals, extensions, collations, ..ViewDefinition::default() })
+
+    // Without them a type keeps its attributes, as routers of 0.7 need.
+    if !edit.snapshot().cluster_version.allows(Feature::ExpressionsOf0_8) {
+        row_shapes.clear();
+    }
+    Ok(ViewDefinition { sql, sources, types, literals, row_shapes, extensions, collations, ..ViewDefinition::default() })
 }
 
 fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDescriptor>> {

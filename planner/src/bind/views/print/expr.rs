@@ -211,7 +211,8 @@ impl Printer<'_> {
             (ExprKind::String(written), _) => {
                 let unknown = self.binder.expr(e)?;
                 let value = self.binder.coerce(unknown, to, CastContext::Explicit, 0)?;
-                let text = if to.id.is_reg() { written.clone() } else { value_text(&value, written) };
+                let today = self.binder.literal_of_today(to.id, written.as_str().into())?;
+                let text = if to.id.is_reg() { written.clone() } else { value_text(&value, &today) };
                 Text::closed(literal(&text, to))
             }
             (ExprKind::Array(items), Some(_)) => {
