@@ -32,7 +32,9 @@ pub fn holds_long_form(value: &Datum) -> bool {
 
 fn of_key(_: &EvalContext, columns: &[Datum]) -> Result<Datum, DatumError> {
     let short = match columns {
-        [only @ (Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_))] => only.as_i64().and_then(tid::of_integer),
+        [only @ (Datum::Int2(_) | Datum::Int4(_) | Datum::Int8(_))] => {
+            only.as_i64().and_then(tid::of_integer)
+        }
         _ => None,
     };
     let long = || {
@@ -48,7 +50,9 @@ fn key_column(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
     let types: Vec<T> = args.iter().filter_map(as_type).collect();
     let column = |ctid: &Datum| last_column(ctid, &types, ctx);
     Ok(match (args.first(), types.last()) {
-        (Some(Datum::Array(all)), Some(ty)) => Datum::array(*ty, all.values.iter().filter_map(column).collect()),
+        (Some(Datum::Array(all)), Some(ty)) => {
+            Datum::array(*ty, all.values.iter().filter_map(column).collect())
+        }
         (one, _) => one.and_then(column).unwrap_or(Datum::Null),
     })
 }
@@ -95,9 +99,15 @@ mod tests {
     #[test]
     fn integers_of_less_than_48_bits_have_the_short_form() {
         let edge = 1 << 47;
-        for (number, is_long) in
-            [(0, false), (-1, false), (edge - 1, false), (1 - edge, false), (edge, true), (-edge, true), (i64::MIN, true)]
-        {
+        for (number, is_long) in [
+            (0, false),
+            (-1, false),
+            (edge - 1, false),
+            (1 - edge, false),
+            (edge, true),
+            (-edge, true),
+            (i64::MIN, true),
+        ] {
             let ctid = printed_and_read(&[Datum::Int8(number)]);
             assert_eq!((holds_long_form(&ctid), integer_in(&ctid, &[T::INT8])), (is_long, Some(number)));
         }

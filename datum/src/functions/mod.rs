@@ -160,7 +160,9 @@ pub fn by_name(name: &str) -> &'static [&'static Function] {
 /// A function that stands for syntax, which programs and fragments may call and SQL cannot.
 pub fn unlisted(name: &str) -> Option<&'static Function> {
     array_syntax::by_name(name).or_else(|| {
-        [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN, &ctid::OF_KEY, &ctid::KEY_COLUMN].into_iter().find(|f| f.name == name)
+        [&sample::FRACTION, &sample::SEED, &sample::IS_TAKEN, &ctid::OF_KEY, &ctid::KEY_COLUMN]
+            .into_iter()
+            .find(|f| f.name == name)
     })
 }
 

@@ -51,7 +51,13 @@ async fn a_client_edits_the_row_that_it_has_read(client: &Client, definition: &s
 async fn rows_of_partitions_differ(client: &Client) {
     run(client, "create table whole (id int, part int) partition by list (part)").await;
     for part in [1, 2] {
-        run(client, &format!("create table p{part} (id int primary key, part int); insert into p{part} values (7, {part})")).await;
+        run(
+            client,
+            &format!(
+                "create table p{part} (id int primary key, part int); insert into p{part} values (7, {part})"
+            ),
+        )
+        .await;
         run(client, &format!("alter table whole attach partition p{part} for values in ({part})")).await;
         refused(client, "select ctid from whole", "0A000", "keys of their own").await;
         run(client, &format!("alter table p{part} drop constraint p{part}_pkey")).await;

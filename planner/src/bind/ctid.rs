@@ -31,7 +31,8 @@ fn key_column_ids(table: &TableDescriptor) -> Vec<u32> {
 
     let primary = &table.primary;
     let mut ids: Vec<u32> = primary.key_columns().map(|key| key.column_id).collect();
-    if primary.unique_by_region && !primary.partitions.is_empty() && !ids.contains(&primary.region_column_id) {
+    if primary.unique_by_region && !primary.partitions.is_empty() && !ids.contains(&primary.region_column_id)
+    {
         ids.push(primary.region_column_id);
     }
 
@@ -64,8 +65,9 @@ impl Binder<'_> {
         }
 
         for scope in scopes() {
-            let has_system_column =
-                |table: &&ScopeTable| !table.columns.iter().any(is_named) && self.keyed_table(table).is_some();
+            let has_system_column = |table: &&ScopeTable| {
+                !table.columns.iter().any(is_named) && self.keyed_table(table).is_some()
+            };
             let owners: Vec<&ScopeTable> = scope.tables.iter().filter(has_system_column).collect();
             match (&owners[..], scope.columns.iter().any(is_named)) {
                 ([], false) => {}
@@ -95,7 +97,8 @@ impl Binder<'_> {
         let mut args = Vec::with_capacity(ids.len() + 1);
         for id in ids {
             let column = table.columns.iter().find(|c| c.column.source == Some((table.oid, id)));
-            let changing = || PlanError::not_supported("\"ctid\" of a table whose key is being changed").at(at);
+            let changing =
+                || PlanError::not_supported("\"ctid\" of a table whose key is being changed").at(at);
             let column = column.ok_or_else(changing)?;
             // A view must not keep a table from losing a hidden column.
             if column.hidden {

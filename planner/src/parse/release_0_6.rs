@@ -34,15 +34,14 @@ pub(super) fn is_unknown_to_0_6(node: Node<'_>) -> bool {
 /// decide, and so takes all of it for a query. The tree does not show this, because it does not count parentheses.
 pub(super) fn has_twice_enclosed_subquery(sql: &str) -> bool {
     let tokens: Vec<Tok> = tokenize(sql).unwrap_or_default().into_iter().map(|token| token.tok).collect();
-    let is_word = |token: &Tok, words: &[&str]| {
-        matches!(token, Tok::Ident { name, quoted: false } if words.contains(&name.as_str()))
-    };
+    let is_word = |token: &Tok, words: &[&str]| matches!(token, Tok::Ident { name, quoted: false } if words.contains(&name.as_str()));
     let continues_query = |token: &Tok| {
         *token == Tok::Punct(')')
             || is_word(token, &["union", "intersect", "except", "order", "limit", "offset", "fetch", "for"])
     };
 
-    let mut starts = (0..tokens.len()).filter(|at| is_word(&tokens[*at], &["select", "values", "with", "table"]));
+    let mut starts =
+        (0..tokens.len()).filter(|at| is_word(&tokens[*at], &["select", "values", "with", "table"]));
     starts.any(|start| {
         let opened = tokens[..start].iter().rev().take_while(|token| **token == Tok::Punct('(')).count();
         let mut followers = after_closing(&tokens[start..]).take(opened.saturating_sub(1));

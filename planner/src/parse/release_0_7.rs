@@ -7,7 +7,8 @@ use super::ast::ExprKind;
 use super::nodes::Node;
 use super::vocabulary::{Vocabulary, calls_one_of};
 
-const KNOWN: Vocabulary = Vocabulary(concat!(include_str!("release_0_6.txt"), include_str!("release_0_7.txt")));
+const KNOWN: Vocabulary =
+    Vocabulary(concat!(include_str!("release_0_6.txt"), include_str!("release_0_7.txt")));
 /// Release 0.7 binds these, and refuses every call.
 const REFUSED_FUNCTIONS: [&str; 6] = [
     "pgp_armor_headers",
@@ -37,7 +38,9 @@ pub(super) fn names_ctid(node: Node<'_>) -> bool {
 fn has_long_tid(node: Node<'_>) -> bool {
     let Node::Expr(expr) = node else { return false };
     let ExprKind::String(text) = &expr.kind else { return false };
-    text.split("(0x").skip(1).any(|rest| rest.trim_start_matches(|c: char| c.is_ascii_hexdigit()).starts_with(",0)"))
+    text.split("(0x")
+        .skip(1)
+        .any(|rest| rest.trim_start_matches(|c: char| c.is_ascii_hexdigit()).starts_with(",0)"))
 }
 
 #[cfg(test)]

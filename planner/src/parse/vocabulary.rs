@@ -13,7 +13,8 @@ pub(super) struct Vocabulary(pub &'static str);
 impl Vocabulary {
     /// Whether one node, without what it contains, names a function, type or operator that the release lacks.
     pub fn lacks_name_in(&self, node: Node<'_>) -> bool {
-        let lacks_type = |name: &TypeName| super::types::resolve_type(name).is_ok_and(|ty| self.lacks_type(ty.id));
+        let lacks_type =
+            |name: &TypeName| super::types::resolve_type(name).is_ok_and(|ty| self.lacks_type(ty.id));
         match node {
             Node::Expr(expr) => match &expr.kind {
                 ExprKind::Cast { ty, .. } => lacks_type(ty),

@@ -63,7 +63,8 @@ impl Rules<'_, '_> {
         let mut implied = Vec::new();
         for (at, own) in key.iter().enumerate() {
             let Some((operator, column)) = self.comparable(own) else { break };
-            let wanted = twin.map_or_else(|| recovered(value, &key[..=at], own.ty().id), |twin| twin[at].clone());
+            let wanted =
+                twin.map_or_else(|| recovered(value, &key[..=at], own.ty().id), |twin| twin[at].clone());
             let args = vec![column.clone(), self.converted(wanted, column.ty())?];
             implied.push(Scalar::Operator { operator, args, ty: TypeId::BOOL.plain() });
         }
@@ -74,7 +75,8 @@ impl Rules<'_, '_> {
     fn key_in_list(&mut self, ctid: &Scalar, list: &[Scalar]) -> Option<Scalar> {
         let first = key_of_ctid(ctid).filter(|_| !list.iter().any(is_volatile))?.get(..1)?;
         let (operator, column) = self.comparable(&first[0])?;
-        let wanted = list.iter().map(|value| self.converted(recovered(value, first, first[0].ty().id), column.ty()));
+        let wanted =
+            list.iter().map(|value| self.converted(recovered(value, first, first[0].ty().id), column.ty()));
         let list = wanted.collect::<Option<Vec<_>>>()?;
         Some(Scalar::InList { operator, all: false, arg: Box::new(column), list })
     }

@@ -93,6 +93,9 @@ fn choose(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<Vec<Chosen>> 
         Reindexed::System(_) if statement.concurrently => {
             return Err(SqlError::unsupported("cannot reindex system catalogs concurrently"));
         }
+        Reindexed::Schema(name) if edit.catalog.schema_exists(name) && edit.schema(name).is_err() => {
+            return of_system_schema(edit, statement, name);
+        }
         Reindexed::Schema(name) => Some(edit.schema(name)?.0),
         Reindexed::Database(name) | Reindexed::System(name) if *name != *edit.catalog.database => {
             return Err(SqlError::unsupported("can only reindex the currently open database"));
@@ -110,6 +113,23 @@ fn choose(edit: &mut Editor<'_>, statement: &Reindex) -> SqlResult<Vec<Chosen>> 
     };
     let tables = snapshot.tables(edit.session.database_id).filter(|(_, table)| is_meant(table));
     Ok(tables.map(|(id, table)| all_of(id, table)).collect())
+}
+
+/// Its tables are computed, so there is nothing to build.
+fn of_system_schema(edit: &mut Editor<'_>, statement: &Reindex, name: &str) -> SqlResult<Vec<Chosen>> {
+    if edit.catalog.may(catalog::rights::Need::Superuser).is_err() {
+        return Err(SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            format!("must be owner of schema {name}"),
+        ));
+    }
+    if statement.concurrently && name == "pg_catalog" {
+        edit.warn(
+            "cannot reindex system catalogs concurrently, skipping all".to_owned(),
+            "They have no indexes.",
+        );
+    }
+    Ok(Vec::new())
 }
 
 fn of_index(edit: &Editor<'_>, name: &ObjectName) -> SqlResult<Chosen> {

@@ -33,6 +33,8 @@ REINDEX TABLE up.by_b
 REINDEX TABLE up.nothing
 REINDEX (fast) TABLE up.t
 REINDEX SCHEMA no_such_schema
+REINDEX SCHEMA information_schema
+REINDEX SCHEMA CONCURRENTLY pg_catalog
 REINDEX DATABASE no_such_database
 SET LOCAL ROLE up_ann; REINDEX TABLE up.t
 SET LOCAL ROLE up_ann; REINDEX INDEX up.by_b

@@ -224,7 +224,8 @@ impl<'a> Binder<'a> {
 
         let shapes = self.views.definition().map_or(&[][..], |view| &view.row_shapes[..]);
         let known = shapes.iter().find(|known| known.type_oid == ty.0 && **known != today);
-        let text = known.and_then(|known| datum::text_format::with_attributes(&written, &known.numbers, &today.numbers));
+        let text = known
+            .and_then(|known| datum::text_format::with_attributes(&written, &known.numbers, &today.numbers));
         Ok(text.map_or(written, Arc::from))
     }
 

@@ -62,8 +62,16 @@ pub async fn create(edit: &mut Editor<'_>, create: &CreateView) -> SqlResult<()>
 
 /// A query as it is stored, with what its names and literals mean now.
 pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlResult<ViewDefinition> {
-    let Described { columns: _, column_collations: _, mut sources, types, literals, mut row_shapes, extensions, collations } =
-        described;
+    let Described {
+        columns: _,
+        column_collations: _,
+        mut sources,
+        types,
+        literals,
+        mut row_shapes,
+        extensions,
+        collations,
+    } = described;
     let sql = with_oids(edit, sql, &mut sources)?;
     let literals =
         literals.into_iter().map(|(ty, written)| settle(edit, ty, written)).collect::<SqlResult<_>>()?;
@@ -72,7 +80,16 @@ pub fn definition_of(edit: &Editor<'_>, sql: &str, described: Described) -> SqlR
     if !edit.snapshot().cluster_version.allows(Feature::ExpressionsOf0_8) {
         row_shapes.clear();
     }
-    Ok(ViewDefinition { sql, sources, types, literals, row_shapes, extensions, collations, ..ViewDefinition::default() })
+    Ok(ViewDefinition {
+        sql,
+        sources,
+        types,
+        literals,
+        row_shapes,
+        extensions,
+        collations,
+        ..ViewDefinition::default()
+    })
 }
 
 fn columns_of(create: &CreateView, query: &[Column]) -> SqlResult<Vec<ColumnDescriptor>> {

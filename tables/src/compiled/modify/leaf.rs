@@ -196,7 +196,8 @@ impl Leaf {
         let positions =
             beyond.iter().map(|column| write.codec.position(column.id)).collect::<SqlResult<_>>()?;
         let row_id = columns.iter().position(|id| Some(*id) == above.row_id()).zip(write.codec.row_id);
-        write.own_columns = Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions, row_id }));
+        write.own_columns =
+            Some(Box::new(OwnColumns { carried, table_id: write.codec.table.id, positions, row_id }));
         Ok(Leaf { write, defaults, region, generated, checks })
     }
 }

@@ -4,8 +4,8 @@ use super::call::direction;
 use super::from::Labels;
 use super::text::{line, names};
 use super::{Label, Printer, QUERY_INDENT};
-use crate::bind::ctid::{CTID, key_of_ctid};
 use crate::bind::aggregate::SelectState;
+use crate::bind::ctid::{CTID, key_of_ctid};
 use crate::bind::query::{Target, named_target, output_scope};
 use crate::error::{PlanError, Result};
 use crate::parse::ast::{
