@@ -102,6 +102,8 @@ pub enum Feature {
     ReferencedPartitions,
 
     PreparedTransactions,
+    /// Older routers would commit such a transaction without a new version of the catalog, and take its locks for abandoned.
+    PreparedChanges,
 
     ReplicatedLocks,
 
@@ -169,6 +171,9 @@ impl Feature {
             Feature::CollatedPartitions => (ClusterVersion::V0_7, "a partition key under this collation"),
             Feature::ReferencedPartitions => (ClusterVersion::V0_7, "a foreign key to a partitioned table"),
             Feature::PreparedTransactions => (ClusterVersion::V0_6, "prepared transactions"),
+            Feature::PreparedChanges => {
+                (ClusterVersion::V0_8, "PREPARE TRANSACTION after a schema change or with locks")
+            }
             Feature::ReplicatedLocks => (ClusterVersion::V0_6, "replicated row locks"),
             Feature::ExpressionsOf0_6 => (ClusterVersion::V0_6, "this expression in a table's definition"),
             Feature::ExpressionsOf0_7 => (ClusterVersion::V0_7, "this expression in a definition"),

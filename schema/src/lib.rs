@@ -27,6 +27,7 @@ mod estimate;
 mod jobs;
 mod attachments;
 mod transaction;
+mod two_phase;
 mod seam;
 pub mod statistics;
 mod inspect;
@@ -50,7 +51,8 @@ pub use editor::look_ahead;
 pub use explain::is_explainable;
 pub use inspect::{CellTasks, Inspector, check_tables};
 pub use lease::{
-    Entered, Lease, Locker, PreparedDetails, Routers, StatementWaits, Use, User, Uses, Waiter, Want,
+    Entered, Lease, Locker, PreparedChange, PreparedDetails, Routers, StatementWaits, Use, User, Uses,
+    Waiter, Want,
 };
 pub use options::{CatalogOptions, DomicileMaker, Premises};
 pub use publish::{Committed, DeferredLocks, Manner, Prepared, Publisher};
@@ -59,4 +61,5 @@ pub use seam::{CatalogStore, DdlOutcome, DdlSession, Forecast, Obstacle};
 pub use seed::{SeedOptions, seed, set_password};
 pub use store::KvCatalogStore;
 pub use transaction::SchemaTransaction;
+pub use two_phase::may_stay_locked;
 pub use upgrade::{cluster_version, raise_cluster_version};

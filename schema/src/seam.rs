@@ -140,6 +140,19 @@ pub trait CatalogStore: Send + Sync {
         schema: &'a SchemaTransaction,
         waiter: &'a Waiter,
     ) -> BoxFuture<'a, SqlResult<Option<SqlError>>>;
+    /// After a prepared transaction has ended by this verdict: frees its locks, and waits until its change is in force or taken
+    /// back. It may be dropped. Returns a warning as `committed` does.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached. Others do the rest then.
+    fn ended_prepared<'a>(
+        &'a self,
+        _: &'a txn::PreparedTxn,
+        _: txn::Verdict,
+        _: &'a Waiter,
+    ) -> BoxFuture<'a, SqlResult<Option<SqlError>>> {
+        Box::pin(async { Ok(None) })
+    }
     /// The role of that name, read as newly as a log-in needs.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use crate::cuts::NewCuts;
 use crate::ddl;
 use crate::editor::{Desk, Editor, IdAllocator, Run};
 use crate::jobs::{Jobs, Wish};
-use crate::lease::{Lease, Waiter};
+use crate::lease::{Lease, PreparedDetails, Waiter};
 use crate::options::{CatalogOptions, DomicileMaker};
 use crate::publish::Publisher;
 use crate::seam::{CatalogStore, DdlOutcome, DdlSession, Forecast};
@@ -16,9 +16,13 @@ use futures::future::BoxFuture;
 use kv::Timestamp;
 use planner::parse::ddl::Ddl;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::error::{SqlError, SqlResult, SqlState};
 use tables::snapshot::{CatalogSnapshot, Lack};
-use txn::{Db, Transaction};
+use txn::{Db, PreparedTxn, Transaction, Verdict};
+
+/// How long ROLLBACK PREPARED waits for its jobs to be taken back. Later changes of their tables wait for the rest.
+const TAKE_BACK_WAIT_MAX: Duration = Duration::from_secs(5);
 
 pub struct KvCatalogStore {
     db: Db,
@@ -165,6 +169,29 @@ impl CatalogStore for KvCatalogStore {
         })
     }
 
+    fn ended_prepared<'a>(
+        &'a self,
+        entry: &'a PreparedTxn,
+        verdict: Verdict,
+        waiter: &'a Waiter,
+    ) -> BoxFuture<'a, SqlResult<Option<SqlError>>> {
+        Box::pin(async move {
+            let details = PreparedDetails::of(entry)?;
+            self.lease.release_prepared(entry.id(), &details.locks).await?;
+            let Some(change) = details.change else { return Ok(None) };
+
+            if verdict == Verdict::RollBack {
+                tokio::time::timeout(TAKE_BACK_WAIT_MAX, self.jobs.wait_for(&change.job_ids, waiter))
+                    .await
+                    .ok();
+                return self.cache.refresh().await.map(|_| None);
+            }
+            self.publisher().wait_for_older(&[], waiter).await?;
+            let cuts = NewCuts::of_grouped(details.database_id, &change.grouped_ids);
+            Ok(cuts.align(&self.db, &self.cache).await.err())
+        })
+    }
+
     fn role_for_login<'a>(
         &'a self,
         name: &'a str,
@@ -206,11 +233,11 @@ impl CatalogStore for KvCatalogStore {
         })
     }
 
-    fn note_statement(&self, took: std::time::Duration) {
+    fn note_statement(&self, took: Duration) {
         self.jobs.note_statement(took);
     }
 
-    fn rest(&self, worked: std::time::Duration) -> BoxFuture<'_, ()> {
+    fn rest(&self, worked: Duration) -> BoxFuture<'_, ()> {
         Box::pin(self.jobs.rest(worked))
     }
 }

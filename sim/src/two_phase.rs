@@ -27,8 +27,9 @@ pub async fn end(
     let name = txn.id().to_string();
     txn.begin_statement();
     let preparing = async {
-        txn.hold_for(&name).await?;
-        txn.prepare(&name, Bytes::new()).await
+        txn.hold_for(&name, |_| false).await?;
+        txn.enter(&name, Bytes::new()).await?;
+        txn.prepare().await
     };
     let prepared = if rng.random_ratio(1, 40) {
         timeout(Duration::from_millis(rng.random_range(0..PREPARE_MS_MAX)), preparing).await.ok()

@@ -90,7 +90,7 @@ pub use error::{TxnError, TxnErrorKind};
 pub use flush::BlockLimits;
 pub use lock::LockRequest;
 pub use observer::{Observed, Observer};
-pub use prepared::{PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
+pub use prepared::{MayHold, PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 pub use presence::Hold;
 pub use read::{ScanOptions, ScanPage, Values};
 pub use remote::{LocalCells, RemoteCells};

@@ -37,6 +37,7 @@ mod online;
 mod plans;
 mod policies;
 mod policy_jobs;
+mod prepared_changes;
 mod programs;
 mod regions;
 mod releases;

@@ -12,7 +12,7 @@ const LEVELS: [&str; 3] = ["read committed", "repeatable read", "serializable"];
 /// Each waits for its ranges for half a minute.
 const ATTEMPTS_MAX: usize = 10;
 
-async fn waits(client: &Client, sql: &str) {
+pub async fn waits(client: &Client, sql: &str) {
     refused(client, &format!("begin; set local lock_timeout = 300; {sql}; commit"), "55P03", "lock").await;
     run(client, "rollback").await;
 }
@@ -96,10 +96,9 @@ async fn refusals(a: &Client, elsewhere: &Client) {
     run(a, "create temp table scratch (n int)").await;
     for (sql, text) in [
         ("insert into scratch values (1)", "temporary objects"),
-        ("create table u ()", "changed the schema"),
+        ("create temp table more_scratch ()", "temporary objects"),
         ("declare c cursor with hold for select 1", "WITH HOLD"),
-        ("select pg_advisory_xact_lock(1)", "advisory lock"),
-        ("lock table t in share mode", "LOCK TABLE"),
+        ("select pg_advisory_lock(1), pg_advisory_xact_lock(1)", "both session-level"),
     ] {
         run(a, &format!("begin; insert into t values (40, 40); {sql}")).await;
         refused(a, "prepare transaction 'no'", "0A000", text).await;
@@ -158,7 +157,7 @@ async fn a_portal_sees_the_holder_of_the_table_lock_for_which_it_has_waited() {
 }
 
 /// Repeats a statement until the cluster can answer it, and returns its SQLSTATE.
-async fn answered(client: &Client, sql: &str) -> String {
+pub async fn answered(client: &Client, sql: &str) -> String {
     for _ in 0..ATTEMPTS_MAX {
         let code = outcome(client, sql).await;
         if !code.starts_with("57") && !code.starts_with("58") {

@@ -131,9 +131,14 @@ impl LockCounts {
         self.granted.iter().filter(|(_, granted)| granted.count != Count::default()).map(|(lock, _)| *lock)
     }
 
-    /// One of the locks that end with the transaction.
-    pub fn first_of_transaction(&self) -> Option<Lock> {
-        self.granted.iter().find(|(_, granted)| granted.count.savepoints.is_some()).map(|(lock, _)| *lock)
+    /// The locks that end with the transaction.
+    pub fn of_transaction(&self) -> BTreeMap<LockTag, Modes> {
+        let mut locks: BTreeMap<LockTag, Modes> = BTreeMap::new();
+        for ((tag, mode), _) in self.granted.iter().filter(|(_, granted)| granted.count.savepoints.is_some())
+        {
+            *locks.entry(*tag).or_default() |= mode.bit();
+        }
+        locks
     }
 
     /// Whether the session and the transaction have locks on the same key.

@@ -105,7 +105,12 @@ impl Session {
     }
 
     /// Takes the lock's turn in the queue, and then sees the conflicting statements of others out.
-    async fn own_table(&self, table_id: u32, mode: LockMode, patience: Patience) -> SqlResult<bool> {
+    pub(super) async fn own_table(
+        &self,
+        table_id: u32,
+        mode: LockMode,
+        patience: Patience,
+    ) -> SqlResult<bool> {
         let lock = (LockTag::table(table_id), mode);
         if !self.take_lock(lock, patience).await? {
             return Ok(false);

@@ -11,7 +11,7 @@ use planner::{CatalogView, Relation};
 use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::error::{SqlError, SqlResult, SqlState};
-use tables::snapshot::CatalogSnapshot;
+use tables::snapshot::{CatalogSnapshot, Entry};
 use virtual_catalog::plain_dump;
 
 impl Session {
@@ -29,7 +29,14 @@ impl Session {
             return Ok(());
         }
         self.enter(&[schema::Use::read_all(self.database_id)], snapshot).await?;
+        let marked = self
+            .services
+            .catalog
+            .lease()
+            .map_or(Some(Vec::new()), |lease| lease.marked_against_readers(snapshot.version));
+        let marked = marked.ok_or_else(|| self.transaction().retry("the schema has changed"))?;
         self.read_from(snapshot.loaded_at, snapshot).await?;
+        Box::pin(self.precede_prepared(marked, snapshot)).await?;
         self.txn.kept_catalog = Some(snapshot.clone());
 
         // One that became read-only later may have writes, whose commit moves it further.
@@ -38,6 +45,35 @@ impl Session {
             drop(self.transaction().at_snapshot(snapshot.loaded_at));
             let clock = self.services.db.clock();
             self.txn.uses.end_at(clock.uncertainty_limit(clock.now()));
+        }
+        Ok(())
+    }
+
+    /// A prepared change of a `marked` object waits for nobody when it commits. So the transaction fixes its timestamp, and then
+    /// makes sure that no such commit lies below it.
+    async fn precede_prepared(&mut self, mut marked: Vec<u32>, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        marked.retain(|id| snapshot.loaded(*id).and_then(Entry::database_id) == Some(self.database_id));
+        let Some(lease) = self.services.catalog.lease().filter(|_| !marked.is_empty()).cloned() else {
+            return Ok(());
+        };
+        if !lease.has_prepared().await? {
+            return Ok(());
+        }
+
+        // The timestamp of one that may have written cannot be fixed, so it waits for the locks.
+        let txn = self.transaction();
+        if !txn.is_read_only() {
+            let uses: Vec<_> = marked.into_iter().map(schema::Use::read).collect();
+            return self.enter(&uses, snapshot).await;
+        }
+        drop(txn.clone().at_snapshot(snapshot.loaded_at));
+        txn.outwait_uncertainty().await;
+
+        let newest = lease.refresh().await?;
+        let version_in = |catalog: &CatalogSnapshot, id: u32| catalog.loaded(id).map(|entry| entry.version);
+        let has_changed = |id: &u32| version_in(&newest, *id) != version_in(snapshot, *id);
+        if newest.version > snapshot.version && marked.iter().any(has_changed) {
+            return Err(txn.retry("the schema has changed").into());
         }
         Ok(())
     }

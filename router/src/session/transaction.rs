@@ -281,7 +281,7 @@ impl Session {
     }
 
     /// Writes the counters of the sequences that the transaction has restarted.
-    async fn publish_restarts(&mut self) -> SqlResult<()> {
+    pub(super) async fn publish_restarts(&mut self) -> SqlResult<()> {
         let (catalog, txn) = (self.load_catalog(None).await?, self.transaction());
         txn.begin_statement();
         tables::sequence::alter::publish(&txn, &self.shared.sequences, &catalog.snapshot).await

@@ -1,20 +1,23 @@
 //! PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED, and the rows of `pg_prepared_xacts`.
 //!
-//! A prepared transaction keeps its rows, its row locks and its uses (`txn::PreparedTxn`). Whatever else belongs to a transaction
-//! lives in its session or its router, so PREPARE refuses it.
+//! A prepared transaction keeps its rows, its schema changes, its locks and its uses (`txn::PreparedTxn`). Temporary objects and
+//! cursors live in its session, so PREPARE refuses them.
 
 use super::Session;
 use super::transaction::Block;
 use catalog::Feature;
+use catalog::locks::LockTag;
 use catalog::rights::Need;
 use datum::datetime::civil::UNIX_EPOCH_MICROS;
+use datum::functions::advisory::{Patience, Scope};
 use planner::Plan;
-use schema::PreparedDetails;
+use schema::{Lease, PreparedDetails, Publisher};
+use std::sync::Arc;
 use tables::SessionCatalog;
 use tables::activity::listing::PreparedRow;
 use tables::error::{Retry, SqlError, SqlResult, SqlState};
 use tables::snapshot::Entry;
-use txn::{PREPARED_MAX, PrepareError, Progress, Verdict};
+use txn::{PREPARED_MAX, PrepareError, PreparedTxn, Progress, Verdict};
 
 /// As in PostgreSQL.
 const NAME_BYTES_MAX: usize = 199;
@@ -23,7 +26,7 @@ impl Session {
     /// PREPARE TRANSACTION; gives its tag. Afterwards there is no transaction, whatever the outcome.
     ///
     /// # Errors
-    /// As a commit; 0A000, 22023, 42710, 53200.
+    /// As a commit; 0A000, 22023, 42710, 53200, 55P03.
     pub(super) async fn prepare_transaction(&mut self, name: &str) -> SqlResult<&'static str> {
         if self.txn.block != Block::Explicit {
             let text = "there is no transaction in progress";
@@ -52,6 +55,7 @@ impl Session {
             return Err(error.with_retry(Retry::Never));
         }
         self.forget_transaction();
+        self.settle_locks().await;
         Ok("PREPARE TRANSACTION")
     }
 
@@ -72,17 +76,57 @@ impl Session {
         if let Some(what) = self.obstacle_to_prepare(&catalog) {
             return Err(cannot_prepare(what));
         }
+        let has_locks = !self.shared.locks.lock().counts.of_transaction().is_empty();
+        if has_locks || self.txn.schema.has_changes() {
+            catalog.snapshot.cluster_version.require(Feature::PreparedChanges)?;
+        }
 
         if self.txn.deferred.is_pending() {
             Box::pin(self.check_deferred()).await?;
         }
         self.loading.wanted.lacks.check()?;
 
-        let lease =
-            self.services.catalog.lease().ok_or_else(|| SqlError::internal("PREPARE needs a lease"))?;
+        let lease = self
+            .services
+            .catalog
+            .lease()
+            .cloned()
+            .ok_or_else(|| SqlError::internal("PREPARE needs a lease"))?;
         lease.expect_prepared().await?;
+        if self.shared.sequences.lock().has_restarts() {
+            Box::pin(self.publish_restarts()).await?;
+        }
+        if self.txn.schema.has_changes() {
+            Box::pin(self.hold_schema_change(lease)).await?;
+        }
         let txn = self.transaction();
-        txn.hold_for(name).await.map_err(|error| self.prepare_error(error, name))
+        txn.hold_for(name, schema::may_stay_locked).await.map_err(|error| self.prepare_error(error, name))
+    }
+
+    /// Locks the users out of what the transaction has changed, and writes the descriptors.
+    async fn hold_schema_change(&mut self, lease: Arc<Lease>) -> SqlResult<()> {
+        let (txn, publisher) = (self.transaction(), Publisher::new(lease));
+        txn.begin_statement();
+        let changes = self.txn.schema.prepare_commit(&txn).await?;
+        if changes.is_empty() {
+            return Ok(());
+        }
+
+        let waiter = self.waiter().at_most(self.txn.change_lock_timeout);
+        for (id, mode) in publisher.locks_for(&changes).await? {
+            if id == self.database_id {
+                return Err(cannot_prepare("has changed what every statement in its database depends on"));
+            }
+            waiter.within_lock_timeout(self.own_table(id, mode, Patience::Wait)).await?;
+            self.shared.locks.lock().counts.lock(
+                (LockTag::table(id), mode),
+                Scope::Transaction,
+                Patience::Wait,
+            );
+        }
+
+        self.txn.schema.read_locked_names(&txn).await?;
+        publisher.write_prepared(&txn, &changes, &waiter).await
     }
 
     /// What the transaction has done that cannot leave its session.
@@ -96,28 +140,38 @@ impl Session {
         {
             return Some("has operated on temporary objects");
         }
-        if self.txn.schema.has_changes() || self.shared.sequences.lock().has_restarts() {
-            return Some("has changed the schema");
-        }
         if self.portals.values().any(|portal| portal.hold && !portal.is_held()) {
             return Some("has created a cursor WITH HOLD");
         }
-
-        let (tag, _) = self.shared.locks.lock().counts.first_of_transaction()?;
-        Some(if tag.table_id().is_some() { "has run LOCK TABLE" } else { "holds an advisory lock" })
+        self.txn.schema.obstacle_to_prepare(snapshot)
     }
 
     async fn hand_over(&mut self, name: &str) -> SqlResult<()> {
         let txn = self.transaction();
-        let details = self.txn.uses.to_prepared(self.user_id, self.database_id);
+        let locks = self.shared.locks.lock().counts.of_transaction();
+        let mut details = self.txn.uses.to_prepared(self.user_id, self.database_id);
+        (details.locks, details.change) = (locks.keys().copied().collect(), self.txn.schema.to_prepared());
         self.txn.uses.bound(&txn);
         let locker = self.shared.locks.lock().locker();
         locker.iter().for_each(|locker| txn.set_commit_below(locker.expiration()));
 
         // It commits only if it has an entry, which has its uses.
-        let prepared = txn.prepare(name, details.to_bytes()).await;
+        let entered = txn.enter(name, details.to_bytes()).await;
         self.txn.uses.decided();
-        prepared.map_err(|error| self.prepare_error(error, name))
+        entered.map_err(|error| self.prepare_error(error, name))?;
+
+        if let Some(locker) = locker {
+            Box::pin(locker.share_with(txn.id(), &locks)).await?;
+        }
+        txn.prepare().await.map_err(|error| self.prepare_error(error, name))?;
+
+        if details.change.is_some()
+            && let Err(error) = Box::pin(self.txn.schema.cut_ahead(&self.services.db)).await
+        {
+            let text = "the transaction is prepared, but not all of its ranges were cut";
+            self.notice(SqlError::warning(SqlState::WARNING, text).with_detail(error.to_string()));
+        }
+        Ok(())
     }
 
     fn prepare_error(&self, error: PrepareError, name: &str) -> SqlError {
@@ -175,9 +229,32 @@ impl Session {
         self.loading.before_commit()?;
         self.shield.raise();
         let ended = self.services.db.end_prepared(&entry, verdict).await;
-        match ended.map_err(|error| SqlError::from(error).with_retry(Retry::Never))? {
-            true => Ok(tag),
-            false => Err(missing()),
+        if !ended.map_err(|error| SqlError::from(error).with_retry(Retry::Never))? {
+            return Err(missing());
+        }
+        if details.change.is_some() || !details.locks.is_empty() {
+            Box::pin(self.follow_verdict(&entry, verdict)).await;
+        }
+        Ok(tag)
+    }
+
+    /// Frees the locks of a transaction that has ended, and tells all routers of its change. Nothing here fails the statement.
+    async fn follow_verdict(&mut self, entry: &PreparedTxn, verdict: Verdict) {
+        let (store, waiter) = (self.services.catalog.clone(), self.waiter().without_timeout());
+        let shield = self.shield.clone();
+        let followed = tokio::select! {
+            biased;
+            followed = store.ended_prepared(entry, verdict, &waiter) => followed,
+            cause = shield.interrupted() => Err(cause),
+        };
+        self.catalog = None;
+
+        let warning = followed.unwrap_or_else(|error| {
+            let text = "the prepared transaction has ended, but other sessions may not go by that yet";
+            Some(SqlError::warning(SqlState::WARNING, text).with_detail(error.to_string()))
+        });
+        if let Some(warning) = warning {
+            self.notice(warning);
         }
     }
 

@@ -5,7 +5,7 @@ use super::rewrite::reach;
 use planner::parse::ddl::Ddl;
 use planner::plan::AccessObject;
 use planner::{CatalogView, Plan, PlanKind, Relation, policy};
-use schema::{Entered, Use};
+use schema::{Entered, Publisher, Use};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::SessionCatalog;
@@ -50,10 +50,31 @@ impl Session {
             }
         }
 
+        Box::pin(self.let_prepared_end(&emptied, &catalog.snapshot)).await?;
         Box::pin(self.hold_altered_among(emptied.iter().copied().collect(), &catalog.snapshot)).await?;
         let uses = emptied.union(&above).flat_map(|id| [Use::read(*id), Use::write(*id)]).collect();
         self.use_objects(uses, &catalog.snapshot).await?;
         Ok(emptied)
+    }
+
+    /// Waits for the prepared transactions that use tables which are to be emptied. A scan would push their rows past the TRUNCATE.
+    async fn let_prepared_end(&mut self, ids: &BTreeSet<u32>, snapshot: &CatalogSnapshot) -> SqlResult<()> {
+        let is_shared = |id: &u32| {
+            !self.txn.schema.has_made(*id)
+                && snapshot.table(*id).is_some_and(|table| !snapshot.is_temporary(table.descriptor.schema_id))
+        };
+        let uses: Vec<Use> = ids.iter().copied().filter(is_shared).map(Use::read).collect();
+        let Some(lease) = self.services.catalog.lease().filter(|_| !uses.is_empty()).cloned() else {
+            return Ok(());
+        };
+
+        let is_shown = self.shared.others.lock().waits.is_some();
+        let _shown = (!is_shown).then(|| self.reporter());
+        let waiter = self.waiter();
+        if Publisher::new(lease).wait_for_prepared(uses, &waiter).await? {
+            self.transaction().refresh("a prepared transaction has changed what this one has read").await?;
+        }
+        Ok(())
     }
 
     /// For a statement that needs no objects besides those that its transaction has.

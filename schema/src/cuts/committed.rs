@@ -73,6 +73,20 @@ impl NewCuts {
         cuts
     }
 
+    /// What is left of the cuts of a prepared transaction at its commit: its `grouped_ids`.
+    pub fn of_grouped(database_id: u32, ids: &[u32]) -> NewCuts {
+        NewCuts { keys: BTreeSet::new(), members: ids.iter().map(|id| (database_id, *id)).collect() }
+    }
+
+    pub fn into_keys(self) -> BTreeSet<Key> {
+        self.keys
+    }
+
+    /// The tables for which `align` has work.
+    pub fn grouped_ids(&self) -> Vec<u32> {
+        self.members.iter().map(|(_, id)| *id).collect()
+    }
+
     /// # Errors
     /// A warning for the client: a range does not answer.
     pub async fn split(&self, db: &Db) -> SqlResult<()> {

@@ -36,6 +36,8 @@ const POLLS_MEANWHILE: u32 = 10;
 const RETIRED_POLL: Duration = Duration::from_millis(10);
 /// How often a router looks for members whose lease has been over for as long.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
+/// How often a router looks whether a prepared transaction holds the catalog's counter.
+const FINISH_EVERY: Duration = Duration::from_secs(2);
 
 /// The way to the routers of the cluster.
 #[async_trait]
@@ -70,7 +72,7 @@ pub(super) struct State {
     pub members: Vec<Member>,
     /// Wakes the sessions that have or want advisory or table locks, by the number of their locker.
     pub lockers: BTreeMap<u64, Arc<Notify>>,
-    /// This router may have prepared a transaction.
+    /// The roster tells of prepared transactions, so this router may have prepared one.
     pub has_prepared: bool,
     last_locker: u64,
     /// Promises that are withdrawn when their last transaction ends.
@@ -187,6 +189,8 @@ impl Lease {
     pub async fn check_mark(&self, table_id: u32) -> SqlResult<Modes> {
         let count = self.state.lock().registry.marks.count();
         let modes = lock_rows::read(&self.db, LockTag::table(table_id)).await?.modes();
+        // The mark may have kept statements from a table that a prepared transaction has changed since.
+        self.cache.refresh().await?;
         self.state.lock().registry.marks.narrow(Mark { table_id, modes }, count);
         Ok(modes)
     }
@@ -283,7 +287,28 @@ impl Lease {
 
     /// Keeps lease and catalog fresh until nobody has used them for `idle_after`. Never ends.
     pub async fn run(&self, poll: Duration, idle_after: Duration) {
-        tokio::join!(self.keep_forever(poll, idle_after), self.poll_forever(poll), self.sweep_forever());
+        tokio::join!(
+            self.keep_forever(poll, idle_after),
+            self.poll_forever(poll),
+            self.sweep_forever(),
+            self.finish_forever()
+        );
+    }
+
+    /// Finishes a COMMIT PREPARED whose router has died while it held the catalog's counter.
+    async fn finish_forever(&self) {
+        loop {
+            beat::pause(FINISH_EVERY).await;
+            let may_be_held = {
+                let state = self.state.lock();
+                state.has_prepared && state.term.is_some()
+            };
+            if may_be_held
+                && let Err(error) = self.db.finish_numbered(catalog::reserved::catalog_version_key()).await
+            {
+                tracing::debug!(%error, "the holder of the catalog's counter could not be asked");
+            }
+        }
     }
 
     async fn keep_forever(&self, poll: Duration, idle_after: Duration) {
@@ -378,6 +403,7 @@ impl Lease {
 
         let (letters, members) =
             futures::future::try_join(mailbox::fetch(&self.db, self.me), roster::read(&self.db)).await?;
+        self.state.lock().has_prepared |= members.contains(&roster::PREPARED);
         self.state.lock().members =
             members.into_iter().filter(|member| *member != roster::PREPARED).collect();
 

@@ -1,7 +1,9 @@
 //! Advisory and table locks as they are stored: a row in the system domicile for each lock that somebody holds or wants.
 //!
 //! A claim counts for as long as its router is on the roster. So it needs no renewal of its own, and outlives any leaseholder.
+//! That of a prepared transaction counts until this one has ended.
 
+use super::prepared_owner;
 use super::queue::{Owner, Queue};
 use super::roster::{self, Member};
 use catalog::locks::{LockKind, LockTag};
@@ -70,7 +72,7 @@ pub struct Changed {
 }
 
 /// Changes locks in one transaction, and serves their waiters. Before that it drops the claims of those `suspects` that are off the
-/// roster.
+/// roster. A prepared transaction may be a suspect only if it has ended.
 pub async fn change(
     db: &Db,
     tags: &[LockTag],
@@ -116,7 +118,12 @@ pub async fn sweep(db: &Db, members: &[Member]) -> SqlResult<()> {
     };
     for kind in [LockKind::Table, LockKind::Bigint, LockKind::Pair] {
         for queue in find(db, kind, |queue| !strangers(queue).is_empty()).await? {
-            change(db, &[queue.tag], &strangers(&queue), Write::IfChanged, &|_| {}).await?;
+            let mut suspects = strangers(&queue);
+            let live = prepared_owner::live_among(db, &suspects).await?;
+            suspects.retain(|member| !live.contains(member));
+            if !suspects.is_empty() {
+                change(db, &[queue.tag], &suspects, Write::IfChanged, &|_| {}).await?;
+            }
         }
     }
     Ok(())

@@ -4,6 +4,7 @@ use super::ask;
 use super::lock_rows::{self, Write};
 use super::locker::{Locker, Want, lost};
 use super::message::{Mark, Question, Use};
+use super::prepared_owner::{is_prepared, live_among};
 use super::queue::{Claim, Queue};
 use super::roster::{self, Member};
 use super::uses::Uses;
@@ -66,6 +67,11 @@ impl Locker {
             }
         }
 
+        // The last holder may have been a prepared transaction that has changed the table.
+        if want.tag.table_id().is_some() {
+            Box::pin(self.lease.cache.refresh()).await?;
+        }
+
         *self.state.lock().granted.entry(want.tag).or_default() |= want.mode.bit();
         asking.is_row_right = true;
         Ok(true)
@@ -92,14 +98,18 @@ impl Locker {
         queue.claim(self.owner).is_some_and(|claim| claim.held & want.mode.bit() != 0)
     }
 
-    /// The routers in the way of a claim whose lease has ended. They are off the roster afterwards.
+    /// The routers in the way of a claim whose lease has ended, and the prepared transactions that have. They are off the roster afterwards.
     async fn gone_among(&self, queue: &Queue, claim: Claim) -> SqlResult<Vec<Member>> {
         self.gone(queue.blockers(claim).map(|owner| owner.member).collect()).await
     }
 
     async fn gone(&self, members: BTreeSet<Member>) -> SqlResult<Vec<Member>> {
-        let mut gone = Vec::new();
-        for member in members {
+        let (mut gone, routers): (Vec<Member>, Vec<Member>) =
+            members.into_iter().partition(|member| is_prepared(*member));
+        let live = Box::pin(live_among(&self.lease.db, &gone)).await?;
+        gone.retain(|member| !live.contains(member));
+
+        for member in routers {
             if member != self.lease.me && Box::pin(roster::remove_if_lapsed(&self.lease.db, member)).await? {
                 gone.push(member);
             }

@@ -26,7 +26,7 @@ use tokio::time::{Duration, sleep};
 /// Holders and waiters of one lock.
 const CLAIMS_MAX: usize = 10_000;
 /// Locks that one transaction gives up.
-const RELEASED_TOGETHER_MAX: usize = 256;
+pub(super) const RELEASED_TOGETHER_MAX: usize = 256;
 /// Of a request whose outcome is unknown.
 const ATTEMPTS_MAX: u32 = 3;
 const RELEASE_AGAIN: Duration = Duration::from_millis(250);
@@ -49,7 +49,7 @@ pub struct Locker {
     /// Somebody has handed a lock over.
     pub(super) served: Arc<Notify>,
     pub(super) state: Mutex<State>,
-    writing: Arc<AsyncMutex<()>>,
+    pub(super) writing: Arc<AsyncMutex<()>>,
     is_lost: AtomicBool,
 }
 
@@ -172,15 +172,7 @@ impl Locker {
         edit: &(dyn Fn(&mut Queue) + Sync),
     ) -> SqlResult<Changed> {
         let changed = Box::pin(lock_rows::change(&self.lease.db, tags, suspects, write, edit)).await?;
-
-        let mut numbers_by_member: BTreeMap<Member, Vec<u64>> = BTreeMap::new();
-        for owner in changed.served.iter().filter(|owner| **owner != self.owner) {
-            numbers_by_member.entry(owner.member).or_default().push(owner.number);
-        }
-        for (member, served) in numbers_by_member {
-            let (lease, question) = (self.lease.clone(), Question { served, ..Default::default() });
-            tokio::spawn(async move { ask::tell_one(&lease, member, &question).await });
-        }
+        wake(&self.lease, changed.served.iter().filter(|owner| **owner != self.owner));
         Ok(changed)
     }
 
@@ -250,6 +242,18 @@ impl Locker {
 impl Drop for Locker {
     fn drop(&mut self) {
         self.lease.state.lock().lockers.remove(&self.owner.number);
+    }
+}
+
+/// Tells waiters that they have got their locks.
+pub(super) fn wake<'a>(lease: &Arc<Lease>, owners: impl Iterator<Item = &'a Owner>) {
+    let mut numbers_by_member: BTreeMap<Member, Vec<u64>> = BTreeMap::new();
+    for owner in owners {
+        numbers_by_member.entry(owner.member).or_default().push(owner.number);
+    }
+    for (member, served) in numbers_by_member {
+        let (lease, question) = (lease.clone(), Question { served, ..Default::default() });
+        tokio::spawn(async move { ask::tell_one(&lease, member, &question).await });
     }
 }
 

@@ -7,6 +7,7 @@
 //! registry     the uses and fences of one router, in memory
 //! roster       the stored list of routers that must answer, and their leases
 //! queue        the holders and waiters of an advisory or table lock
+//! prepared_owner  a prepared transaction as a holder
 //! lock_rows    such locks as they are stored
 //! promise      the lease of releases before 0.4
 //! mailbox      carries questions in rows while the relay fails
@@ -17,6 +18,7 @@
 //! uses         what one transaction holds
 //! locker       takes and gives up the locks of one session
 //! lock_wait    waits for them
+//! prepared_locks  passes them to a prepared transaction, and ends them with it
 //! ```
 //! Invariant: a router on the roster has answered every fence and every step since it joined. It is taken off only after its lease
 //! has ended, and its transactions commit below that end.
@@ -27,22 +29,24 @@ mod last_writes;
 mod registry;
 pub(crate) mod roster;
 mod queue;
+mod prepared_owner;
 mod lock_rows;
 pub(crate) mod promise;
 mod mailbox;
 mod holder;
-mod prepared;
+pub(crate) mod prepared;
 pub(crate) mod ask;
 mod waiter;
 mod uses;
 mod locker;
 mod lock_wait;
+mod prepared_locks;
 
 pub use holder::{Lease, Routers};
 pub use locker::{Locker, Want};
 pub(crate) use message::{Fence, Question};
 pub use message::{Use, User};
-pub use prepared::PreparedDetails;
+pub use prepared::{PreparedChange, PreparedDetails};
 pub use uses::{Entered, Uses};
 pub(crate) use waiter::Wait;
 pub use waiter::{StatementWaits, Waiter};

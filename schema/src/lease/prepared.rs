@@ -7,8 +7,9 @@
 
 use super::holder::Lease;
 use super::message::{Question, Use, User};
+use super::prepared_owner::number_of;
 use super::roster;
-
+use catalog::locks::LockTag;
 use prost::Message;
 use tables::error::{SqlError, SqlResult};
 use txn::{PreparedTxn, Progress};
@@ -25,12 +26,28 @@ pub struct PreparedDetails {
     /// The oldest version of the catalog by which it uses any of them.
     #[prost(uint64, tag = 4)]
     version: u64,
+    /// The advisory and table locks on which it has claims.
+    #[prost(message, repeated, tag = 142)]
+    pub locks: Vec<LockTag>,
+    #[prost(message, optional, tag = 143)]
+    pub change: Option<PreparedChange>,
+}
+
+/// What is left to do when a prepared transaction that has changed the schema ends.
+#[derive(Clone, PartialEq, Message)]
+pub struct PreparedChange {
+    /// Its attached jobs, which are taken back after a rollback.
+    #[prost(uint64, repeated, tag = 1)]
+    pub job_ids: Vec<u64>,
+    /// The tables that get the boundaries of their groups after the commit.
+    #[prost(uint32, repeated, tag = 2)]
+    pub grouped_ids: Vec<u32>,
 }
 
 impl PreparedDetails {
     pub(super) fn new(owner_id: u32, database_id: u32, mut uses: Vec<Use>, version: u64) -> PreparedDetails {
         uses.push(Use::read(database_id));
-        PreparedDetails { owner_id, database_id, uses, version }
+        PreparedDetails { owner_id, database_id, uses, version, locks: Vec::new(), change: None }
     }
 
     /// # Errors
@@ -62,14 +79,31 @@ impl Lease {
         }
         Ok(())
     }
+
+    /// Whether a PREPARE TRANSACTION has begun in this cluster before the call.
+    ///
+    /// # Errors
+    /// The system domicile cannot be read.
+    pub async fn has_prepared(&self) -> SqlResult<bool> {
+        let is_known = self.state.lock().has_prepared;
+        Ok(is_known || roster::read(&self.db).await?.contains(&roster::PREPARED))
+    }
+
+    /// The objects whose readers may have to wait for a lock, which may be that of a prepared change. `None`: the router has a newer
+    /// catalog than `version`, so such a change may have ended already.
+    pub fn marked_against_readers(&self, version: u64) -> Option<Vec<u32>> {
+        let marks = &self.state.lock().registry.marks;
+        let ids = marks.table_ids().into_iter().filter(|id| marks.stop(&Use::read(*id))).collect();
+        self.cache.current().is_some_and(|current| current.version <= version).then_some(ids)
+    }
 }
 
 /// The transactions that a question asks for among those that are prepared, or about to be.
-pub(super) async fn users(lease: &Lease, question: &Question) -> SqlResult<Vec<User>> {
+pub async fn users(lease: &Lease, question: &Question) -> SqlResult<Vec<User>> {
     let (mut entries, mut users) = (Vec::new(), Vec::new());
     for entry in lease.db.prepared_txns().await? {
         if let Some(used) = PreparedDetails::of(&entry)?.use_asked_by(question) {
-            let number = entry.id().0[..8].iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
+            let number = number_of(entry.id());
             users.push(User { router_id: roster::PREPARED.router_id, number, pid: 0, object_id: used.id });
             entries.push(entry);
         }

@@ -8,6 +8,7 @@
 //! switch     drains, fences and writes
 //! commit     commits and announces
 //! publisher  what sessions and jobs call
+//! two_phase  the same for a prepared transaction
 //! ```
 
 mod classify;
@@ -17,6 +18,7 @@ mod drain;
 mod switch;
 mod commit;
 mod publisher;
+mod two_phase;
 
 pub use commit::{Committed, Prepared};
 pub use deferred::DeferredLocks;

@@ -41,7 +41,7 @@ pub enum Users {
 
 #[derive(Clone)]
 pub struct Publisher {
-    lease: Arc<Lease>,
+    pub(super) lease: Arc<Lease>,
 }
 
 impl Publisher {
@@ -163,7 +163,7 @@ impl Publisher {
         }
     }
 
-    async fn known_catalog(&self) -> SqlResult<Arc<CatalogSnapshot>> {
+    pub(super) async fn known_catalog(&self) -> SqlResult<Arc<CatalogSnapshot>> {
         match self.cache().current() {
             Some(catalog) => Ok(catalog),
             None => self.cache().refresh().await,

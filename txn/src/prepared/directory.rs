@@ -7,7 +7,7 @@ use crate::{
     recover::{self, Pushee},
 };
 use kv::{
-    Bytes, DomicileId, Key, KvError, Reply, Request, Span, Timestamp, TxnId, TxnStatus, encoding,
+    Bytes, DomicileId, Key, KvError, Reply, Request, Span, Timestamp, Txn, TxnId, TxnStatus, encoding,
     error::Message as Text,
     key,
     reply::TxnReply,
@@ -38,6 +38,12 @@ pub struct PreparedTxn {
     /// Whole indexes that cover its locks, for a process that is not told the keys.
     #[prost(message, repeated, tag = "6")]
     pub(super) indexes: Vec<Span>,
+    /// The counter of a numbered commit; otherwise empty. Releases before 0.8 would not move it.
+    #[prost(bytes = "bytes", tag = "140")]
+    pub(super) counter: Key,
+    /// A sequence number above those of all its writes.
+    #[prost(uint32, tag = "141")]
+    pub(super) counter_sequence: u32,
 }
 
 #[derive(Message)]
@@ -57,6 +63,18 @@ pub enum Progress {
 impl PreparedTxn {
     pub fn id(&self) -> TxnId {
         TxnId::from_slice(&self.txn_id).unwrap_or_default()
+    }
+
+    /// The transaction as the requests of another process name it.
+    pub(super) fn txn_at(&self, now: Timestamp) -> Txn {
+        Txn {
+            id: self.txn_id.clone(),
+            read_ts: now,
+            write_ts: now,
+            start_ts: self.start_ts,
+            has_record: true,
+            ..Default::default()
+        }
     }
 
     pub(super) fn pushee(&self) -> Pushee {

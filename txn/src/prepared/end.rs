@@ -10,7 +10,7 @@ use crate::{
 };
 use futures::future::BoxFuture;
 use kv::{
-    BatchRequest, DomicileId, Header, KvError, Reply, Request, Timestamp, Txn, TxnStatus, key,
+    BatchRequest, DomicileId, Header, Key, KvError, Reply, Request, Timestamp, Txn, TxnStatus, key,
     reply::TxnReply,
     request::{EndTxn, PushKind},
 };
@@ -39,9 +39,12 @@ impl Db {
         verdict: Verdict,
     ) -> BoxFuture<'a, Result<bool, TxnError>> {
         Box::pin(async move {
-            let prepared = self.record_of(entry).await?;
+            let mut prepared = self.record_of(entry).await?;
             if prepared.txn_status() != TxnStatus::Prepared {
                 return Ok(false);
+            }
+            if verdict == Verdict::Commit && !entry.counter.is_empty() {
+                prepared.write_ts.forward(self.number_prepared(entry).await?);
             }
             let Some(record) = self.decide_prepared(entry, prepared, verdict).await? else {
                 return Ok(false);
@@ -56,6 +59,22 @@ impl Db {
         })
     }
 
+    /// Commits the prepared transaction that holds a counter, if one does. Only a commit takes the counter for it, and if the
+    /// process of that commit has died, all numbered commits wait. It does no harm if the process lives.
+    ///
+    /// # Errors
+    /// The system domicile cannot be reached.
+    pub fn finish_numbered(&self, counter: Key) -> BoxFuture<'_, Result<(), TxnError>> {
+        Box::pin(async move {
+            let Some(holder) = self.holder_of(counter).await? else { return Ok(()) };
+            let entries = self.prepared_txns().await?;
+            if let Some(entry) = entries.iter().find(|entry| entry.id() == holder) {
+                self.end_prepared(entry, Verdict::Commit).await?;
+            }
+            Ok(())
+        })
+    }
+
     /// Returns the record, unless the other verdict came first.
     async fn decide_prepared(
         &self,
@@ -64,16 +83,8 @@ impl Db {
         verdict: Verdict,
     ) -> Result<Option<TxnReply>, KvError> {
         let status = if verdict == Verdict::Commit { TxnStatus::Committed } else { TxnStatus::Aborted };
-        let now = self.clock().now().to_timestamp();
-        let txn = Txn {
-            id: entry.txn_id.clone(),
-            ignored: prepared.ignored,
-            read_ts: now,
-            write_ts: now,
-            start_ts: entry.start_ts,
-            has_record: true,
-            ..Default::default()
-        };
+        let at = self.clock().now().to_timestamp().max(prepared.write_ts);
+        let txn = Txn { ignored: prepared.ignored, ..entry.txn_at(at) };
         let end = EndTxn {
             record_key: key::txn_record(DomicileId::SYSTEM, entry.id()),
             status: status as i32,

@@ -45,27 +45,48 @@ impl From<KvError> for PrepareError {
 /// A span, and whether only the presence of its keys was read.
 type Read = (Span, bool);
 
+/// Says whether a span of the system's own tables may stay locked for as long as a transaction is prepared.
+pub type MayHold = fn(&Span) -> bool;
+
 impl Transaction {
-    /// The first step to a prepared transaction, which may wait for locks and may be dropped. Only `prepare` or `rollback` may follow.
+    /// The first step to a prepared transaction, which may wait for locks and may be dropped. Only `enter` or `rollback` may follow.
     /// All cells must be of release 0.6 or later.
     ///
     /// # Errors
     /// As `commit`, and see [`PrepareError`].
-    pub fn hold_for<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), PrepareError>> {
+    pub fn hold_for<'a>(
+        &'a self,
+        name: &'a str,
+        may_hold: MayHold,
+    ) -> BoxFuture<'a, Result<(), PrepareError>> {
         Box::pin(async move {
             self.inner.db().check_room_for(name).await?;
-            self.inner.hold().await
+            self.inner.hold(may_hold).await
         })
     }
 
-    /// After `hold_for`: ends this handle's part, whatever the outcome. The entry is written below the limit of `set_commit_below`,
-    /// and the commit may lie above it. It must not be dropped.
+    /// After `hold_for`: writes the entry below the limit of `set_commit_below`. The commit may lie above it. Only `prepare` or
+    /// `rollback` may follow, and it must not be dropped.
+    ///
+    /// # Errors
+    /// The transaction is rolled back.
+    pub fn enter<'a>(&'a self, name: &'a str, details: Bytes) -> BoxFuture<'a, Result<(), PrepareError>> {
+        Box::pin(async move {
+            let entered = self.inner.add_to_directory(name, details).await;
+            if entered.is_err() {
+                self.rollback().await;
+            }
+            entered
+        })
+    }
+
+    /// After `enter`: ends this handle's part, whatever the outcome. It must not be dropped.
     ///
     /// # Errors
     /// The transaction is rolled back; after `Ambiguous` only if its record can be reached.
-    pub fn prepare<'a>(&'a self, name: &'a str, details: Bytes) -> BoxFuture<'a, Result<(), PrepareError>> {
+    pub fn prepare(&self) -> BoxFuture<'_, Result<(), PrepareError>> {
         Box::pin(async move {
-            let prepared = self.inner.prepare(name, details).await;
+            let prepared = self.inner.prepare().await;
             if prepared.is_err() {
                 self.rollback().await;
             }
@@ -101,6 +122,11 @@ impl State {
         own.chain(self.tasks.indexes_read().map(|span| (span, false))).collect()
     }
 
+    /// The domiciles whose records leave the decision to the system domicile.
+    fn local_domiciles(&self) -> Vec<u32> {
+        self.footprint.domiciles.keys().filter(|id| **id != DomicileId::SYSTEM).map(|id| id.0).collect()
+    }
+
     fn note_storing(&mut self, span: Span) {
         self.footprint.with_stored_locks.extend(key::domicile_of(&span.start).ok());
         self.footprint.lock(span, false);
@@ -119,7 +145,7 @@ impl Coordinator {
         Db { services: self.services.clone() }
     }
 
-    async fn hold(self: &Arc<Self>) -> Result<(), PrepareError> {
+    async fn hold(self: &Arc<Self>, may_hold: MayHold) -> Result<(), PrepareError> {
         self.end_statement().await?;
         self.prepare_weak_commit().await?;
         self.store_remembered_locks().await?;
@@ -146,7 +172,7 @@ impl Coordinator {
         };
 
         // Reads first: of two transactions that read what the other writes, the second fails here instead of waiting in its flush.
-        self.hold_further_reads(held).await?;
+        self.hold_further_reads(held, may_hold).await?;
         self.flush().await?;
         for _ in 0..REFRESHES_MAX {
             if self.state.lock().weak.is_some() {
@@ -155,7 +181,7 @@ impl Coordinator {
                 self.refresh_to_write_ts().await?;
             }
             // A proof may have read more.
-            if self.hold_further_reads(held).await? == 0 {
+            if self.hold_further_reads(held, may_hold).await? == 0 {
                 return Ok(());
             }
         }
@@ -194,9 +220,13 @@ impl Coordinator {
     }
 
     /// Locks the reads that are not `held` yet, and says how many there were.
-    async fn hold_further_reads(self: &Arc<Self>, held: &mut BTreeSet<Read>) -> Result<usize, PrepareError> {
+    async fn hold_further_reads(
+        self: &Arc<Self>,
+        held: &mut BTreeSet<Read>,
+        may_hold: MayHold,
+    ) -> Result<usize, PrepareError> {
         let reads: Vec<Read> = self.state.lock().reads_to_hold().difference(held).cloned().collect();
-        if reads.iter().any(|(span, _)| is_of_system(span)) {
+        if reads.iter().any(|(span, _)| is_of_system(span) && !may_hold(span)) {
             return Err(PrepareError::ReadsSystem);
         }
 
@@ -234,7 +264,7 @@ impl Coordinator {
         }
     }
 
-    async fn prepare(self: &Arc<Self>, name: &str, details: Bytes) -> Result<(), PrepareError> {
+    async fn add_to_directory(self: &Arc<Self>, name: &str, details: Bytes) -> Result<(), PrepareError> {
         let (entry, local, limit) = self.begin_preparing(name, details)?;
         self.start_heartbeat();
         self.ensure_records().await?;
@@ -253,7 +283,11 @@ impl Coordinator {
         for record in delegated? {
             self.state.lock().write_ts.forward(record.write_ts);
         }
+        Ok(())
+    }
 
+    async fn prepare(self: &Arc<Self>) -> Result<(), PrepareError> {
+        let local = self.state.lock().local_domiciles();
         match self.end(DomicileId::SYSTEM, TxnStatus::Prepared, &local).await {
             Ok(_) => {}
             Err(aborted @ KvError::TxnAborted(_)) => return Err(aborted.into()),
@@ -280,16 +314,26 @@ impl Coordinator {
         assert!(state.buffer.is_empty(), "a transaction holds before it prepares");
 
         state.footprint.lock(Span::point(key::txn_record(DomicileId::SYSTEM, self.id)), true);
+        if let Some(counter) = state.counter.clone() {
+            assert_eq!(
+                key::domicile_of(&counter).ok(),
+                Some(DomicileId::SYSTEM),
+                "the deciding record frees the counter"
+            );
+            state.footprint.lock(Span::point(counter), true);
+        }
         state.footprint.domiciles.values_mut().for_each(|domicile| domicile.has_intents = true);
-        let local = || state.footprint.domiciles.iter().filter(|(id, _)| **id != DomicileId::SYSTEM);
+        let local = state.footprint.domiciles.iter().filter(|(id, _)| **id != DomicileId::SYSTEM);
         let entry = PreparedTxn {
             name: name.to_owned(),
             txn_id: Bytes::copy_from_slice(&self.id.0),
             start_ts: self.start_ts,
             prepared_at: self.services.clock.now().to_timestamp(),
             details,
-            indexes: local().flat_map(|(_, domicile)| whole_indexes(domicile.locks.iter())).collect(),
+            indexes: local.flat_map(|(_, domicile)| whole_indexes(domicile.locks.iter())).collect(),
+            counter: state.counter.clone().unwrap_or_default(),
+            counter_sequence: state.sequences.last() + 1,
         };
-        Ok((entry, local().map(|(id, _)| id.0).collect(), state.commit_below))
+        Ok((entry, state.local_domiciles(), state.commit_below))
     }
 }
