@@ -94,6 +94,8 @@ pub trait SessionInfo: Send + Sync {
         work();
         Ok(())
     }
+    /// Tells the client something with the statement's result, if there is a client.
+    fn notice(&self, _text: String) {}
     /// Major and minor number of the cluster's version, if the session has a catalog.
     fn cluster_version(&self) -> Option<(u32, u32)> {
         None

@@ -306,7 +306,7 @@ impl Session {
                 return Err(error);
             }
             self.shared.locks.lock().counts.return_to(locks);
-            self.notices.clear();
+            self.forget_notices();
             self.recover(error, true).await?;
             self.services.metrics.retries.inc();
             attempt += 1;

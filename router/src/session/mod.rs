@@ -210,6 +210,7 @@ impl Session {
             started_micros: now,
             activity: parking_lot::Mutex::new(activity::Activity::new(now)),
             sleeps: Default::default(),
+            notices: Default::default(),
             locks: Default::default(),
             others: Default::default(),
             shown_statistics: Default::default(),

@@ -165,7 +165,7 @@ impl Session {
 
             attempts_left -= 1;
             wire.reset_to_mark();
-            self.notices.clear();
+            self.forget_notices();
             self.shared.sleeps.lock().end_statement();
             self.begin_anew(kv::Timestamp::ZERO).await;
         }
@@ -212,7 +212,7 @@ impl Session {
             }
             // Another attempt, if the error allows: the client has seen nothing.
             wire.reset_to_mark();
-            self.notices.clear();
+            self.forget_notices();
             self.shared.sequences.lock().give_back();
             self.shared.sleeps.lock().begin_attempt(matches!(error.retry(), Retry::Sleep(_)));
             match error.retry() {
@@ -262,7 +262,7 @@ impl Session {
         }
 
         wire.reset_to_mark();
-        self.notices.clear();
+        self.forget_notices();
         self.shared.sequences.lock().give_back();
         self.shared.sleeps.lock().begin_attempt(false);
         self.take_back_statement()?;
@@ -709,7 +709,14 @@ impl Session {
         Ok((outcome.tag, outcome.catalog_changed))
     }
 
+    /// For an attempt that is taken back.
+    pub(super) fn forget_notices(&mut self) {
+        self.notices.clear();
+        self.shared.notices.lock().clear();
+    }
     pub(super) fn take_notices(&mut self, wire: &mut Wire) {
+        let of_functions = std::mem::take(&mut *self.shared.notices.lock());
+        of_functions.into_iter().for_each(|text| self.notice(SqlError::notice(text)));
         for notice in self.notices.drain(..) {
             wire.error(&notice);
         }

@@ -25,6 +25,9 @@ use tables::sequence::Sequences;
 /// Microseconds from the Unix epoch to PostgreSQL's (2000-01-01).
 pub const POSTGRES_EPOCH_MICROS: i64 = 946_684_800_000_000;
 
+/// How many notices of functions wait for the end of a statement. Later ones are dropped.
+const NOTICES_MAX: usize = 1_000;
+
 /// See the module.
 pub struct SessionShared {
     pub pid: i32,
@@ -36,6 +39,8 @@ pub struct SessionShared {
     pub started_micros: i64,
     pub activity: Mutex<Activity>,
     pub sleeps: Mutex<Sleeps>,
+    /// What functions have said, and the client has not heard yet.
+    pub(super) notices: Mutex<Vec<String>>,
     pub(super) locks: Mutex<super::locks::Locks>,
     pub(super) others: Mutex<Others>,
     pub(super) shown_statistics: Mutex<Weak<tables::statistics::Analyses>>,
@@ -260,6 +265,12 @@ impl SessionInfo for SessionShared {
     fn compute(&self, work: &mut dyn FnMut()) -> Result<(), DatumError> {
         self.compute_unless_interrupted(work)
             .map_err(|error| DatumError::QueryCanceled(error.0.message.clone()))
+    }
+    fn notice(&self, text: String) {
+        let mut notices = self.notices.lock();
+        if notices.len() < NOTICES_MAX {
+            notices.push(text);
+        }
     }
     fn cluster_version(&self) -> Option<(u32, u32)> {
         let version = self.catalog().snapshot.cluster_version;
