@@ -259,7 +259,11 @@ fn generate_instants(ctx: &EvalContext, args: &[Datum]) -> Result<Box<dyn Rows>,
 
 /// All table functions, for `pg_proc`.
 pub fn all() -> impl Iterator<Item = &'static TableFunction> {
-    FUNCTIONS.iter().chain(json::FUNCTIONS).chain(system::FUNCTIONS)
+    FUNCTIONS
+        .iter()
+        .chain(json::FUNCTIONS)
+        .chain(system::FUNCTIONS)
+        .chain(crate::extensions::pgcrypto::TABLE_FUNCTIONS)
 }
 
 static FUNCTIONS: &[TableFunction] = &[

@@ -59,8 +59,8 @@ pub fn pg_available_extension_versions(rows: &mut Rows<'_>, catalog: &SessionCat
 /// pg_dump leaves out the members of an extension, and creates its schema first.
 pub fn pg_depend(rows: &mut Rows<'_>, catalog: &SessionCatalog) {
     for (extension, e) in all(catalog) {
-        for function in extension.functions {
-            row!(rows, { classid: PG_PROC, objid: function.oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
+        for (oid, _) in extension.routines() {
+            row!(rows, { classid: PG_PROC, objid: oid, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });
         }
         for ty in extensions::citext::TYPES.iter().filter(|_| extension.name == extensions::citext::NAME) {
             row!(rows, { classid: PG_TYPE, objid: ty.id, refclassid: PG_EXTENSION, refobjid: e.oid, deptype: b'e' });

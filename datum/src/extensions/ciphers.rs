@@ -1,10 +1,12 @@
-//! pgcrypto's raw ciphers: AES and Blowfish in the modes CBC and ECB, named as `algorithm[-mode][/pad:padding]`.
+//! pgcrypto's raw ciphers: AES, Blowfish, CAST5 and DES in the modes CBC and ECB, named as `algorithm[-mode][/pad:padding]`.
 
 use crate::DatumError;
 use aes::cipher::{Block, BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
 
 const BLOWFISH_KEY_BYTES_MIN: usize = 4;
 const BLOWFISH_KEY_BYTES_MAX: usize = 56;
+const CAST5_KEY_BYTES_MIN: usize = 5;
+const CAST5_KEY_BYTES_MAX: usize = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Direction {
@@ -24,6 +26,12 @@ fn fitted(bytes: &[u8], length: usize) -> Vec<u8> {
     bytes.iter().copied().chain(std::iter::repeat(0)).take(length).collect()
 }
 
+/// Blowfish repeats its key, so a short one that is repeated here is the same.
+fn blowfish_key(key: &[u8]) -> Vec<u8> {
+    let times = if key.len() < BLOWFISH_KEY_BYTES_MIN { BLOWFISH_KEY_BYTES_MIN } else { 1 };
+    fitted(key, key.len().clamp(1, BLOWFISH_KEY_BYTES_MAX)).repeat(times)
+}
+
 pub(super) fn apply(
     direction: Direction,
     name: &str,
@@ -33,11 +41,6 @@ pub(super) fn apply(
 ) -> Result<Vec<u8>, DatumError> {
     let unknown =
         || DatumError::InvalidParameterValue(format!("Cannot use \"{name}\": No such cipher algorithm"));
-    let unsupported = || {
-        DatumError::FeatureNotSupported(format!(
-            "cipher \"{name}\" is not supported: use aes or bf, with cbc or ecb"
-        ))
-    };
 
     let lower = name.to_ascii_lowercase();
     let (cipher, padding) = lower.split_once('/').unwrap_or((&lower, "pad:pkcs"));
@@ -47,27 +50,26 @@ pub(super) fn apply(
         "pad:none" => false,
         _ => return Err(unknown()),
     };
-    let iv = match (algorithm, mode) {
-        (_, "cbc") => Some(iv),
+    let chained = match (algorithm, mode) {
+        (_, "cbc") | ("bf" | "blowfish", "cfb") => Some(iv),
         (_, "ecb") => None,
-        ("bf" | "blowfish", "cfb") => return Err(unsupported()),
         _ => return Err(unknown()),
     };
 
-    let run = Run { direction, iv, is_padded };
+    let run = Run { direction, iv: chained, is_padded };
     let done = match (algorithm, key.len()) {
         ("aes" | "rijndael", ..=16) => run.by::<aes::Aes128>(&fitted(key, 16), data),
         ("aes" | "rijndael", 17..=24) => run.by::<aes::Aes192>(&fitted(key, 24), data),
         ("aes" | "rijndael", _) => run.by::<aes::Aes256>(&fitted(key, 32), data),
-        ("bf" | "blowfish", length) => {
-            // Blowfish repeats its key, so a repeated one is the same.
-            let times = if length < BLOWFISH_KEY_BYTES_MIN { BLOWFISH_KEY_BYTES_MIN } else { 1 };
-            run.by::<blowfish::Blowfish>(
-                &fitted(key, length.clamp(1, BLOWFISH_KEY_BYTES_MAX)).repeat(times),
-                data,
-            )
+        ("bf" | "blowfish", _) if mode == "cfb" => {
+            feed_back::<blowfish::Blowfish>(direction, &blowfish_key(key), &fitted(iv, 8), data)
         }
-        ("des" | "des3" | "3des" | "cast5", _) => return Err(unsupported()),
+        ("bf" | "blowfish", _) => run.by::<blowfish::Blowfish>(&blowfish_key(key), data),
+        ("cast5", length) => {
+            run.by::<cast5::Cast5>(&fitted(key, length.clamp(CAST5_KEY_BYTES_MIN, CAST5_KEY_BYTES_MAX)), data)
+        }
+        ("des", _) => run.by::<des::Des>(&fitted(key, 8), data),
+        ("des3" | "3des", _) => run.by::<des::TdesEde3>(&fitted(key, 24), data),
         _ => return Err(unknown()),
     };
     done.ok_or_else(|| {
@@ -118,4 +120,24 @@ impl Run<'_> {
         }
         Some(data)
     }
+}
+
+/// The mode CFB, which needs no padding. `previous` is the block that it takes for the last ciphertext.
+pub(super) fn feed_back<C: KeyInit + BlockCipherEncrypt>(
+    direction: Direction,
+    key: &[u8],
+    previous: &[u8],
+    data: &[u8],
+) -> Option<Vec<u8>> {
+    let (cipher, mut block) = (C::new_from_slice(key).ok()?, Block::<C>::try_from(previous).ok()?);
+    let mut out = Vec::with_capacity(data.len());
+    for given in data.chunks(previous.len()) {
+        cipher.encrypt_block(&mut block);
+        for (pad, byte) in block.iter_mut().zip(given) {
+            let mixed = *pad ^ *byte;
+            out.push(mixed);
+            *pad = if direction == Direction::Encrypt { mixed } else { *byte };
+        }
+    }
+    Some(out)
 }

@@ -3,12 +3,14 @@
 mod ciphers;
 pub mod citext;
 pub mod citext_support;
+mod des_passwords;
 mod passwords;
 mod pgp;
 pub(crate) mod pgcrypto;
 pub(crate) mod uuid_ossp;
 
 use crate::Function;
+use crate::table_functions::TableFunction;
 
 /// What CREATE EXTENSION can name.
 pub struct Extension {
@@ -18,8 +20,17 @@ pub struct Extension {
     pub comment: &'static str,
     pub home: Home,
     pub functions: &'static [Function],
+    pub table_functions: &'static [TableFunction],
     /// Functions of `pg_catalog` that may be called by the extension's schema too.
     pub aliases: &'static [&'static str],
+}
+
+impl Extension {
+    /// The OIDs and names of its functions of both kinds.
+    pub fn routines(&self) -> impl Iterator<Item = (u32, &'static str)> {
+        let sets = self.table_functions.iter().map(|function| (function.oid, function.name));
+        self.functions.iter().map(|function| (function.oid, function.name)).chain(sets)
+    }
 }
 
 /// Where an extension lies.
@@ -40,7 +51,7 @@ const fn extension(
     home: Home,
     comment: &'static str,
 ) -> Extension {
-    Extension { name, version, comment, home, functions: &[], aliases: &[] }
+    Extension { name, version, comment, home, functions: &[], table_functions: &[], aliases: &[] }
 }
 
 pub static EXTENSIONS: &[Extension] = &[
@@ -58,6 +69,7 @@ pub static EXTENSIONS: &[Extension] = &[
     ),
     Extension {
         functions: pgcrypto::FUNCTIONS,
+        table_functions: pgcrypto::TABLE_FUNCTIONS,
         aliases: &["gen_random_uuid"],
         ..extension("pgcrypto", "1.3", Home::AnySchema, "hashes, password hashes and ciphers")
     },
@@ -73,7 +85,7 @@ pub fn by_name(name: &str) -> Option<&'static Extension> {
 
 /// The extension without which no function of this name exists.
 pub fn of_function(name: &str) -> Option<&'static Extension> {
-    EXTENSIONS.iter().find(|extension| extension.functions.iter().any(|function| function.name == name))
+    EXTENSIONS.iter().find(|extension| extension.routines().any(|(_, routine)| routine == name))
 }
 
 /// The extension in whose schema a function of `pg_catalog` is found too.

@@ -1,8 +1,9 @@
-//! pgcrypto's `crypt` and `gen_salt`: bcrypt and MD5-crypt. The two kinds that build on DES are refused.
+//! pgcrypto's `crypt` and `gen_salt`: bcrypt, MD5-crypt, and the choice of a kind by its salt.
 //!
 //! Source: Provos and Mazières, A Future-Adaptable Password Scheme (USENIX 1999); FreeBSD's crypt(3) for `$1$`.
 
-use crate::functions::args::secure_bytes;
+use super::des_passwords::{self, DES_ROUNDS, XDES_ROUNDS_DEFAULT, XDES_ROUNDS_MAX};
+use crate::functions::args::{compute, secure_bytes};
 use crate::{DatumError, EvalContext};
 use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -34,8 +35,8 @@ fn digits(bits: u32, count: u32) -> impl Iterator<Item = char> {
     (0..count).map(move |at| char::from(alphabet.as_str().as_bytes()[(bits >> (6 * at)) as usize % 64]))
 }
 
-fn unsupported(what: &str) -> DatumError {
-    DatumError::FeatureNotSupported(format!("{what} is not supported: use \"bf\" ($2a$) or \"md5\" ($1$)"))
+fn random_digits(ctx: &EvalContext, count: usize) -> Result<String, DatumError> {
+    Ok(secure_bytes(ctx, count)?.into_iter().flat_map(|byte| digits(byte.into(), 1)).collect())
 }
 
 fn invalid_salt() -> DatumError {
@@ -60,34 +61,45 @@ pub(super) fn new_salt(ctx: &EvalContext, kind: &str, rounds: i32) -> Result<Str
             check_cost(cost)?;
             Ok(format!("$2a${cost:02}${}", BCRYPT_BASE64.encode(secure_bytes(ctx, 16)?)))
         }
-        ("bf", _) => Err(invalid("Incorrect number of rounds")),
-        ("md5", _) => {
-            let salt = secure_bytes(ctx, 8)?.into_iter().flat_map(|byte| digits(byte.into(), 1));
-            Ok("$1$".chars().chain(salt).collect())
+        ("md5", _) => Ok(format!("$1${}", random_digits(ctx, 8)?)),
+        ("des", 0 | DES_ROUNDS) => random_digits(ctx, 2),
+        // An even count would show in the hash that a key is weak.
+        ("xdes", 0..=XDES_ROUNDS_MAX) if rounds == 0 || rounds % 2 == 1 => {
+            let count = if rounds == 0 { XDES_ROUNDS_DEFAULT } else { rounds };
+            let count: String = digits(count.unsigned_abs(), 4).collect();
+            Ok(format!("_{count}{}", random_digits(ctx, 4)?))
         }
-        ("des" | "xdes", _) => Err(unsupported(&format!("salt type \"{kind}\""))),
+        ("bf" | "des" | "xdes", _) => Err(invalid("Incorrect number of rounds")),
         _ => Err(invalid("Unknown salt algorithm")),
     }
 }
 
 /// `salt`: from `new_salt`, or an earlier hash.
 pub(super) fn crypt(ctx: &EvalContext, password: &str, salt: &str) -> Result<String, DatumError> {
-    let Some(session) = &ctx.session else { return hash(password, salt) };
-    let mut hashed = Ok(String::new());
-    session.compute(&mut || hashed = hash(password, salt))?;
-    hashed
+    compute(ctx, || hash(password, salt))
 }
 
+/// As in PostgreSQL, a salt of no known kind is one of DES.
 fn hash(password: &str, salt: &str) -> Result<String, DatumError> {
-    match (salt.strip_prefix("$2a$"), salt.strip_prefix("$1$")) {
-        (Some(setting), _) => bcrypt(password.as_bytes(), setting),
-        (_, Some(setting)) => md5_crypt(password.as_bytes(), setting),
-        _ if salt.len() < 2 => Err(invalid_salt()),
-        _ => Err(unsupported("crypt with this kind of salt")),
+    let key = || password.bytes().chain([0]).cycle().take(BCRYPT_KEY_BYTES_MAX).collect::<Vec<u8>>();
+    match salt.as_bytes() {
+        [b'$', b'2', b'a', b'$', ..] => Ok(format!("$2a${}", bcrypt(&key(), &salt[4..])?)),
+        [b'$', b'2', b'x', b'$', ..] => Ok(format!("$2x${}", bcrypt(&sign_extended(&key()), &salt[4..])?)),
+        [b'$', b'2', b'$', ..] => Err(des_passwords::no_hash()),
+        [b'$', b'1', b'$', ..] => md5_crypt(password.as_bytes(), &salt[3..]),
+        _ => des_passwords::hash(password, des_passwords::setting(salt).ok_or_else(invalid_salt)?),
     }
 }
 
-fn bcrypt(password: &[u8], setting: &str) -> Result<String, DatumError> {
+/// `$2x$` marks the hashes of a bcrypt that read bytes as signed when it joined them to words (CVE-2011-2483).
+fn sign_extended(key: &[u8]) -> Vec<u8> {
+    let word =
+        |bytes: &[u8]| bytes.iter().fold(0i32, |word, byte| (word << 8) | i32::from(byte.cast_signed()));
+    key.chunks(4).flat_map(|bytes| word(bytes).to_be_bytes()).collect()
+}
+
+/// Setting and hash have no prefix.
+fn bcrypt(key: &[u8], setting: &str) -> Result<String, DatumError> {
     let (cost, rest) = setting.split_once('$').ok_or_else(invalid_salt)?;
     let cost = Some(cost)
         .filter(|cost| cost.len() == 2 && !cost.starts_with('+'))
@@ -96,11 +108,10 @@ fn bcrypt(password: &[u8], setting: &str) -> Result<String, DatumError> {
     let salt = rest.get(..22).and_then(|text| BCRYPT_BASE64.decode(text).ok()).ok_or_else(invalid_salt)?;
     check_cost(cost)?;
 
-    let key: Vec<u8> = password.iter().copied().chain([0]).take(BCRYPT_KEY_BYTES_MAX).collect();
     let mut state = Blowfish::bc_init_state();
-    state.salted_expand_key(&salt, &key);
+    state.salted_expand_key(&salt, key);
     for _ in 0..1u32 << cost {
-        state.bc_expand_key(&key);
+        state.bc_expand_key(key);
         state.bc_expand_key(&salt);
     }
 
@@ -108,7 +119,7 @@ fn bcrypt(password: &[u8], setting: &str) -> Result<String, DatumError> {
     let text = [[0x4f72_7068, 0x6561_6e42], [0x6568_6f6c, 0x6465_7253], [0x6372_7944, 0x6f75_6274]];
     let words = text.into_iter().flat_map(|block| (0..64).fold(block, |block, _| state.bc_encrypt(block)));
     let hash: Vec<u8> = words.flat_map(u32::to_be_bytes).take(23).collect();
-    Ok(format!("$2a${cost:02}${}{}", BCRYPT_BASE64.encode(salt), BCRYPT_BASE64.encode(hash)))
+    Ok(format!("{cost:02}${}{}", BCRYPT_BASE64.encode(salt), BCRYPT_BASE64.encode(hash)))
 }
 
 fn md5_crypt(password: &[u8], setting: &str) -> Result<String, DatumError> {

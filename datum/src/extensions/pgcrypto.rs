@@ -1,12 +1,13 @@
-//! The extension pgcrypto: its table of functions, hashes and random bytes. Those of public keys are refused by name.
+//! The extension pgcrypto: its table of functions, hashes and random bytes.
 
 use super::ciphers::{self, Direction};
 use super::passwords;
-use super::pgp::{armor, message};
-use crate::function::Function;
-use crate::functions::args::{eval, secure_bytes};
+use super::pgp::{armor, keys, message};
+use crate::function::{Function, Volatility};
+use crate::functions::args::{eval, get, secure_bytes};
 use crate::functions::{f, fv, optional};
-use crate::{Array, Datum, DatumError, EvalContext, TypeId as T};
+use crate::table_functions::TableFunction;
+use crate::{Array, DatumError, EvalContext, TypeId as T};
 use hmac::digest::Digest;
 use hmac::digest::common::BlockSizeUser;
 use hmac::{KeyInit, Mac, SimpleHmac};
@@ -29,6 +30,13 @@ fn hash(algorithm: &str, data: &[u8], key: Option<&[u8]>) -> Result<Vec<u8>, Dat
         "sha256" | "sha-256" => by::<sha2::Sha256>(data, key),
         "sha384" | "sha-384" => by::<sha2::Sha384>(data, key),
         "sha512" | "sha-512" => by::<sha2::Sha512>(data, key),
+        "sha512-224" => by::<sha2::Sha512_224>(data, key),
+        "sha512-256" => by::<sha2::Sha512_256>(data, key),
+        "sha3-224" => by::<sha3::Sha3_224>(data, key),
+        "sha3-256" => by::<sha3::Sha3_256>(data, key),
+        "sha3-384" => by::<sha3::Sha3_384>(data, key),
+        "sha3-512" => by::<sha3::Sha3_512>(data, key),
+        "ripemd160" | "rmd160" => by::<ripemd::Ripemd160>(data, key),
         _ => {
             let text = format!("Cannot use \"{algorithm}\": No such hash algorithm");
             return Err(DatumError::InvalidParameterValue(text));
@@ -43,15 +51,6 @@ fn random_bytes(ctx: &EvalContext, count: i32) -> Result<Vec<u8>, DatumError> {
             "Length not in range: {count} is not between 1 and {RANDOM_BYTES_MAX}"
         ))),
     }
-}
-
-/// A function with up to `$optional` more arguments than it needs, which no call gets through.
-macro_rules! refused {
-    ($oid:literal, $name:literal, [$($arg:ident),*], $optional:literal, $result:ident) => {
-        optional($optional, f($oid, $name, &[$(T::$arg),*], T::$result, |_: &EvalContext, _: &[Datum]| {
-            Err(DatumError::FeatureNotSupported(concat!("function ", $name, " is not supported").into()))
-        }))
-    };
 }
 
 /// Their OIDs are of those that PostgreSQL keeps free for work in progress.
@@ -141,11 +140,26 @@ pub const FUNCTIONS: &[Function] = &[
         1,
         f(9385, "pgp_sym_decrypt_bytea", &[T::BYTEA, T::TEXT, T::TEXT], T::BYTEA, message::decrypt_bytes),
     ),
-    refused!(9386, "pgp_pub_encrypt", [TEXT, BYTEA, TEXT], 1, BYTEA),
-    refused!(9387, "pgp_pub_encrypt_bytea", [BYTEA, BYTEA, TEXT], 1, BYTEA),
-    refused!(9388, "pgp_pub_decrypt", [BYTEA, BYTEA, TEXT, TEXT], 2, TEXT),
-    refused!(9389, "pgp_pub_decrypt_bytea", [BYTEA, BYTEA, TEXT, TEXT], 2, BYTEA),
-    refused!(9390, "pgp_key_id", [BYTEA], 0, TEXT),
+    optional(1, fv(9386, "pgp_pub_encrypt", &[T::TEXT, T::BYTEA, T::TEXT], T::BYTEA, message::encrypt)),
+    optional(
+        1,
+        fv(9387, "pgp_pub_encrypt_bytea", &[T::BYTEA, T::BYTEA, T::TEXT], T::BYTEA, message::encrypt),
+    ),
+    optional(
+        2,
+        f(9388, "pgp_pub_decrypt", &[T::BYTEA, T::BYTEA, T::TEXT, T::TEXT], T::TEXT, message::decrypt_text),
+    ),
+    optional(
+        2,
+        f(
+            9389,
+            "pgp_pub_decrypt_bytea",
+            &[T::BYTEA, T::BYTEA, T::TEXT, T::TEXT],
+            T::BYTEA,
+            message::decrypt_bytes,
+        ),
+    ),
+    f(9390, "pgp_key_id", &[T::BYTEA], T::TEXT, eval!(|data: &[u8]| keys::id(data))),
     f(9391, "armor", &[T::BYTEA], T::TEXT, eval!(|data: &[u8]| armor::wrap(data, None))),
     f(
         9536,
@@ -155,5 +169,16 @@ pub const FUNCTIONS: &[Function] = &[
         eval!(|data: &[u8], keys: &Array, values: &Array| armor::wrap(data, Some((keys, values)))),
     ),
     f(9392, "dearmor", &[T::TEXT], T::BYTEA, eval!(|text: &str| armor::open(text))),
-    refused!(9393, "pgp_armor_headers", [TEXT], 0, TEXT),
 ];
+
+pub const TABLE_FUNCTIONS: &[TableFunction] = &[TableFunction {
+    oid: 9393,
+    name: "pgp_armor_headers",
+    args: &[T::TEXT],
+    optional: 0,
+    result: T::RECORD,
+    columns: &[("key", T::TEXT), ("value", T::TEXT)],
+    strict: true,
+    volatility: Volatility::Immutable,
+    open: |_, args| Ok(Box::new(armor::headers(get(args, 0)?)?.into_iter())),
+}];

@@ -192,6 +192,20 @@ pub(crate) fn session(ctx: &EvalContext) -> Result<&dyn crate::context::SessionI
         .ok_or_else(|| DatumError::FeatureNotSupported("this function needs a session".into()))
 }
 
+/// Runs work of up to some seconds where it holds up no other session.
+///
+/// # Errors
+/// Those of the work, or `QueryCanceled` instead of running it.
+pub(crate) fn compute<V>(
+    ctx: &EvalContext,
+    work: impl Fn() -> Result<V, DatumError>,
+) -> Result<V, DatumError> {
+    let Some(session) = &ctx.session else { return work() };
+    let mut done = None;
+    session.compute(&mut || done = Some(work()))?;
+    done.unwrap_or_else(|| Err(DatumError::Internal("the session has not run a computation".into())))
+}
+
 /// 64 random bits.
 pub(crate) fn random_bits(ctx: &EvalContext) -> Result<u64, DatumError> {
     ctx.entropy.map_or_else(|| session(ctx).map(|s| s.random()), |entropy| Ok(entropy()))

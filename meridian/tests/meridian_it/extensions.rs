@@ -4,6 +4,7 @@ use crate::backends::session;
 use crate::demo::Demo;
 use crate::sql::{refused, rows, run};
 use futures::SinkExt;
+use tokio_postgres::error::DbError;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_prepared_call_follows_its_extension_at_another_router() {
@@ -16,11 +17,7 @@ async fn a_prepared_call_follows_its_extension_at_another_router() {
     run(&b, &format!("prepare p as select encrypt({zeros}, {zeros}, 'bf-ecb/pad:none')")).await;
     assert_eq!(rows(&b, "execute p").await, r"\x4ef997456198dd78");
     for (call, code) in [
-        ("pgp_pub_encrypt('a', 'b')", "0A000"),
-        ("pgp_sym_encrypt('a', 'b', 'compress-algo=1')", "0A000"),
-        ("gen_salt('des')", "0A000"),
-        ("crypt('a', 'ab')", "0A000"),
-        ("encrypt('a', 'b', 'cast5')", "0A000"),
+        ("pgp_sym_encrypt('a', 'b', 'debug=1')", "0A000"),
         ("crypt('a', '$2a$31$abcdefghijklmnopqrstuv')", "54000"),
     ] {
         refused(&b, &format!("select {call}"), code, "").await;
@@ -34,6 +31,23 @@ async fn a_prepared_call_follows_its_extension_at_another_router() {
 
     run(&a, "drop extension pgcrypto").await;
     refused(&b, "execute p", "42883", "encrypt").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pgp_message_that_is_not_as_expected_gives_one_notice() {
+    let demo = Demo::start();
+    let (sender, heard) = std::sync::mpsc::channel();
+    let hear = move |notice: DbError| sender.send(notice.message().to_owned()).unwrap();
+    let client = workload::postgres::connect_and_hear(&demo.url, hear).await.unwrap();
+    run(&client, "create extension pgcrypto").await;
+
+    // With constants alone, the planner tries the call first, and has no session for a notice.
+    let message = rows(&client, "select pgp_sym_encrypt('text', 'pw', 'compress-algo=2')").await;
+    let call =
+        format!("select pgp_sym_decrypt('{message}', 'pw', 'expect-compress-algo=1, expect-s2k-mode=3')");
+    assert_eq!(rows(&client, &call).await, "text");
+    let notices: Vec<String> = heard.try_iter().collect();
+    assert_eq!(notices, ["pgp_decrypt: unexpected compress_algo: expected 1 got 2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

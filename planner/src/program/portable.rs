@@ -9,8 +9,18 @@ use datum::{Function, TypeId};
 pub(crate) const DEPTH_MAX: usize = 48;
 
 /// A number says how large their results are, so a block of rows could exhaust a cell's memory.
-const UNBOUNDED: [&str; 8] =
-    ["repeat", "lpad", "rpad", "array_fill", "format", "crypt", "pgp_sym_decrypt", "pgp_sym_decrypt_bytea"];
+const UNBOUNDED: [&str; 10] = [
+    "repeat",
+    "lpad",
+    "rpad",
+    "array_fill",
+    "format",
+    "crypt",
+    "pgp_sym_decrypt",
+    "pgp_sym_decrypt_bytea",
+    "pgp_pub_decrypt",
+    "pgp_pub_decrypt_bytea",
+];
 
 /// Whether a cell can evaluate it after [`with_values`].
 pub fn is_portable(scalar: &Scalar) -> bool {

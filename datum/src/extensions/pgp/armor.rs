@@ -52,16 +52,34 @@ pub fn wrap(data: &[u8], headers: Option<(&Array, &Array)>) -> Result<String, Da
     Ok(format!("-----BEGIN PGP MESSAGE-----\n{headers}\n{body}={sum}\n-----END PGP MESSAGE-----\n"))
 }
 
+fn damaged() -> DatumError {
+    failed("Corrupt ascii-armor")
+}
+
+/// The lines between the dashes of the first armored part of a text.
+fn inner_lines(text: &str) -> Result<Vec<&str>, DatumError> {
+    let mut lines: Vec<&str> =
+        text.lines().skip_while(|line| !line.starts_with("-----BEGIN")).skip(1).collect();
+    lines.truncate(lines.iter().position(|line| line.starts_with("-----END")).ok_or_else(damaged)?);
+    Ok(lines)
+}
+
 /// The bytes of the first armored part of a text.
 pub fn open(text: &str) -> Result<Vec<u8>, DatumError> {
+    let lines = inner_lines(text)?;
     let read = || {
-        let lines: Vec<&str> = text.lines().skip_while(|line| !line.starts_with("-----BEGIN")).collect();
-        let lines = &lines[..lines.iter().position(|line| line.starts_with("-----END"))?];
         let body = lines[lines.iter().position(|line| line.is_empty())?..].concat();
-
         let (data, sum) = body.rsplit_once('=')?;
         let data = decode(data, "base64").ok()?;
         (decode(sum, "base64").ok()? == checksum(&data)).then_some(data)
     };
-    read().ok_or_else(|| failed("Corrupt ascii-armor"))
+    read().ok_or_else(damaged)
+}
+
+/// A row of key and value for each header of the first armored part of a text.
+pub fn headers(text: &str) -> Result<Vec<Vec<Datum>>, DatumError> {
+    let lines = inner_lines(text)?.into_iter().take_while(|line| !line.is_empty());
+    let rows = lines
+        .map(|line| line.split_once(": ").map(|(key, value)| vec![Datum::text(key), Datum::text(value)]));
+    rows.collect::<Option<_>>().ok_or_else(damaged)
 }

@@ -1,13 +1,16 @@
 //! The ciphers of a message, which run in the mode CFB (RFC 4880, sections 9.2 and 13.9).
 
-use super::{corrupt, failed, unsupported};
+use super::{corrupt, failed};
 use crate::DatumError;
-use crate::extensions::ciphers::Direction;
-use aes::cipher::{Block, BlockCipherEncrypt, KeyInit};
+use crate::extensions::ciphers::{Direction, feed_back};
+
+pub const KEY_BYTES_MAX: usize = 32;
 
 /// By their numbers in messages.
 #[derive(Clone, Copy)]
 pub enum Cipher {
+    TripleDes = 2,
+    Cast5 = 3,
     Blowfish = 4,
     Aes128 = 7,
     Aes192 = 8,
@@ -17,8 +20,8 @@ pub enum Cipher {
 impl Cipher {
     pub fn numbered(number: u8) -> Result<Cipher, DatumError> {
         match number {
-            2 => Err(unsupported("3des")),
-            3 => Err(unsupported("cast5")),
+            2 => Ok(Cipher::TripleDes),
+            3 => Ok(Cipher::Cast5),
             4 => Ok(Cipher::Blowfish),
             7 => Ok(Cipher::Aes128),
             8 => Ok(Cipher::Aes192),
@@ -41,14 +44,14 @@ impl Cipher {
 
     pub fn key_bytes(self) -> usize {
         match self {
-            Cipher::Blowfish | Cipher::Aes128 => 16,
-            Cipher::Aes192 => 24,
-            Cipher::Aes256 => 32,
+            Cipher::Cast5 | Cipher::Blowfish | Cipher::Aes128 => 16,
+            Cipher::TripleDes | Cipher::Aes192 => 24,
+            Cipher::Aes256 => KEY_BYTES_MAX,
         }
     }
 
     pub fn block_bytes(self) -> usize {
-        if matches!(self, Cipher::Blowfish) { 8 } else { 16 }
+        if matches!(self, Cipher::TripleDes | Cipher::Cast5 | Cipher::Blowfish) { 8 } else { 16 }
     }
 }
 
@@ -71,6 +74,8 @@ impl Key {
         data: &[u8],
     ) -> Result<Vec<u8>, DatumError> {
         let done = match self.cipher {
+            Cipher::TripleDes => feed_back::<des::TdesEde3>(direction, &self.bytes, previous, data),
+            Cipher::Cast5 => feed_back::<cast5::Cast5>(direction, &self.bytes, previous, data),
             Cipher::Blowfish => feed_back::<blowfish::Blowfish>(direction, &self.bytes, previous, data),
             Cipher::Aes128 => feed_back::<aes::Aes128>(direction, &self.bytes, previous, data),
             Cipher::Aes192 => feed_back::<aes::Aes192>(direction, &self.bytes, previous, data),
@@ -78,23 +83,4 @@ impl Key {
         };
         done.ok_or_else(corrupt)
     }
-}
-
-fn feed_back<C: KeyInit + BlockCipherEncrypt>(
-    direction: Direction,
-    key: &[u8],
-    previous: &[u8],
-    data: &[u8],
-) -> Option<Vec<u8>> {
-    let (cipher, mut block) = (C::new_from_slice(key).ok()?, Block::<C>::try_from(previous).ok()?);
-    let mut out = Vec::with_capacity(data.len());
-    for given in data.chunks(previous.len()) {
-        cipher.encrypt_block(&mut block);
-        for (pad, byte) in block.iter_mut().zip(given) {
-            let mixed = *pad ^ *byte;
-            out.push(mixed);
-            *pad = if direction == Direction::Encrypt { mixed } else { *byte };
-        }
-    }
-    Some(out)
 }

@@ -1,53 +1,51 @@
-//! A message under a password: a packet that says how to get the key, and one with the encrypted data.
+//! A message: a packet that says how to get the key, and one with the encrypted data (RFC 4880, sections 5.7 and 5.13).
 //!
 //! ```text
-//! encrypted   a random block, its last two bytes again, a literal packet, and if it is protected, the SHA-1 of all that
-//! literal     the kind of content, a file name with its length, a time, the content
+//! encrypted   a random block, its last two bytes again, the content, and if it is protected, the SHA-1 of all that
 //! ```
+//!
+//! The hash is checked before the content is looked at, so a changed message is never unpacked.
 
-use super::cipher::{Cipher, Key};
+use super::cipher::Key;
+use super::content::{self, Content};
+use super::keys::{PublicKey, SecretKey};
 use super::options::Options;
-use super::password::{Recipe, SALT_BYTES};
-use super::{corrupt, failed, packets, unsupported};
-use crate::datetime::SECOND_MICROS;
-use crate::datetime::civil::UNIX_EPOCH_MICROS;
+use super::properties::{self, Properties, Property};
+use super::{corrupt, numbers, packets, session_key};
 use crate::extensions::ciphers::Direction::{Decrypt, Encrypt};
 use crate::functions::args::{get, secure_bytes};
-use crate::{Datum, DatumError, EvalContext, binary_format};
+use crate::{Datum, DatumError, EvalContext};
 use sha1::Sha1;
 use sha2::Digest;
 
-const SESSION_KEY_VERSION: u8 = 4;
 const PROTECTED_VERSION: u8 = 1;
 /// The tag and length of the packet with the hash. They are hashed too.
 const HASH_HEADER: [u8; 2] = [0xD3, 0x14];
 const HASH_BYTES: usize = 20;
-/// The least coded count that is chosen at random. It hashes 65,536 bytes.
-const COUNT_MIN: u8 = 96;
 
-fn options(args: &[Datum]) -> Result<Options, DatumError> {
-    Options::parse(args.get(2).and_then(Datum::as_str).unwrap_or_default())
+/// What opens a message.
+enum Secret<'a> {
+    Password(&'a str),
+    Key(SecretKey),
 }
 
-/// `(text or bytes, password [, options])`
-pub fn encrypt(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let options = options(args)?;
-    let (kind, content) = match get::<&Datum>(args, 0)?.as_str() {
-        Some(text) => {
-            let text = if options.converts_line_ends { text.replace('\n', "\r\n") } else { text.to_owned() };
-            (if options.is_unicode { b'u' } else { b't' }, text.into_bytes())
-        }
-        None => (b'b', get::<&[u8]>(args, 0)?.to_vec()),
-    };
-    let seconds = ((ctx.statement_micros - UNIX_EPOCH_MICROS) / SECOND_MICROS) as u32;
-    let literal = [&[kind, 0][..], &seconds.to_be_bytes()[..], &content[..]].concat();
+fn options_at(args: &[Datum], at: usize) -> Result<Options, DatumError> {
+    Options::parse(args.get(at).and_then(Datum::as_str).unwrap_or_default())
+}
 
+/// `(text or bytes, password or public key [, options])`
+pub fn encrypt(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
+    let options = options_at(args, 2)?;
     let mut out = Vec::new();
-    let key = put_key(&mut out, ctx, &options, get(args, 1)?)?;
+    let key = match get::<&Datum>(args, 1)? {
+        Datum::Bytea(key) => session_key::put_by_key(&mut out, ctx, &options, &PublicKey::read(key)?)?,
+        _ => session_key::put_by_password(&mut out, ctx, &options, get(args, 1)?)?,
+    };
+
     let size = key.cipher.block_bytes();
     let mut plain = secure_bytes(ctx, size)?;
     plain.extend_from_within(size - 2..);
-    packets::put(&mut plain, packets::LITERAL, &literal);
+    content::put(&mut plain, ctx, &options, get(args, 0)?)?;
 
     if options.is_protected {
         plain.extend(HASH_HEADER);
@@ -64,42 +62,6 @@ pub fn encrypt(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
         packets::put(&mut out, packets::UNPROTECTED, &[head, tail].concat());
     }
     Ok(Datum::bytea(out))
-}
-
-/// Appends the first packet, and gives the key of the data.
-fn put_key(
-    out: &mut Vec<u8>,
-    ctx: &EvalContext,
-    options: &Options,
-    password: &str,
-) -> Result<Key, DatumError> {
-    let count = options.count.unwrap_or(COUNT_MIN + secure_bytes(ctx, 1)?[0] % 32);
-    let salt = secure_bytes(ctx, if options.mode == 0 { 0 } else { SALT_BYTES })?;
-    let recipe = Recipe { digest: options.digest, salt, count: (options.mode == 3).then_some(count) };
-    let cipher = options.password_cipher.filter(|_| options.has_session_key).unwrap_or(options.cipher);
-    let mut key = recipe.key(ctx, cipher, password)?;
-
-    let mut body = vec![SESSION_KEY_VERSION, cipher as u8];
-    recipe.put(&mut body);
-    if options.has_session_key {
-        let bytes = secure_bytes(ctx, options.cipher.key_bytes())?;
-        body.extend(key.apply(Encrypt, &[&[options.cipher as u8][..], &bytes[..]].concat())?);
-        key = Key { cipher: options.cipher, bytes };
-    }
-    packets::put(out, packets::SESSION_KEY, &body);
-    Ok(key)
-}
-
-/// Reads the body of the first packet.
-fn take_key(ctx: &EvalContext, body: &[u8], password: &str) -> Result<Key, DatumError> {
-    let [SESSION_KEY_VERSION, cipher, rest @ ..] = body else { return Err(corrupt()) };
-    let mut rest = rest;
-    let key = Recipe::take(&mut rest).ok_or_else(corrupt)?.key(ctx, Cipher::numbered(*cipher)?, password)?;
-
-    let separate = key.apply(Decrypt, rest)?;
-    let Some((cipher, bytes)) = separate.split_first() else { return Ok(key) };
-    let cipher = Cipher::numbered(*cipher).ok().filter(|cipher| cipher.key_bytes() == bytes.len());
-    Ok(Key { cipher: cipher.ok_or_else(corrupt)?, bytes: bytes.to_vec() })
 }
 
 /// The packets within one of encrypted data.
@@ -124,41 +86,56 @@ fn open(key: &Key, tag: u8, body: &[u8]) -> Result<Vec<u8>, DatumError> {
     parts.map(|(_, inner)| inner.to_vec()).ok_or_else(corrupt)
 }
 
-/// The kind of content of a message, and the content.
-fn decrypt(ctx: &EvalContext, mut message: &[u8], password: &str) -> Result<(u8, Vec<u8>), DatumError> {
-    let mut all =
-        std::iter::from_fn(|| packets::take(&mut message)).filter(|(tag, _)| *tag != packets::MARKER);
-    let (Some((packets::SESSION_KEY, first)), Some((tag, body))) = (all.next(), all.next()) else {
-        return Err(corrupt());
-    };
-    if !message.is_empty() {
-        return Err(corrupt());
+/// As in pgcrypto, a message has one recipient. That also bounds the work of a call.
+fn read(
+    ctx: &EvalContext,
+    mut message: &[u8],
+    secret: &Secret<'_>,
+    options: &Options,
+) -> Result<Content, DatumError> {
+    let (mut key, mut inner, mut found) = (None::<Key>, None::<Vec<u8>>, Properties::new());
+    while !message.is_empty() {
+        let (tag, body) = packets::take(&mut message)?;
+        match (tag, secret, &key) {
+            (packets::MARKER, ..) => {}
+            (packets::PASSWORD_SESSION_KEY, Secret::Password(password), None) => {
+                key = Some(session_key::take_by_password(ctx, &body, password, &mut found)?);
+            }
+            (packets::PUBLIC_SESSION_KEY, Secret::Key(own), None) => {
+                key = Some(session_key::take_by_key(ctx, &body, own)?);
+            }
+            (packets::PUBLIC_SESSION_KEY, Secret::Key(_), Some(_)) => return Err(numbers::wrong_key()),
+            (_, _, Some(key)) if inner.is_none() => {
+                inner = Some(open(key, tag, &body)?);
+                found.insert(Property::Cipher, key.cipher as usize);
+                found.insert(Property::Unprotected, usize::from(tag == packets::UNPROTECTED));
+            }
+            _ => return Err(corrupt()),
+        }
     }
 
-    let inner = open(&take_key(ctx, &first, password)?, tag, &body)?;
-    let literal = match packets::take(&mut &inner[..]) {
-        Some((packets::LITERAL, literal)) => literal,
-        Some((packets::COMPRESSED, _)) => return Err(unsupported("compression")),
-        _ => return Err(corrupt()),
-    };
-    let [kind, name_bytes, rest @ ..] = &literal[..] else { return Err(corrupt()) };
-    let content = rest.get(usize::from(*name_bytes) + size_of::<u32>()..).ok_or_else(corrupt)?;
-    Ok((*kind, content.to_vec()))
+    let content = content::take(ctx, &inner.ok_or_else(corrupt)?, &mut found)?;
+    properties::compare(ctx, &options.expected, &found)?;
+    Ok(content)
 }
 
-/// `(message, password [, options])`
+/// `(message, password [, options])` or `(message, secret key [, its password [, options]])`
+fn decrypt(ctx: &EvalContext, args: &[Datum]) -> Result<(Content, Options), DatumError> {
+    let (options, secret) = match get::<&Datum>(args, 1)? {
+        Datum::Bytea(key) => (
+            options_at(args, 3)?,
+            Secret::Key(SecretKey::read(ctx, key, args.get(2).and_then(Datum::as_str))?),
+        ),
+        _ => (options_at(args, 2)?, Secret::Password(get(args, 1)?)),
+    };
+    Ok((read(ctx, get(args, 0)?, &secret, &options)?, options))
+}
+
 pub fn decrypt_bytes(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    options(args)?;
-    Ok(Datum::bytea(decrypt(ctx, get(args, 0)?, get(args, 1)?)?.1))
+    Ok(Datum::bytea(decrypt(ctx, args)?.0.bytes))
 }
 
-/// `(message, password [, options])`
 pub fn decrypt_text(ctx: &EvalContext, args: &[Datum]) -> Result<Datum, DatumError> {
-    let options = options(args)?;
-    let (kind, content) = decrypt(ctx, get(args, 0)?, get(args, 1)?)?;
-    if !matches!(kind, b't' | b'u') {
-        return Err(failed("Not text data"));
-    }
-    let text = binary_format::utf8(&content)?;
-    Ok(if options.converts_line_ends { Datum::text(text.replace("\r\n", "\n")) } else { Datum::text(text) })
+    let (content, options) = decrypt(ctx, args)?;
+    content.text(&options)
 }

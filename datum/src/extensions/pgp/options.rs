@@ -1,8 +1,9 @@
 //! The options of a call, such as `cipher-algo=aes256, sess-key=1`.
 
 use super::cipher::Cipher;
+use super::failed;
 use super::password::hashed_bytes;
-use super::{failed, unsupported};
+use super::properties::{Properties, Property};
 use crate::DatumError;
 
 /// With pgcrypto's defaults where a call says nothing.
@@ -19,10 +20,45 @@ pub struct Options {
     pub count: Option<u8>,
     pub converts_line_ends: bool,
     pub is_unicode: bool,
+    /// By its number in messages; 0: none.
+    pub compression: u8,
+    /// From 1 to 9; 0: no compression.
+    pub compression_level: u8,
+    pub expected: Properties,
 }
 
 fn illegal() -> DatumError {
     failed("Illegal argument to function")
+}
+
+/// Its number in messages.
+fn digest_named(name: &str) -> Result<u8, DatumError> {
+    match name {
+        "md5" => Ok(1),
+        "sha1" | "sha-1" => Ok(2),
+        "ripemd160" => Ok(3),
+        "sha256" => Ok(8),
+        "sha384" => Ok(9),
+        "sha512" => Ok(10),
+        _ => Err(failed("Unsupported digest algorithm")),
+    }
+}
+
+/// `name`: without `expect-`.
+fn expectation(name: &str, value: &str) -> Result<(Property, usize), DatumError> {
+    let number = || value.parse::<usize>().map_err(|_| illegal());
+    Ok(match name {
+        "cipher-algo" => (Property::Cipher, Cipher::named(value)? as usize),
+        "s2k-cipher-algo" => (Property::PasswordCipher, Cipher::named(value)? as usize),
+        "s2k-digest-algo" => (Property::Digest, digest_named(value)?.into()),
+        "s2k-mode" => (Property::Mode, number()?),
+        "s2k-count" => (Property::Count, number()?),
+        "sess-key" => (Property::SessionKey, number()?),
+        "disable-mdc" => (Property::Unprotected, number()?),
+        "compress-algo" => (Property::Compression, number()?),
+        "unicode-mode" => (Property::Unicode, number()?),
+        _ => return Err(illegal()),
+    })
 }
 
 impl Options {
@@ -37,6 +73,9 @@ impl Options {
             count: None,
             converts_line_ends: false,
             is_unicode: false,
+            compression: 0,
+            compression_level: 6,
+            expected: Properties::new(),
         };
         for pair in text.to_ascii_lowercase().split_terminator(',') {
             let (name, value) = pair.split_once('=').ok_or_else(illegal)?;
@@ -60,20 +99,18 @@ impl Options {
                 self.count =
                     Some((0..=u8::MAX).find(|count| hashed_bytes(*count) >= wanted).ok_or_else(illegal)?);
             }
-            "s2k-digest-algo" => {
-                self.digest = match value {
-                    "md5" => 1,
-                    "sha1" | "sha-1" => 2,
-                    "sha256" => 8,
-                    "sha384" => 9,
-                    "sha512" => 10,
-                    _ => return Err(failed("Unsupported digest algorithm")),
-                }
+            "s2k-digest-algo" => self.digest = digest_named(value)?,
+            "compress-algo" if number()? <= 3 => self.compression = number()? as u8,
+            "compress-level" if number()? <= 9 => self.compression_level = number()? as u8,
+            "debug" if number()? == 0 => {}
+            "debug" => {
+                return Err(DatumError::FeatureNotSupported("PGP option debug is not supported".into()));
             }
-            "compress-algo" if matches!(number()?, 1..=3) => return Err(unsupported("compression")),
-            "compress-algo" if number()? == 0 => {}
-            "compress-level" if number()? <= 9 => {}
-            _ => return Err(illegal()),
+            _ => {
+                let (property, wanted) =
+                    expectation(name.strip_prefix("expect-").ok_or_else(illegal)?, value)?;
+                self.expected.insert(property, wanted);
+            }
         }
         Ok(())
     }

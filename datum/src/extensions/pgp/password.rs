@@ -1,7 +1,9 @@
 //! Makes a key of a password by hashing it, with a salt and many times over ("string to key", RFC 4880, section 3.7).
 
 use super::cipher::{Cipher, Key};
+use super::packets::{take_byte, take_bytes};
 use super::{corrupt, failed};
+use crate::functions::args::compute;
 use crate::{DatumError, EvalContext};
 use sha2::Digest;
 
@@ -25,38 +27,39 @@ pub struct Recipe {
 }
 
 impl Recipe {
+    /// 0: without salt, 1: with salt, 3: with salt and count.
+    pub fn mode(&self) -> u8 {
+        if self.count.is_some() { 3 } else { u8::from(!self.salt.is_empty()) }
+    }
+
     pub fn put(&self, out: &mut Vec<u8>) {
-        let mode = if self.count.is_some() { 3 } else { u8::from(!self.salt.is_empty()) };
-        out.extend([mode, self.digest]);
+        out.extend([self.mode(), self.digest]);
         out.extend_from_slice(&self.salt);
         out.extend(self.count);
     }
 
-    pub fn take(input: &mut &[u8]) -> Option<Recipe> {
-        let (mode, digest) = (*input.split_off_first()?, *input.split_off_first()?);
+    pub fn take(input: &mut &[u8]) -> Result<Recipe, DatumError> {
+        let (mode, digest) = (take_byte(input)?, take_byte(input)?);
         let salt = match mode {
             0 => Vec::new(),
-            1 | 3 => input.split_off(..SALT_BYTES)?.to_vec(),
-            _ => return None,
+            1 | 3 => take_bytes(input, SALT_BYTES)?.to_vec(),
+            _ => return Err(failed("Bad S2K mode")),
         };
-        let count = if mode == 3 { Some(*input.split_off_first()?) } else { None };
-        Some(Recipe { digest, salt, count })
+        let count = if mode == 3 { Some(take_byte(input)?) } else { None };
+        Ok(Recipe { digest, salt, count })
     }
 
     /// It may take a second, so the session runs it where it holds up no other.
     pub fn key(&self, ctx: &EvalContext, cipher: Cipher, password: &str) -> Result<Key, DatumError> {
-        let work = || match self.digest {
+        compute(ctx, || match self.digest {
             1 => Ok(self.stretch::<md5::Md5>(cipher, password)),
             2 => Ok(self.stretch::<sha1::Sha1>(cipher, password)),
+            3 => Ok(self.stretch::<ripemd::Ripemd160>(cipher, password)),
             8 => Ok(self.stretch::<sha2::Sha256>(cipher, password)),
             9 => Ok(self.stretch::<sha2::Sha384>(cipher, password)),
             10 => Ok(self.stretch::<sha2::Sha512>(cipher, password)),
-            _ => Err(failed("Unsupported digest algorithm")),
-        };
-        let Some(session) = &ctx.session else { return work() };
-        let mut key = Err(corrupt());
-        session.compute(&mut || key = work())?;
-        key
+            _ => Err(corrupt()),
+        })
     }
 
     /// A key that is longer than a hash takes several, each of which begins with one more zero.
