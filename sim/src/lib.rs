@@ -11,7 +11,7 @@
 //! strain     wrong clocks, tasks that run late, disks that hang       recovery   how soon all answers afterwards
 //! lossy      answers that are lost on live connections                planted    faults that the simulator must find
 //! programs   a program for scans, and how clients read by it
-//! trace      what happened, as a hash                                 idle       ranges that sleep, domiciles that go
+//! trace      what happened, in order                                  idle       ranges that sleep, domiciles that go
 //! ```
 //! The code of `control`, `cell` and `txn` is the product's own, and on streams that of `proto` and `cell::server` too, without TLS.
 //! Everything runs on one thread in virtual time, so a run of a minute takes seconds and the same seed takes the same steps.

@@ -83,7 +83,7 @@ pub fn run_each(
 fn line(r: &Report, options: &Options) -> String {
     let done = match options.work {
         Work::Sessions(mix) => {
-            format!("{} events, {} ms virtual, {mix:?}, {:?}", r.trace.len(), r.virtual_ms, r.coverage.counts)
+            format!("{} events, {} ms virtual, {mix:?}, {:?}", r.trace.count(), r.virtual_ms, r.coverage.counts)
         }
         Work::Mixed | Work::Families | Work::Mutexes => workloads(r),
     };
@@ -93,7 +93,7 @@ fn line(r: &Report, options: &Options) -> String {
 fn workloads(r: &Report) -> String {
     format!(
         "{} events, {} ms virtual, {:?}, {} at traps; {} splits, {} lease transfers, {} replicas moved ({} ranges), {} versions collected, {} follower reads; {} transfers, {} audits, {} retries, {} unknown; {} moves, {} register operations, {} list transactions; ledger {:?}; families {:?}",
-        r.trace.len(),
+        r.trace.count(),
         r.virtual_ms,
         r.harm,
         r.coverage.hits(),
@@ -123,8 +123,7 @@ pub fn assert_repeats(seed: u64, options: &Options) -> Result<Report, String> {
     let mut runs = (0..2).map(|_| run(seed, options).map_err(|e| e.to_string()));
     let (a, b) = (runs.next().expect("two"), runs.next().expect("two"));
     if let (Ok(a), Ok(b)) = (&a, &b) {
-        let parted = a.trace.iter().zip(&b.trace).position(|(x, y)| x != y);
-        assert_eq!(parted, None, "seed {seed}: two runs part at this event of {}", a.trace.len());
+        a.trace.assert_repeated_by(&b.trace, seed);
     }
     assert!(a == b, "seed {seed}: two runs differ: {a:?} {b:?}");
     a

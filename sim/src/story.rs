@@ -124,8 +124,7 @@ impl Options {
 /// What a run did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// The trace's hash after each event.
-    pub trace: Vec<u64>,
+    pub trace: crate::trace::Events,
     pub virtual_ms: u64,
     pub harm: Harm,
     pub coverage: Coverage,

@@ -49,8 +49,7 @@ fn schema_changes_are_whole_under_faults() {
 fn a_seed_repeats() {
     for seed in sim::seeds::asked(1) {
         let [first, second] = [(); 2].map(|()| Plot::of(seed).run().unwrap().trace);
-        let parted = first.iter().zip(&second).position(|(a, b)| a != b);
-        assert_eq!((parted, first.len()), (None, second.len()), "two runs of seed {seed} part at this event");
+        first.assert_repeated_by(&second, seed);
     }
 }
 

@@ -11,7 +11,7 @@ use futures::FutureExt;
 use futures::future::{LocalBoxFuture, join_all};
 use prost::Message;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use sim::{conductor::Phase, story::Failure, tally::Counts};
+use sim::{conductor::Phase, story::Failure, tally::Counts, trace::Events};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -42,8 +42,7 @@ pub struct Plot {
 }
 
 pub struct Report {
-    /// The hash after each event.
-    pub trace: Vec<u64>,
+    pub trace: Events,
     pub counts: Counts,
 }
 

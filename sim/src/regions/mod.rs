@@ -59,8 +59,7 @@ const REQUEST_MS: u64 = 3_000;
 /// What a run did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// The trace's hash after the last event.
-    pub trace: Option<u64>,
+    pub trace: crate::trace::Events,
     pub virtual_s: u64,
     pub crashes: u32,
     pub counts: Counts,
@@ -101,7 +100,7 @@ pub fn run(seed: u64, planted: Planted) -> Result<Report, Failure> {
         act.set(Phase::End);
         let harm = conducting.await.map_err(|e| Failure::Wrong(format!("the conductor panicked: {e}")))?;
         Ok(Report {
-            trace: cluster.trace.take().pop(),
+            trace: cluster.trace.take(),
             virtual_s: cluster.time().elapsed().as_secs(),
             crashes: harm.crashes,
             counts: cluster.tally.counts(),

@@ -12,8 +12,10 @@ use std::{
         Arc, LazyLock,
         atomic::{AtomicUsize, Ordering},
     },
+    thread::{self, ThreadId},
     time::{Duration, Instant},
 };
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Time between two calls of [`Waits::look`].
 pub const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -46,7 +48,15 @@ struct Entry {
     kind: Kind,
     subject: Subject,
     looks: u32,
-    lock: Option<(Instant, DescribeLock)>,
+    lock: Option<Lock>,
+}
+
+#[derive(Clone)]
+struct Lock {
+    /// By the runtime's clock, which the simulator sets.
+    begun: tokio::time::Instant,
+    thread: ThreadId,
+    describe: DescribeLock,
 }
 
 /// It has as many slots as there ever were waits at one time.
@@ -111,14 +121,19 @@ impl Waits {
         stalls
     }
 
-    /// The transactions that wait for a lock now.
+    /// The transactions that wait for a lock now. A runtime of one thread sees only its own, because a process of tests simulates
+    /// several clusters at a time.
     pub fn lock_waits(&self) -> Vec<LockWait> {
         let mut locks = Vec::new();
         for shard in &self.shards {
             locks.extend(shard.lock().slots.iter().flatten().filter_map(|entry| entry.lock.clone()));
         }
 
-        let described = locks.into_iter().filter_map(|(begun, describe)| {
+        if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread) {
+            locks.retain(|lock| lock.thread == thread::current().id());
+        }
+
+        let described = locks.into_iter().filter_map(|Lock { begun, describe, .. }| {
             Some(LockWait { waited_us: begun.elapsed().as_micros() as u64, ..describe()? })
         });
         described.filter(|wait| !wait.holders.is_empty()).take(LOCK_WAITS_MAX).collect()
@@ -144,7 +159,7 @@ impl Wait<'_> {
     /// Lets [`Waits::lock_waits`] show this wait.
     pub fn describe_by(&self, describe: DescribeLock) {
         if let Some(entry) = &mut self.shard.lock().slots[self.slot] {
-            entry.lock = Some((self.begun, describe));
+            entry.lock = Some(Lock { begun: tokio::time::Instant::now(), thread: thread::current().id(), describe });
         }
     }
 

@@ -1,6 +1,8 @@
 //! Watched tasks and waits.
 
 use kv::RangeId;
+use proto::wire::LockWait;
+use std::sync::Arc;
 use txn::watch::{self, Death, Detector, Kind, Stall, Subject, Waits};
 
 fn has_died(task: &str) -> bool {
@@ -38,6 +40,22 @@ fn overdue_waits_for_one_thing_are_one_stall_until_they_end() {
     assert_eq!(waits.look(), []);
     assert_eq!(waits.latencies(kind).count, 2);
     assert_eq!(waits.latencies(Kind::Latch).count, 0);
+}
+
+#[tokio::test]
+async fn a_simulation_sees_no_lock_waits_of_another() {
+    let waits = Waits::default();
+    let wait_in = |table_id: u32| {
+        let wait = waits.begin(Kind::Lock, Subject::Range(RangeId(7)));
+        let shown = LockWait { table_id, holders: vec![kv::Bytes::new()], ..Default::default() };
+        wait.describe_by(Arc::new(move || Some(shown.clone())));
+        wait
+    };
+    let _own = wait_in(1);
+    let _other = std::thread::scope(|scope| scope.spawn(|| wait_in(2)).join().unwrap());
+
+    assert_eq!(waits.lock_waits().iter().map(|wait| wait.table_id).collect::<Vec<_>>(), [1]);
+    assert_eq!(std::thread::scope(|scope| scope.spawn(|| waits.lock_waits().len()).join().unwrap()), 2);
 }
 
 /// Whether a process is healthy and whether it is ready, once one wait has lasted so long.
