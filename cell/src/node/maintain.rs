@@ -1,15 +1,13 @@
 //! What every replica that is awake needs now and then: its lease extended, its leadership moved to the lease, its size looked at.
 
-use super::{Inner, Slot};
+use super::{Inner, large_ranges::Splits};
 use crate::replica::{Host, Replica};
 use futures::FutureExt;
-use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
-use tokio::time::Instant;
 
 /// Time between two looks: well below half a lease.
 const EVERY: Duration = Duration::from_millis(250);
@@ -19,14 +17,12 @@ const SIZES_EVERY: u32 = 8;
 const FORGOTTEN_EVERY: u32 = 20;
 /// Looks between two signs of life of a group.
 const PROBE_EVERY: u64 = 20;
-/// After a split, or a range that could not be split, it is left alone for this long.
-const SPLIT_PAUSE: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(cell: Weak<Inner>) {
     let mut looks = 0u32;
     // Ranges led at the last look, with the generation that was to be published.
     let mut led: BTreeMap<kv::RangeId, u64> = BTreeMap::new();
-    let splitting: Arc<Mutex<BTreeMap<kv::RangeId, Option<Instant>>>> = Arc::default();
+    let splits = Splits::default();
     loop {
         txn::beat::pause(EVERY).await;
         let Some(inner) = cell.upgrade() else { return };
@@ -41,6 +37,10 @@ pub(super) async fn run(cell: Weak<Inner>) {
             if leads && led_before.get(&range) != Some(&generation) {
                 slot.replica.note_need();
                 Host::publish(&*inner, range);
+            }
+
+            if leads && splits.is_owed(&inner, &slot.replica) {
+                slot.replica.note_need();
             }
 
             let is_idle = leads && inner.is_idle(&slot.replica);
@@ -59,7 +59,7 @@ pub(super) async fn run(cell: Weak<Inner>) {
         }
         if looks.is_multiple_of(SIZES_EVERY) {
             for slot in awake {
-                inner.clone().split_if_large(slot, &splitting);
+                splits.begin_if_due(&inner, slot);
             }
         }
     }
@@ -98,42 +98,5 @@ impl Inner {
             tokio::spawn(async move { replica.probe_group().await });
         }
         begin(async move { drop(replica.guarded(tend(&replica)).await) });
-    }
-
-    fn split_if_large(
-        self: Arc<Self>,
-        slot: Slot,
-        splitting: &Arc<Mutex<BTreeMap<kv::RangeId, Option<Instant>>>>,
-    ) {
-        let range = slot.replica.range_id();
-        if slot.replica.applied().bytes <= self.config.split_bytes || !slot.replica.holds_lease() {
-            return;
-        }
-        match splitting.lock().get(&range) {
-            Some(None) => return,
-            Some(Some(paused)) if paused.elapsed() < SPLIT_PAUSE => return,
-            _ => {}
-        }
-        splitting.lock().insert(range, None);
-        let splitting = splitting.clone();
-        tokio::spawn(async move {
-            let done = match slot.replica.split_key().await {
-                Ok(Some(key)) => match self.fill_range_ids().await {
-                    Ok(()) => self.split_near(&slot, key).await.map_err(|e| e.to_string()).map(|()| true),
-                    Err(e) => Err(e.to_string()),
-                },
-                Ok(None) => Ok(false),
-                Err(e) => Err(e.to_string()),
-            };
-            match done {
-                // Cut: what is left may still be too large.
-                Ok(true) => drop(splitting.lock().remove(&range)),
-                Ok(false) => drop(splitting.lock().insert(range, Some(Instant::now()))),
-                Err(e) => {
-                    tracing::warn!(%range, "split failed: {e}");
-                    splitting.lock().insert(range, Some(Instant::now()));
-                }
-            }
-        });
     }
 }

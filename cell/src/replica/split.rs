@@ -14,6 +14,10 @@ use kv::{
     key, mvcc,
 };
 
+/// A count is repeated under the latches if the range has changed by more than this part since. Otherwise the change is shared out
+/// in proportion. Nothing corrects the size that a half is born with, and one that seems small is not cut.
+const CHANGE_DIVISOR: u64 = 4;
+
 /// Why a key is no place to cut a range.
 fn refuse(range: &RangeDescriptor, at: &[u8]) -> Option<String> {
     let meta = key::index_span(range.domicile(), key::TABLE_META, 1);
@@ -32,8 +36,18 @@ pub fn meta_cut(range: &RangeDescriptor) -> Option<kv::Key> {
     (range.contains(&end) && range.span.start < end).then_some(end)
 }
 
-/// Bytes of the versions in `span`, and the first key at which at least `stop_at` bytes lie before it.
+/// The first key at which at least `stop_at` bytes of versions lie before it, and the bytes of `span` up to there or to its end.
 fn measure(
+    snapshot: &dyn StateReader,
+    span: &Span,
+    stop_at: u64,
+) -> Result<(u64, Option<kv::Key>), StoreError> {
+    let (version_bytes, stop) = measure_versions(snapshot, span, stop_at)?;
+    let passed = Span::new(span.start.clone(), stop.clone().unwrap_or_else(|| span.end.clone()));
+    Ok((version_bytes + measure_locks(snapshot, &passed)?, stop))
+}
+
+fn measure_versions(
     snapshot: &dyn StateReader,
     span: &Span,
     stop_at: u64,
@@ -53,14 +67,10 @@ fn measure(
     Ok((bytes, None))
 }
 
-/// Bytes of the versions and the intents in `span`. A range counts both, and takes an intent's off when it is resolved.
-fn bytes_in(snapshot: &dyn StateReader, span: &Span) -> Result<u64, StoreError> {
-    let (mut bytes, _) = measure(snapshot, span, u64::MAX)?;
-    for pair in snapshot.range(Keyspace::Locks, &span.start, &span.end, false) {
-        let (key, lock) = pair?;
-        bytes += (key.len() + lock.len()) as u64;
-    }
-    Ok(bytes)
+/// Bytes of the intents and other locks in `span`. They count in the size of a range, and intents turn into versions.
+fn measure_locks(snapshot: &dyn StateReader, span: &Span) -> Result<u64, StoreError> {
+    let locks = snapshot.range(Keyspace::Locks, &span.start, &span.end, false);
+    locks.map(|pair| pair.map(|(key, lock)| (key.len() + lock.len()) as u64)).sum()
 }
 
 /// The size of a right half, counted while writers went on.
@@ -72,6 +82,10 @@ pub(super) struct Measured {
 }
 
 impl Measured {
+    fn holds_for(&self, range_bytes: u64) -> bool {
+        range_bytes.abs_diff(self.range_bytes) <= self.range_bytes / CHANGE_DIVISOR
+    }
+
     /// The right half's share of a range that has `range_bytes` by now.
     fn share_of(&self, range_bytes: u64) -> u64 {
         let share =
@@ -142,10 +156,8 @@ impl Replica {
     }
 
     async fn measure_right(&self, right: Span) -> Result<Measured, KvError> {
-        let (range_bytes, snapshot, span) =
-            (self.applied().bytes, self.shared.state.snapshot(), right.clone());
-        let count = move || txn::background::paced(|| bytes_in(&*snapshot, &span));
-        let right_bytes = self.shared.blocking.run(count).await.map_err(corrupt)?;
+        let range_bytes = self.applied().bytes;
+        let (right_bytes, _) = self.measure(right.clone(), u64::MAX).await.map_err(corrupt)?;
         Ok(Measured { right, right_bytes, range_bytes })
     }
 
@@ -184,9 +196,9 @@ impl Replica {
         let right_span = Span::new(kv::Bytes::copy_from_slice(at), range.span.end.clone());
         let locks = self.locks_of_right_half(&range, &right_span.start)?;
         let prepared = self.measured.lock().take_if(|measured| measured.right == right_span);
-        let measured = match prepared {
+        let measured = match prepared.filter(|measured| measured.holds_for(self.applied().bytes)) {
             Some(measured) => measured,
-            // Another split or an election came in between.
+            // Another split, an election or large writes came in between.
             None => self.measure_right(right_span.clone()).await?,
         };
         let right_bytes = measured.share_of(self.applied().bytes);

@@ -121,17 +121,8 @@ async fn a_range_that_grows_is_split_by_size() {
     for n in 0..200 {
         c.put(n, &value).await.unwrap();
     }
-    until("cut small", 120, || {
-        let c2 = c.clone();
-        tokio::spawn(async move { drop(c2.get(1).await) }); // in use
-        for n in [60, 110, 160] {
-            let c2 = c.clone();
-            tokio::spawn(async move { drop(c2.get(n).await) });
-        }
-        let largest = c.cells().iter().flat_map(|cell| cell.ranges()).map(|r| r.bytes).max().unwrap();
-        largest <= 25_000
-    })
-    .await;
+    let largest = || c.cells().iter().flat_map(|cell| cell.ranges()).map(|r| r.bytes).max().unwrap();
+    until("cut small", 120, || largest() <= 25_000).await;
     assert_tiled(&c);
     assert!(ranges(&c).len() >= 5, "{}", ranges(&c).len());
     for n in 0..200 {

@@ -170,3 +170,35 @@ async fn collection_wakes_only_a_range_with_old_versions() {
     assert!(replica(&c, 1, 0).unwrap().applied().bytes < before);
     assert!(replica(&c, 1, 1).unwrap().is_asleep());
 }
+
+/// Three cells that cut ranges above 20,000 bytes, with a range that begins at the key 0.
+async fn with_small_ranges() -> (Arc<Cluster>, Db) {
+    let mut c = Cluster::new();
+    (c.plain, c.split_bytes) = (false, 20_000);
+    let c = Arc::new(c);
+    c.begin().await;
+    c.cells().iter().for_each(Cell::allow_sleep);
+
+    let db = Db::new(c.distributor(9), c.clock(), Arc::new(SeededEntropy::new(9)), DbOptions::default());
+    db.send(vec![Request::AdminSplit(AdminSplit { key: key(0) })], 0).await.unwrap();
+    (c, db)
+}
+
+/// The ranges from the key 0 on, as the first cell has them.
+fn pieces(c: &Cluster) -> Vec<Arc<Replica>> {
+    c.cell(1).replicas().into_iter().filter(|replica| replica.descriptor().span.start >= key(0)).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_range_is_cut_without_further_use_and_sleeps_when_no_place_is_left() {
+    let (c, db) = with_small_ranges().await;
+    let txn = db.begin(Default::default());
+    for n in 0..32 {
+        txn.put(key(n), vec![b'v'; 30_000]).await.unwrap();
+    }
+    txn.commit().await.unwrap();
+
+    until("all pieces sleep", 120, || pieces(&c).iter().all(|piece| piece.is_asleep())).await;
+    let sizes: Vec<u64> = pieces(&c).iter().map(|piece| piece.applied().bytes).collect();
+    assert!(sizes.len() >= 16 && sizes.iter().all(|bytes| *bytes < 70_000), "{sizes:?}");
+}

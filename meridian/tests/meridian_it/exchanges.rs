@@ -68,10 +68,9 @@ async fn becomes_true(client: &Client, sql: &str) {
 
 async fn await_ranges(client: &Client, tables: &[&str]) {
     for table in tables {
-        // Only a range that is in use splits.
         let ranges =
             format!("select count(*) from meridian_catalog.table_ranges where table_name = '{table}'");
-        becomes_true(client, &format!("select count(*) > 0 and ({ranges}) >= 3 from {table}")).await;
+        becomes_true(client, &format!("select ({ranges}) >= 3")).await;
     }
 }
 
