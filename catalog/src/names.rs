@@ -10,7 +10,7 @@ use kv::{DomicileId, Key, Span, encoding, key};
 use std::collections::BTreeSet;
 use std::fmt;
 
-const TABLE_NAMES: u32 = 65;
+pub const TABLE_NAMES: u32 = 65;
 
 /// Objects of one kind share their names. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -42,6 +42,8 @@ pub enum Feature {
     IdleRanges,
     /// Locks and waits by object, rows for names, and jobs that work for an open transaction.
     IndependentChanges,
+    /// Routers rely on the rows that say which descriptors mention something. Older ones do not write them.
+    MentionRows,
     /// Requests, commands and transaction records that make commits and bulk writes cheaper.
     FastWrites,
 
@@ -139,6 +141,7 @@ impl Feature {
             Feature::NetworkTypes => (ClusterVersion::V0_2, "network address types"),
             Feature::OperatorClasses => (ClusterVersion::V0_2, "operator classes"),
             Feature::IndependentChanges => (ClusterVersion::V0_4, "this schema change"),
+            Feature::MentionRows => (ClusterVersion::V0_8, "the rows of mentions"),
             Feature::FastWrites => (ClusterVersion::V0_5, "parallel commits and bulk writes"),
             Feature::TablesTogether => (ClusterVersion::V0_6, "distributed, interleaved and hashed tables"),
             Feature::WeakIsolation => (ClusterVersion::V0_6, "weaker isolation levels"),

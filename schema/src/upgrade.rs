@@ -1,7 +1,7 @@
 //! Reads and raises the cluster's version in the catalog, which opens the gate of `catalog::version`.
 //!
 //! The transaction that raises the version also writes the name rows, under the lock that all schema changes take until then.
-//! So a crash leaves either the old version or all rows.
+//! So a crash leaves either the old version or all rows. The rows of mentions are written before that transaction.
 
 use crate::change::DescriptorChange;
 use crate::rows;
@@ -31,6 +31,10 @@ pub async fn cluster_version(db: &Db) -> SqlResult<ClusterVersion> {
 /// The system domicile cannot be written; it is safe to call again.
 pub fn raise_cluster_version(db: &Db) -> BoxFuture<'_, SqlResult<()>> {
     Box::pin(async move {
+        if !cluster_version(db).await?.allows(Feature::MentionRows) {
+            rows::mentions::complete(db).await?;
+        }
+
         let publisher = crate::publish::Publisher::alone(db.clone());
         while cluster_version(db).await? < ClusterVersion::CURRENT {
             unattended::change(&publisher, Default::default(), next_step).await?;

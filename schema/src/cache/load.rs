@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use kv::Span;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::{SqlError, SqlResult};
-use tables::snapshot::{CatalogSnapshot, Lack};
+use tables::snapshot::{CatalogSnapshot, Lack, Mention};
 use txn::{ScanOptions, Transaction};
 
 /// A database with at most so many relations and indexes is loaded whole at its first use.
@@ -78,10 +78,15 @@ pub(super) fn has_names(cluster: ClusterVersion) -> bool {
 pub(super) async fn parts(txn: &Transaction, base: &CatalogSnapshot, lacks: &[Lack]) -> SqlResult<Loaded> {
     let mut loaded = Loaded::default();
     let (mut ids, mut keys, mut databases) = (BTreeSet::new(), Vec::new(), BTreeSet::new());
+    let mut mentions = BTreeSet::new();
     for lack in lacks.iter().filter(|lack| !base.covers(lack)) {
         match lack {
             Lack::Outline(database) | Lack::Database(database) => databases.extend([*database]),
             Lack::Object(id) => ids.extend([*id]),
+            Lack::Mention(mention) => {
+                mentions.insert(mention);
+                databases.extend(Some(mention.database).filter(|id| !base.covers(&Lack::Outline(*id))));
+            }
             Lack::Relation { database, schema, name } => {
                 keys.push(Name::relation(*database, *schema, name).key());
                 databases.extend(Some(*database).filter(|id| !base.covers(&Lack::Outline(*id))));
@@ -93,6 +98,8 @@ pub(super) async fn parts(txn: &Transaction, base: &CatalogSnapshot, lacks: &[La
     for value in txn.get_many(&keys).await?.into_iter().flatten() {
         ids.insert(id_in(&value)?);
     }
+    let spans: Vec<Span> = mentions.into_iter().map(Mention::span).collect();
+    ids.extend(rows::ids_in(txn, &spans).await?.into_iter().filter(|id| base.loaded(*id).is_none()));
     loaded.read(txn, ids).await?;
 
     // An object comes with the outline of its database, and a sequence with the table whose owner it has.

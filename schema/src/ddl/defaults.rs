@@ -84,7 +84,7 @@ pub async fn release(edit: &mut Editor<'_>, dropped: Dropped<'_>, dependents: De
         Dropped::Relations(ids) => *ids,
         Dropped::Column { table, .. } => std::slice::from_ref(table),
     };
-    // Only the whole database tells which defaults name a sequence.
+    // Most tables own no sequence, and are spared the look-ups.
     let loses_sequence = |id: &&u32| {
         let goes =
             |column: &ColumnDescriptor| column.owned_sequence != 0 && dropped.includes(**id, column.id);

@@ -21,8 +21,14 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
 
     let name = match ddl {
         Ddl::AlterTable { actions, .. } if actions.iter().any(places_rows) => return snapshot.need(database),
-        Ddl::Truncate { .. }
-        | Ddl::Reindex(_)
+        Ddl::Truncate { names, restart_identity, .. } => {
+            let named = names.iter().filter_map(|name| Some(catalog.find_relation(name).ok()??.1));
+            for id in snapshot.reached_by_writes(named).into_iter().filter(|_| *restart_identity) {
+                snapshot.sequences_of(id);
+            }
+            return;
+        }
+        Ddl::Reindex(_)
         | Ddl::AlterSequence { .. }
         | Ddl::ReplacePolicyModule { .. } => {
             return snapshot.need(database);

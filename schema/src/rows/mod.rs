@@ -1,13 +1,14 @@
-//! The catalog's rows in the system domicile: descriptors, names, and the keys that schema changes lock.
+//! The catalog's rows in the system domicile: descriptors, names, mentions, and the keys that schema changes lock.
 
 mod read;
 mod references;
 pub mod locks;
 pub mod garbage;
 pub mod statistics;
+pub mod mentions;
 mod write;
 mod verify;
 
-pub use read::{counter_value, locked_version, read, read_all, read_named, stored_cluster_version};
+pub use read::{counter_value, ids_in, locked_version, read, read_all, read_named, stored_cluster_version};
 pub use verify::check_catalog;
 pub use write::{replaced_keys, write, write_over};

@@ -34,6 +34,12 @@ pub async fn read_named(txn: &Transaction, spans: &[Span]) -> SqlResult<Vec<Desc
         return Ok(all);
     }
 
+    let ids = Vec::from_iter(ids_in(txn, spans).await?);
+    Ok(read(txn, &ids).await?.into_iter().flatten().collect())
+}
+
+/// The ids in the rows of names or of mentions that lie in `spans`.
+pub async fn ids_in(txn: &Transaction, spans: &[Span]) -> SqlResult<BTreeSet<u32>> {
     let mut ids = BTreeSet::new();
     for mut page in txn.scan_many(spans, ScanOptions::default()).await? {
         if let Some(rest) = page.resume {
@@ -41,7 +47,7 @@ pub async fn read_named(txn: &Transaction, spans: &[Span]) -> SqlResult<Vec<Desc
         }
         ids.extend(page.rows.iter().filter_map(|row| names::decode_id(&row.value)));
     }
-    Ok(read(txn, &Vec::from_iter(ids)).await?.into_iter().flatten().collect())
+    Ok(ids)
 }
 
 /// All rows of a span, read page by page.

@@ -1,16 +1,18 @@
 //! Checks the stored catalog against itself.
 
+use super::mentions;
 use super::read::{read_all, scan_all, stored_cluster_version};
 use super::references::{living, needed_by};
 use catalog::{DescriptorKind, Feature, TableDescriptor, names};
 use kv::{Key, reply::Row};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::error::SqlResult;
+use tables::snapshot::Mention;
 use txn::{Db, TxnOptions};
 
 type Objects<'a> = BTreeMap<u32, &'a DescriptorKind>;
 
-/// Compares name rows and references with the descriptors at one time, and returns a line for each fault.
+/// Compares the rows of names and mentions, and references, with the descriptors at one time, and returns a line for each fault.
 ///
 /// # Errors
 /// The system domicile cannot be read.
@@ -20,8 +22,14 @@ pub async fn check_catalog(db: &Db) -> SqlResult<Vec<String>> {
     let objects: Objects<'_> = descriptors.iter().filter_map(|d| Some((d.id, living(Some(d))?))).collect();
 
     let mut faults = Vec::new();
-    if stored_cluster_version(&txn).await?.allows(Feature::IndependentChanges) {
+    let version = stored_cluster_version(&txn).await?;
+    if version.allows(Feature::IndependentChanges) {
         faults = name_faults(&objects, scan_all(&txn, names::all_span()).await?);
+    }
+    if version.allows(Feature::MentionRows) {
+        let rows: BTreeSet<Key> = scan_all(&txn, Mention::all_span()).await?.into_iter().map(|row| row.key).collect();
+        let unlisted = descriptors.iter().filter(|descriptor| !mentions::keys_of(descriptor).is_subset(&rows));
+        faults.extend(unlisted.map(|descriptor| format!("a mention of object {} has no row", descriptor.id)));
     }
 
     for (&id, object) in &objects {

@@ -1,5 +1,6 @@
-//! The one function that writes descriptors, and with them the rows of their names.
+//! The one function that writes descriptors, and with them the rows of their names and mentions.
 
+use super::mentions;
 use super::read::stored_cluster_version;
 use crate::change::DescriptorChange;
 use catalog::names::{self, Name};
@@ -43,6 +44,7 @@ pub async fn write_over(
             Some(descriptor) => txn.put(key, descriptor.encode_to_vec()).await?,
             None => txn.delete(key).await?,
         }
+        mentions::write(txn, change).await?;
     }
 
     // The upgrade may have been finished since the caller looked.

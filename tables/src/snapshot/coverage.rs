@@ -11,6 +11,7 @@ use super::CatalogSnapshot;
 use super::entry::{Entry, Object};
 use super::index::Key;
 use super::lack::{Lack, Lacks};
+use super::mention::Mention;
 use crate::error::SqlResult;
 use catalog::{Descriptor, DescriptorKind, reserved};
 use imbl::{OrdMap, OrdSet};
@@ -19,7 +20,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Names and ids that are remembered as absent. All are forgotten when there are more.
+/// Names and ids that are remembered as absent, and mentions as loaded. All are forgotten when there are more.
 const ABSENT_MAX: usize = 50_000;
 
 #[derive(Clone, Default)]
@@ -29,6 +30,8 @@ pub(super) struct Coverage {
     /// Loaded names and ids. They stay answered when a transaction drops or renames their object in its own snapshot.
     present: OrdSet<Lack>,
     absent: OrdSet<Lack>,
+    /// All objects with these mentions are loaded. Changes keep that true, and evictions do not.
+    mentions: OrdSet<Mention>,
     /// The databases whose objects were listed since the last eviction.
     listed: Arc<Mutex<BTreeSet<u32>>>,
 }
@@ -65,7 +68,7 @@ impl CatalogSnapshot {
     }
 
     pub fn covers(&self, part: &Lack) -> bool {
-        let Coverage { closed, partial, present, absent, .. } = &self.coverage;
+        let Coverage { closed, partial, present, absent, mentions, .. } = &self.coverage;
         let is_known = || present.contains(part) || absent.contains(part);
         match part {
             Lack::Outline(database) => !closed.contains(database),
@@ -80,6 +83,7 @@ impl CatalogSnapshot {
                     || self.home.is_some_and(|home| self.covers(&Lack::Database(home)))
                     || is_known()
             }
+            Lack::Mention(mention) => self.covers(&Lack::Database(mention.database)) || mentions.contains(mention),
         }
     }
 
@@ -111,6 +115,7 @@ impl CatalogSnapshot {
         for id in self.index.ids(Key::InDatabase(database)).collect::<Vec<_>>() {
             self.unload(id);
         }
+        self.coverage.mentions.clear();
         self.coverage.partial.remove(&database);
         self.coverage.closed.insert(database);
     }
@@ -142,7 +147,14 @@ impl CatalogSnapshot {
         match part {
             Lack::Database(database) => drop(self.coverage.partial.remove(&database)),
             Lack::Outline(_) => {}
-            Lack::Relation { database, .. } if self.coverage.closed.contains(&database) => {}
+            Lack::Relation { database, .. } | Lack::Mention(Mention { database, .. })
+                if self.coverage.closed.contains(&database) => {}
+            Lack::Mention(mention) => {
+                if self.coverage.mentions.len() >= ABSENT_MAX {
+                    self.coverage.mentions.clear();
+                }
+                self.coverage.mentions.insert(mention);
+            }
             Lack::Relation { .. } | Lack::Object(_) => {
                 if self.coverage.absent.len() >= ABSENT_MAX {
                     self.coverage.absent.clear();
@@ -237,6 +249,7 @@ impl CatalogSnapshot {
         let partial = self.coverage.partial.entry(database).or_default();
         partial.schemas.insert(schema);
         partial.since.forward(entry.since);
+        self.coverage.mentions.clear();
         self.unload(entry.id);
     }
 }

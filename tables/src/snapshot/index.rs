@@ -1,10 +1,9 @@
 //! The indexes of a snapshot: one ordered set that files the id of each entry under several keys.
 
 use super::entry::{Entry, Object, Place};
-use crate::names::split_name;
+use super::mention::Mention;
 use catalog::TableDescriptor;
 use imbl::OrdSet;
-use planner::parse::stored::rename_relations;
 use std::sync::Arc;
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,14 +18,12 @@ pub(super) enum Key {
     InSchema(u32),
     SchemasOf(u32),
     EnumsOf(u32),
-    SequencesOf(u32),
     UsesEnum(u32),
     /// The table with an index or a constraint of this OID.
     HasElement(u32),
     /// Tables of a schema with a constraint of this name.
     HasConstraint(u32, Arc<str>),
-    /// Tables of a database with a default that names a relation, whatever its schema.
-    DefaultNames(u32, Arc<str>),
+    Has(Mention),
 }
 
 #[derive(Clone, Default)]
@@ -63,7 +60,7 @@ fn keys(entry: &Entry) -> Vec<Key> {
         Object::PolicyModule(_) => keys.push(Key::Modules),
         Object::Schema(schema) => keys.push(Key::SchemasOf(schema.database_id)),
         Object::Enum(ty) => keys.push(Key::EnumsOf(ty.database_id)),
-        Object::Sequence(sequence) => keys.push(Key::SequencesOf(sequence.owned_by_table)),
+        Object::Sequence(sequence) => keys.extend(Mention::of_sequence(sequence).map(Key::Has)),
         Object::Table(table) => add_table_keys(&mut keys, table),
     }
     keys.sort_unstable();
@@ -78,11 +75,5 @@ fn add_table_keys(keys: &mut Vec<Key>, table: &TableDescriptor) {
     for (name, oid) in table.constraints() {
         keys.extend([Key::HasElement(oid), Key::HasConstraint(table.schema_id, name.as_str().into())]);
     }
-
-    for sql in table.columns.iter().filter_map(|column| column.default_sql.as_ref()) {
-        rename_relations(sql, |text| {
-            keys.push(Key::DefaultNames(table.database_id, split_name(text).ok()?.pop()?.into()));
-            None
-        });
-    }
+    keys.extend(Mention::of_table(table).map(Key::Has));
 }

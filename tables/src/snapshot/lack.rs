@@ -2,6 +2,7 @@
 //!
 //! Look-ups cannot wait. They answer "none" and note the lack, and the owner of the notes throws the result away, loads, and asks again.
 
+use super::mention::Mention;
 use crate::error::{SqlError, SqlResult, SqlState};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -24,6 +25,8 @@ pub enum Lack {
     Relation { database: u32, schema: u32, name: Arc<str> },
     /// The object with this id, or that there is none.
     Object(u32),
+    /// All objects with this mention.
+    Mention(Mention),
 }
 
 /// The lacks of one user of snapshots. Clones share them.
@@ -43,7 +46,7 @@ impl Lacks {
             return;
         }
 
-        let is_too_many = all.len() >= SINGLES_MAX && matches!(lack, Lack::Relation { .. } | Lack::Object(_));
+        let is_too_many = all.len() >= SINGLES_MAX && !matches!(lack, Lack::Outline(_) | Lack::Database(_));
         all.insert(home.filter(|_| is_too_many).map_or(lack, Lack::Database));
     }
 

@@ -4,9 +4,10 @@ use super::CatalogSnapshot;
 use super::entry::{Entry, Object};
 use super::index::Key;
 use super::lack::Lack;
+use super::mention::{Mention, Subject};
 use crate::policy::PolicyModule;
 use catalog::{
-    DatabaseDescriptor, EnumDescriptor, ForeignKey, RoleDescriptor, SchemaDescriptor, TableDescriptor, rights,
+    DatabaseDescriptor, EnumDescriptor, Feature, ForeignKey, RoleDescriptor, SchemaDescriptor, TableDescriptor, rights,
 };
 use datum::EnumTypes;
 use planner::TableRef;
@@ -99,31 +100,56 @@ impl CatalogSnapshot {
         schema: u32,
         name: &str,
     ) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> + use<'_> {
-        self.need_schema(schema);
+        let database = self.entry(schema).and_then(Entry::database_id);
+        match database.filter(|database| !self.covers_schema(*database, schema)).zip(Subject::constraint(schema, name)) {
+            Some((database, subject)) => self.need_mention(Mention { database, subject }),
+            None => self.need_schema(schema),
+        }
         of_kind!(Table, self.filed(Key::HasConstraint(schema, name.into())))
+    }
+
+    fn need_mention(&self, mention: Mention) {
+        let has_rows = self.cluster_version.allows(Feature::MentionRows);
+        self.need(if has_rows { Lack::Mention(mention) } else { Lack::Database(mention.database) });
+    }
+
+    /// The ids of the objects with a mention.
+    fn mentioning(&self, database: u32, subject: Subject) -> Vec<u32> {
+        let mention = Mention { database, subject };
+        self.need_mention(mention.clone());
+        self.index.ids(Key::Has(mention)).collect()
+    }
+
+    /// The ids of the views that name a sequence, and of the tables whose row-security policies do.
+    pub fn queries_naming_sequence(&self, id: u32) -> Vec<u32> {
+        let Some((_, sequence)) = self.sequence(id) else { return Vec::new() };
+        self.mentioning(sequence.database_id, Subject::InQuery(id))
     }
 
     /// The tables that own one of these sequences, or whose defaults may mean one.
     pub fn tables_naming_sequences(&self, ids: &[u32]) -> Vec<(u32, &Arc<TableDescriptor>)> {
         let mut tables = BTreeSet::new();
         for (_, sequence) in ids.iter().filter_map(|id| self.sequence(*id)) {
-            self.need(Lack::Database(sequence.database_id));
-            tables.insert(sequence.owned_by_table);
-            tables.extend(
-                self.index.ids(Key::DefaultNames(sequence.database_id, sequence.name.as_str().into())),
-            );
+            tables.extend(self.entry(sequence.owned_by_table).map(|table| table.id));
+            for schema in self.schema_name(sequence.schema_id).into_iter().chain([String::new()]) {
+                let subject = Subject::InDefault { schema, name: sequence.name.clone() };
+                tables.extend(self.mentioning(sequence.database_id, subject));
+            }
         }
         of_kind!(Table, tables.into_iter().filter_map(|id| self.loaded(id))).collect()
     }
 
     /// The sequences that columns of a table own.
     pub fn sequences_of(&self, table: u32) -> Vec<u32> {
-        match self.entry(table).and_then(Entry::schema_id).filter(|schema| self.is_temporary(*schema)) {
-            Some(schema) => self.need_schema(schema),
+        let Some(TableRef { descriptor, .. }) = self.table(table) else { return Vec::new() };
+        let (database, subject) = (descriptor.database_id, Subject::OwningTable(table));
+        if !self.is_temporary(descriptor.schema_id) {
             // Release 0.1 left them behind when their table moved to another schema.
-            None => self.need_database_of(table),
+            return self.mentioning(database, subject);
         }
-        self.index.ids(Key::SequencesOf(table)).collect()
+
+        self.need_schema(descriptor.schema_id);
+        self.index.ids(Key::Has(Mention { database, subject })).collect()
     }
 
     /// The foreign keys that refer to a table, each with its own table, in the order of their OIDs.
@@ -140,6 +166,11 @@ impl CatalogSnapshot {
 
     /// Looks up all that a write to these tables may use: the children that its actions reach, and the parents and sequences of each.
     pub fn need_neighbours(&self, tables: impl IntoIterator<Item = u32>) {
+        self.reached_by_writes(tables);
+    }
+
+    /// As `need_neighbours`. Returns these tables, and the partitions and children that it has reached.
+    pub fn reached_by_writes(&self, tables: impl IntoIterator<Item = u32>) -> BTreeSet<u32> {
         let mut todo: Vec<u32> = tables.into_iter().collect();
         let (mut seen, mut parents, mut above) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         while let Some(id) = todo.pop() {
@@ -158,6 +189,7 @@ impl CatalogSnapshot {
             todo.extend(&descriptor.referenced_by);
             todo.extend(descriptor.members().iter().map(|member| member.table_id));
         }
+        seen
     }
 
     pub fn enum_descriptors(&self, database: u32) -> impl Iterator<Item = (u32, &Arc<EnumDescriptor>)> {

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! entry      one object
+//! mention    what descriptors say of other things, and the rows that lead back to them
 //! index      ids by name, by what holds them, and by what they depend on
 //! lack       notes of look-ups that could not be answered
 //! coverage   which parts are loaded: roles and databases always, the rest once it is used
@@ -11,6 +12,7 @@
 //! ```
 
 mod entry;
+mod mention;
 mod index;
 mod lack;
 mod coverage;
@@ -23,6 +25,7 @@ mod tests;
 
 pub use entry::{Entry, Object};
 pub use lack::{Lack, Lacks, Wanted};
+pub use mention::Mention;
 
 use catalog::{ClusterVersion, Descriptor, DescriptorKind, rights};
 use coverage::Coverage;

@@ -2,9 +2,11 @@
 
 use super::serve_router;
 use crate::{demo, local};
-use catalog::reserved;
+use catalog::{ClusterVersion, reserved};
+use prost::Message;
 use router::Router;
 use std::sync::Arc;
+use tables::snapshot::Mention;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 /// With them the database is too large to be loaded at its first use.
@@ -15,10 +17,15 @@ const SCHEMA: &str = "
     create table parents (id serial primary key, mood mood, n int default nextval('free'));
     create table children (id int primary key, parent int references parents on delete cascade);
     create table toys (child int references children on delete cascade deferrable initially deferred);
-    insert into parents (mood) values ('sad'), ('glad'); insert into children values (1, 1); insert into toys values (1)";
+    insert into parents (mood) values ('sad'), ('glad'); insert into children values (1, 1); insert into toys values (1);
+    create table tickets (id serial); create table front.stubs (n int default nextval('tickets_id_seq'));
+    create table seats (id serial); create view next_seat as select nextval('seats_id_seq');
+    create table doors (id serial); create table keys (n int); create policy low on keys using (n < currval('doors_id_seq'));
+    create table rounds (id serial, n int); create sequence spare start 5 owned by rounds.id; select nextval('spare');
+    create table renamed_child (parent int constraint strays_parent_fkey references idle12)";
 
 /// Statements with their last value or their SQLSTATE. They load only what they use.
-const NARROW: [(&str, &str); 32] = [
+const NARROW: &[(&str, &str)] = &[
     ("select mood from parents where id = 2", "glad"),
     ("select * from missing", "42P01"),
     ("insert into parents (mood) values ('sad') returning n > 2", "t"),
@@ -54,10 +61,27 @@ const NARROW: [(&str, &str); 32] = [
     ("alter table idle10 add constraint known foreign key (a) references idle11", ""),
     ("drop table idle11", "2BP01"),
     ("begin; drop table idle11 cascade; rollback", ""),
+    ("drop table fresh; select to_regclass('fresh_id_seq') is null", "t"),
+    ("drop sequence free", "2BP01"),
+    ("begin; alter table parents drop id cascade; rollback", ""),
+    ("drop table tickets", "2BP01"),
+    ("drop table seats", "2BP01"),
+    ("drop table doors", "2BP01"),
+    ("alter table tickets set schema front", ""),
+    ("drop table front.tickets cascade; insert into front.stubs default values returning n is null", "t"),
+    ("truncate parents", "0A000"),
+    ("begin; truncate parents cascade; select count(*) from children; rollback", "0"),
+    ("truncate rounds restart identity; select nextval('spare')", "5"),
+    ("insert into rounds (n) values (1); alter table rounds alter n type bigint", ""),
+    ("alter table rounds add primary key (id)", ""),
+    ("alter table rounds drop constraint rounds_pkey", ""),
+    ("create table strays (parent int references idle12)", ""),
+    ("alter table strays drop constraint strays_parent_fkey1", ""),
+    ("alter sequence free rename to moved; insert into parents (mood) values ('sad') returning n > 5", "t"),
 ];
 
 /// These need the whole database.
-const WIDE: [(&str, &str); 14] = [
+const WIDE: &[(&str, &str)] = &[
     (
         "begin; declare t cursor for select format_type(oid, null) from pg_type where typtype = 'e'; fetch t; commit",
         "mood",
@@ -70,11 +94,8 @@ const WIDE: [(&str, &str); 14] = [
     ("select count(to_regclass('idle' || n)) from generate_series(0, 200) n", "120"),
     ("select pg_get_serial_sequence('parents', 'id')", "public.parents_id_seq"),
     ("begin isolation level repeatable read read only; select 1; select count(*) from idle1; commit", "0"),
-    ("drop sequence free", "2BP01"),
     ("drop type mood", "2BP01"),
     ("drop role reader", "2BP01"),
-    ("begin; alter table parents drop id cascade; rollback", ""),
-    ("alter sequence free rename to moved; insert into parents (mood) values ('sad') returning n > 5", "t"),
 ];
 
 async fn answer(client: &Client, sql: &str) -> String {
@@ -117,12 +138,14 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
     other.batch_execute(&idle.join(";")).await.unwrap();
     other.batch_execute(SCHEMA).await.unwrap();
 
-    for (sql, expected) in NARROW {
+    let mut wide = Vec::new();
+    for &(sql, expected) in NARROW {
         unload(&router).await;
         assert_eq!(answer(&client, sql).await, expected, "{sql}");
-        assert!(loaded_relations(&router) < 10, "{sql}");
+        wide.extend((loaded_relations(&router) >= 10).then_some(sql));
     }
-    for (sql, expected) in WIDE {
+    assert_eq!(wide, [""; 0]);
+    for &(sql, expected) in WIDE {
         unload(&router).await;
         assert_eq!(answer(&client, sql).await, expected, "{sql}");
     }
@@ -135,10 +158,31 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
     );
     assert_eq!(loaded_relations(&router), 1);
 
+    an_upgrade_writes_the_rows_of_mentions(&router, &client).await;
     transactions_outlive_what_is_loaded(&router, &client).await;
     other_routers_show_at_once(&router, &client, &other).await;
     plans_follow_their_names(&router, &client).await;
     cluster.shutdown().await;
+}
+
+async fn an_upgrade_writes_the_rows_of_mentions(router: &Router, client: &Client) {
+    let db = &router.services().db;
+    let txn = db.begin(Default::default());
+    for row in txn.scan(Mention::all_span(), Default::default()).await.unwrap().rows {
+        txn.delete(row.key).await.unwrap();
+    }
+    let old = ClusterVersion::V0_7.descriptor().encode_to_vec();
+    txn.put(reserved::descriptor_key(reserved::CLUSTER_ID), old).await.unwrap();
+    txn.commit().await.unwrap();
+
+    unload(router).await;
+    assert_eq!(answer(client, "drop table seats").await, "2BP01");
+
+    schema::raise_cluster_version(db).await.unwrap();
+    assert_eq!(schema::check_catalog(db).await.unwrap(), [""; 0]);
+    unload(router).await;
+    assert_eq!(answer(client, "drop table seats").await, "2BP01");
+    assert!(loaded_relations(router) < 10);
 }
 
 async fn transactions_outlive_what_is_loaded(router: &Router, client: &Client) {

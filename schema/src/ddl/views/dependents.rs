@@ -77,11 +77,8 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Dependent> {
             views_of(edit, id).iter().map(|view| view.id).chain(of_rows.into_iter().flatten()).collect()
         }
         // A sequence lists no views. Its lock keeps new ones away.
-        Some(Object::Sequence(sequence)) => {
-            let candidates: Vec<u32> = match catalog.is_temporary(sequence.schema_id) {
-                true => catalog.in_schema(sequence.schema_id).map(|entry| entry.id).collect(),
-                false => catalog.views(sequence.database_id).map(|(id, _)| id).collect(),
-            };
+        Some(Object::Sequence(_)) => {
+            let candidates = catalog.queries_naming_sequence(id);
             let names_it = |view: &TableRef| {
                 holds(&view.descriptor, |view| view.relation_ids().any(|named| named == id))
             };

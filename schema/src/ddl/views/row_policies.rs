@@ -66,10 +66,7 @@ fn needing_object(edit: &Editor<'_>, id: u32) -> Vec<Needing> {
                 .chain(of_rows)
                 .collect()
         }
-        Some(Object::Sequence(sequence)) if catalog.is_temporary(sequence.schema_id) => {
-            among(edit, catalog.in_schema(sequence.schema_id).map(|entry| entry.id).collect(), &on, &names_it)
-        }
-        Some(Object::Sequence(_)) => among(edit, with_policies(edit), &on, &names_it),
+        Some(Object::Sequence(_)) => among(edit, catalog.queries_naming_sequence(id), &on, &names_it),
         Some(Object::Enum(_)) => naming_type(id),
         _ => Vec::new(),
     }
