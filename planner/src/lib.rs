@@ -17,6 +17,7 @@ pub mod needs;
 mod outline;
 pub mod parse;
 pub mod partitions;
+mod pins;
 pub mod plan;
 pub mod row_check;
 pub mod row_query;

@@ -5,6 +5,7 @@
 //! the operator's input (joins: left columns, then right ones).
 
 use crate::parse::ddl::{Ddl, Session};
+pub use crate::pins::{Pinned, Pins};
 use crate::row_check::RowCheck;
 use crate::row_query::{ConflictQueries, RowQuery, ViewCheck};
 use crate::scalar::Scalar;
@@ -246,11 +247,8 @@ pub struct VirtualScan {
     /// Positions in `fetch`.
     pub output: Vec<usize>,
     /// What `filter` says about single columns. Other rows need not be computed.
-    pub pinned: Pinned,
+    pub pinned: Pins,
 }
-
-/// By position in a computed table: the constants of which a column must equal one.
-pub type Pinned = std::collections::BTreeMap<usize, Vec<datum::Datum>>;
 
 /// A call of a set-returning function.
 #[derive(Clone)]
@@ -680,7 +678,7 @@ pub struct Lookups {
     /// The columns that it reads of them, by the table's name and their position.
     pub view_columns: std::collections::BTreeSet<(String, usize)>,
     /// What each of its scans of them asks for, with the table's name.
-    pub pinned: Vec<(Arc<str>, Pinned)>,
+    pub pinned: Vec<(Arc<str>, Pins)>,
     /// It shows types by name, for which it looks for relations of the same name.
     pub prints_types: bool,
     /// It asks for the size of a relation or of a database.

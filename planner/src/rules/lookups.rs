@@ -2,7 +2,8 @@
 
 use super::node_scalars_mut;
 use super::split_or::conjuncts;
-use crate::plan::{Column, Lookups, Pinned, ProjectItem, Rel, RelKind, SetCall, SetFunction, VirtualScan};
+use crate::pins::{Pin, Pins};
+use crate::plan::{Column, Lookups, ProjectItem, Rel, RelKind, SetCall, SetFunction, VirtualScan};
 use crate::scalar::Scalar;
 use datum::{Datum, SqlType, TypeId};
 
@@ -82,17 +83,30 @@ pub(super) fn add(lookups: &mut Lookups, rel: &mut Rel) {
     }
 }
 
-fn pinned(scan: &VirtualScan) -> Pinned {
+fn pinned(scan: &VirtualScan) -> Pins {
     let by_position =
         |(id, values)| Some((scan.fetch[scan.fetch_ids.iter().position(|own| *own == id)?], values));
-    scan.filter.iter().flat_map(conjuncts).filter_map(equalities).filter_map(by_position).collect()
+    Pins(scan.filter.iter().flat_map(conjuncts).filter_map(equalities).filter_map(by_position).collect())
 }
 
-/// The column of a condition that compares it with constants, and these. Only types count whose equal values have the same bytes.
-fn equalities(condition: &Scalar) -> Option<(usize, Vec<Datum>)> {
+fn pin(value: &Scalar) -> Option<Pin> {
+    match value {
+        Scalar::Const { value, .. } => Some(Pin::Constant(value.clone())),
+        Scalar::Param { index, .. } => Some(Pin::Parameter(*index)),
+        Scalar::Relabel { arg, .. } => pin(arg),
+        Scalar::Cast { arg, ty, .. } if ty.id == TypeId::OID => match **arg {
+            Scalar::Param { index, ty } if matches!(ty.id, TypeId::INT4 | TypeId::INT8) => Some(Pin::IntegerAsOid(index)),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// The column of a condition that compares it with constants or parameters, and these. Only types count whose equal values have the same bytes.
+fn equalities(condition: &Scalar) -> Option<(usize, Vec<Pin>)> {
     let (column, values) = match condition {
         Scalar::Operator { operator, args, .. } if operator.name == "=" => match &args[..] {
-            [value @ Scalar::Const { .. }, column] | [column, value] => (column, std::slice::from_ref(value)),
+            [value, column @ Scalar::Column { .. }] | [column, value] => (column, std::slice::from_ref(value)),
             _ => return None,
         },
         Scalar::InList { operator, all: false, arg, list } if operator.name == "=" => (&**arg, &list[..]),
@@ -100,7 +114,7 @@ fn equalities(condition: &Scalar) -> Option<(usize, Vec<Datum>)> {
     };
 
     let Scalar::Column { index, ty } = column else { return None };
-    let values: Vec<Datum> = values.iter().map(|value| value.as_const().cloned()).collect::<Option<_>>()?;
+    let values: Vec<Pin> = values.iter().map(pin).collect::<Option<_>>()?;
     matches!(ty.id, TypeId::NAME | TypeId::OID | TypeId::CHAR).then_some((*index, values))
 }
 

@@ -5,7 +5,7 @@
 
 use super::Session;
 use super::as_of::ReadTime;
-use datum::TypeId;
+use datum::{Datum, TypeId};
 use planner::parse::ddl::{Ddl, Session as Command, TEMPORARY_SCHEMA};
 use planner::{Plan, PlanKind};
 use std::sync::Arc;
@@ -127,6 +127,18 @@ pub(super) fn shows_catalog(plan: &Plan, catalog: &SessionCatalog) -> bool {
         || matches!(&plan.kind, PlanKind::Session(command) if matches!(**command, Command::Split(_) | Command::Citus(_)))
 }
 
+/// Looks up what `look_ahead` has left out, because it depends on the parameters.
+///
+/// # Errors
+/// The catalog lacks some of it.
+pub(super) fn look_ahead_with(plan: &Plan, catalog: &SessionCatalog, parameters: &[Datum]) -> SqlResult<()> {
+    for (name, pins) in plan.lookups.pinned.iter().filter(|(_, pins)| pins.has_parameters()) {
+        need_pinned(catalog, name, &pins.with(parameters));
+        catalog.snapshot.check_answered()?;
+    }
+    Ok(())
+}
+
 /// Looks up what the plan will look up when it runs.
 pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
     let (snapshot, database) = (&catalog.snapshot, Lack::Database(catalog.database_id));
@@ -138,7 +150,9 @@ pub(super) fn look_ahead(plan: &Plan, catalog: &SessionCatalog) {
         Source::Database => snapshot.need(database.clone()),
         Source::Outline | Source::Nothing => {}
     }
-    plan.lookups.pinned.iter().for_each(|(name, pinned)| need_pinned(catalog, name, pinned));
+    for (name, pins) in plan.lookups.pinned.iter().filter(|(_, pins)| !pins.has_parameters()) {
+        need_pinned(catalog, name, &pins.with(&[]));
+    }
 
     let names_relation = |ty: TypeId| matches!(ty, TypeId::REGCLASS | TypeId::REGCLASS_ARRAY);
     snapshot.need_neighbours(plan.steps.kinds().filter_map(|step| Some(step.written_table()?.id)));

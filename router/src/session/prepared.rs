@@ -1,7 +1,7 @@
 //! Prepared statements, portals and the session's plans.
 
 use super::dependencies::{Dependencies, Recorder};
-use super::loading::look_ahead;
+use super::loading::{look_ahead, look_ahead_with};
 use super::portal_view::PortalView;
 use super::shortcut::Shortcut;
 use super::source::Source;
@@ -216,6 +216,8 @@ impl Portal {
     pub fn catch_up(&mut self, present: &SessionCatalog) -> SqlResult<()> {
         let snapshot = &present.snapshot;
         Arc::make_mut(&mut self.catalog).snapshot = snapshot.clone();
+        look_ahead_with(&self.compiled.plan, &self.catalog, &self.params)?;
+
         let is_current =
             |&(id, version): &(u32, u64)| snapshot.entry(id).is_some_and(|e| e.version == version);
         if self.compiled.plan.versions.iter().all(is_current) {

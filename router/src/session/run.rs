@@ -526,6 +526,7 @@ impl Session {
         ctx: &EvalContext,
         token: &CancellationToken,
     ) -> SqlResult<Source> {
+        super::loading::look_ahead_with(&compiled.plan, catalog, &bound.params)?;
         self.prepare_reading(&compiled.plan, catalog).await?;
         let txn = self.begin_reading(&compiled.plan, catalog);
         let query = self.query_context(bound, catalog, ctx, token);

@@ -7,7 +7,7 @@ use prost::Message;
 use router::Router;
 use std::sync::Arc;
 use tables::snapshot::Mention;
-use tokio_postgres::{Client, SimpleQueryMessage};
+use tokio_postgres::{Client, SimpleQueryMessage, types::ToSql};
 
 /// With them the database is too large to be loaded at its first use.
 const IDLE_TABLES: usize = 120;
@@ -158,11 +158,27 @@ async fn a_router_loads_what_statements_use_and_keeps_plans_that_still_hold() {
     );
     assert_eq!(loaded_relations(&router), 1);
 
+    types_are_found_by_parameters(&router, &client, row_type.parse().unwrap()).await;
     an_upgrade_writes_the_rows_of_mentions(&router, &client).await;
     transactions_outlive_what_is_loaded(&router, &client).await;
     other_routers_show_at_once(&router, &client, &other).await;
     plans_follow_their_names(&router, &client).await;
     cluster.shutdown().await;
+}
+
+async fn types_are_found_by_parameters(router: &Router, client: &Client, array_of_rows: u32) {
+    let cases: [(&str, &(dyn ToSql + Sync), &str); 4] = [
+        ("t.oid = $1", &23u32, "int4"),
+        ("$1 = t.oid", &array_of_rows, "_idle1"),
+        ("t.oid = $1::int8", &i64::from(array_of_rows), "_idle1"),
+        ("typname = $1", &"idle2", "idle2"),
+    ];
+    for (condition, value, expected) in cases {
+        unload(router).await;
+        let sql = format!("select typname from pg_type t left join pg_range on rngtypid = t.oid where {condition}");
+        assert_eq!(client.query_one(&sql, &[value]).await.unwrap().get::<_, &str>(0), expected);
+        assert!(loaded_relations(router) <= 1, "{condition}");
+    }
 }
 
 async fn an_upgrade_writes_the_rows_of_mentions(router: &Router, client: &Client) {
