@@ -83,7 +83,12 @@ pub fn run_each(
 fn line(r: &Report, options: &Options) -> String {
     let done = match options.work {
         Work::Sessions(mix) => {
-            format!("{} events, {} ms virtual, {mix:?}, {:?}", r.trace.count(), r.virtual_ms, r.coverage.counts)
+            format!(
+                "{} events, {} ms virtual, {mix:?}, {:?}",
+                r.trace.count(),
+                r.virtual_ms,
+                r.coverage.counts
+            )
         }
         Work::Mixed | Work::Families | Work::Mutexes => workloads(r),
     };

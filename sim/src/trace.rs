@@ -50,7 +50,10 @@ impl Events {
         let alike = self.0.iter().zip(&second.0).take_while(|(a, b)| a == b).count();
         let [a, b] = [self, second].map(|run| run.0.get(alike).map_or("(the end)", String::as_str));
         let before = self.0[alike.saturating_sub(EVENTS_BEFORE)..alike].join("\n");
-        assert!(self == second, "two runs of seed {seed} part at event {alike}, after\n{before}\nfirst:\n{a}\nsecond:\n{b}");
+        assert!(
+            self == second,
+            "two runs of seed {seed} part at event {alike}, after\n{before}\nfirst:\n{a}\nsecond:\n{b}"
+        );
     }
 }
 

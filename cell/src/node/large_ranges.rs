@@ -19,9 +19,14 @@ const SPLIT_PAUSE: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy)]
 enum Attempt {
     Running,
-    Failed { at: Instant },
+    Failed {
+        at: Instant,
+    },
     /// The range had so many bytes, and no key at which it could be cut.
-    NoPlace { at: Instant, bytes: u64 },
+    NoPlace {
+        at: Instant,
+        bytes: u64,
+    },
 }
 
 /// The last attempt at each large range of a cell.
@@ -73,7 +78,9 @@ impl Splits {
 impl Inner {
     /// Says whether the range had a place for a cut.
     async fn split_by_size(&self, slot: &Slot) -> Result<bool, String> {
-        let Some(middle) = slot.replica.split_key().await.map_err(|e| e.to_string())? else { return Ok(false) };
+        let Some(middle) = slot.replica.split_key().await.map_err(|e| e.to_string())? else {
+            return Ok(false);
+        };
         self.fill_range_ids().await.map_err(|e| e.to_string())?;
         self.split_near(slot, middle).await.map_err(|e| e.to_string())?;
         Ok(true)

@@ -95,7 +95,9 @@ fn pin(value: &Scalar) -> Option<Pin> {
         Scalar::Param { index, .. } => Some(Pin::Parameter(*index)),
         Scalar::Relabel { arg, .. } => pin(arg),
         Scalar::Cast { arg, ty, .. } if ty.id == TypeId::OID => match **arg {
-            Scalar::Param { index, ty } if matches!(ty.id, TypeId::INT4 | TypeId::INT8) => Some(Pin::IntegerAsOid(index)),
+            Scalar::Param { index, ty } if matches!(ty.id, TypeId::INT4 | TypeId::INT8) => {
+                Some(Pin::IntegerAsOid(index))
+            }
             _ => None,
         },
         _ => None,
@@ -106,7 +108,9 @@ fn pin(value: &Scalar) -> Option<Pin> {
 fn equalities(condition: &Scalar) -> Option<(usize, Vec<Pin>)> {
     let (column, values) = match condition {
         Scalar::Operator { operator, args, .. } if operator.name == "=" => match &args[..] {
-            [value, column @ Scalar::Column { .. }] | [column, value] => (column, std::slice::from_ref(value)),
+            [value, column @ Scalar::Column { .. }] | [column, value] => {
+                (column, std::slice::from_ref(value))
+            }
             _ => return None,
         },
         Scalar::InList { operator, all: false, arg, list } if operator.name == "=" => (&**arg, &list[..]),

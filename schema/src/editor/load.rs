@@ -28,9 +28,7 @@ pub fn look_ahead(ddl: &Ddl, catalog: &SessionCatalog) {
             }
             return;
         }
-        Ddl::Reindex(_)
-        | Ddl::AlterSequence { .. }
-        | Ddl::ReplacePolicyModule { .. } => {
+        Ddl::Reindex(_) | Ddl::AlterSequence { .. } | Ddl::ReplacePolicyModule { .. } => {
             return snapshot.need(database);
         }
         Ddl::AlterTable { name, .. } => name,

@@ -17,7 +17,8 @@ pub(super) fn keys_of(descriptor: &Descriptor) -> BTreeSet<Key> {
 }
 
 pub(super) async fn write(txn: &Transaction, change: &DescriptorChange) -> SqlResult<()> {
-    let [old, new] = [&change.before, &change.after].map(|side| side.as_ref().map(keys_of).unwrap_or_default());
+    let [old, new] =
+        [&change.before, &change.after].map(|side| side.as_ref().map(keys_of).unwrap_or_default());
     for key in old.difference(&new) {
         txn.delete(key.clone()).await?;
     }

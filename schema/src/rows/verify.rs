@@ -27,8 +27,10 @@ pub async fn check_catalog(db: &Db) -> SqlResult<Vec<String>> {
         faults = name_faults(&objects, scan_all(&txn, names::all_span()).await?);
     }
     if version.allows(Feature::MentionRows) {
-        let rows: BTreeSet<Key> = scan_all(&txn, Mention::all_span()).await?.into_iter().map(|row| row.key).collect();
-        let unlisted = descriptors.iter().filter(|descriptor| !mentions::keys_of(descriptor).is_subset(&rows));
+        let rows: BTreeSet<Key> =
+            scan_all(&txn, Mention::all_span()).await?.into_iter().map(|row| row.key).collect();
+        let unlisted =
+            descriptors.iter().filter(|descriptor| !mentions::keys_of(descriptor).is_subset(&rows));
         faults.extend(unlisted.map(|descriptor| format!("a mention of object {} has no row", descriptor.id)));
     }
 

@@ -83,7 +83,9 @@ impl CatalogSnapshot {
                     || self.home.is_some_and(|home| self.covers(&Lack::Database(home)))
                     || is_known()
             }
-            Lack::Mention(mention) => self.covers(&Lack::Database(mention.database)) || mentions.contains(mention),
+            Lack::Mention(mention) => {
+                self.covers(&Lack::Database(mention.database)) || mentions.contains(mention)
+            }
         }
     }
 

@@ -7,7 +7,8 @@ use super::lack::Lack;
 use super::mention::{Mention, Subject};
 use crate::policy::PolicyModule;
 use catalog::{
-    DatabaseDescriptor, EnumDescriptor, Feature, ForeignKey, RoleDescriptor, SchemaDescriptor, TableDescriptor, rights,
+    DatabaseDescriptor, EnumDescriptor, Feature, ForeignKey, RoleDescriptor, SchemaDescriptor,
+    TableDescriptor, rights,
 };
 use datum::EnumTypes;
 use planner::TableRef;
@@ -101,7 +102,10 @@ impl CatalogSnapshot {
         name: &str,
     ) -> impl Iterator<Item = (u32, &Arc<TableDescriptor>)> + use<'_> {
         let database = self.entry(schema).and_then(Entry::database_id);
-        match database.filter(|database| !self.covers_schema(*database, schema)).zip(Subject::constraint(schema, name)) {
+        match database
+            .filter(|database| !self.covers_schema(*database, schema))
+            .zip(Subject::constraint(schema, name))
+        {
             Some((database, subject)) => self.need_mention(Mention { database, subject }),
             None => self.need_schema(schema),
         }

@@ -129,7 +129,8 @@ impl Waits {
             locks.extend(shard.lock().slots.iter().flatten().filter_map(|entry| entry.lock.clone()));
         }
 
-        if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread) {
+        if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread)
+        {
             locks.retain(|lock| lock.thread == thread::current().id());
         }
 
@@ -159,7 +160,8 @@ impl Wait<'_> {
     /// Lets [`Waits::lock_waits`] show this wait.
     pub fn describe_by(&self, describe: DescribeLock) {
         if let Some(entry) = &mut self.shard.lock().slots[self.slot] {
-            entry.lock = Some(Lock { begun: tokio::time::Instant::now(), thread: thread::current().id(), describe });
+            entry.lock =
+                Some(Lock { begun: tokio::time::Instant::now(), thread: thread::current().id(), describe });
         }
     }
 

@@ -175,7 +175,8 @@ async fn types_are_found_by_parameters(router: &Router, client: &Client, array_o
     ];
     for (condition, value, expected) in cases {
         unload(router).await;
-        let sql = format!("select typname from pg_type t left join pg_range on rngtypid = t.oid where {condition}");
+        let sql =
+            format!("select typname from pg_type t left join pg_range on rngtypid = t.oid where {condition}");
         assert_eq!(client.query_one(&sql, &[value]).await.unwrap().get::<_, &str>(0), expected);
         assert!(loaded_relations(router) <= 1, "{condition}");
     }
