@@ -60,6 +60,7 @@ mod turns;
 mod two_phase;
 mod user_types;
 mod row_security;
+mod scene;
 mod views;
 
 use std::cell::RefCell;

@@ -1,49 +1,29 @@
 //! Partitioned tables, where one session is not enough to show it: races, savepoints, plans, rights and regions.
 
-use crate::backends::{session, until};
+use crate::backends::session;
 use crate::demo::Demo;
+use crate::scene::Scene;
 use crate::sql::{refused, rows, run};
-use tokio_postgres::Client;
 
 const PLACES: &str = "select tableoid::regclass, id, v from t order by id";
 
-/// Three sessions at different routers, in a database of their own with the partitioned table `t`.
-struct Scene {
-    one: Client,
-    two: Client,
-    watcher: Client,
-    second_pid: String,
-}
-
-impl Scene {
-    async fn new(demo: &Demo, database: &str) -> Scene {
-        run(&session(demo, 0, "app").await.0, &format!("create database {database}")).await;
-        let one = session(demo, 0, database).await.0;
-        let tables = "create table t (id int primary key, v int) partition by range (id);
-            create table low partition of t for values from (0) to (10);
-            create table rest partition of t default;
-            insert into t values (1, 0), (100, 0)";
-        run(&one, tables).await;
-        let (two, second_pid) = session(demo, 1, database).await;
-        Scene { one, two, watcher: session(demo, 2, database).await.0, second_pid }
-    }
-
-    /// Commits the first session once the second one waits.
-    async fn commit_when_waited_for(&self) {
-        let waits = format!("select cardinality(pg_blocking_pids({})) > 0", self.second_pid);
-        until(&self.watcher, &waits, "t").await;
-        run(&self.one, "commit").await;
-    }
+/// A database with the partitioned table `t`.
+async fn scene(demo: &Demo, database: &str) -> Scene {
+    let tables = "create table t (id int primary key, v int) partition by range (id);
+        create table low partition of t for values from (0) to (10);
+        create table rest partition of t default;
+        insert into t values (1, 0), (100, 0)";
+    Scene::new(demo, database, "", tables).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn partitions_hold_beside_other_sessions() {
     let demo = Demo::start();
-    a_new_bound_waits_for_writers(Scene::new(&demo, "writers").await).await;
-    savepoints_undo_changes_of_the_tree(Scene::new(&demo, "savepoints").await).await;
-    a_prepared_statement_follows_the_tree(Scene::new(&demo, "plans").await).await;
-    a_moved_row_is_not_updated_twice(Scene::new(&demo, "moves").await).await;
-    rights_are_those_of_the_named_table(Scene::new(&demo, "rights").await).await;
+    a_new_bound_waits_for_writers(scene(&demo, "writers").await).await;
+    savepoints_undo_changes_of_the_tree(scene(&demo, "savepoints").await).await;
+    a_prepared_statement_follows_the_tree(scene(&demo, "plans").await).await;
+    a_moved_row_is_not_updated_twice(scene(&demo, "moves").await).await;
+    rights_are_those_of_the_named_table(scene(&demo, "rights").await).await;
     keys_that_bytes_cannot_compare_are_refused(&demo).await;
     a_look_up_asks_only_the_region_of_its_partition(&demo).await;
     a_moved_row_keeps_its_region(&demo).await;

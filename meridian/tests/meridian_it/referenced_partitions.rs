@@ -1,7 +1,8 @@
 //! Foreign keys to a partitioned table, where sessions meet at each isolation level and where partitions lie in other regions.
 
-use crate::backends::{session, until};
+use crate::backends::session;
 use crate::demo::Demo;
+use crate::scene::Scene;
 use crate::sql::{refused, rows, run};
 use tokio_postgres::Client;
 
@@ -17,43 +18,16 @@ const TABLES: &str = "create table t (id int primary key) partition by range (id
 const ORPHANS: &str =
     "select count(*) from (table item union all table pin) c where t not in (select id from t)";
 
-/// Three sessions at different routers, in a database of their own whose transactions have one level.
-struct Scene {
-    one: Client,
-    two: Client,
-    watcher: Client,
-    second_pid: String,
+/// The second statement waits for the transaction of the first, which then commits. Gives the second one's SQLSTATE.
+async fn meet(s: &Scene, first: &str, second: &str) -> String {
+    run(&s.one, &format!("begin; {first}")).await;
+    let (outcome, ()) = tokio::join!(s.two.batch_execute(second), s.commit_when_waited_for());
+    assert_eq!(rows(&s.watcher, ORPHANS).await, "0", "{first}, then {second}");
+    outcome.err().map_or_else(String::new, |error| code_of(&error))
 }
 
-impl Scene {
-    async fn new(demo: &Demo, level: &str) -> Scene {
-        let database = level.replace(' ', "_");
-        let create = format!("create database {database} with isolation '{level}'");
-        run(&session(demo, 0, "app").await.0, &create).await;
-
-        let one = session(demo, 0, &database).await.0;
-        run(&one, TABLES).await;
-        let (two, second_pid) = session(demo, 1, &database).await;
-        Scene { one, two, watcher: session(demo, 2, &database).await.0, second_pid }
-    }
-
-    /// The second statement waits for the transaction of the first, which then commits. Gives the second one's SQLSTATE.
-    async fn meet(&self, first: &str, second: &str) -> String {
-        run(&self.one, &format!("begin; {first}")).await;
-        let waits = format!("select cardinality(pg_blocking_pids({})) > 0", self.second_pid);
-        let commit = async {
-            until(&self.watcher, &waits, "t").await;
-            run(&self.one, "commit").await;
-        };
-
-        let (outcome, ()) = tokio::join!(self.two.batch_execute(second), commit);
-        assert_eq!(rows(&self.watcher, ORPHANS).await, "0", "{first}, then {second}");
-        outcome.err().map_or_else(String::new, |error| code_of(&error))
-    }
-
-    async fn refill(&self) {
-        run(&self.one, "delete from pin; delete from t; insert into t values (1), (2)").await;
-    }
+async fn refill(s: &Scene) {
+    run(&s.one, "delete from pin; delete from t; insert into t values (1), (2)").await;
 }
 
 fn code_of(error: &tokio_postgres::Error) -> String {
@@ -64,7 +38,8 @@ fn code_of(error: &tokio_postgres::Error) -> String {
 async fn children_keep_their_parents_among_partitions() {
     let demo = Demo::start();
     for level in LEVELS {
-        let scene = Scene::new(&demo, level).await;
+        let options = format!("with isolation '{level}'");
+        let scene = Scene::new(&demo, &level.replace(' ', "_"), &options, TABLES).await;
         a_new_child_and_the_removal_of_its_parent_take_turns(&scene).await;
         a_move_takes_along_the_child_that_it_waited_for(&scene, level).await;
         a_new_child_and_a_detach_take_turns(&scene).await;
@@ -79,16 +54,16 @@ async fn a_new_child_and_the_removal_of_its_parent_take_turns(s: &Scene) {
     let child = "insert into pin values (1)";
     for removal in ["delete from t where id = 1", "delete from low", "update t set id = 3 where id = 1"] {
         for (first, second) in [(child, removal), (removal, child)] {
-            s.refill().await;
-            assert_eq!(s.meet(first, second).await, "23503", "{first}, then {second}");
+            refill(s).await;
+            assert_eq!(meet(s, first, second).await, "23503", "{first}, then {second}");
         }
     }
 }
 
 async fn a_move_takes_along_the_child_that_it_waited_for(s: &Scene, level: &str) {
-    s.refill().await;
+    refill(s).await;
     let update = "update t set id = id - 1";
-    let outcome = s.meet("insert into item values (2)", update).await;
+    let outcome = meet(s, "insert into item values (2)", update).await;
 
     // As in PostgreSQL, an action there changes no row that its snapshot lacks.
     if level == "repeatable read" {
@@ -102,11 +77,11 @@ async fn a_move_takes_along_the_child_that_it_waited_for(s: &Scene, level: &str)
 
 async fn a_new_child_and_a_detach_take_turns(s: &Scene) {
     let (child, detach) = ("insert into pin values (1)", "alter table t detach partition low");
-    s.refill().await;
-    assert_eq!(s.meet(child, detach).await, "23503");
+    refill(s).await;
+    assert_eq!(meet(s, child, detach).await, "23503");
 
-    s.refill().await;
-    assert_eq!(s.meet(detach, child).await, "23503");
+    refill(s).await;
+    assert_eq!(meet(s, detach, child).await, "23503");
 
     run(&s.one, "alter table t attach partition low for values from (0) to (2)").await;
     run(&s.two, child).await;
@@ -121,14 +96,14 @@ async fn a_new_key_waits_for_the_writers_of_partitions(s: &Scene) {
         insert into late values (1)";
     run(&s.one, tables).await;
     let (removal, add) = ("delete from whole", "alter table late add foreign key (u) references u");
-    assert_eq!(s.meet(removal, add).await, "23503");
+    assert_eq!(meet(s, removal, add).await, "23503");
 
     run(&s.one, "insert into u values (1)").await;
-    assert_eq!(s.meet(add, removal).await, "23503");
+    assert_eq!(meet(s, add, removal).await, "23503");
 }
 
 async fn racing_sessions_leave_no_orphan(s: &Scene, level: &str) {
-    s.refill().await;
+    refill(s).await;
     let counts = tokio::join!(race(&s.one, level, 1), race(&s.two, level, 2), race(&s.watcher, level, 3));
     assert!(counts.0 + counts.1 + counts.2 > 0, "no child was ever written");
 }
