@@ -754,6 +754,14 @@ impl Descriptor {
     pub fn new(id: u32, kind: DescriptorKind) -> Descriptor {
         Descriptor { format: DESCRIPTOR_FORMAT, id, version: 1, kind: Some(kind), has_states: true }
     }
+
+    /// The table or view that it describes.
+    pub fn table(&self) -> Option<&TableDescriptor> {
+        match &self.kind {
+            Some(DescriptorKind::Table(table)) => Some(table),
+            _ => None,
+        }
+    }
 }
 
 impl DescriptorKind {

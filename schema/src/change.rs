@@ -1,8 +1,9 @@
-//! What a transaction does to one descriptor.
+//! What a transaction does to one descriptor, and to the rows of its table.
 
-use catalog::Descriptor;
 use catalog::names::{self, Name};
+use catalog::{Descriptor, TableDescriptor};
 use std::collections::BTreeSet;
+use txn::Transaction;
 
 /// One descriptor before and after a transaction, as it is stored.
 #[derive(Clone, Debug)]
@@ -21,4 +22,9 @@ impl DescriptorChange {
             [&self.before, &self.after].map(|side| side.as_ref()?.kind.as_ref().map(names::of));
         &after.unwrap_or_default() - &before.unwrap_or_default()
     }
+}
+
+/// Whether a transaction may have written or locked a row of the table `id`.
+pub(crate) fn has_written(txn: &Transaction, id: u32, table: &TableDescriptor) -> bool {
+    table.domiciles().into_iter().any(|domicile| txn.may_have_written(&kv::key::table_span(domicile, id)))
 }

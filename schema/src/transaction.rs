@@ -147,7 +147,7 @@ impl SchemaTransaction {
         let mut spans = Vec::new();
         for DescriptorChange { id, before, after } in self.changes() {
             if before.is_none() || self.attached.held.contains(&id) {
-                let tables = before.iter().chain(&after).filter_map(table_in);
+                let tables = before.iter().chain(&after).filter_map(Descriptor::table);
                 spans.extend(
                     tables.flat_map(TableDescriptor::domiciles).map(|home| kv::key::table_span(home, id)),
                 );
@@ -160,7 +160,7 @@ impl SchemaTransaction {
 /// Attached jobs change the stored descriptors while the transaction is open.
 impl SchemaTransaction {
     pub(crate) fn stored_table(&self, id: u32) -> Option<&TableDescriptor> {
-        table_in(self.stored(id)?)
+        self.stored(id)?.table()
     }
 
     /// Whether the transaction has altered a table that others may still write.
@@ -213,13 +213,13 @@ impl SchemaTransaction {
     /// Takes a newer base. Rows and entries may carry the ids that it has given out, so the private table skips them.
     fn follow(&mut self, stored: Descriptor) {
         // After a lost lock another transaction may have changed more. The old base then makes the commit fail.
-        if self.stored_table(stored.id).map(without_scaffolding) != table_in(&stored).map(without_scaffolding)
+        if self.stored_table(stored.id).map(without_scaffolding) != stored.table().map(without_scaffolding)
         {
             return;
         }
 
         let known = self.stored_table(stored.id).map(|known| known.referenced_by.clone()).unwrap_or_default();
-        if let Some(base) = table_in(&stored)
+        if let Some(base) = stored.table()
             && let Some(Some(own)) = self.edits.get_mut(&stored.id)
             && let Some(DescriptorKind::Table(own)) = &mut Arc::make_mut(own).kind
         {
@@ -248,13 +248,6 @@ impl SchemaTransaction {
             }
         }
         self.attached.succeed_in(txn).await
-    }
-}
-
-fn table_in(descriptor: &Descriptor) -> Option<&TableDescriptor> {
-    match &descriptor.kind {
-        Some(DescriptorKind::Table(table)) => Some(table),
-        _ => None,
     }
 }
 

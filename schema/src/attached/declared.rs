@@ -234,10 +234,5 @@ fn is_null_everywhere(edit: &Editor<'_>, id: u32, own: &TableDescriptor, key: &F
 }
 
 fn has_written(edit: &Editor<'_>, id: u32) -> bool {
-    let Some(table) = edit.snapshot().table(id) else { return false };
-    table
-        .descriptor
-        .domiciles()
-        .into_iter()
-        .any(|domicile| edit.txn.may_have_written(&kv::key::table_span(domicile, id)))
+    edit.snapshot().table(id).is_some_and(|table| crate::change::has_written(edit.txn, id, &table.descriptor))
 }

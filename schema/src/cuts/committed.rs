@@ -5,7 +5,7 @@ use super::send::split;
 use crate::cache::CatalogCache;
 use crate::change::DescriptorChange;
 use catalog::row::bucket::key_in_bucket;
-use catalog::{Descriptor, DescriptorKind, IndexDescriptor, TableDescriptor};
+use catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use kv::Key;
 use kv::key::index_prefix;
 use std::collections::BTreeSet;
@@ -20,11 +20,8 @@ pub struct NewCuts {
     members: Vec<(u32, u32)>,
 }
 
-fn table_in(descriptor: Option<&Descriptor>) -> Option<&TableDescriptor> {
-    match &descriptor?.kind {
-        Some(DescriptorKind::Table(table)) if !table.dropped => Some(table),
-        _ => None,
-    }
+fn live_table(descriptor: Option<&Descriptor>) -> Option<&TableDescriptor> {
+    descriptor?.table().filter(|table| !table.dropped)
 }
 
 /// The boundaries between the first ranges of an index with buckets.
@@ -48,8 +45,8 @@ impl NewCuts {
     ) -> NewCuts {
         let mut cuts = NewCuts::default();
         for DescriptorChange { id, before, after } in changes {
-            let Some(table) = table_in(after.as_ref()) else { continue };
-            let before = table_in(before.as_ref());
+            let Some(table) = live_table(after.as_ref()) else { continue };
+            let before = live_table(before.as_ref());
             let count = cuts.keys.len();
 
             let mut has_joined = false;

@@ -5,10 +5,10 @@ use super::deferred::DeferredLocks;
 use super::switch::Switch;
 use super::{classify, drain};
 use crate::cache::{self, CatalogCache};
-use crate::change::DescriptorChange;
+use crate::change::{DescriptorChange, has_written};
 use crate::lease::{Lease, Question, Use, User, Wait, Waiter, ask, promise};
 use crate::rows;
-use catalog::{DescriptorKind, Feature};
+use catalog::Feature;
 use futures::FutureExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -240,12 +240,8 @@ impl Publisher {
 
 fn made_empty(txn: &Transaction, changes: &[DescriptorChange]) -> Vec<u32> {
     let is_made_empty = |change: &&DescriptorChange| {
-        let (None, Some(DescriptorKind::Table(table))) =
-            (&change.before, change.after.as_ref().and_then(|d| d.kind.as_ref()))
-        else {
-            return false;
-        };
-        !table.domiciles().into_iter().any(|home| txn.may_have_written(&kv::key::table_span(home, change.id)))
+        let made = change.after.as_ref().filter(|_| change.before.is_none()).and_then(|after| after.table());
+        made.is_some_and(|table| !has_written(txn, change.id, table))
     };
     changes.iter().take(MADE_EMPTY_MAX).filter(is_made_empty).map(|change| change.id).collect()
 }
